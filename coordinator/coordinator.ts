@@ -167,18 +167,18 @@ export class Coordinator {
       held: () => [...this.sessions.all()].map((session) => session.id),
       up: () => this.up,
       send: (to, below, except) => {
-        network.sendWatermark(to, below, except);
+        this.engine.durability.after(() => network.sendWatermark(to, below, except));
         // Repeated with these reports, since a node may have missed the message.
         this.tellRetirements(to);
       },
-      ask: (to, request) => network.sendBranchesRequest(to, request),
+      ask: (to, request) => this.engine.durability.after(() => network.sendBranchesRequest(to, request)),
       acceptorsChanged: () => this.acceptorsChanged(),
     });
     this.sessions = new Sessions(
       {
         clock,
         scheduler,
-        send: (to, envelopes) => network.send(to, envelopes),
+        send: (to, envelopes) => this.engine.durability.after(() => network.send(to, envelopes)),
         isUp,
         abandon: (session, ending) => this.runner.abandon(session, ending),
       },
@@ -378,7 +378,8 @@ export class Coordinator {
 
   private tellRetirements(to: NodeId): void {
     if (this.engine.peer(to)?.role !== "participant" || this.engine.services.isRetired(to)) return;
-    for (const retirement of this.engine.services.retirements()) this.options.network.sendRetirement(to, retirement);
+    for (const retirement of this.engine.services.retirements())
+      this.engine.durability.after(() => this.options.network.sendRetirement(to, retirement));
   }
 
   /** What it has decided, and what it refused. */

@@ -43,7 +43,11 @@ export class Queries {
         if (answer.outcome === "unknown" || (answer.outcome === "not-mine" && this.checks.isMine(id)))
           reject(unknownTransaction(id));
         else if (answer.outcome === "not-mine") reject(this.checks.notMine(id));
-        else resolve(this.statusNow(id) ?? statusOfAnswer(id, answer));
+        else {
+          // Later turns may have changed the status since the answer.
+          const status = this.statusNow(id) ?? statusOfAnswer(id, answer);
+          this.engine.durability.after(() => resolve(status));
+        }
       });
     });
   }
@@ -96,7 +100,10 @@ export class Queries {
     if (this.watchers.size === 0) return;
     for (const id of new Set(ids)) {
       const status = this.statusNow(id);
-      if (status !== null) for (const listener of this.watchers) listener(status);
+      if (status !== null)
+        this.engine.durability.after(() => {
+          for (const listener of this.watchers) listener(status);
+        });
     }
   }
 

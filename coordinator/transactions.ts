@@ -245,11 +245,12 @@ export class LocalTransactions implements TransactionService {
   }
 
   async list(_caller: Caller, { state, pageSize, pageToken }: ListRequest): Promise<Page> {
-    return this.coordinator.queries.list(
+    const page = this.coordinator.queries.list(
       state,
       pageSize === 0 ? PAGE : Math.min(pageSize, limits.itemsPerPage),
       pageToken,
     );
+    return new Promise((resolve) => this.coordinator.engine.durability.after(() => resolve(page)));
   }
 
   watch({ signal }: Caller, transaction: string): AsyncIterable<TransactionStatus> {

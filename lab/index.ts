@@ -52,3 +52,4 @@ export type {
   Verdict,
   Workload,
 } from "./workloads/workload.ts";
+export { storageKinds, type StorageKind } from "./simulate/setting.ts";

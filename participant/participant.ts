@@ -91,7 +91,11 @@ export class Participant extends EngineHost {
   /** The number of prepared branches, which wait for their decision. */
   get prepared(): number {
     let count = 0;
-    for (const id of this.engine.liveIds()) if (this.engine.live(id)?.view.state === "in-doubt") count += 1;
+    for (const id of this.engine.liveIds()) {
+      const state = this.engine.live(id)?.view.state;
+      // An embedded resource has applied a commit by the end of the turn that learned of it.
+      if (state === "in-doubt" || (state === "committing" && !this.engine.env.sharesLog)) count += 1;
+    }
     return count;
   }
 

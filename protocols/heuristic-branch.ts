@@ -128,6 +128,16 @@ function reportLater(env: Env, { attempt }: HeuristicBranch): TimerStep {
   return { set: "decision", ...backoff(env.times.decisionMs, env.times.retryCapMs, attempt) };
 }
 
+/**
+ * What a prepared branch asks of its resource after a restart. A branch that an operator ended holds no locks, unless its
+ * commit could not be applied. But an external resource may not have heard of the operator's commit yet.
+ */
+export function restoreEffects(env: Env, { phase, did, damage }: HeuristicBranch, redo: Uint8Array): readonly Effect[] {
+  const adopt = resource({ act: "adopt", redo });
+  if (phase !== "heuristic" || damage !== "") return [adopt];
+  return env.sharesLog || did === "abort" ? [] : [adopt, resource({ act: "commit" })];
+}
+
 /** A branch whose commit could not be applied still holds its locks: this frees them. */
 export function lockReleaseEffects({ damage }: HeuristicBranch): readonly Effect[] {
   return damage === "" ? [] : [resource({ act: "abort" })];

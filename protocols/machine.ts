@@ -104,7 +104,9 @@ export type ResourceResult =
   | { readonly kind: "prepared"; readonly vote: "read-only"; readonly result: Uint8Array }
   | { readonly kind: "prepared"; readonly vote: "no"; readonly reason: AbortReason; readonly detail: string }
   | { readonly kind: "applied"; readonly outcome: "ok" }
-  /** Somebody outside nemcon wrote to a locked row, so nothing of the branch was applied. */
+  /** Only after a prepare with `isOnePhase`: the resource could not commit, and never will. */
+  | { readonly kind: "applied"; readonly outcome: "aborted"; readonly reason: AbortReason; readonly detail: string }
+  /** Somebody outside nemcon wrote to a locked row, or rolled the branch back, so nothing of the branch was applied. */
   | { readonly kind: "applied"; readonly outcome: "damaged"; readonly detail: string };
 
 export type Effect =
@@ -119,9 +121,11 @@ export type ResourceRequest =
    * `work` holds all statements of a one-shot branch; null where they ran before. `holds`: other branches of the
    * transaction may still take locks for their own statements. So this branch keeps its read locks until the decision,
    * and votes yes even if it wrote nothing: a transaction that frees locks before it has all of them is not
-   * serializable (two-phase locking: Eswaran, Gray, Lorie, Traiger 1976).
+   * serializable (two-phase locking: Eswaran, Gray, Lorie, Traiger 1976). `isOnePhase`: no other node relies on a yes,
+   * so an external resource need not make the branch durable before its commit.
    */
-  | { readonly act: "prepare"; readonly work: Uint8Array | null; readonly holds?: true }
+  | { readonly act: "prepare"; readonly work: Uint8Array | null; readonly holds?: true; readonly isOnePhase?: true }
+  /** An external resource may be asked again after a restart, and gives the same answer. */
   | { readonly act: "commit" }
   | { readonly act: "abort" }
   /** After a restart: take the locks of a prepared branch again, from its redo. */
@@ -208,7 +212,8 @@ export type IgnoredMessage =
  * **records first; when every forced record on which this state depends is durable (those of earlier steps and of other
  * transactions in the same log included, protocols §0.1 W1), then sends, timers and effects.**
  * One exception: a request to an embedded resource runs inside the turn, and its result is stepped in the same turn, so
- * that redo, locks and the protocol's record share one forced write.
+ * that redo, locks and the protocol's record share one forced write. An external resource answers in a later turn;
+ * between a `commit` and its result the machine gets no input except `ask`.
  */
 export interface Step<S, R> {
   /** null: the transaction is forgotten. The engine keeps `closed` and deletes its other records. */

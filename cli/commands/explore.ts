@@ -109,6 +109,7 @@ export function define(command: Command, shell: Shell): void {
       "machines: the highest ballot or election that is begun (default: the first of each leader)",
       between(0, LARGEST_BUDGET),
     )
+    .option("--external", "machines: participants have a database server, which answers later")
     .option("--enlisted", "machines: the work was done before the commit, not as part of the prepare")
     .option("--trace <file>", "machines: write the first counterexample to this file, for nemcon check")
     .option("--states <number>", "stop after this many distinct states", between(1, LARGEST_STATES), DEFAULT_STATES)

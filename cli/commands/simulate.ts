@@ -7,10 +7,12 @@ import {
   replay,
   safeRuns,
   simulate,
+  storageKinds,
   type BrokenSchedule,
   type Bug,
   type FaultClass,
   type Protocols,
+  type StorageKind,
   type Tally,
 } from "../../lab/index.ts";
 import { protocols as shipped, type ProtocolName } from "../../protocols/index.ts";
@@ -27,6 +29,7 @@ interface Options {
   readonly schedules: number;
   readonly faults?: FaultClass;
   readonly workload?: "operations" | "money" | "messages";
+  readonly storage?: StorageKind;
   readonly workers?: number;
   readonly bug?: string;
   readonly trace?: string;
@@ -72,6 +75,13 @@ export function define(command: Command, shell: Shell): void {
           "(default: operations; mixed: either)",
       ).choices(["operations", "money", "messages"]),
     )
+    .addOption(
+      new Option(
+        "--storage <kind>",
+        "local: one disk for each node (default); external-databases: participants use database servers that answer late " +
+          "and lose connections; later-journals: rows of coordinators become durable some time after they were written",
+      ).choices(storageKinds),
+    )
     .option("--workers <number>", "threads (default: one for each processor)", positive)
     // Planted bugs are for those who work on nemcon: docs/reference/lab.md has their names, and the published package none.
     .addOption(new Option("--bug <name>").hideHelp())
@@ -105,16 +115,21 @@ function protocolsOf({ protocol }: Options, bug: Bug | null): readonly Protocols
 
 async function run(options: Options, shell: Shell): Promise<void> {
   const { output, signal } = shell;
-  const { seed, schedules, workers, bug = null, trace } = options;
+  const { seed, schedules, workers, bug = null, trace, storage = "local" } = options;
   const planted = bug === null ? null : (await loadBugs()).bugNamed(bug);
   const faults = options.faults ?? planted?.faults ?? "all";
+  if (storage !== "local" && faults === "power-cut") throw usage("--faults power-cut needs --storage local.");
+  if (storage === "external-databases" && options.protocol === "2pc-presumed-commit")
+    throw usage("Participants with an external database refuse 2pc-presumed-commit: name another protocol.");
   const workload = options.workload ?? planted?.workload;
   const started = performance.now();
   const seconds = (): number => (performance.now() - started) / 1000;
-  const protocols = protocolsOf(options, planted);
+  const protocols = protocolsOf(options, planted).filter(
+    (name) => storage !== "external-databases" || name !== "2pc-presumed-commit",
+  );
   const total = protocols.length * schedules;
   const counts = await simulate(
-    protocols.map((protocol) => ({ protocol, seed, schedules, faults, ...(workload && { workload }) })),
+    protocols.map((protocol) => ({ protocol, seed, schedules, faults, storage, ...(workload && { workload }) })),
     {
       bug,
       signal,
@@ -133,7 +148,9 @@ async function run(options: Options, shell: Shell): Promise<void> {
   const first = tallies.flatMap(({ tally }) => tally.broken)[0];
   const shown = first ?? (schedules === 1 && tallies.length === 1 ? onlyOf(tallies, seed) : undefined);
   const replayed =
-    shown === undefined ? null : await replay(shown, { faults, workload: workload ?? null, bug, trace: trace ?? null });
+    shown === undefined
+      ? null
+      : await replay(shown, { faults, storage, workload: workload ?? null, bug, trace: trace ?? null });
   const isWhole = tallies.reduce((sum, { tally }) => sum + tally.schedules, 0) === total;
   const verdict = verdictOf({ broken: first, isWhole, faults, unsafe: unsafeIn(protocols) });
   if (output.json) output.document(documentOf(options, tallies, elapsed, replayed));

@@ -17,6 +17,7 @@ export const machineOptions: readonly (keyof Budgets)[] = [
   "suspicions",
   "timers",
   "enlisted",
+  "external",
 ];
 
 export const LARGEST_PARTICIPANTS = 8;
@@ -45,6 +46,8 @@ export async function machinesOf(protocol: ProtocolName, bug: Bug | null, option
   if (!hasAcceptors && acceptors !== undefined) throw usage(`--acceptors: ${protocol} uses no acceptors.`);
   if (!hasAcceptors && coordinators !== undefined && coordinators > 1)
     throw usage(`--coordinators: only with acceptors can another coordinator finish a transaction.`);
+  if (options.external === true && protocol === "2pc-presumed-commit")
+    throw usage(`--external: participants with an external database refuse ${protocol}.`);
   return bug === null ? withinBudgets(protocol, options) : (await loadBugs()).plantedModel(bug, options);
 }
 

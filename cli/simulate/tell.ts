@@ -6,14 +6,16 @@ import { type Output, counted } from "../output.ts";
 interface Asked {
   readonly faults?: string;
   readonly workload?: string;
+  readonly storage?: string;
   readonly bug?: string;
 }
 
 /** The command that runs a broken schedule again. */
-export function commandFor({ protocol, seed }: BrokenSchedule, { faults, workload, bug }: Asked): string {
+export function commandFor({ protocol, seed }: BrokenSchedule, { faults, workload, storage, bug }: Asked): string {
   const words = ["nemcon", "simulate", "--protocol", protocol, "--seed", String(seed), "--schedules", "1"];
   if (faults !== undefined) words.push("--faults", faults);
   if (workload !== undefined) words.push("--workload", workload);
+  if (storage !== undefined) words.push("--storage", storage);
   if (bug !== undefined) words.push("--bug", bug);
   return words.join(" ");
 }

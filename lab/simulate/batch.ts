@@ -9,6 +9,7 @@ import type { ScheduleViolation } from "./judges.ts";
 import { runSchedule, type RunOptions } from "./run.ts";
 import { drawSchedule } from "./schedule.ts";
 import type { FaultClass, WorkloadKind } from "./scheduled.ts";
+import type { StorageKind } from "./setting.ts";
 
 export interface Batch {
   readonly protocol: Protocols;
@@ -19,6 +20,8 @@ export interface Batch {
   readonly faults?: FaultClass;
   /** Absent: `operations`; in mixed runs, either one. */
   readonly workload?: WorkloadKind;
+  /** Absent: local. */
+  readonly storage?: StorageKind;
 }
 
 export interface BrokenSchedule {

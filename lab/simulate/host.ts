@@ -25,6 +25,7 @@ import {
 } from "../../runtime/engine/index.ts";
 import { Disk, type Tail } from "./disk.ts";
 import { Crash, type CrashPoint, FakeJournal, type JournalHooks } from "./journal.ts";
+import { FakeLaterJournal } from "./later-journal.ts";
 import type { Receiver, SentWatermark } from "./network.ts";
 import type { Probe } from "./probe.ts";
 import { forgottenBy, gatheredBy } from "./remembered.ts";
@@ -53,6 +54,9 @@ export interface Ports {
   readonly observer: Observer;
   readonly network: Network;
 }
+
+/** The longest time until a row of a journal that answers later is durable, in milliseconds. */
+const LATER_MS = 20;
 
 export abstract class Host implements Receiver {
   readonly name: NodeId;
@@ -84,6 +88,8 @@ export abstract class Host implements Receiver {
   /** Its own directory, while it runs on another one. */
   private own: Disk | null = null;
   private journal: FakeJournal;
+  /** In front of `journal`; null: the node's rows are durable at once. */
+  private laterJournal: FakeLaterJournal | null = null;
   /** A real journal and database, used instead of the simulated disk; null: the node has the simulated one. */
   protected readonly store: Store | null;
   /** What the store returned when the process started. */
@@ -165,6 +171,11 @@ export abstract class Host implements Receiver {
     this.pausedUntilMs = 0;
     this.busyUntilMs = 0;
     this.timers = new Set();
+    if (this.role === "coordinator" && this.world.options.storage === "later-journals") {
+      const scheduler = this.schedulerWith(new Set());
+      const soon = (run: () => void): void => void scheduler.after(this.world.random.next() * LATER_MS, run);
+      this.laterJournal = new FakeLaterJournal(this.disk, this.journal, soon);
+    }
     const opened = this.store?.open({
       ...this.resourceHooks,
       clock: this.clock,
@@ -194,7 +205,7 @@ export abstract class Host implements Receiver {
    * none
    */
   forgotten(): string | null {
-    if (!this.isAlive || this.store !== null) return null;
+    if (!this.isAlive || this.store !== null || this.laterJournal?.isIdle === false) return null;
     const { engine, journal } = this;
     return forgottenBy(engine, this.disk, this.isStopped ? [] : [...journal.unwritten, ...gatheredBy(engine)]);
   }
@@ -277,6 +288,12 @@ export abstract class Host implements Receiver {
   /** Whether a node accepted it that could have known better, and none has refused it. */
   get isUnnoticed(): boolean {
     return !this.wasRefused && !this.acceptedBy.isDisjointFrom(this.knowing);
+  }
+
+  /** Whether it runs, and has no transaction. */
+  get isQuiet(): boolean {
+    const isWriting = this.laterJournal?.isIdle === false;
+    return this.isAlive && this.engine.liveCount === 0 && this.engine.queuedCount === 0 && !isWriting;
   }
 
   get isPaused(): boolean {
@@ -382,7 +399,7 @@ export abstract class Host implements Receiver {
 
   private ports(): Ports {
     const { name: node, disk, clock, scheduler, observer, role, world, sequence } = this;
-    const journal = this.opened?.journal ?? this.journal;
+    const journal = this.opened?.journal ?? this.laterJournal ?? this.journal;
     const { trace, randomOf } = world.options;
     const network: Network = { send: (to, envelopes) => this.send(to, envelopes) };
     const ports = { node, incarnation: disk.incarnation, clock, scheduler };
@@ -445,7 +462,7 @@ export abstract class Host implements Receiver {
   }
 
   /** @param timers where armed timers are kept */
-  private schedulerWith(timers: Set<object>): Scheduler {
+  protected schedulerWith(timers: Set<object>): Scheduler {
     const { timeline, turnMs } = this.world;
     const { life } = this;
     const inThisLife = (run: () => void) => () =>

@@ -4,6 +4,7 @@ import { Acceptor } from "../../acceptor/acceptor.ts";
 import { Coordinator } from "../../coordinator/coordinator.ts";
 import { Deliveries } from "../../participant/deliveries.ts";
 import { Participant } from "../../participant/participant.ts";
+import { ExternalResource } from "../../participant/resources/external/resource.ts";
 import type { NodeId, ProtocolName, TransactionId } from "../../protocols/index.ts";
 import type {
   BranchesReport,
@@ -17,6 +18,7 @@ import type {
   NodeHello,
 } from "../../runtime/engine/index.ts";
 import { needsAcceptors } from "./capabilities.ts";
+import { SimulatedDatabase } from "./database.ts";
 import type { DiskImage } from "./disk.ts";
 import { Host, type Ports } from "./host.ts";
 import type { SentWatermark } from "./network.ts";
@@ -176,6 +178,9 @@ abstract class FollowerHost<F extends EngineHost> extends Host {
 export class ParticipantHost extends FollowerHost<Participant> {
   readonly role = "participant";
   resource: FakeResource = this.makeResource();
+  /** Its database server, which outlives its processes; null: its resource is embedded. */
+  database: SimulatedDatabase | null = null;
+  private external: ExternalResource | null = null;
   private watched: WatchedResource | null = null;
   private reading: Deliveries | null = null;
 
@@ -210,6 +215,10 @@ export class ParticipantHost extends FollowerHost<Participant> {
     return this.watched?.idleSinceMs(id) ?? null;
   }
 
+  override get isQuiet(): boolean {
+    return super.isQuiet && (this.external === null || this.external.branchCount + this.lockCount === 0);
+  }
+
   /** How many locks its branches hold. */
   get lockCount(): number {
     return this.opened?.resource?.lockCount ?? this.resource.lockCount;
@@ -226,7 +235,7 @@ export class ParticipantHost extends FollowerHost<Participant> {
   }
 
   protected make(options: EngineHostOptions): Participant {
-    this.resource = this.makeResource(options.clock);
+    if (this.database === null) this.resource = this.makeResource(options.clock);
     const tables = () => this.disk.image.tables;
     this.reading = new Deliveries({
       clock: options.clock,
@@ -234,12 +243,26 @@ export class ParticipantHost extends FollowerHost<Participant> {
       tables: consumersIn(tables),
       topics: storedTopics(tables),
     });
-    const { lockWaitMs } = this.world.options;
+    const { lockWaitMs, storage } = this.world.options;
+    const resource = storage === "external-databases" ? this.connect() : (this.opened?.resource ?? this.resource);
     const times = { clock: options.clock, lockWaitMs, heldUpUntilMs: () => this.heldUpUntilMs };
-    this.watched = new WatchedResource(this.opened?.resource ?? this.resource, times, (what) =>
+    this.watched = new WatchedResource(resource, times, (what) =>
       this.tell((probe) => probe.violated?.("progress", `${this.name}: ${what}`)),
     );
     return new Participant({ ...options, lockWaitMs, resource: this.watched });
+  }
+
+  private connect(): ExternalResource {
+    const { random, options } = this.world;
+    const loses = (): boolean => this.world.losesDatabase();
+    this.database ??= new SimulatedDatabase({ store: this.resource, random, lockWaitMs: options.lockWaitMs, loses });
+    const scheduler = this.schedulerWith(new Set());
+    this.external = new ExternalResource({
+      database: this.database.connect(scheduler),
+      scheduler,
+      onOutsideWrite: (id, detail) => this.tell((probe) => probe.alarm?.(this.name, id, "outside-write", detail)),
+    });
+    return this.external;
   }
 
   private makeResource(clock?: Clock): FakeResource {

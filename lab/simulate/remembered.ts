@@ -19,6 +19,8 @@ const passing: Readonly<Record<string, ReadonlySet<string>>> = {
     "options",
     "wheel",
     "waits",
+    "later",
+    "durability",
     "retention",
     // The order of transactions that wait for locks; a restart ends all waits.
     "begins",

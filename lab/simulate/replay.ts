@@ -10,6 +10,7 @@ import type { ScheduleViolation } from "./judges.ts";
 import { type RunOptions, runSchedule } from "./run.ts";
 import { drawSchedule } from "./schedule.ts";
 import type { FaultClass, WorkloadKind } from "./scheduled.ts";
+import type { StorageKind } from "./setting.ts";
 import { shrink } from "./shrink.ts";
 import { describeSchedule } from "./story.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
@@ -18,6 +19,8 @@ export interface ReplayOptions {
   readonly faults: FaultClass;
   /** null: the workload that the seed gives. */
   readonly workload: WorkloadKind | null;
+  /** Default: local. */
+  readonly storage?: StorageKind;
   /** The name of a planted bug; null: none. */
   readonly bug: string | null;
   /** The file for the trace; null: none is written. */
@@ -37,10 +40,10 @@ export interface Replayed {
 /** @param broken if it lists no violation, the schedule is run without being shrunk */
 export async function replay(
   { protocol, seed, violations: [first] }: BrokenSchedule,
-  { faults, workload, bug, trace: file }: ReplayOptions,
+  { faults, workload, storage = "local", bug, trace: file }: ReplayOptions,
 ): Promise<Replayed> {
   const again = async (planted: RunOptions): Promise<Replayed> => {
-    const drawn = drawSchedule(protocol, seed, { faults, ...(workload === null ? {} : { workload }) });
+    const drawn = drawSchedule(protocol, seed, { faults, storage, ...(workload === null ? {} : { workload }) });
     const shrunk = first === undefined ? null : await shrink(drawn, first.rule, planted);
     const schedule = shrunk?.schedule ?? drawn;
     const events: TraceEvent[] = [];

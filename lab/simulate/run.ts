@@ -131,6 +131,7 @@ class Run {
     this.money = isMoney ? new MoneyRules((what) => this.judges.violated("money", what)) : null;
     this.world = new World(
       {
+        storage: setup.storage ?? "local",
         protocol: setup.defaultProtocol,
         participants,
         coordinators,
@@ -166,6 +167,11 @@ class Run {
     const links = randomFor(hashOf(`${seed} links`));
     this.world.noticeMs = () => (noticeMs === 0 || links.chance(0.5) ? 0 : links.next() ** 2 * noticeMs);
     this.world.network.isLostInFlight = () => links.chance(0.5);
+    this.world.losesDatabase = () => {
+      const isLost = !this.over && links.chance(schedule.network.lossRate / 2);
+      if (isLost) this.judges.excuse();
+      return isLost;
+    };
     this.judges.watch(this.world);
     const report = (rule: RuleName, what: string): void => this.judges.violated(rule, what);
     this.world.probes.push(
@@ -259,6 +265,9 @@ class Run {
     const { world, judges } = this;
     const id = this.begun[of] ?? null;
     if (this.over || world.timeline.nowMs > untilMs) return;
+    // A database that has committed can't follow an operator's abort: the participant raises an alarm instead.
+    if (id !== null && world.participants.some((host) => host.name === node && host.database?.marks.has(id) === true))
+      return;
     if (id === null || !endByHand(world, world.host(node), id, did))
       world.timeline.after(LOOKS_MS, () => this.act(node, of, did, untilMs));
     else judges.excuse(id);

@@ -21,7 +21,8 @@ import type {
   NetworkConditions,
   WorkloadKind,
 } from "./scheduled.ts";
-import { C } from "./setting.ts";
+import { C, type StorageKind } from "./setting.ts";
+import { withStorage } from "./storage.ts";
 import { drawUpkeep } from "./upkeep.ts";
 import { drawTransfer } from "./transfers.ts";
 import { withWorkers } from "./planned-workers.ts";
@@ -50,11 +51,15 @@ const CLEAR: NetworkConditions = { lossRate: 0, copyRate: 0, slowRate: 0, slowMs
 export function drawSchedule(
   protocol: Protocols,
   seed: number,
-  { faults, workload }: { readonly faults?: FaultClass; readonly workload?: WorkloadKind } = {},
+  {
+    faults,
+    workload,
+    storage = "local",
+  }: { readonly faults?: FaultClass; readonly workload?: WorkloadKind; readonly storage?: StorageKind } = {},
 ): Schedule {
   if (faults === "power-cut") return new Draw(protocol, seed, true).powerCut();
   const holds = namesIn(protocol).every((name) => capabilitiesOf(name).asynchronous) ? "all" : "crashes";
-  return new Draw(protocol, seed, (faults ?? holds) === "all").schedule(workload);
+  return withStorage(new Draw(protocol, seed, (faults ?? holds) === "all").schedule(workload), storage);
 }
 
 class Draw {

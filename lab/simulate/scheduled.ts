@@ -8,10 +8,12 @@ import type { ByHandAct } from "./by-hand.ts";
 import type { Protocols } from "./capabilities.ts";
 import type { Manner } from "./dialogue.ts";
 import type { Fault } from "./faults.ts";
-import type { SimulatedWork } from "./setting.ts";
+import type { SimulatedWork, StorageKind } from "./setting.ts";
 
 /** The simulated cluster. Times are in milliseconds. */
 export interface Setup {
+  /** Default: local. */
+  readonly storage?: StorageKind;
   readonly participants: number;
   readonly coordinators: number;
   readonly acceptors: number;

@@ -71,7 +71,15 @@ export interface Store {
   readonly starts: readonly IncarnationStart[];
 }
 
+/**
+ * local: each node has one disk for journal and data. external-databases: participants keep their data in a database
+ * server (database.ts). later-journals: the journals of coordinators answer later (later-journal.ts).
+ */
+export const storageKinds = ["local", "external-databases", "later-journals"] as const;
+export type StorageKind = (typeof storageKinds)[number];
+
 export interface WorldOptions {
+  readonly storage: StorageKind;
   /** The nodes' names by role; absent: C, C2 …, P1 …, A1 …. */
   readonly names?: Readonly<Record<"coordinators" | "participants" | "acceptors", readonly NodeId[]>>;
   /** The storage of a node; null or absent: the simulated disk and resource. */
@@ -176,6 +184,7 @@ export interface SimulatedSurroundings {
     sendControl(from: NodeId, to: NodeId, deliver: (receiver: Receiver) => void): void;
   };
   readonly turnMs: () => number;
+  readonly losesDatabase: () => boolean;
   /** One group with all acceptors except the spare ones; empty: there are no acceptors. */
   readonly groups: readonly AcceptorGroup[];
   isUp(a: NodeId, b: NodeId): boolean;

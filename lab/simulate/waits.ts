@@ -5,7 +5,7 @@
  */
 
 import type { ResourceRequest, ResourceResult, TransactionId } from "../../protocols/index.ts";
-import type { Clock, Resource, ResourceAnswer, ResourceCall } from "../../runtime/engine/index.ts";
+import type { Clock, Later, Resource, ResourceAnswer, ResourceCall, ResourceHost } from "../../runtime/engine/index.ts";
 
 interface Wait {
   readonly transaction: TransactionId;
@@ -57,7 +57,7 @@ export class WatchedResource implements Resource {
     return this.inner.confirm?.(transactions) ?? new Map();
   }
 
-  apply(calls: readonly ResourceCall[]): readonly (ResourceResult | null)[] {
+  apply(calls: readonly ResourceCall[]): readonly (ResourceResult | Later | null)[] {
     for (const { transaction } of calls) this.ending.push(transaction);
     return this.inner.apply(calls);
   }
@@ -69,6 +69,14 @@ export class WatchedResource implements Resource {
 
   hasReleased(): boolean {
     return this.inner.hasReleased();
+  }
+
+  attach(host: ResourceHost): void {
+    this.inner.attach?.(host);
+  }
+
+  send(): void {
+    this.inner.send?.();
   }
 
   restored(): void {
@@ -96,6 +104,7 @@ export class WatchedResource implements Resource {
       const sinceMs = before?.sinceMs ?? this.times.clock.nowMs();
       this.waits.set(request, { transaction, sinceMs, by: new Set(answer.by), freeMs: null });
     }
+    if (answer?.kind === "later") this.workedMs.delete(transaction);
     if (answer?.kind === "worked") this.workedMs.set(transaction, this.times.clock.nowMs());
     if (answer?.kind === "prepared" && answer.vote !== "yes") this.over(transaction);
   }

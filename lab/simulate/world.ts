@@ -72,6 +72,8 @@ export class World implements SimulatedSurroundings {
   turnMs: () => number = () => 0;
   /** How long a node takes to notice that a link has ended, in milliseconds. Called for each end of the link. */
   noticeMs: () => number = () => 0;
+  /** Whether a connection to an external database ends now. Called for each request and each answer. */
+  losesDatabase: () => boolean = () => false;
   private readonly hosts = new Map<NodeId, Host>();
   private readonly suspects = new Set<string>();
   /** Interactive transactions whose client has asked for the commit. */
@@ -85,6 +87,7 @@ export class World implements SimulatedSurroundings {
 
   constructor(options: Partial<WorldOptions>, probes: Probe[] = [], planted: PlantedInPorts = {}) {
     this.options = {
+      storage: "local",
       protocol: "2pc",
       participants: 2,
       coordinators: 1,
@@ -101,6 +104,8 @@ export class World implements SimulatedSurroundings {
       ...options,
     };
     this.random = this.options.random;
+    // External databases answer by promises.
+    if (this.options.storage === "external-databases") this.timeline.promises += 1;
     this.probes = [...probes, { crashed: (node) => this.hungUp(node) }];
     this.planted = planted;
     this.network = new FakeNetwork(this.timeline, this.hosts, this.probes, this.options.latencyMs);
@@ -402,9 +407,7 @@ export class World implements SimulatedSurroundings {
 
   /** Whether no transaction is running anywhere. */
   get isQuiet(): boolean {
-    return [...this.hosts.values()].every(
-      (host) => host.isGone || (host.isAlive && host.engine.liveCount === 0 && host.engine.queuedCount === 0),
-    );
+    return [...this.hosts.values()].every((host) => host.isGone || host.isQuiet);
   }
 
   note(text: string): void {

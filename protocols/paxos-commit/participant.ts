@@ -18,7 +18,13 @@ import {
   resource,
   tombstone,
 } from "../branch.ts";
-import { heuristicAlarm, closeAcknowledgedBranch, onOperator, reportedAgain } from "../heuristic-branch.ts";
+import {
+  heuristicAlarm,
+  closeAcknowledgedBranch,
+  onOperator,
+  reportedAgain,
+  restoreEffects,
+} from "../heuristic-branch.ts";
 import type { Effect, Env, Input, Machine, ResourceResult } from "../machine.ts";
 import { unreachable } from "../machine.ts";
 import type { Message } from "../message.ts";
@@ -197,7 +203,7 @@ function onResource(env: Env, state: State, result: ResourceResult): Participant
     case "applied":
       if (state.phase !== "committing" && state.phase !== "heuristic")
         return { state, ignored: "late-resource-result" };
-      if (result.outcome === "damaged") return onDamaged(state, result.detail);
+      if (result.outcome !== "ok") return onDamaged(state, result.detail);
       return state.phase === "committing" ? committed(state) : { state };
     default:
       return unreachable(result);
@@ -302,9 +308,7 @@ function restore(env: Env, id: TransactionId, records: readonly ParticipantRecor
     attempt: -1,
   };
   for (const record of records) state = replayed(state, record);
-  // A branch that an operator ended holds no locks, unless its commit could not be applied.
-  const isFree = state.phase === "heuristic" && state.damage === "";
-  const locks = redo === null || isFree ? [] : [resource({ act: "adopt", redo })];
+  const locks = redo === null ? [] : restoreEffects(env, state, redo);
   if (!isInDoubt(state)) {
     const alarm: Effect =
       state.phase === "damaged"

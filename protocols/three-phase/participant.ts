@@ -26,6 +26,7 @@ import {
   onOperator,
   reportedAgain,
   reportOf,
+  restoreEffects,
 } from "../heuristic-branch.ts";
 import type { Effect, Env, Input, Machine, ResourceResult } from "../machine.ts";
 import { unreachable } from "../machine.ts";
@@ -364,8 +365,7 @@ function restore(env: Env, rules: Rules, id: TransactionId, records: readonly Pa
     const told = records.find((record) => record.kind === "told")?.decision ?? null;
     const ended: State = { ...endedByHand({ ...state, doubt, damage }, byHand.did, byHand.reason), told };
     const step = told === null ? onHeuristicTimeout(env, rules, ended) : reportedAgain(env, ended, told);
-    // The branch holds no locks, unless its commit could not be applied.
-    return { ...step, effects: [...(damage === "" ? [] : adopt), heuristicAlarm(ended)] };
+    return { ...step, effects: [...(writes ? restoreEffects(env, ended, redo) : []), heuristicAlarm(ended)] };
   }
   const known = records.find((record) => record.kind === "decided");
   if (known === undefined && damage === "") {

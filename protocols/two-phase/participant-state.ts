@@ -43,6 +43,8 @@ const CANCEL_IDLE = [{ cancel: "idle" }] as const;
  * @param work executed before the prepare: all work of a one-shot branch, or the last item of the initiator; null: none
  */
 export function toResource(state: State, work: Uint8Array | null, holds = false): ParticipantStep {
+  if (state.onePhase)
+    return { state, timers: CANCEL_IDLE, effects: [resource({ act: "prepare", work, isOnePhase: true })] };
   return {
     state,
     timers: CANCEL_IDLE,

@@ -30,7 +30,14 @@ import type { AbortReason, NodeId, TransactionId } from "../transaction.ts";
 import { onPeerReply, onPeerRequest, requestsToPeers, participantsForTombstone } from "./cooperation.ts";
 import { reportText } from "../heuristic.ts";
 import { sharedFor } from "../shared.ts";
-import { heuristicAlarm, closeAcknowledgedBranch, onForced, onOperator, reportedAgain } from "../heuristic-branch.ts";
+import {
+  heuristicAlarm,
+  closeAcknowledgedBranch,
+  onForced,
+  onOperator,
+  reportedAgain,
+  restoreEffects,
+} from "../heuristic-branch.ts";
 import { stepWithoutState } from "./participant-without-state.ts";
 import { onTold } from "./participant-heuristic.ts";
 import {
@@ -281,6 +288,8 @@ function onResource(rules: Presumption, env: Env, state: State, result: Resource
     case "prepared":
       return state.phase === "preparing" ? onPrepared(env, state, result) : { state, ignored: "late-resource-result" };
     case "applied":
+      if (state.onePhase && result.outcome === "aborted")
+        return abortOnePhase(state.coordinator, result.reason, result.detail, true);
       if (state.phase === "committing")
         return result.outcome === "ok" ? onApplied(rules, state) : onDamaged(state, result.detail);
       return state.phase === "heuristic" ? onForced(state, result) : { state, ignored: "late-resource-result" };
@@ -293,11 +302,6 @@ function onPrepared(env: Env, state: State, result: ResourceResult & { kind: "pr
   const { coordinator, participants, token, onePhase, neverRestarted } = state;
   switch (result.vote) {
     case "yes": {
-      if (onePhase)
-        return {
-          state: { ...state, phase: "committing", result: result.result },
-          effects: COMMIT,
-        };
       const record = {
         kind: "prepare",
         coordinator,
@@ -307,6 +311,14 @@ function onPrepared(env: Env, state: State, result: ResourceResult & { kind: "pr
         result: result.result,
       } as const;
       const prepared = { record, force: true };
+      // An external resource commits outside the journal. Without a record before that, a crash would leave a commit
+      // that this node takes for an abort (§A.15). The record of a one-phase commit names no participants.
+      if (onePhase)
+        return {
+          state: { ...state, phase: "committing", result: result.result },
+          records: env.sharesLog ? undefined : [prepared],
+          effects: COMMIT,
+        };
       return {
         state: { ...state, phase: "prepared", result: result.result, lastAnswer: null },
         records: neverRestarted ? [prepared] : [prepared, { record: { kind: "prepared-after-restart" }, force: true }],
@@ -423,8 +435,10 @@ function restore(env: Env, id: TransactionId, records: readonly ParticipantRecor
     attempt: -1,
   };
   for (const record of records) state = replayed(state, record);
-  // A branch that an operator ended holds no locks, unless its commit could not be applied.
-  const locks = state.phase === "heuristic" && state.damage === "" ? [] : [resource({ act: "adopt", redo })];
+  const locks = restoreEffects(env, state, redo);
+  // A one-phase commit: only the resource knows whether it has happened.
+  if (participants.length === 0 && !env.sharesLog)
+    return { state: { ...state, phase: "committing", onePhase: true }, effects: [...locks, ...COMMIT] };
   if (isInDoubt(state)) {
     const asking = inquire(env, state);
     return { ...asking, effects: state.phase === "heuristic" ? [...locks, heuristicAlarm(state)] : locks };

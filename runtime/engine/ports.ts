@@ -102,6 +102,20 @@ export interface Journal {
   readonly shortage: Shortage | null;
   /** The row where the size of the newest rows first exceeds `bytes`; `firstSequence` if all are smaller. */
   sequenceForBytes(bytes: number): number;
+  /** Absent: a row is durable when `transact` or `flush` returns, as in a local file. */
+  readonly later?: LaterJournal | undefined;
+}
+
+/**
+ * A coordinator's journal on other machines. `transact` and `flush` return at once, and rows become durable in the order
+ * in which they were written. The engine goes on with the next turn, and holds back what each turn sends and answers.
+ * The journal never gives up a row: it repeats the write, or ends the process.
+ */
+export interface LaterJournal {
+  readonly writtenSequence: number;
+  readonly durableSequence: number;
+  /** `listener` is called outside of any turn, each time that `durableSequence` has grown. */
+  onDurable(listener: () => void): void;
 }
 
 /** A message between two nodes, with what the receiver's engine needs to handle it. */
@@ -141,9 +155,27 @@ export interface Blocked {
   readonly isBrief: boolean;
 }
 
-export type ResourceAnswer = ResourceResult | Blocked;
+/** The resource has to ask another process. The engine repeats the call in a turn after `ResourceHost.ready`. */
+export interface Later {
+  readonly kind: "later";
+}
 
-/** An embedded resource: all calls are synchronous and happen inside the turn (protocols §0.1). */
+export type ResourceAnswer = ResourceResult | Blocked | Later;
+
+/** What a resource that answers later can use of its engine. */
+export interface ResourceHost {
+  /** The call of this branch that was answered with `Later` has a result now. */
+  ready(transaction: TransactionId): void;
+  /** Whether the journal says that the branch has committed. It says so until the id is closed. */
+  hasCommitted(transaction: TransactionId): boolean;
+  /** The branches that a restart may ask for again. */
+  openIds(): readonly TransactionId[];
+}
+
+/**
+ * All calls are synchronous and happen inside the turn (protocols §0.1). An embedded resource answers them at once. An
+ * external one, such as a database server, answers `Later` and sends its requests in `send` (protocols §A.15).
+ */
 export interface Resource {
   /** true: its redo is in the journal itself, as for an embedded resource. A database server has its own log. */
   readonly sharesLog: boolean;
@@ -160,13 +192,17 @@ export interface Resource {
    */
   confirm?(transactions: readonly TransactionId[]): ReadonlyMap<TransactionId, ResourceResult>;
   /** Runs `commit` and `abort` inside the journal transaction. A commit returns `applied`, an abort null. */
-  apply(calls: readonly ResourceCall[]): readonly (ResourceResult | null)[];
+  apply(calls: readonly ResourceCall[]): readonly (ResourceResult | Later | null)[];
   /** Called when the transaction that `apply` ran in is durable: locks of the applied branches are released. */
   applied(): void;
   /** Whether locks were released since the last call. If so, requests that wait for locks are tried again. */
   hasReleased(): boolean;
   /** Called after a restart, when all `adopt` calls were made. Throws if the resource can't serve. */
   restored(): void;
+  /** Called once, before all other calls. */
+  attach?(host: ResourceHost): void;
+  /** Called at the end of each turn, when its records are durable: requests may leave the process, like messages. */
+  send?(): void;
 }
 
 /** Receives events of the engine. Optional methods that are absent cost nothing. */

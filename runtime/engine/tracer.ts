@@ -60,16 +60,19 @@ export class Tracer {
 
   /** Wraps a journal, to write to the trace when rows are durable. */
   journal(inner: Journal): Journal {
+    const { later } = inner;
+    later?.onDurable(() => this.event({ kind: "durable", sequence: later.durableSequence }));
     return {
+      later,
       transact: (inside) => {
         const sequence = inner.transact(inside);
-        this.event({ kind: "durable", sequence });
+        if (later === undefined) this.event({ kind: "durable", sequence });
         return sequence;
       },
       append: (entries) => inner.append(entries),
       flush: () => {
         inner.flush();
-        this.event({ kind: "durable", sequence: inner.size.nextSequence - 1 });
+        if (later === undefined) this.event({ kind: "durable", sequence: inner.size.nextSequence - 1 });
       },
       get size() {
         return inner.size;

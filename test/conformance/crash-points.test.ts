@@ -7,7 +7,7 @@ import type { ProtocolName } from "../../protocols/index.ts";
 import type { Tail } from "../../lab/simulate/disk.ts";
 import { Judges } from "../../lab/simulate/judges.ts";
 import type { CrashPoint } from "../../lab/simulate/journal.ts";
-import { C } from "../../lab/simulate/setting.ts";
+import { C, type StorageKind } from "../../lab/simulate/setting.ts";
 import { World } from "../../lab/simulate/world.ts";
 import { type Capabilities, capabilitiesOf, names } from "../../lab/simulate/capabilities.ts";
 import { inCi } from "../support/counts.ts";
@@ -77,11 +77,30 @@ interface Outcome {
   readonly crashed: boolean;
 }
 
-async function outcome(protocol: ProtocolName, begin: Begin, crash: (world: World) => Promise<void>): Promise<Outcome> {
+interface Kind {
+  readonly protocol: ProtocolName;
+  readonly storage: StorageKind;
+}
+
+const kinds: readonly Kind[] = [
+  ...names.map((protocol): Kind => ({ protocol, storage: "local" })),
+  { protocol: "2pc", storage: "external-databases" },
+  { protocol: "2pc", storage: "later-journals" },
+  ...(inCi ? (["3pc", "paxos-commit"] as const) : []).map((protocol): Kind => ({
+    protocol,
+    storage: "external-databases",
+  })),
+];
+
+async function outcome(
+  { protocol, storage }: Kind,
+  begin: Begin,
+  crash: (world: World) => Promise<void>,
+): Promise<Outcome> {
   let crashed = false;
   const judges = new Judges();
   const more = capabilitiesOf(protocol).acceptors ? { acceptors: 3, coordinators: 2 } : {};
-  const world = new World({ protocol, ...more }, [judges, { crashed: () => (crashed = true) }]);
+  const world = new World({ protocol, storage, ...more }, [judges, { crashed: () => (crashed = true) }]);
   judges.watch(world);
   world.startAll();
   await world.run(20);
@@ -98,8 +117,8 @@ async function outcome(protocol: ProtocolName, begin: Begin, crash: (world: Worl
   return { faults: judges.violations.map(({ rule, what }) => `${rule}: ${what}`), crashed };
 }
 
-describe.each(names)("%s", (protocol) => {
-  const can = capabilitiesOf(protocol);
+describe.each(kinds)("$protocol, $storage", (kind) => {
+  const can = capabilitiesOf(kind.protocol);
   const mortal = can.acceptors ? [...nodes, ...acceptors] : nodes;
   const possible = cases.filter(({ needs }) => needs.every((need) => can[need]));
 
@@ -109,7 +128,7 @@ describe.each(names)("%s", (protocol) => {
       for (let skip = 0; skip < WRITES; skip += 1)
         for (const when of ["before", "torn", "after"] satisfies CrashPoint["when"][])
           for (const tail of tails) {
-            const { faults, crashed } = await outcome(protocol, begin, (world) => {
+            const { faults, crashed } = await outcome(kind, begin, (world) => {
               world.host(node).planned = { when, tail, skip };
               return Promise.resolve();
             });
@@ -123,7 +142,7 @@ describe.each(names)("%s", (protocol) => {
     for (const node of mortal)
       for (let afterMs = 0; afterMs <= LAST_MS; afterMs += inCi ? 1 : 17)
         for (const tail of tails) {
-          const { faults } = await outcome(protocol, begin, async (world) => {
+          const { faults } = await outcome(kind, begin, async (world) => {
             await world.run(afterMs);
             world.host(node).crash(tail);
           });

@@ -9,6 +9,7 @@ import { Trace } from "../../lab/simulate/trace.ts";
 import { runSchedule } from "../../lab/simulate/run.ts";
 import { drawSchedule } from "../../lab/simulate/schedule.ts";
 import type { WorkloadKind } from "../../lab/simulate/scheduled.ts";
+import type { StorageKind } from "../../lab/simulate/setting.ts";
 import { inCi } from "../support/counts.ts";
 
 const { SEED, SEEDS } = process.env;
@@ -25,19 +26,34 @@ test.each([...names, "mixed"] as const)(
 const transfers = Math.ceil(count / 5);
 test.each(names)(
   `%s, money: the rules hold on seeds ${first} to ${first + transfers - 1}`,
-  async (protocol) => expect(await broken(protocol, transfers, "money")).toBe(""),
+  async (protocol) => expect(await broken(protocol, transfers, { workload: "money" })).toBe(""),
+  600_000,
+);
+
+const later = Math.ceil(count / 20);
+test.each(
+  (["2pc", "3pc", "paxos-commit", "mixed"] as const).flatMap((protocol) =>
+    (["external-databases", "later-journals"] as const).map((storage) => [protocol, storage] as const),
+  ),
+)(
+  `%s, %s: the rules hold on seeds ${first} to ${first + later - 1}`,
+  async (protocol, storage) => expect(await broken(protocol, later, { storage })).toBe(""),
   600_000,
 );
 
 /** @returns the first schedule that breaks a rule, in words and as a trace; "": none does */
-async function broken(protocol: Protocols, schedules: number, workload?: WorkloadKind): Promise<string> {
-  const draw = (seed: number) => drawSchedule(protocol, seed, workload && { workload });
+async function broken(
+  protocol: Protocols,
+  schedules: number,
+  kind: { readonly workload?: WorkloadKind; readonly storage?: StorageKind } = {},
+): Promise<string> {
+  const draw = (seed: number) => drawSchedule(protocol, seed, kind);
   for (let seed = first; seed < first + schedules; seed += 1) {
     const { violations } = await runSchedule(draw(seed));
     if (violations.length === 0) continue;
     const trace = new Trace();
     await runSchedule(draw(seed), { probes: [trace] });
-    const name = workload === undefined ? protocol : `"${protocol}, ${workload}"`;
+    const name = `"${[protocol, ...Object.values(kind)].join(", ")}"`;
     const again = `SEED=${seed} npx vitest run test/conformance/random.test.ts -t ${name}`;
     return `${violations.map(({ rule, what }) => `${rule}: ${what}`).join("\n")}\n\nAgain: ${again}\n\n${trace.text}`;
   }

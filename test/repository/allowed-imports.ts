@@ -140,6 +140,8 @@ function forbidden(file: string, target: string): string[] {
     return [];
   // What any resource does with nemcon's own tables, also a simulated one, and who reads messages in them.
   if (from === "lab" && ["participant/tables/index.ts", "participant/deliveries.ts"].includes(target)) return [];
+  // What any external database is behind, also a simulated one.
+  if (from === "lab" && target === "participant/resources/external/resource.ts") return [];
   // A coordinator's service from afar, without what the library makes of it.
   if (from === "cli" && ["client/coordinator.ts", "client/any-coordinator.ts"].includes(target)) return [];
   const entry = from === "lab" && roles.includes(to) ? `${to}.ts` : "index.ts";

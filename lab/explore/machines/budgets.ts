@@ -20,6 +20,8 @@ export interface Budgets {
   readonly timers?: Budget;
   /** The participants did the work before the commit. */
   readonly enlisted?: true;
+  /** The participants have external databases. */
+  readonly external?: true;
 }
 
 /**
@@ -33,7 +35,7 @@ export const COUNTED_TIMERS = 2;
  * @throws NemconError USAGE
  */
 export function withinBudgets(protocol: ProtocolName, budgets: Budgets, changes: Partial<Model> = {}): Model {
-  const { participants, acceptors, coordinators, rounds, enlisted } = budgets;
+  const { participants, acceptors, coordinators, rounds, enlisted, external } = budgets;
   return modelOf(protocol, {
     ...changes,
     ...(participants !== undefined && { participants }),
@@ -41,6 +43,7 @@ export function withinBudgets(protocol: ProtocolName, budgets: Budgets, changes:
     ...(coordinators !== undefined && { coordinators }),
     ...(rounds !== undefined && { rounds }),
     ...(enlisted === true && { oneShot: false }),
+    ...(external === true && { isExternal: true }),
     faults: faultsOf(budgets),
   });
 }

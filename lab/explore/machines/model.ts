@@ -40,6 +40,8 @@ export interface Model {
   readonly faults: FaultBudgets;
   /** true: the request to prepare contains the work. false: the work was done before, under branch tokens. */
   readonly oneShot: boolean;
+  /** Participants have an external database, which answers later and commits outside the journal. */
+  readonly isExternal: boolean;
   /** The possible votes of the participants. How each one votes is part of the initial state, in every combination. */
   readonly votes: readonly Vote[];
 }
@@ -72,6 +74,7 @@ export function modelOf(protocol: ProtocolName, changes: Partial<Model> = {}): M
     rounds: roundsOf(machines, changes.participants ?? 2),
     faults: noFaults,
     oneShot: machines.oneShot,
+    isExternal: false,
     votes: machines.readOnlyVotes ? ["yes", "no", "read-only"] : ["yes", "no"],
     ...changes,
   };

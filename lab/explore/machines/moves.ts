@@ -2,11 +2,12 @@
 
 import type { Input, Timer } from "../../../protocols/index.ts";
 import { envOf } from "../../simulate/setting.ts";
+import { commitResult, emptyDatabase } from "./database.ts";
 import { descriptorOf, FIRST, ID, groupOf, isTimed, nodesOf, type Model, type Node, type Vote } from "./model.ts";
 import { Letters, roundOf } from "./network.ts";
 import { normal, Register, textOf, type Counters } from "./normal.ts";
-import { crashed, siteOf, written, type SiteFacts, type Site } from "./site.ts";
-import { noted, restarted, turn, type Nature, type ExploredTurn, type Watch } from "./turn.ts";
+import { crashed, siteOf, withBranch, written, type SiteFacts, type Site } from "./site.ts";
+import { noted, restarted, resultOf, turn, type Nature, type ExploredTurn, type Watch } from "./turn.ts";
 
 type AnyStep = Parameters<Watch>[0];
 
@@ -97,7 +98,8 @@ export class Moves {
   /** @returns the number of the node's state before anything has happened */
   first(node: number, vote: Vote): number {
     const isBranch = this.role(node) === "participant";
-    const site = siteOf(node, isBranch ? "working" : null, vote);
+    const database = isBranch && this.model.isExternal ? emptyDatabase : null;
+    const site = { ...siteOf(node, isBranch ? "working" : null, vote), database };
     if (this.model.oneShot || !isBranch) return this.siteNumber(site);
     return this.siteNumber(this.turn(site, this.workFor()).site);
   }
@@ -110,7 +112,7 @@ export class Moves {
     return moves;
   }
 
-  /** @returns null if the result is above the highest round */
+  /** @returns null if the result is above the highest round, or if the message has to wait */
   deliver(number: number, letter: number, isLate: boolean): MoveResult | null {
     const row = (this.delivered[number] ??= []);
     const key = letter * 2 + (isLate ? 1 : 0);
@@ -119,7 +121,7 @@ export class Moves {
     const site = this.sites.at(number);
     const { from, body } = this.letters.at(letter);
     const input: Input = { kind: "message", from: this.name(from), body, expired: isLate };
-    const result = this.resultOf(site, this.turn(site, input));
+    const result = isCommitting(site) ? null : this.resultOf(site, this.turn(site, input));
     row[key] = result;
     return result;
   }
@@ -195,16 +197,37 @@ export class Moves {
       );
       return moves;
     }
-    for (const timer of site.timers) add(`${name}: ${timer} timer`, this.fired(site, timer), { costs: "timer" });
-    if (this.role(site.node) === "coordinator") this.coordinatorMoves(site, on, add);
-    else this.followerMoves(site, on, add);
-    for (const about of this.nodes) this.suspicions(site, about, on, add);
+    this.databaseMoves(site, on, add);
+    if (!isCommitting(site)) {
+      for (const timer of site.timers) add(`${name}: ${timer} timer`, this.fired(site, timer), { costs: "timer" });
+      if (this.role(site.node) === "coordinator") this.coordinatorMoves(site, on, add);
+      else this.followerMoves(site, on, add);
+      for (const about of this.nodes) this.suspicions(site, about, on, add);
+    }
     if (this.role(site.node) !== "coordinator" || site.isBegun || name !== FIRST)
       for (let kept = site.tail.length; kept >= 0; kept -= 1) {
         const tail = site.tail.length === 0 ? "" : `, of ${site.tail.length} unforced entries ${kept} stay`;
         add(`${name} crashes${tail}`, this.still(crashed(site, kept)), { costs: "crash" });
       }
     return moves;
+  }
+
+  private databaseMoves(site: Site, on: On, add: Add): void {
+    const { database, vote } = site;
+    if (database === null || database.request === null) return;
+    const name = `the database of ${this.name(site.node)}`;
+    const result = isCommitting(site) ? commitResult(database) : resultOf({ act: "prepare", work: null }, vote);
+    if (result === null) {
+      const facts = withBranch(site.facts, "committed");
+      add(`${name} commits`, this.still({ ...site, facts, database: { ...database, branch: "committed" } }));
+      return;
+    }
+    const isYes = result.kind === "prepared" && result.vote === "yes";
+    const branch = !isYes ? database.branch : database.isOnePhase ? "open" : "prepared";
+    add(
+      `${name} answers`,
+      on({ kind: "resource", result }, { ...site, database: { ...database, branch, request: null } }),
+    );
   }
 
   private fired(site: Site, timer: Timer): MoveResult | null {
@@ -345,7 +368,7 @@ export class Moves {
       isUp,
       isReborn: isUp && life > 1,
       isLive,
-      isArmed: timers.length > 0,
+      isArmed: timers.length > 0 || (site.database?.request ?? null) !== null,
       isForgotten: disk.isForgotten,
       saysClosed: node === 0 && isUp && isBegun && !isLive && tail.length === 0 && knows,
       facts,
@@ -369,7 +392,7 @@ export class Moves {
           isLinked: (node) => !suspects.includes(node),
           coordinators: () => coordinators,
           group: () => (role === "coordinator" ? group : null),
-          sharesLog: true,
+          sharesLog: !this.model.isExternal,
         }),
     };
   }
@@ -395,6 +418,11 @@ function usedByLeader(state: unknown): unknown {
   if (leader.phase === "committing" || leader.phase === "aborting")
     return { ...leader, tally: [], promises: [], over: [], counter: 0 };
   return leader.phase === "proposing" ? { ...leader, promises: [], over: [] } : leader;
+}
+
+/** Whether its inputs wait for the database (runtime/engine/later-answers.ts). */
+function isCommitting({ database }: Site): boolean {
+  return database?.request === "commit";
 }
 
 function flushed(site: Site): Site {

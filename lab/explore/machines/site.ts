@@ -1,6 +1,7 @@
 /** The state of one node: its process, its journal, and what it has done that can't be undone. */
 
 import type { OutcomeRow, Decision, NodeId, Step, Timer } from "../../../protocols/index.ts";
+import { disconnected, type ExploredDatabase } from "./database.ts";
 import { emptyDisk, replayedAll, type ExploredDisk, type ExploredRow } from "./disk.ts";
 import type { Vote } from "./model.ts";
 
@@ -39,6 +40,8 @@ export interface Site {
   /** The nodes to which, as it was told, it has no link. */
   readonly suspects: readonly NodeId[];
   readonly facts: SiteFacts;
+  /** null: it has no external database. */
+  readonly database: ExploredDatabase | null;
 }
 
 export function siteOf(node: number, branch: SiteBranch | null, vote: Vote): Site {
@@ -54,6 +57,7 @@ export function siteOf(node: number, branch: SiteBranch | null, vote: Vote): Sit
     tail: [],
     suspects: [],
     facts: { branch, isSplit: false, decided: null },
+    database: null,
   };
 }
 
@@ -65,11 +69,15 @@ export function written({ disk, tail }: Site): ExploredDisk {
 /** @param kept how many entries of the tail had reached the disk */
 export function crashed(site: Site, kept: number): Site {
   const disk = replayedAll(site.disk, site.tail.slice(0, kept));
-  const down = { ...site, isUp: false, state: null, timers: [], disk, tail: [], suspects: [] };
+  const database = site.database && disconnected(site.database, disk.records.length > 0);
+  const down = { ...site, database, isUp: false, state: null, timers: [], disk, tail: [], suspects: [] };
   const { branch } = site.facts;
   // Work is lost if nothing about it is in the journal. If no work had begun, a later request may still start it.
-  const isUndone = branch === "prepared" ? !hasPrepared(disk) : branch === "working" && site.state !== null;
-  return isUndone ? { ...down, facts: withBranch(site.facts, "aborted") } : down;
+  // A request to prepare that brings all the work may come again, too.
+  const hasWork = site.state !== null && site.database?.request !== "work and prepare";
+  const isUndone = branch === "prepared" ? !hasPrepared(disk) : branch === "working" && hasWork;
+  const isRolledBack = site.database?.branch === "prepared" && database?.branch === "none";
+  return isUndone || isRolledBack ? { ...down, facts: withBranch(site.facts, "aborted") } : down;
 }
 
 function hasPrepared({ records, row }: ExploredDisk): boolean {
@@ -92,7 +100,7 @@ export function withDecision(facts: SiteFacts, decided: Decision): SiteFacts {
 
 /** What a step makes of a participant, in the terms of TCommit. */
 export function branchAfter(
-  facts: SiteFacts,
+  { facts, database }: Site,
   step: Step<unknown, { readonly kind: string; readonly decision?: Decision }>,
 ): SiteFacts {
   let after = facts;
@@ -101,7 +109,8 @@ export function branchAfter(
     if (record.kind === "decided") after = withBranch(after, record.decision === "commit" ? "committed" : "aborted");
   }
   for (const effect of step.effects ?? [])
-    if (effect.kind === "resource" && effect.request.act === "commit") after = withBranch(after, "committed");
+    if (effect.kind === "resource" && effect.request.act === "commit" && database === null)
+      after = withBranch(after, "committed");
     else if (effect.kind === "resource" && effect.request.act === "abort") after = withBranch(after, "aborted");
   const outcome = step.closed?.outcome;
   return outcome === undefined ? after : withBranch(after, branchOf(outcome));

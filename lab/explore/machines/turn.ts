@@ -21,6 +21,7 @@ import {
 } from "../../../protocols/index.ts";
 import { otherIdKnowledge, Outcomes, type IdKnowledge } from "../../../runtime/engine/index.ts";
 import { coordinatorIdKnowledge, Ids } from "../../../coordinator/coordinator.ts";
+import { asked } from "./database.ts";
 import { replayedAll, type ExploredRow } from "./disk.ts";
 import { END, FIRST, ID, type ExploredRole, type Vote } from "./model.ts";
 import { branchAfter, decisionAfter, written, type Site } from "./site.ts";
@@ -163,13 +164,18 @@ function taken(
   }
   // These two answers go to the coordinator's interactive transactions, which end when the commit begins.
   sends.push(...(step.sends ?? []).filter(({ body }) => body.kind !== "worked" && body.kind !== "work-failed"));
-  for (const effect of step.effects ?? []) took(name, effect, site.vote, gathered, inputs);
-  const facts = role === "participant" ? branchAfter(site.facts, step) : decisionAfter(site.facts, step);
-  if (step.state !== null) return { ...site, state: step.state, timers: timersAfter(site.timers, step), facts };
+  let { database } = site;
+  for (const effect of step.effects ?? [])
+    if (database !== null && effect.kind === "resource" && effect.request.act !== "work")
+      database = asked(database, effect.request);
+    else took(name, effect, site.vote, gathered, inputs);
+  const facts = role === "participant" ? branchAfter(site, step) : decisionAfter(site.facts, step);
+  if (step.state !== null)
+    return { ...site, state: step.state, timers: timersAfter(site.timers, step), facts, database };
   if (step.closed !== undefined) end(gathered, step.closed);
   else if (site.state !== null && replayedAll(written(site), entries).records.length > 0)
     entries.push({ kind: "dropped" });
-  return { ...site, state: null, timers: [], suspects: [], facts };
+  return { ...site, state: null, timers: [], suspects: [], facts, database };
 }
 
 function end(gathered: Gathered, { outcome, force }: { readonly outcome: OutcomeRow; readonly force: boolean }): void {
@@ -198,7 +204,7 @@ function took(name: NodeId, effect: Effect, vote: Vote, gathered: Gathered, inpu
   }
 }
 
-function resultOf(request: ResourceRequest, vote: Vote): ResourceResult | null {
+export function resultOf(request: ResourceRequest, vote: Vote): ResourceResult | null {
   switch (request.act) {
     case "work":
       return { kind: "worked", item: request.item, ok: true, result: NOTHING };

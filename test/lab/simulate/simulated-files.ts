@@ -17,6 +17,8 @@ for (const protocol of [...protocolNames, "mixed"] as const)
     if (seed > 25 && (schedule.acts.length === 0 || schedule.transactions.length > 10)) continue;
     await runSchedule(schedule, seed === 1 ? { trace: () => undefined } : {});
   }
+for (let seed = 1; seed <= 25; seed += 1)
+  await runSchedule(drawSchedule("2pc", seed, { storage: "external-databases" }));
 const { result } = await session.post("Profiler.takePreciseCoverage");
 const files = result.filter(
   ({ url, functions }) =>

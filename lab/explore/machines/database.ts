@@ -1,0 +1,45 @@
+/** A participant's external database, reduced to one branch (participant/resources/external/resource.ts). */
+
+import type { ResourceRequest, ResourceResult } from "../../../protocols/index.ts";
+
+export interface ExploredDatabase {
+  /** open: ready for a one-phase commit, and lost with the participant's connection. */
+  readonly branch: "none" | "open" | "prepared" | "committed";
+  /** The request that is not answered yet. */
+  readonly request: "prepare" | "work and prepare" | "commit" | null;
+  readonly isOnePhase: boolean;
+}
+
+export const emptyDatabase: ExploredDatabase = { branch: "none", request: null, isOnePhase: false };
+
+export function asked(database: ExploredDatabase, request: ResourceRequest): ExploredDatabase {
+  switch (request.act) {
+    case "prepare":
+      return {
+        ...database,
+        request: request.work === null ? "prepare" : "work and prepare",
+        isOnePhase: request.isOnePhase === true,
+      };
+    case "commit":
+      return { ...database, request: "commit" };
+    case "abort":
+      return database.branch === "committed" ? database : emptyDatabase;
+    default:
+      return database;
+  }
+}
+
+/** After a crash of the participant. @param isRecorded whether its journal has the branch, which is rolled back otherwise */
+export function disconnected(database: ExploredDatabase, isRecorded: boolean): ExploredDatabase {
+  const isLost = database.branch === "open" || (database.branch === "prepared" && !isRecorded);
+  return { branch: isLost ? "none" : database.branch, request: null, isOnePhase: database.isOnePhase && isRecorded };
+}
+
+/** The answer to a commit; null: the database has yet to commit. */
+export function commitResult({ branch, isOnePhase }: ExploredDatabase): ResourceResult | null {
+  if (branch === "committed") return { kind: "applied", outcome: "ok" };
+  if (branch !== "none") return null;
+  return isOnePhase
+    ? { kind: "applied", outcome: "aborted", reason: "BRANCH_LOST", detail: "" }
+    : { kind: "applied", outcome: "damaged", detail: "the database no longer has the branch" };
+}

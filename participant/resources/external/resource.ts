@@ -1,0 +1,303 @@
+/**
+ * A resource in another process, such as a database server (protocols §A.15). It is the same for every kind of database,
+ * and for the simulated one:
+ * - Requests leave at the end of a turn, one at a time for each branch.
+ * - A commit or an abort is repeated until the database has confirmed it.
+ * - A branch that the database lists as prepared and the journal does not know has never voted, or was aborted: it is
+ *   rolled back.
+ */
+
+import {
+  assert,
+  type AbortReason,
+  type Decision,
+  type ResourceResult,
+  type TransactionId,
+} from "../../../protocols/index.ts";
+import type { Later, Resource, ResourceCall, ResourceHost, Scheduler } from "../../../runtime/engine/index.ts";
+import { shorten } from "../../../runtime/errors/index.ts";
+
+export interface BranchFailure {
+  readonly reason: AbortReason;
+  readonly detail: string;
+}
+
+/** How a branch has ended in the database, whatever was asked for. `failure`: why its one-phase commit failed. */
+export type BranchEnding = { readonly did: "commit" } | { readonly did: "abort"; readonly failure?: BranchFailure };
+
+/** A promise is rejected if the database gave no answer. The request may have had its effect then. */
+export interface ExternalDatabase<Call extends ResourceCall = ResourceCall> {
+  /** Runs `work` or `prepare`. `end` follows every result except a read-only vote. The redo of a vote is not used. */
+  execute(call: Call): Promise<ResourceResult>;
+  /** Makes a running `execute` of the branch return soon. */
+  cancel(transaction: TransactionId): void;
+  /** May be called again, also by a later process. The answer is final: no earlier request can commit after it. */
+  end(transaction: TransactionId, decision: Decision): Promise<BranchEnding>;
+  /** This participant's prepared branches. */
+  prepared(): Promise<readonly TransactionId[]>;
+  /** Deletes what `end` needs to answer again, except for the branches that `needed` returns afterwards. */
+  forget(needed: () => ReadonlySet<TransactionId>): Promise<void>;
+}
+
+export interface ExternalResourceOptions<Call extends ResourceCall> {
+  readonly database: ExternalDatabase<Call>;
+  readonly scheduler: Pick<Scheduler, "after">;
+  /** The database contradicts the journal about a branch that has ended. */
+  readonly onOutsideWrite: (transaction: TransactionId, detail: string) => void;
+  /** The database has stopped answering, and why; null: it answers again. */
+  readonly onAvailability?: (why: string | null) => void;
+}
+
+interface Branch<Call> {
+  /** What is sent next, once no request is under way. */
+  next: Call | Decision | null;
+  isUnderWay: boolean;
+  /** The answer to the engine's last call, until the engine has taken it. */
+  result: ResourceResult | null;
+  isOnePhase: boolean;
+  /** The engine has no such branch any more. It only has to end in the database. */
+  isDetached: boolean;
+}
+
+export const LATER: Later = { kind: "later" };
+/** How often the database is asked for its prepared branches, in milliseconds. */
+const SCAN_MS = 1_000;
+/** The pause before a request is repeated, in milliseconds. */
+const RETRY_MS = 200;
+
+export class ExternalResource<Call extends ResourceCall = ResourceCall> implements Resource {
+  readonly sharesLog = false;
+  private readonly options: ExternalResourceOptions<Call>;
+  private host: ResourceHost | null = null;
+  private readonly branches = new Map<TransactionId, Branch<Call>>();
+  private unsent: TransactionId[] = [];
+  /** Branches whose commit the current turn has heard of. */
+  private committed: TransactionId[] = [];
+  /** Branches that have ended since the current scan began, which may still list them. */
+  private readonly endedLately = new Set<TransactionId>();
+  /**
+   * Branches that wait for the first scan; null: it is done. An earlier process may have prepared a branch without
+   * recording it, and its coordinator may ask for the same branch again.
+   */
+  private beforeScan: TransactionId[] | null = [];
+  private unavailable: string | null = null;
+  private readonly timers = new Set<{ cancel(): void }>();
+  private isClosed = false;
+
+  constructor(options: ExternalResourceOptions<Call>) {
+    this.options = options;
+  }
+
+  get branchCount(): number {
+    return this.branches.size;
+  }
+
+  attach(host: ResourceHost): void {
+    this.host = host;
+  }
+
+  execute(calls: readonly Call[]): (ResourceResult | Later | null)[] {
+    return calls.map((call) => {
+      const { transaction, request } = call;
+      if (request.act !== "adopt") return this.executeOne(call);
+      this.branchOf(transaction).isOnePhase = request.redo[0] === 1;
+      return null;
+    });
+  }
+
+  private executeOne(call: Call): ResourceResult | Later {
+    const { transaction, request } = call;
+    if (this.beforeScan !== null) {
+      if (this.unavailable !== null) return refusal(call, { reason: "RESOURCE_FAILED", detail: this.unavailable });
+      this.beforeScan.push(transaction);
+      return LATER;
+    }
+    const branch = this.branchOf(transaction);
+    if (branch.isDetached) return refusal(call, { reason: "BRANCH_LOST", detail: "the participant has restarted" });
+    const { result } = branch;
+    if (result === null) return this.queue(transaction, branch, call);
+    branch.result = null;
+    if (result.kind !== "prepared") return result;
+    if (result.vote === "yes") {
+      branch.isOnePhase = request.act === "prepare" && request.isOnePhase === true;
+      return { ...result, redo: Uint8Array.of(branch.isOnePhase ? 1 : 0) };
+    }
+    // After a lost connection the vote is no, and the branch may be prepared nevertheless.
+    if (result.vote === "no") this.detach(transaction, "abort");
+    else this.remove(transaction);
+    return result;
+  }
+
+  apply(calls: readonly ResourceCall[]): (ResourceResult | Later | null)[] {
+    return calls.map(({ transaction, request }) => {
+      const branch = this.branches.get(transaction);
+      if (request.act === "abort") {
+        if (branch?.isDetached === false) this.detach(transaction, "abort");
+        return null;
+      }
+      assert(branch !== undefined, "only a prepared branch commits");
+      if (branch.result === null) return this.queue(transaction, branch, "commit");
+      this.committed.push(transaction);
+      return branch.result;
+    });
+  }
+
+  applied(): void {
+    for (const transaction of this.committed.splice(0)) this.remove(transaction);
+  }
+
+  /** Branches wait for locks in the database, and not in the engine. */
+  hasReleased(): boolean {
+    return false;
+  }
+
+  restored(): void {
+    void this.scan();
+  }
+
+  send(): void {
+    for (const transaction of this.unsent.splice(0)) {
+      const branch = this.branches.get(transaction);
+      if (branch?.isUnderWay === true) this.options.database.cancel(transaction);
+      else if (branch !== undefined) void this.sendNext(transaction, branch);
+    }
+  }
+
+  /** Sends no more requests. Prepared branches stay in the database for the next process. */
+  close(): void {
+    this.isClosed = true;
+    for (const timer of this.timers) timer.cancel();
+  }
+
+  private queue(transaction: TransactionId, branch: Branch<Call>, next: Call | "commit"): Later {
+    if (branch.next === null && !branch.isUnderWay) {
+      branch.next = next;
+      this.unsent.push(transaction);
+    }
+    return LATER;
+  }
+
+  private detach(transaction: TransactionId, decision: Decision): void {
+    const branch = this.branchOf(transaction);
+    if (branch.next === null) this.unsent.push(transaction);
+    branch.isDetached = true;
+    branch.next = decision;
+  }
+
+  private async sendNext(transaction: TransactionId, branch: Branch<Call>): Promise<void> {
+    const { next } = branch;
+    if (next === null || this.isClosed) return;
+    branch.next = null;
+    branch.isUnderWay = true;
+    if (typeof next === "string") return this.end(transaction, branch, next);
+    try {
+      branch.result = await this.options.database.execute(next);
+    } catch (error) {
+      branch.result = refusal(next, { reason: "RESOURCE_FAILED", detail: textOf(error) });
+    }
+    branch.isUnderWay = false;
+    if (branch.isDetached) return this.sendNext(transaction, branch);
+    this.host?.ready(transaction);
+  }
+
+  private async end(transaction: TransactionId, branch: Branch<Call>, decision: Decision): Promise<void> {
+    let ending: BranchEnding;
+    try {
+      ending = await this.options.database.end(transaction, decision);
+    } catch {
+      // The scan reports a database that does not answer.
+      this.after(RETRY_MS, () => void this.end(transaction, branch, decision));
+      return;
+    }
+    if (branch.isDetached) {
+      this.remove(transaction);
+      if (ending.did !== decision) this.options.onOutsideWrite(transaction, endedByHand(transaction, ending));
+      return;
+    }
+    branch.isUnderWay = false;
+    if (ending.did === "commit") branch.result = { kind: "applied", outcome: "ok" };
+    else if (branch.isOnePhase) branch.result = { kind: "applied", outcome: "aborted", ...(ending.failure ?? LOST) };
+    else branch.result = { kind: "applied", outcome: "damaged", detail: endedByHand(transaction, ending) };
+    this.host?.ready(transaction);
+  }
+
+  /** Runs for as long as the participant does: MariaDB, for one, may list a rolled-back branch again after a crash. */
+  private async scan(): Promise<void> {
+    const { database, onAvailability } = this.options;
+    let unavailable: string | null = null;
+    try {
+      this.endedLately.clear();
+      const prepared = await database.prepared();
+      if (this.isClosed) return;
+      for (const transaction of prepared)
+        if (!this.branches.has(transaction) && !this.endedLately.has(transaction)) this.endOrphan(transaction);
+      this.send();
+      this.wakeEarlyBranches();
+      this.beforeScan = null;
+      await database.forget(() => new Set([...(this.host?.openIds() ?? []), ...this.branches.keys()]));
+    } catch (error) {
+      unavailable = textOf(error);
+      this.wakeEarlyBranches();
+    }
+    if (unavailable !== this.unavailable && !this.isClosed) onAvailability?.(unavailable);
+    this.unavailable = unavailable;
+    this.after(unavailable === null ? SCAN_MS : RETRY_MS, () => void this.scan());
+  }
+
+  private wakeEarlyBranches(): void {
+    for (const transaction of this.beforeScan?.splice(0) ?? []) this.host?.ready(transaction);
+  }
+
+  private endOrphan(transaction: TransactionId): void {
+    const hasCommitted = this.host?.hasCommitted(transaction) === true;
+    this.detach(transaction, hasCommitted ? "commit" : "abort");
+    if (!hasCommitted) return;
+    const detail = `The database had confirmed the commit of ${transaction} and lists it as prepared again, as after a restore or a failover. It is committed again. Later transactions may be missing there: compare the data.`;
+    this.options.onOutsideWrite(transaction, detail);
+  }
+
+  private branchOf(transaction: TransactionId): Branch<Call> {
+    let branch = this.branches.get(transaction);
+    if (branch === undefined) {
+      branch = { next: null, isUnderWay: false, result: null, isOnePhase: false, isDetached: false };
+      this.branches.set(transaction, branch);
+    }
+    return branch;
+  }
+
+  private remove(transaction: TransactionId): void {
+    this.branches.delete(transaction);
+    this.endedLately.add(transaction);
+  }
+
+  private after(delayMs: number, run: () => void): void {
+    if (this.isClosed) return;
+    const timer = this.options.scheduler.after(delayMs, () => {
+      this.timers.delete(timer);
+      run();
+    });
+    this.timers.add(timer);
+  }
+}
+
+const LOST: BranchFailure = {
+  reason: "BRANCH_LOST",
+  detail: "the connection to the database ended before the commit, and the database rolled the branch back",
+};
+
+/** The answer to `work` or `prepare` that has failed. @param usable whether the branch can go on after failed work */
+export function refusal({ request }: ResourceCall, { reason, detail }: BranchFailure, usable = false): ResourceResult {
+  return request.act === "work"
+    ? { kind: "worked", item: request.item, ok: false, reason, detail: shorten(detail), usable }
+    : { kind: "prepared", vote: "no", reason, detail: shorten(detail) };
+}
+
+function endedByHand(transaction: TransactionId, { did }: BranchEnding): string {
+  return did === "commit"
+    ? `${transaction} was to be rolled back, and the database had committed it already. If it is aborted at its other participants (nemcon tx show), undo its changes here by hand.`
+    : `${transaction} was to be committed, and the database no longer has it: somebody rolled it back there, or the database lost it. Make its changes by hand, then run nemcon operator forget.`;
+}
+
+function textOf(error: unknown): string {
+  return `The database is not available: ${error instanceof Error ? error.message : String(error)}`;
+}
