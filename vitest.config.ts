@@ -44,7 +44,16 @@ export default defineConfig({
           hookTimeout: 300_000,
         },
       },
-      { test: { name: "integration", include: [integration], testTimeout: 30_000, hookTimeout: 30_000 } },
+      {
+        test: {
+          name: "integration",
+          include: [integration],
+          // Tests of recovery on database servers wait much.
+          exclude: isWhole ? [] : ["test/integration/databases/recovery.test.ts"],
+          testTimeout: 30_000,
+          hookTimeout: 30_000,
+        },
+      },
       {
         test: {
           name: "system",

@@ -30,7 +30,7 @@ const commands: readonly Entry[] = [
   },
   {
     name: "participant",
-    summary: "run a participant on an SQLite database",
+    summary: "run a participant on SQLite, PostgreSQL, MariaDB or an application",
     load: () => import("./commands/participant.ts"),
   },
   {

@@ -99,6 +99,8 @@ export interface DefinedOperationsOptions {
   readonly onMistake?: OnMistake;
   /** Whether callers may send statements of their own. */
   readonly sql: "allowed" | "refused";
+  /** Finds the names of a statement's parameters. Default: by the rules of SQLite. */
+  readonly parameterNames?: ((sql: string) => string[]) | undefined;
   /** Whether a caller may run an operation, or one of these groups of them. Default: each may run all. */
   readonly mayRun?: (caller: string, operation: string) => boolean;
 }
@@ -109,6 +111,7 @@ export class DefinedOperations {
   private readonly mayRun: Required<DefinedOperationsOptions>["mayRun"];
   /** Whether callers may send statements of their own. */
   readonly allowsSql: boolean;
+  readonly hasFunctions: boolean;
 
   /** @throws NemconError CONFIG_INVALID, CONFIG_UNREADABLE */
   constructor({
@@ -117,11 +120,12 @@ export class DefinedOperations {
     functions: given = {},
     onMistake = () => undefined,
     sql,
+    parameterNames = parametersOf,
     mayRun = () => true,
   }: DefinedOperationsOptions) {
     this.participant = participant;
     this.mayRun = mayRun;
-    const known = file === "" ? new Map<string, Definition>() : readDefinitions(file);
+    const known = file === "" ? new Map<string, Definition>() : readDefinitions(file, parameterNames);
     for (const [name, defined] of definitionsOf(given, onMistake)) {
       if (known.has(name)) throw invalid("operations", `${file} has ${name}, too`);
       known.set(name, defined);
@@ -130,6 +134,7 @@ export class DefinedOperations {
     if (group !== undefined)
       throw invalid(file || "operations", `${group}: expected another name, since rights of callers have this one`);
     this.known = known;
+    this.hasFunctions = Object.keys(given).length > 0;
     this.allowsSql = sql === "allowed";
   }
 
@@ -256,13 +261,13 @@ function definitionsOf(
 }
 
 /** @throws NemconError CONFIG_INVALID, CONFIG_UNREADABLE */
-function readDefinitions(file: string): Map<string, Definition> {
+function readDefinitions(file: string, parameterNames: (sql: string) => string[]): Map<string, Definition> {
   const { data, error } = definitions.safeParse(contentOf(file));
   if (error !== undefined) throw invalid(file, firstOf(error));
   return new Map(
     Object.entries(data).map(([name, { arguments: given, statements }]) => {
       const known = new Map(Object.entries(given));
-      const whole = statements.map((each) => ({ ...each, uses: parametersOf(each.sql) }));
+      const whole = statements.map((each) => ({ ...each, uses: parameterNames(each.sql) }));
       const used = new Set(whole.flatMap(({ uses }) => uses));
       for (const argument of used)
         if (!known.has(argument)) throw invalid(file, `${name}: a statement has :${argument}, which is no argument`);

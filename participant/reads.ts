@@ -19,9 +19,10 @@ import {
   type ReadMessagesMessage,
 } from "../runtime/link/index.ts";
 import type { Callers, OperationGroup } from "../runtime/index.ts";
-import type { MessageBatch } from "../runtime/values/index.ts";
+import type { MessageBatch, OperationResult, SqlOperation } from "../runtime/values/index.ts";
 import type { Messaging } from "./messaging.ts";
-import { Refusal, type QueryLimits, type QueryProcesses, type SqliteResource } from "./resources/sqlite/index.ts";
+import type { ResultLimits } from "./resources/external/sql-server.ts";
+import { Refusal, type SqliteResource } from "./resources/sqlite/index.ts";
 import type { Participant } from "./participant.ts";
 
 const DEFAULT_MS = 10_000;
@@ -31,9 +32,12 @@ export interface ReadOptions {
   readonly names: readonly string[];
   readonly participant: Participant;
   readonly resource: Pick<SqliteResource, "locks" | "tables">;
-  readonly queries: QueryProcesses;
+  readonly queries: {
+    /** @throws Refusal */
+    query(request: { operation: SqlOperation; limits: ResultLimits; timeoutMs: number }): Promise<OperationResult>;
+  };
   readonly messaging: Pick<Messaging, "deliveries" | "leases" | "topics" | "parked">;
-  readonly limits: Pick<QueryLimits, "rows" | "bytes">;
+  readonly limits: ResultLimits;
   /** Whether callers may send statements of their own. */
   readonly allowsSql: boolean;
   readonly callers: Pick<Callers, "mayRun">;

@@ -3,6 +3,7 @@
 import type { TransactionId } from "../protocols/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import { restoreUnderNewName, type JournalCopy, type Renewal, type Renewed } from "../runtime/journal/index.ts";
+import { isExternalJournal } from "./resources/external/journal-tables.ts";
 import { openSqliteResource, skipWhatWasUsed } from "./resources/sqlite/index.ts";
 
 export interface Restored extends Renewed {
@@ -32,6 +33,11 @@ export function restoreParticipant(
   } as const;
   const restoredMs = Math.max(Date.now(), renewal.before.sinceMs + 1);
   const renewed = restoreUnderNewName(copy, renewedWith, (database, renew) => {
+    if (isExternalJournal(database))
+      throw new NemconError(
+        "USAGE",
+        `${copy.file} is the journal of a participant with an external database, which can't be restored from a copy. docs/databases.md says what to do when such a journal is lost.`,
+      );
     if (branches.length === 0) {
       database
         .transaction(() => {

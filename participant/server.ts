@@ -1,7 +1,6 @@
-/** A participant as a server: journal and resource are in one SQLite file, the user's own. */
+/** A participant as a server. */
 
-import { existsSync } from "node:fs";
-import { missingFor, shortageText } from "../runtime/engine/index.ts";
+import { missingFor } from "../runtime/engine/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import {
   operatorService,
@@ -11,7 +10,6 @@ import {
   type ConfigInputs,
   type Faults,
   type Log,
-  type NodeFile,
   type NodeHost,
   type NodeParts,
   type OperatedNode,
@@ -29,13 +27,7 @@ import { RosterLinks } from "./roster-links.ts";
 import { ReadRequests } from "./reads.ts";
 import { DefinedOperations } from "./defined-operations.ts";
 import type { OperationFunction } from "./operation-functions.ts";
-import {
-  openSqliteResource,
-  QueryProcesses,
-  StatementWatch,
-  type SqliteResource,
-  type SqliteResourceOptions,
-} from "./resources/sqlite/index.ts";
+import { journalOf, openResource, parameterNamesFor, type OpenResource } from "./open-resource.ts";
 import { Participant } from "./participant.ts";
 
 export interface RunningParticipant extends RunningNode {
@@ -50,10 +42,6 @@ export interface ServeParticipantOptions extends ServeOptions, PortOptions {
   readonly operations?: Readonly<Record<string, OperationFunction>>;
 }
 
-/** A statement that runs for so long is named in the log. */
-const WARN_MS = 5_000;
-/** How long a query waits for a lock of another program. */
-const BUSY_MS = 1_000;
 const SWEEP_MS = 60_000;
 /** Rows of closed transactions are dropped when the journal in the users' file takes more than this. */
 const JOURNAL_BYTES = 32 * 1024 * 1024;
@@ -74,11 +62,8 @@ export function prepareParticipant(
   input: ConfigInputs["participant"] & { readonly faults?: Faults },
   options: ServeParticipantOptions = {},
 ): PreparedNode<NodeParts & { readonly core: Participant }> {
-  return prepareNode("participant", input, existing, options, (host, config) => {
+  return prepareNode("participant", input, journalOf, options, (host, config) => {
     const { times } = config;
-    const statements = host.closing(
-      new StatementWatch({ warnMs: Math.min(WARN_MS, times.statementMs / 2), limitMs: times.statementMs }),
-    );
     const limits = { messageBytes: config.messages.maxBytes, keyBytes: config.keys.maxBytes };
     const messaging = new Messaging({ ...host.ports, ...limits });
     const { node: name, operations: file, sql } = config;
@@ -88,12 +73,10 @@ export function prepareParticipant(
       functions: options.operations ?? {},
       onMistake: (error, operation) => host.log.error({ err: error }, `${operation} threw a ${error.name}`),
       sql,
+      parameterNames: parameterNamesFor(config),
       mayRun: (caller, operation) => host.callers.mayRun(caller, operation),
     });
-    const resource = openResource(host, config, statements, {
-      ...messaging.hooks,
-      resolve: (work) => defined.resolve(work),
-    });
+    const { resource, queries } = openResource(host, config, defined, messaging);
     messaging.begin(resource, host.journal);
     host.closing(messaging);
     const participant = host.closing(
@@ -114,7 +97,6 @@ export function prepareParticipant(
       }),
     );
     host.closing({ close: () => warnOfPrepared(host.log, participant.prepared) });
-    const queries = host.closing(new QueryProcesses(config.database, BUSY_MS));
     return {
       core: participant,
       // Who connects as a coordinator is none, whatever its certificate says: participants connect to coordinators.
@@ -136,11 +118,9 @@ function partsOf(
     queries,
     messaging,
     http: clientServices,
-  }: {
+  }: OpenResource & {
     readonly participant: Participant;
     readonly defined: DefinedOperations;
-    readonly resource: SqliteResource;
-    readonly queries: QueryProcesses;
     readonly messaging: Messaging;
     readonly http: HttpServices | null;
   },
@@ -233,48 +213,6 @@ function warnOfPrepared(log: Log, prepared: number): void {
     { prepared },
     `${prepared} prepared branches have not heard their decision, and may be committed: they end after the next start. Until then rename no column or table, change no type and drop no table, or they can't be applied. New columns do no harm (docs/sqlite.md).`,
   );
-}
-
-/** @throws NemconError DATABASE_UNUSABLE */
-function existing({ database: file }: ParticipantConfig): NodeFile {
-  if (existsSync(file)) return { file, own: false };
-  throw new NemconError(
-    "DATABASE_UNUSABLE",
-    `There is no database ${file}. A participant serves the tables that are there: create them first, such as by sqlite3 ${file} < schema.sql, or correct the path.`,
-  );
-}
-
-function openResource(
-  { node, journal, log, closing }: NodeHost,
-  { node: service, database: file, outsideWrites }: ParticipantConfig,
-  statements: StatementWatch,
-  hooks: Messaging["hooks"] & Pick<SqliteResourceOptions, "resolve">,
-): SqliteResource {
-  try {
-    // The driver's default is ON. Rows are written one by one, so a parent may be deleted before it is inserted again.
-    journal.database.pragma("foreign_keys = OFF");
-    const resource = openSqliteResource({
-      file,
-      journalDatabase: journal.database,
-      service,
-      outsideWrites,
-      watch: (statement, run) => statements.watch(statement, run),
-      shortage: () => (journal.shortage === null ? null : shortageText(node, journal.shortage)),
-      ...hooks,
-      onOutsideWrite: (transaction, detail) => log.error({ transaction, alarm: "outside-write" }, detail),
-    });
-    journal.setGuard(resource.guard);
-    closing({
-      close: () => {
-        log.info({ ways: resource.ways }, "calls of branches, by the way in which they were prepared (docs/sqlite.md)");
-        resource.close();
-      },
-    });
-    return resource;
-  } catch (cause) {
-    const what = cause instanceof Error ? cause.message : String(cause);
-    throw new NemconError("DATABASE_UNUSABLE", `${file} can't be a participant's database: ${what}.`, { cause });
-  }
 }
 
 function handlers(

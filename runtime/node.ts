@@ -54,6 +54,9 @@ export interface NodeHost {
   readonly incarnation: number;
   readonly log: Log;
   readonly journal: SqliteJournal;
+  /** The journal's id. */
+  readonly logId: string;
+  readonly onFatal: (error: NemconError) => never;
   /** What every role's core takes alike. */
   readonly ports: {
     readonly node: string;
@@ -224,6 +227,8 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
         incarnation,
         log,
         journal,
+        logId: opening.logId,
+        onFatal,
         ports: {
           node,
           incarnation,

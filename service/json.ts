@@ -4,25 +4,11 @@
  * integer or can't show is `{"real":1}` or `{"real":"-Infinity"}`. `service/document` reads the same forms.
  */
 
-import type { OperationResult, SqlValue } from "../runtime/values/index.ts";
+import { valueToJson, type Json, type OperationResult } from "../runtime/values/index.ts";
 import type { TransactionOutcome } from "./outcome.ts";
 import type { TransactionStatus } from "./transactions.ts";
 
-export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
-
-export function valueToJson(value: SqlValue): Json {
-  if (value === null || typeof value === "string") return value;
-  if (typeof value === "bigint") {
-    const small = Number(value);
-    return Number.isSafeInteger(small) ? small : { integer: value.toString() };
-  }
-  if (typeof value === "number") {
-    if (Object.is(value, -0)) return { real: "-0" };
-    if (!Number.isFinite(value)) return { real: String(value) };
-    return Number.isInteger(value) ? { real: value } : value;
-  }
-  return { blob: Buffer.from(value).toString("base64") };
-}
+export { valueToJson, type Json };
 
 export function resultsToJson(results: readonly OperationResult[]): Json {
   return results.map(({ rowsAffected, columns, rows }) => ({

@@ -3,6 +3,7 @@
 import { basename } from "node:path";
 import { Option, type Command } from "commander";
 import { exit } from "../../runtime/errors/index.ts";
+import { withoutPassword } from "../../runtime/values/index.ts";
 import { count, port, positive, usage } from "../arguments.ts";
 import type { DevLayout } from "../dev/cluster.ts";
 import type { DemoFigures } from "../dev/demo.ts";
@@ -43,7 +44,7 @@ export function define(command: Command, shell: Shell): void {
     .option("--participants <number>", "how many participants", count, 3)
     .option(
       "--participant <name=file>",
-      "your own participant instead of the banks: a .sql file with a schema, or a database file; repeat it for several",
+      "your own participant instead of the banks: a .sql file with a schema, a database file, or an address like postgres://…; repeat it for several",
       ownParticipant,
     )
     .option("--acceptors <number>", "how many acceptors: 1, 3 or 5, or 0 for none", count, 3)
@@ -199,7 +200,11 @@ function readyDocument(
     gateway: `http://${coordinators[0]?.address}`,
     ...(page === null ? {} : { page }),
     coordinators: coordinators.map(({ address }) => address),
-    participants: participants.map(({ name, address, database }) => ({ name, address, database })),
+    participants: participants.map(({ name, address, database }) => ({
+      name,
+      address,
+      database: withoutPassword(database),
+    })),
     acceptors: acceptors.map(({ address }) => address),
     pids,
   };

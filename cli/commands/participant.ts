@@ -1,6 +1,7 @@
-/** `nemcon participant`: runs one participant on an SQLite database in this process. */
+/** `nemcon participant`: runs one participant in this process. */
 
 import type { Command } from "commander";
+import { withoutPassword } from "../../runtime/values/index.ts";
 import { serve, withConfigOptions, type Service } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
@@ -8,17 +9,21 @@ const service: Service<"participant"> = {
   role: "participant",
   // Loaded after the configuration was checked, so that a mistake in it is reported at once.
   serve: async (config, context) => (await import("../../participant/index.ts")).serveParticipant(config, context),
-  describe: ({ database, coordinators }) => ({ database, coordinators }),
+  describe: ({ database, coordinators }) => ({ database: withoutPassword(database), coordinators }),
 };
 
 export function define(command: Command, shell: Shell): void {
   command.description(
-    "Runs a participant: it executes the part of each transaction that belongs to its SQLite database, and votes on it.",
+    "Runs a participant: it executes the part of each transaction that belongs to its database (SQLite, PostgreSQL, MariaDB, or an application), and votes on it.",
   );
   withConfigOptions(command, "participant").action(() => serve(service, command, shell));
   withExamples(command, [
     ["nemcon participant --config bank-a.yaml", "with a configuration file"],
     ["nemcon participant --node bank-a --database bank-a.db --coordinators 127.0.0.1:7410", "without a file"],
+    [
+      "nemcon participant --node orders --database postgres://app@127.0.0.1/shop --coordinators 127.0.0.1:7410",
+      "on PostgreSQL",
+    ],
     ["NEMCON_LOG_LEVEL=debug nemcon participant --config bank-a.yaml", "with a more detailed log"],
   ]);
 }

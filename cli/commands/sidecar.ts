@@ -2,6 +2,7 @@
 
 import { parse } from "node:path";
 import type { Command } from "commander";
+import { isUrl } from "../../runtime/values/index.ts";
 import { usage } from "../arguments.ts";
 import { configFrom, withConfigOptions } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
@@ -12,14 +13,17 @@ const usual = { listen: "127.0.0.1:0", coordinators: "127.0.0.1:7410" };
 export function define(command: Command, shell: Shell): void {
   command
     .description(
-      "Runs an application, and beside it a participant on its SQLite database. The application sends transactions to $NEMCON_URL over HTTP, and its own participant is $NEMCON_PARTICIPANT. Ends with the application, with its exit code.",
+      "Runs an application, and beside it a participant on its database. The application sends transactions to $NEMCON_URL over HTTP, and its own participant is $NEMCON_PARTICIPANT. Ends with the application, with its exit code.",
     )
     .argument("<command...>", "the application, after --");
   withConfigOptions(command, "participant", usual).action(async ([program, ...args]: string[]) => {
     if (program === undefined)
       throw usage("Give a command, such as nemcon sidecar --database app.db -- python app.py.");
     const { database = process.env["NEMCON_DATABASE"] } = command.opts<{ readonly database?: string }>();
-    const config = configFrom(command, "participant", { ...usual, ...(database && { node: parse(database).name }) });
+    const config = configFrom(command, "participant", {
+      ...usual,
+      ...(database && { node: parse(isUrl(database) ? (URL.parse(database)?.pathname ?? "") : database).name }),
+    });
     const { runBeside } = await import("../sidecar/run.ts");
     await runBeside(shell, config, program, args);
   });

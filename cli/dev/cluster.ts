@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import type { PeerRole } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { describePortHolder } from "../../runtime/link/index.ts";
+import { isUrl } from "../../runtime/values/index.ts";
 import { freePorts, whyTaken } from "../ports.ts";
 import { databaseOf, type OwnParticipant } from "./own-participants.ts";
 import { Supervisor, type SupervisorEvents } from "./supervisor.ts";
@@ -214,12 +215,13 @@ export async function startCluster(
             address,
             "--database",
             database,
+            ...(isUrl(database) ? ["--directory", join(directory, name)] : []),
             "--coordinators",
             dial,
             SHORT_LOG,
             ...argumentsFor(name),
           ],
-          prepare: prepare("participant", name, database),
+          prepare: prepare("participant", name, isUrl(database) ? journalFile(join(directory, name)) : database),
         }),
       ),
     ]);

@@ -2,11 +2,12 @@
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { isUrl } from "../../runtime/values/index.ts";
 import { usage } from "../arguments.ts";
 
 export interface OwnParticipant {
   readonly name: string;
-  /** A .sql file with the schema, or a database file. */
+  /** A .sql file with the schema, a database file, or the address of a database. */
   readonly file: string;
 }
 
@@ -19,11 +20,12 @@ export function ownParticipant(text: string, before: readonly OwnParticipant[] =
   if (!NAME.test(name) || file === "")
     throw usage(`--participant takes NAME=FILE, such as orders=orders.sql, and not "${text}".`);
   if (before.some((each) => each.name === name)) throw usage(`There are two participants called ${name}.`);
+  if (isUrl(file)) return [...before, { name, file }];
   if (!existsSync(file)) throw usage(`There is no file ${file} for the participant ${name}.`);
   return [...before, { name, file: resolve(file) }];
 }
 
-export const isSchema = ({ file }: OwnParticipant): boolean => file.endsWith(".sql");
+export const isSchema = ({ file }: OwnParticipant): boolean => !isUrl(file) && file.endsWith(".sql");
 
 /** An existing database is served where it is; one that is created from a schema is kept with the cluster's data. */
 export function databaseOf(own: OwnParticipant, directory: string): string {

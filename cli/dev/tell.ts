@@ -1,6 +1,7 @@
 /** What `nemcon dev` shows to people. */
 
 import type { Verdict } from "../../lab/index.ts";
+import { withoutPassword } from "../../runtime/values/index.ts";
 import { type Output, counted } from "../output.ts";
 import { table } from "../output.ts";
 import type { ListedBranch } from "./branches.ts";
@@ -19,7 +20,7 @@ export function describeLayout(layout: DevLayout, pids: Readonly<Record<string, 
     ["server", "address", "pid", "data"],
     [
       ...layout.coordinators.map((each) => row(each, `${layout.directory}/${each.name}/journal.db`)),
-      ...layout.participants.map((each) => row(each, each.database)),
+      ...layout.participants.map((each) => row(each, withoutPassword(each.database))),
       ...layout.acceptors.map((each) => row(each, `${layout.directory}/${each.name}/journal.db`)),
     ],
   );

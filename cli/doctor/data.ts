@@ -4,6 +4,7 @@ import { accessSync, constants, existsSync, statfsSync, statSync } from "node:fs
 import { dirname, resolve } from "node:path";
 import { exit, isReason, reasons, type ExitCode } from "../../runtime/errors/index.ts";
 import { loadCluster, loadConfig, readCallers, type Configs, type Role } from "../../runtime/index.ts";
+import { isUrl } from "../../runtime/values/index.ts";
 import type { JournalDescription } from "../../runtime/journal/index.ts";
 import { failed, failedBy, ok, warning, type Check } from "./check.ts";
 import { checkPort } from "./installation.ts";
@@ -43,7 +44,7 @@ async function checkNodes(configs: readonly Configs[Role][]): Promise<readonly C
   const [first] = configs;
   if (first === undefined) return [];
   const data = configs.map((config) =>
-    "database" in config ? checkDatabase(config.database) : checkDirectory(config.directory),
+    "database" in config && !isUrl(config.database) ? checkDatabase(config.database) : checkDirectory(config.directory),
   );
   const names = configs.map(({ node }) => node);
   return [

@@ -7,6 +7,7 @@ import { AnyCoordinator } from "../../client/any-coordinator.ts";
 import { serveParticipant } from "../../participant/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { openLog, type ParticipantConfig } from "../../runtime/index.ts";
+import { isUrl } from "../../runtime/values/index.ts";
 import { Child } from "../child.ts";
 import type { Shell } from "../shell.ts";
 import { startTelemetry } from "../telemetry.ts";
@@ -39,7 +40,7 @@ export async function runBeside(
     child?.pass(signal);
   });
   // An application that makes its tables at its first start would wait for ever for a participant that waits for them.
-  if (!existsSync(database)) {
+  if (!isUrl(database) && !existsSync(database)) {
     create(database);
     output.note(`${database} was not there: created, without tables.`);
   }

@@ -158,3 +158,18 @@ export function isUnused(stored: StoredTables, { caller, key }: TransactionKey):
 const NOTHING = new Uint8Array(0);
 /** Of a key that is no longer kept nobody can say that it was not used. */
 const EXPIRED: OperationResult = { rowsAffected: 0, columns: ["expired"], rows: [[1n]] };
+
+/** Puts the statements' results where the others leave room. */
+export function inOrder(
+  own: readonly (OperationResult | null)[],
+  statements: readonly OperationResult[],
+): readonly OperationResult[] {
+  const results: OperationResult[] = [];
+  let next = 0;
+  for (const result of own) {
+    const known = result ?? statements[next];
+    if (result === null) next += 1;
+    if (known !== undefined) results.push(known);
+  }
+  return results;
+}

@@ -2,6 +2,7 @@
 
 export { readTableChanges, writeTableChanges } from "./packed.ts";
 export {
+  inOrder,
   isAlwaysKept,
   isUnused,
   workOnTables,

@@ -7,11 +7,12 @@ import { NemconError, suggestion } from "../errors/index.ts";
 import { acceptorSchema } from "./acceptor.ts";
 import { coordinatorSchema } from "./coordinator.ts";
 import { readYaml, type YamlFile } from "./file.ts";
-import { address, nodeName, path } from "./kinds.ts";
+import { address, databaseAddress, nodeName, path } from "./kinds.ts";
 import { show, type ConfigFault } from "./layer.ts";
 import { completeConfig, pathKeys, refuse } from "./load.ts";
 import { participantSchema } from "./participant.ts";
 import type { ConfigInputs, Configs, Role } from "./roles.ts";
+import { isUrl } from "../values/index.ts";
 import { callers, cluster, links, log, plaintext, tls, wal } from "./shared.ts";
 
 /** Keys of a node that follow from the rest of the file. */
@@ -27,8 +28,10 @@ function settingsOf(shape: z.core.$ZodLooseShape, ...more: readonly string[]): z
 }
 
 const participant = z
-  .union([path(), settingsOf(participantSchema.shape)])
-  .describe("Its SQLite file, or a group with `database` and more keys of a participant.");
+  .union([databaseAddress(), settingsOf(participantSchema.shape)])
+  .describe(
+    "Its SQLite file or the address of its database, or a group with `database` and more keys of a participant.",
+  );
 
 const machine = z.strictObject(
   {
@@ -67,7 +70,7 @@ const schema = z
     ),
     directory: path()
       .optional()
-      .describe("Where the journals of coordinators and acceptors lie, in a folder each. Default: data."),
+      .describe("Where the journals lie, in a folder each, except those inside SQLite databases. Default: data."),
     plaintext,
     callers,
     log,
@@ -173,7 +176,10 @@ export function loadCluster(file: string): ClusterFile {
   };
   const configOf = ({ role, name, own }: Member, { name: host, listen }: ClusterMachine): MachineNode => {
     const shared = Object.fromEntries(sharedKeys.map((key) => [key, given[key]]));
-    const directory = role === "participant" ? {} : { directory: join(given.directory ?? "data", name) };
+    const directory =
+      role === "participant" && !isUrl(String(own["database"]))
+        ? {}
+        : { directory: join(given.directory ?? "data", name) };
     const more = merged(merged(shared, given[role] ?? {}), own);
     const input = { ...more, ...derivedFor[role], ...directory, node: name, host, listen, tls: tlsOf(given.tls, host) };
     // The schema has checked all of it, but the types of the keys are those of three roles.
@@ -227,7 +233,7 @@ function fromFile(file: string, input: Settings): Settings {
     Object.fromEntries(
       Object.entries(group).map(([name, value]) => {
         if (isGroup(value)) return [name, from(`${name}.`, value)];
-        const isPath = pathKeys.includes(prefix + name) && typeof value === "string" && value !== "";
+        const isPath = pathKeys.includes(prefix + name) && typeof value === "string" && value !== "" && !isUrl(value);
         return [name, isPath ? resolve(dirname(file), value) : value];
       }),
     );

@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 import { NemconError } from "../errors/index.ts";
+import { databaseKindOf, isUrl } from "../values/index.ts";
 import { readAddress } from "./address.ts";
 
 /** The longest wait that a timer of Node.js supports, rounded down to days. */
@@ -110,4 +111,16 @@ export function parseNodeAddress(text: string): NodeAddress | null {
   if (!/^[A-Za-z][A-Za-z0-9_-]{0,62}$/.test(node) || readAddress(address) === null || address.endsWith(":0"))
     return null;
   return { node, address };
+}
+
+export function databaseAddress(): z.ZodString {
+  const error = "a path, or an address like postgres://user@host/name, mariadb://user@host/name or http://host/path";
+  const isValid = (text: string): boolean => {
+    const kind = databaseKindOf(text);
+    return kind === "sqlite" ? !isUrl(text) : kind !== "mariadb" || new URL(text).pathname.length > 1;
+  };
+  return z
+    .string({ error })
+    .regex(/^[^\0]+$/, { error })
+    .refine(isValid, { error });
 }

@@ -7,6 +7,7 @@ import { isLoopback, parseAddress } from "./address.ts";
 import { readEnvironment, readFlags } from "./environment.ts";
 import { noFaults, refuseReachableFaults, type Faults } from "./faults.ts";
 import { readConfigFile } from "./file.ts";
+import { isUrl, withoutPassword } from "../values/index.ts";
 import { keysOf, type Key } from "./keys.ts";
 import { show, type ConfigValue, type ConfigFault, type Layer } from "./layer.ts";
 import { schemas, type ConfigInputs, type Configs, type Role } from "./roles.ts";
@@ -40,7 +41,7 @@ function withPathFrom(file: string, layer: Layer): Layer {
   const values = new Map(layer.values);
   for (const name of pathKeys) {
     const entry = values.get(name);
-    if (typeof entry?.value === "string" && entry.value !== "")
+    if (typeof entry?.value === "string" && entry.value !== "" && !isUrl(entry.value))
       values.set(name, { ...entry, value: resolve(dirname(file), entry.value) });
   }
   return { ...layer, values };
@@ -74,7 +75,11 @@ function faultsOf(
     const fault =
       entry === undefined && key !== undefined && key.standard === undefined
         ? missing(key, wanted, file)
-        : { at: entry?.at ?? file ?? "", key: name, message: `expected ${wanted}, got ${show(entry?.value)}` };
+        : {
+            at: entry?.at ?? file ?? "",
+            key: name,
+            message: `expected ${wanted}, got ${show(typeof entry?.value === "string" ? withoutPassword(entry.value) : entry?.value)}`,
+          };
     faults.set(`${name} ${wanted}`, fault);
   }
   return [...faults.values()];
@@ -155,7 +160,9 @@ function finished<C extends Configs[Role]>(config: C, faults: Faults): C {
         "Give the node a certificate (tls), or listen on 127.0.0.1 or [::1]; names other than localhost are not taken for loopback.",
     );
   const paths = Object.entries(config)
-    .filter(([name, value]) => pathKeys.includes(name) && value !== "")
+    .filter(([name, value]) => pathKeys.includes(name) && value !== "" && !isUrl(String(value)))
     .map(([name, value]) => [name, resolve(String(value))] as const);
+  if ("database" in config && isUrl(config.database) && config.directory === "")
+    paths.push(["directory", resolve("data", config.node)]);
   return { ...config, ...Object.fromEntries(paths), faults };
 }

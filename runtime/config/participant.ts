@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { limits } from "../values/index.ts";
-import { addresses, bytes, count, milliseconds, oneOf, path } from "./kinds.ts";
+import { addresses, bytes, count, databaseAddress, milliseconds, oneOf } from "./kinds.ts";
 import { cluster, common, host, listen, node, peers, stopMs } from "./shared.ts";
 
 const times = z
@@ -23,7 +23,7 @@ const times = z
     statementMs: milliseconds()
       .default(60_000)
       .describe(
-        "How long a statement of a branch may run, which holds up everything else; then the participant ends, and must be started again.",
+        "How long a statement of a branch may run. On a database server its branch fails then. In SQLite it holds up everything else, so the participant ends, and must be started again.",
       ),
     stopMs,
   })
@@ -72,9 +72,19 @@ export const participantSchema = z
     node,
     host,
     listen: listen("127.0.0.1:7420"),
-    database: path().describe(
-      "The SQLite file: the application's tables, and the journal beside them in the same file.",
+    database: databaseAddress().describe(
+      "An SQLite file, which also holds the journal; or postgres://…, mariadb://…, or the application's http://… (docs/databases.md).",
     ),
+    directory: z
+      .string({ error: "a path" })
+      .default("")
+      .describe("Where the journal lies if the database is no SQLite file; empty: data/NODE in the working directory."),
+    connections: count(1, 1_000)
+      .default(16)
+      .describe("PostgreSQL, MariaDB: how many branches work at once, each on a connection of its own."),
+    isolation: oneOf(["read-committed", "repeatable-read", "locking-reads"])
+      .default("repeatable-read")
+      .describe("PostgreSQL, MariaDB: how branches are isolated from other transactions (docs/databases.md)."),
     coordinators: addresses().describe("The coordinators to connect to, host:port each."),
     operations: z
       .string({ error: "a path" })

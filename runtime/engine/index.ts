@@ -10,6 +10,7 @@ export type * from "./entry.ts";
 export type { KnownPeer } from "./instance.ts";
 export type { JournalPosition } from "./peers.ts";
 export { decideLockConflict, type LockHolder } from "./lock-order.ts";
+export { BRIEF_MS } from "./lock-waits.ts";
 export {
   admitPeer,
   namesOf,

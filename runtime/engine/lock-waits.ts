@@ -30,7 +30,7 @@ interface Parked {
 /** The most requests that may wait. All are tried again when a lock is released, which takes time of the turn. */
 const MOST = 256;
 /** How long a request waits for a transaction that may itself wait for it, in milliseconds. A commit takes less. */
-const BRIEF_MS = 250;
+export const BRIEF_MS = 250;
 
 export interface LockWaitOptions {
   readonly clock: Clock;

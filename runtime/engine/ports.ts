@@ -168,6 +168,8 @@ export interface ResourceHost {
   ready(transaction: TransactionId): void;
   /** Whether the journal says that the branch has committed. It says so until the id is closed. */
   hasCommitted(transaction: TransactionId): boolean;
+  /** false: the journal may be an older copy, so that a missing record proves nothing (journal-confirmation.ts). */
+  isJournalConfirmed(): boolean;
   /** The branches that a restart may ask for again. */
   openIds(): readonly TransactionId[];
 }

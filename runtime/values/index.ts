@@ -1,7 +1,8 @@
 /** Public API: SQL values, operations and results, as programs write them, and in bytes. */
 
+export { databaseKindOf, isUrl, withoutPassword } from "./database-address.ts";
 export * from "./javascript.ts";
-export { isTooDeep, TOO_DEEP } from "./json.ts";
+export { isTooDeep, TOO_DEEP, valueToJson, type Json } from "./json.ts";
 export { newKey, timeOfKey } from "./keys.ts";
 export * from "./messages.ts";
 export { inNameOrder } from "./name-order.ts";

@@ -1,6 +1,6 @@
 /** How deep JSON may be nested. */
 
-import { limits } from "./values.ts";
+import { limits, type SqlValue } from "./values.ts";
 
 /** Programs that read JSON by recursion would run out of stack where it is nested without a limit. */
 export function isTooDeep(json: string): boolean {
@@ -22,3 +22,20 @@ export function isTooDeep(json: string): boolean {
 }
 
 export const TOO_DEEP = `the JSON is nested more than ${limits.jsonDepth} deep`;
+
+export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
+
+/** A value as JSON, without loss (service/json.ts). */
+export function valueToJson(value: SqlValue): Json {
+  if (value === null || typeof value === "string") return value;
+  if (typeof value === "bigint") {
+    const small = Number(value);
+    return Number.isSafeInteger(small) ? small : { integer: value.toString() };
+  }
+  if (typeof value === "number") {
+    if (Object.is(value, -0)) return { real: "-0" };
+    if (!Number.isFinite(value)) return { real: String(value) };
+    return Number.isInteger(value) ? { real: value } : value;
+  }
+  return { blob: Buffer.from(value).toString("base64") };
+}

@@ -27,8 +27,10 @@ export type BranchEnding = { readonly did: "commit" } | { readonly did: "abort";
 
 /** A promise is rejected if the database gave no answer. The request may have had its effect then. */
 export interface ExternalDatabase<Call extends ResourceCall = ResourceCall> {
-  /** Runs `work` or `prepare`. `end` follows every result except a read-only vote. The redo of a vote is not used. */
+  /** Runs `work` or `prepare`. `end` follows every result except a read-only vote. */
   execute(call: Call): Promise<ResourceResult>;
+  /** Called after a restart for each prepared branch, with the redo of its vote. */
+  adopt?(transaction: TransactionId, redo: Uint8Array): void;
   /** Makes a running `execute` of the branch return soon. */
   cancel(transaction: TransactionId): void;
   /** May be called again, also by a later process. The answer is final: no earlier request can commit after it. */
@@ -46,6 +48,8 @@ export interface ExternalResourceOptions<Call extends ResourceCall> {
   readonly onOutsideWrite: (transaction: TransactionId, detail: string) => void;
   /** The database has stopped answering, and why; null: it answers again. */
   readonly onAvailability?: (why: string | null) => void;
+  /** A commit or an abort is repeated although the database is available. */
+  readonly onRetry?: (message: string) => void;
 }
 
 interface Branch<Call> {
@@ -101,6 +105,7 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
       const { transaction, request } = call;
       if (request.act !== "adopt") return this.executeOne(call);
       this.branchOf(transaction).isOnePhase = request.redo[0] === 1;
+      this.options.database.adopt?.(transaction, request.redo.subarray(1));
       return null;
     });
   }
@@ -120,7 +125,7 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     if (result.kind !== "prepared") return result;
     if (result.vote === "yes") {
       branch.isOnePhase = request.act === "prepare" && request.isOnePhase === true;
-      return { ...result, redo: Uint8Array.of(branch.isOnePhase ? 1 : 0) };
+      return { ...result, redo: Buffer.concat([Uint8Array.of(branch.isOnePhase ? 1 : 0), result.redo]) };
     }
     // After a lost connection the vote is no, and the branch may be prepared nevertheless.
     if (result.vote === "no") this.detach(transaction, "abort");
@@ -193,7 +198,7 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     try {
       branch.result = await this.options.database.execute(next);
     } catch (error) {
-      branch.result = refusal(next, { reason: "RESOURCE_FAILED", detail: textOf(error) });
+      branch.result = refusal(next, { reason: "RESOURCE_FAILED", detail: unavailable(error) });
     }
     branch.isUnderWay = false;
     if (branch.isDetached) return this.sendNext(transaction, branch);
@@ -204,8 +209,9 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     let ending: BranchEnding;
     try {
       ending = await this.options.database.end(transaction, decision);
-    } catch {
-      // The scan reports a database that does not answer.
+    } catch (error) {
+      if (this.unavailable === null && !this.isClosed)
+        this.options.onRetry?.(`A branch's ${decision} is repeated until it is confirmed. ${unavailable(error)}`);
       this.after(RETRY_MS, () => void this.end(transaction, branch, decision));
       return;
     }
@@ -224,24 +230,24 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
   /** Runs for as long as the participant does: MariaDB, for one, may list a rolled-back branch again after a crash. */
   private async scan(): Promise<void> {
     const { database, onAvailability } = this.options;
-    let unavailable: string | null = null;
+    let why: string | null = null;
     try {
       this.endedLately.clear();
       const prepared = await database.prepared();
       if (this.isClosed) return;
       for (const transaction of prepared)
         if (!this.branches.has(transaction) && !this.endedLately.has(transaction)) this.endOrphan(transaction);
-      this.send();
       this.wakeEarlyBranches();
       this.beforeScan = null;
-      await database.forget(() => new Set([...(this.host?.openIds() ?? []), ...this.branches.keys()]));
+      if (this.host?.isJournalConfirmed() === true)
+        await database.forget(() => new Set([...(this.host?.openIds() ?? []), ...this.branches.keys()]));
     } catch (error) {
-      unavailable = textOf(error);
+      why = unavailable(error);
       this.wakeEarlyBranches();
     }
-    if (unavailable !== this.unavailable && !this.isClosed) onAvailability?.(unavailable);
-    this.unavailable = unavailable;
-    this.after(unavailable === null ? SCAN_MS : RETRY_MS, () => void this.scan());
+    if (why !== this.unavailable && !this.isClosed) onAvailability?.(why);
+    this.unavailable = why;
+    this.after(why === null ? SCAN_MS : RETRY_MS, () => void this.scan());
   }
 
   private wakeEarlyBranches(): void {
@@ -249,8 +255,12 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
   }
 
   private endOrphan(transaction: TransactionId): void {
-    const hasCommitted = this.host?.hasCommitted(transaction) === true;
-    this.detach(transaction, hasCommitted ? "commit" : "abort");
+    const branch = this.branchOf(transaction);
+    branch.isDetached = true;
+    // An older copy of the journal lacks votes that were sent.
+    if (this.host?.isJournalConfirmed() !== true) return this.after(RETRY_MS, () => this.endOrphan(transaction));
+    const hasCommitted = this.host.hasCommitted(transaction);
+    void this.end(transaction, branch, hasCommitted ? "commit" : "abort");
     if (!hasCommitted) return;
     const detail = `The database had confirmed the commit of ${transaction} and lists it as prepared again, as after a restore or a failover. It is committed again. Later transactions may be missing there: compare the data.`;
     this.options.onOutsideWrite(transaction, detail);
@@ -292,12 +302,17 @@ export function refusal({ request }: ResourceCall, { reason, detail }: BranchFai
     : { kind: "prepared", vote: "no", reason, detail: shorten(detail) };
 }
 
+export function overtakenBy(older: TransactionId): BranchFailure {
+  const detail = `The transaction ${older}, which began earlier, needed what this one had locked. Try again.`;
+  return { reason: "CONFLICT", detail };
+}
+
 function endedByHand(transaction: TransactionId, { did }: BranchEnding): string {
   return did === "commit"
     ? `${transaction} was to be rolled back, and the database had committed it already. If it is aborted at its other participants (nemcon tx show), undo its changes here by hand.`
     : `${transaction} was to be committed, and the database no longer has it: somebody rolled it back there, or the database lost it. Make its changes by hand, then run nemcon operator forget.`;
 }
 
-function textOf(error: unknown): string {
+export function unavailable(error: unknown): string {
   return `The database is not available: ${error instanceof Error ? error.message : String(error)}`;
 }

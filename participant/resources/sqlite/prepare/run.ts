@@ -13,6 +13,11 @@ export interface ResultBudget {
   bytes: number;
 }
 
+const MOST: { readonly rows: number; readonly bytes: number } = {
+  rows: limits.rowsPerResult,
+  bytes: limits.resultBytesPerBranch,
+};
+
 type Prepared = Database.Statement<unknown[], SqlValue[]>;
 
 /** @throws Refusal, or SQLite's error; then the statement has left nothing behind but for OR FAIL, and the whole call is undone */
@@ -53,17 +58,17 @@ export function collect(
 }
 
 /** @param number the row's in its result, from 1 @throws Refusal LIMIT_EXCEEDED */
-export function countRow(row: readonly SqlValue[], number: number, budget: ResultBudget): void {
-  if (number > limits.rowsPerResult)
+export function countRow(row: readonly SqlValue[], number: number, budget: ResultBudget, most = MOST): void {
+  if (number > most.rows)
     throw new Refusal(
       "LIMIT_EXCEEDED",
-      `The statement returns more than ${limits.rowsPerResult} rows. Ask for fewer, with LIMIT or a narrower WHERE.`,
+      `The statement returns more than ${most.rows} rows. Ask for fewer, with LIMIT or a narrower WHERE.`,
     );
   for (const value of row) budget.bytes += sizeOf(value);
-  if (budget.bytes > limits.resultBytesPerBranch)
+  if (budget.bytes > most.bytes)
     throw new Refusal(
       "LIMIT_EXCEEDED",
-      `The results are larger than ${limits.resultBytesPerBranch} bytes. Ask for fewer rows or columns.`,
+      `The results are larger than ${most.bytes} bytes. Ask for fewer rows or columns.`,
     );
 }
 

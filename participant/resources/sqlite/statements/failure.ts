@@ -49,11 +49,11 @@ function detailOf(code: string, message: string): string {
   return reasonOf(code) === "RESOURCE_FAILED" ? `SQLite could not work on the file: ${message} (${code}).` : message;
 }
 
-/** A statement that can't go on: thrown only within the SQLite resource. */
+/** A statement that can't go on: thrown only within resources. */
 export class Refusal extends Error {
   override readonly name = "Refusal";
   readonly reason: AbortReason;
-  /** As in `Failure`. */
+  /** As in `Failure`; from an SQL server, the SQLSTATE. */
   readonly code: string;
 
   /** @param detail sentences for people: what, why, what to do */

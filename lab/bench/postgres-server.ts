@@ -1,0 +1,87 @@
+/** Starts the PostgreSQL that is installed on this machine, with its data in a temporary folder. */
+
+import { execFile, spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { chownSync, existsSync, globSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, join } from "node:path";
+import { promisify } from "node:util";
+
+/** PostgreSQL does not run as root. */
+const NOBODY = 65_534;
+const user = process.getuid?.() === 0 ? { uid: NOBODY, gid: NOBODY } : {};
+
+/** The folder with PostgreSQL's programs; null: it is not installed. Debian keeps them off the PATH. */
+export function postgresPrograms(): string | null {
+  const folders = [...(process.env["PATH"] ?? "").split(delimiter), ...globSync("/usr/lib/postgresql/*/bin")];
+  return folders.find((folder) => ["initdb", "postgres"].every((name) => existsSync(join(folder, name)))) ?? null;
+}
+
+export class PostgresProcess {
+  readonly url: string;
+  readonly directory = mkdtempSync(join(tmpdir(), "nemcon-postgres-"));
+  private readonly programs: string;
+  private readonly port: number;
+  private child: ChildProcess | null = null;
+
+  /** @param programs from `postgresPrograms` */
+  constructor(programs: string, port: number) {
+    this.programs = programs;
+    this.port = port;
+    this.url = `postgres://postgres@127.0.0.1:${port}/postgres`;
+    if ("uid" in user) chownSync(this.directory, NOBODY, NOBODY);
+  }
+
+  get pid(): number {
+    return this.child?.pid ?? 0;
+  }
+
+  /** Resolves when the server accepts connections. */
+  async start(settings: Readonly<Record<string, string | number>> = {}): Promise<void> {
+    const { directory, programs, port } = this;
+    const options = { ...user, cwd: directory };
+    if (!existsSync(join(directory, "PG_VERSION")))
+      await promisify(execFile)(
+        join(programs, "initdb"),
+        ["-D", directory, "-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync"],
+        options,
+      );
+    const all = {
+      port,
+      listen_addresses: "127.0.0.1",
+      unix_socket_directories: "",
+      max_prepared_transactions: 1024,
+      max_connections: 300,
+      ...settings,
+    };
+    const args = ["-D", directory, ...Object.entries(all).map(([name, value]) => `--${name}=${value}`)];
+    const child = (this.child = spawn(join(programs, "postgres"), args, {
+      ...options,
+      stdio: ["ignore", "ignore", "pipe"],
+    }));
+    let said = "";
+    await new Promise<void>((resolve, reject) => {
+      child.stderr.setEncoding("utf8").on("data", (text: string) => {
+        said = said.slice(-2_000) + text;
+        if (said.includes("ready to accept connections")) resolve();
+      });
+      child.once("error", reject).once("close", () => {
+        if (this.child === child) this.child = null;
+        reject(new Error(`PostgreSQL did not start: ${said}`));
+      });
+    });
+  }
+
+  /** Resolves when all of the server's processes have ended. SIGQUIT ends them at once, without a checkpoint. */
+  async stop(signal: NodeJS.Signals = "SIGQUIT"): Promise<void> {
+    const { child } = this;
+    if (child === null) return;
+    child.kill(signal);
+    await once(child, "close");
+  }
+
+  async close(): Promise<void> {
+    await this.stop();
+    rmSync(this.directory, { recursive: true, force: true });
+  }
+}

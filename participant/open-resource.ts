@@ -1,0 +1,167 @@
+/** Opens the resource that a participant's `database` names: an SQLite file, an SQL server, or an application. */
+
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { shortageText, type Resource } from "../runtime/engine/index.ts";
+import { NemconError } from "../runtime/errors/index.ts";
+import type { Log, NodeFile, NodeHost, ParticipantConfig } from "../runtime/index.ts";
+import { journalFile } from "../runtime/journal/index.ts";
+import { databaseKindOf, type BranchWork } from "../runtime/values/index.ts";
+import type { DefinedOperations } from "./defined-operations.ts";
+import type { Messaging } from "./messaging.ts";
+import type { ReadOptions } from "./reads.ts";
+import { JournalTables } from "./resources/external/journal-tables.ts";
+import { WithOwnTables } from "./resources/external/own-tables.ts";
+import { ExternalResource } from "./resources/external/resource.ts";
+import { SqlDatabase } from "./resources/external/sql-database.ts";
+import { namesIn } from "./resources/external/sql-text.ts";
+import { HttpApplication } from "./resources/http/index.ts";
+import * as mariadb from "./resources/mariadb/index.ts";
+import * as postgres from "./resources/postgres/index.ts";
+import { openSqliteResource, QueryProcesses, StatementWatch, type SqliteResource } from "./resources/sqlite/index.ts";
+
+export interface OpenResource {
+  readonly resource: Resource & Pick<SqliteResource, "locks" | "tables">;
+  readonly queries: ReadOptions["queries"];
+}
+
+type Hooks = ReturnType<typeof hooksOf>;
+
+/** A statement that runs for so long is named in the log. */
+const WARN_MS = 5_000;
+/** How long a query waits for a lock of another program. */
+const BUSY_MS = 1_000;
+/** How often the same warning about an external database is logged. */
+const WARN_AGAIN_MS = 600_000;
+const MOST_WARNINGS = 1_000;
+
+/** The file with the participant's journal. @throws NemconError DATABASE_UNUSABLE */
+export function journalOf({ database: file, directory }: ParticipantConfig): NodeFile {
+  if (databaseKindOf(file) !== "sqlite") return { file: journalFile(directory), own: true };
+  if (existsSync(file)) return { file, own: false };
+  throw new NemconError(
+    "DATABASE_UNUSABLE",
+    `There is no database ${file}. A participant serves the tables that are there: create them first, such as by sqlite3 ${file} < schema.sql, or correct the path.`,
+  );
+}
+
+/** How the names of a statement's parameters are found in the database's dialect; undefined: as in SQLite. */
+export function parameterNamesFor({ database }: ParticipantConfig): ((sql: string) => string[]) | undefined {
+  const kind = databaseKindOf(database);
+  if (kind !== "postgres" && kind !== "mariadb") return undefined;
+  return (sql) => namesIn(kind === "postgres" ? postgres.piecesOf(sql) : mariadb.piecesOf(sql));
+}
+
+/** @throws NemconError DATABASE_UNUSABLE, CONFIG_INVALID */
+export function openResource(
+  host: NodeHost,
+  config: ParticipantConfig,
+  defined: DefinedOperations,
+  messaging: Messaging,
+): OpenResource {
+  const hooks = hooksOf(host, defined, messaging);
+  const kind = databaseKindOf(config.database);
+  if (kind === "sqlite") return openEmbedded(host, config, hooks);
+  if (defined.hasFunctions)
+    throw new NemconError(
+      "CONFIG_INVALID",
+      "Operations that are functions need an SQLite database, since they can't wait for a server. Write them as SQL (docs/defined-operations.md).",
+    );
+  if (kind !== "http") return openExternal(host, config, hooks);
+  if (config.operations !== "")
+    throw new NemconError(
+      "CONFIG_INVALID",
+      "An application defines its operations itself: leave operations out (docs/databases.md).",
+    );
+  return openExternal(host, config, { ...hooks, resolve: (work) => defined.forbidden(work) ?? work });
+}
+
+function hooksOf({ node, journal, log }: NodeHost, defined: DefinedOperations, messaging: Messaging) {
+  return {
+    ...messaging.hooks,
+    resolve: (work: BranchWork) => defined.resolve(work),
+    shortage: () => (journal.shortage === null ? null : shortageText(node, journal.shortage)),
+    onOutsideWrite: (transaction: string, detail: string) => log.error({ transaction, alarm: "outside-write" }, detail),
+  };
+}
+
+function openEmbedded({ journal, log, closing }: NodeHost, config: ParticipantConfig, hooks: Hooks): OpenResource {
+  const { node: service, database: file, outsideWrites, times } = config;
+  const statements = closing(
+    new StatementWatch({ warnMs: Math.min(WARN_MS, times.statementMs / 2), limitMs: times.statementMs }),
+  );
+  try {
+    // The driver's default is ON. Rows are written one by one, so a parent may be deleted before it is inserted again.
+    journal.database.pragma("foreign_keys = OFF");
+    const resource = openSqliteResource({
+      file,
+      journalDatabase: journal.database,
+      service,
+      outsideWrites,
+      watch: (statement, run) => statements.watch(statement, run),
+      ...hooks,
+    });
+    journal.setGuard(resource.guard);
+    closing({
+      close: () => {
+        log.info({ ways: resource.ways }, "calls of branches, by the way in which they were prepared (docs/sqlite.md)");
+        resource.close();
+      },
+    });
+    return { resource, queries: closing(new QueryProcesses(file, BUSY_MS)) };
+  } catch (cause) {
+    const what = cause instanceof Error ? cause.message : String(cause);
+    throw new NemconError("DATABASE_UNUSABLE", `${file} can't be a participant's database: ${what}.`, { cause });
+  }
+}
+
+function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): OpenResource {
+  const { log, closing } = host;
+  const journal = new JournalTables(host.journal, hooks.nowMs, config.node);
+  const warn = seldom(log);
+  const database = closing(externalDatabase(host, config, journal, warn));
+  const external = closing(
+    new ExternalResource({
+      database,
+      scheduler: host.ports.scheduler,
+      onOutsideWrite: hooks.onOutsideWrite,
+      onAvailability: (why) => (why === null ? log.warn("The database is available again.") : log.error(why)),
+      onRetry: warn,
+    }),
+  );
+  const resource = new WithOwnTables({ ...hooks, external, journal });
+  host.journal.setGuard({ valid: () => true, renew: () => undefined, rolledBack: () => resource.rolledBack() });
+  return {
+    resource,
+    queries: { query: ({ operation, limits, timeoutMs }) => database.query(operation, limits, timeoutMs) },
+  };
+}
+
+function externalDatabase(
+  { logId, onFatal }: NodeHost,
+  { cluster, node: service, database: url, isolation, connections, times }: ParticipantConfig,
+  journal: JournalTables,
+  warn: (message: string) => void,
+): SqlDatabase | HttpApplication {
+  const kind = databaseKindOf(url);
+  const common = { url, service, owner: hashOf(cluster, service, logId), warn };
+  if (kind === "http") return new HttpApplication(common);
+  const options = { ...common, ...times, lockName: hashOf(cluster, service), isolation, connections };
+  const server = kind === "postgres" ? postgres.postgresServer(options) : mariadb.mariadbServer(options);
+  return new SqlDatabase({ ...options, server, journal, onMisconfigured: onFatal });
+}
+
+function hashOf(...names: readonly string[]): string {
+  return createHash("sha256").update(names.join("\0")).digest("hex").slice(0, 22);
+}
+
+/** Logs each warning once in a while, however often it is given. */
+function seldom(log: Log): (message: string) => void {
+  const logged = new Set<string>();
+  return (message) => {
+    if (logged.has(message) || logged.size >= MOST_WARNINGS) return;
+    logged.add(message);
+    setTimeout(() => logged.delete(message), WARN_AGAIN_MS).unref();
+    log.warn(message);
+  };
+}

@@ -1,0 +1,116 @@
+/** What a participant itself keeps of a branch whose statements run in an external database, and its form in the journal. */
+
+import type { ResourceResult, TransactionId } from "../../../protocols/index.ts";
+import type { BeginRecord, Later, LockHolder, ResourceCall } from "../../../runtime/engine/index.ts";
+import { Reader, Writer } from "../../../runtime/packing/index.ts";
+import type { CallOperation } from "../../../runtime/values/index.ts";
+import {
+  readTableChanges,
+  writeTableChanges,
+  type BranchKey,
+  type DefinedStatement,
+  type NewMessage,
+  type RowLock,
+  type TableChange,
+  type TablesDone,
+} from "../../tables/index.ts";
+
+export type ExternalOperation = DefinedStatement | CallOperation;
+
+/** A call with the operations that are meant for the database. */
+export interface DatabaseCall extends ResourceCall {
+  readonly operations: readonly ExternalOperation[];
+}
+
+export interface ExternalBranch extends BeginRecord {
+  phase: LockHolder["phase"];
+  /** Its changes to nemcon's own tables, its idempotency key, and its locks there by `TABLE KEY`. */
+  changes: readonly TableChange[];
+  key: BranchKey | null;
+  readonly locks: Map<string, RowLock["mode"]>;
+  /** Whether the database has a part of it. */
+  isInDatabase: boolean;
+  /** The call that the database is working on. */
+  running: { readonly done: TablesDone; readonly operations: readonly ExternalOperation[] } | null;
+  /** The older transaction that has taken its locks. */
+  readonly lostTo: TransactionId | null;
+  /** Rises with each yes vote of this participant; 0: it has not voted. */
+  vote: number;
+  /** An earlier process prepared it, and may have committed it in the database. */
+  readonly isAdopted: boolean;
+  /** The database's answer to its commit; null: it was not asked to commit. */
+  commit: ResourceResult | Later | null;
+}
+
+export function newBranch({ transaction, began }: BeginRecord): ExternalBranch {
+  return {
+    transaction,
+    began,
+    phase: "working",
+    changes: [],
+    key: null,
+    locks: new Map(),
+    isInDatabase: false,
+    running: null,
+    lostTo: null,
+    vote: 0,
+    isAdopted: false,
+    commit: null,
+  };
+}
+
+export function isInTheWay({ locks: held }: ExternalBranch, wanted: readonly RowLock[]): boolean {
+  return wanted.some(({ table, key, mode }) => {
+    const other = held.get(`${table} ${key}`);
+    return other === "own" || (other === "share" && mode === "own");
+  });
+}
+
+/**
+ * Whether the messages of `first` have to get their positions before those of `second`. The database frees a branch's
+ * rows before the participant hears of the commit, so a later transaction on the same rows can be confirmed earlier. A
+ * branch from before a restart may be in doubt for long: it holds up only messages with the same key.
+ */
+export function precedes(first: ExternalBranch, second: ExternalBranch): boolean {
+  if (first.vote >= second.vote || (first.commit === null && !first.isAdopted)) return false;
+  return messagesOf(first).some((a) =>
+    messagesOf(second).some((b) => a.topic === b.topic && (first.commit !== null || (a.key !== "" && a.key === b.key))),
+  );
+}
+
+function messagesOf({ changes }: ExternalBranch): NewMessage[] {
+  return changes.flatMap((change) => (change.table === "messages" ? change.message : []));
+}
+
+/** @param databaseRedo null: the database has no part of the branch */
+export function packBranch(
+  { began, phase, vote, locks, changes }: ExternalBranch,
+  databaseRedo: Uint8Array | null,
+): Buffer {
+  const out = new Writer(64).bytes(databaseRedo ?? new Uint8Array(0));
+  out
+    .varint(began)
+    .byte(phase === "voted" ? 0 : 1)
+    .varint(vote)
+    .varint(locks.size);
+  for (const [name, mode] of locks) out.text(name).byte(mode === "own" ? 1 : 0);
+  writeTableChanges(out, changes);
+  return out.take();
+}
+
+/** @throws UnreadableBytes */
+export function unpackBranch(
+  transaction: TransactionId,
+  redo: Uint8Array,
+): { branch: ExternalBranch; databaseRedo: Uint8Array } {
+  const from = new Reader(redo);
+  const databaseRedo = from.bytes();
+  const branch = { ...newBranch({ transaction, began: from.varint() }), isAdopted: true };
+  branch.isInDatabase = databaseRedo.length > 0;
+  branch.phase = from.byte() === 0 ? "voted" : "voted-at-once";
+  branch.vote = from.varint();
+  for (let left = from.varint(); left > 0; left -= 1)
+    branch.locks.set(from.text(), from.byte() === 1 ? "own" : "share");
+  branch.changes = readTableChanges(from);
+  return { branch, databaseRedo };
+}

@@ -1,0 +1,25 @@
+/** Drivers are optional dependencies: only users of a database install its driver. */
+
+import { NemconError } from "../../../runtime/errors/index.ts";
+
+/** How long the server may take to accept a connection, in milliseconds. */
+export const CONNECT_MS = 5_000;
+
+/** @throws NemconError DATABASE_UNUSABLE if the package is missing */
+export async function loadDriver<Driver>(name: string, load: () => Promise<Driver>): Promise<Driver> {
+  try {
+    return await load();
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code !== "ERR_MODULE_NOT_FOUND") throw cause;
+    const message = `This database needs the driver ${name}, which is not installed. Run npm install ${name} where nemcon is installed.`;
+    throw new NemconError("DATABASE_UNUSABLE", message, { cause });
+  }
+}
+
+/** The server is there, and does not let the participant in. */
+export function refusedByServer(why: string): NemconError {
+  return new NemconError(
+    "DATABASE_UNUSABLE",
+    `The database server refuses this participant: ${why}. Correct user, password and database in the address, or the user's rights (docs/databases.md).`,
+  );
+}

@@ -1,0 +1,71 @@
+/** The tables in the journal's SQLite file of a participant with an external database. */
+
+import type Database from "better-sqlite3";
+import type { TransactionId } from "../../../protocols/index.ts";
+import type { SqliteJournal } from "../../../runtime/journal/index.ts";
+import type { TableChange } from "../../tables/index.ts";
+import { SqliteTables } from "../sqlite/index.ts";
+
+const TABLES = `
+CREATE TABLE IF NOT EXISTS nemcon_external (id INTEGER PRIMARY KEY CHECK (id = 1), generation INTEGER NOT NULL) STRICT;
+INSERT OR IGNORE INTO nemcon_external VALUES (1, 0);
+CREATE TABLE IF NOT EXISTS nemcon_applied (id TEXT PRIMARY KEY) STRICT, WITHOUT ROWID;`;
+
+/** After so many new rows in nemcon_applied, the rows of branches that have ended are deleted. */
+const MOST_APPLIED = 1_000;
+
+export class JournalTables {
+  /** Keys, messages, consumers and locks. */
+  readonly own: SqliteTables;
+  private readonly journal: SqliteJournal;
+  private readonly insertApplied: Database.Statement<[TransactionId]>;
+  private appliedCount = MOST_APPLIED;
+
+  /** @param service the name by which clients know this participant */
+  constructor(journal: SqliteJournal, nowMs: () => number, service: string) {
+    this.journal = journal;
+    this.own = new SqliteTables(journal.database, nowMs, service);
+    this.own.create();
+    journal.database.exec(TABLES);
+    this.insertApplied = journal.database.prepare("INSERT INTO nemcon_applied VALUES (?)");
+  }
+
+  /** Inside the journal's transaction. @param open the branches that a restart may ask for */
+  apply(
+    commits: readonly { readonly transaction: TransactionId; readonly changes: readonly TableChange[] }[],
+    open: () => readonly TransactionId[],
+  ): void {
+    this.own.apply(commits);
+    if (this.appliedCount >= MOST_APPLIED) {
+      const sql = "DELETE FROM nemcon_applied WHERE id NOT IN (SELECT value FROM json_each(?))";
+      this.journal.database.prepare(sql).run(JSON.stringify(open()));
+      this.appliedCount = 0;
+    }
+    for (const { transaction } of commits) this.insertApplied.run(transaction);
+    this.appliedCount += commits.length;
+  }
+
+  /** Whether the changes of an open branch were applied already. */
+  isApplied(transaction: TransactionId): boolean {
+    return this.journal.database.prepare("SELECT 1 FROM nemcon_applied WHERE id = ?").get(transaction) !== undefined;
+  }
+
+  /** A number that rises here and in the database, so that an older copy of either is noticed (ownership.ts). */
+  get generation(): number {
+    return Number(this.journal.database.prepare("SELECT generation FROM nemcon_external").pluck().get());
+  }
+
+  saveGeneration(generation: number): void {
+    // The last space of a full disk is for transactions. The same number is saved at the next call.
+    if (this.journal.shortage !== null) return;
+    this.journal.transact(() => {
+      this.journal.database.prepare("UPDATE nemcon_external SET generation = ?").run(generation);
+      return { entries: [], force: false };
+    });
+  }
+}
+
+/** Whether an SQLite file is the journal of a participant with an external database. */
+export function isExternalJournal(database: Database.Database): boolean {
+  return database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'nemcon_external'").get() !== undefined;
+}

@@ -1,0 +1,266 @@
+/**
+ * Keys, messages and locks of a participant whose data is in an external database. They are kept in the journal's SQLite
+ * file: the prepare record holds their changes, and the journal transaction that records the database's commit applies
+ * them. So they commit exactly if the database does, and work alike with every kind of database.
+ */
+
+import { assert, type ResourceResult, type TransactionId } from "../../../protocols/index.ts";
+import {
+  decideLockConflict,
+  type Later,
+  type Resource,
+  type ResourceAnswer,
+  type ResourceCall,
+  type ResourceHost,
+} from "../../../runtime/engine/index.ts";
+import { UnreadableBytes } from "../../../runtime/packing/index.ts";
+import { limits, packResults, unpackResults, unpackWork, type BranchWork } from "../../../runtime/values/index.ts";
+import {
+  inOrder,
+  usedKey,
+  workOnTables,
+  type ResolvedWork,
+  type RowLock,
+  type TableChange,
+  type TablesDone,
+} from "../../tables/index.ts";
+import {
+  isInTheWay,
+  newBranch,
+  packBranch,
+  precedes,
+  unpackBranch,
+  type DatabaseCall,
+  type ExternalBranch,
+} from "./branch.ts";
+import type { JournalTables } from "./journal-tables.ts";
+import { LATER, overtakenBy, refusal, type BranchFailure, type ExternalResource } from "./resource.ts";
+
+export interface WithOwnTablesOptions {
+  readonly external: ExternalResource<DatabaseCall>;
+  readonly journal: JournalTables;
+  /** Puts statements in place of calls, or says why the work can't be done. */
+  readonly resolve: (work: BranchWork) => ResolvedWork | BranchFailure;
+  /** Why the journal's disk has no room for more branches; null: it has. */
+  readonly shortage: () => string | null;
+  /** Why these operations may not add keys or messages; null: they may. */
+  readonly fullStore: (work: ResolvedWork) => string | null;
+  readonly onTablesChanged: (changes: readonly TableChange[]) => void;
+}
+
+const NO_WORK: ResolvedWork = { heading: { kind: "none" }, operations: [] };
+const NO_RESULTS = packResults([]);
+const APPLIED: ResourceResult = { kind: "applied", outcome: "ok" };
+
+export class WithOwnTables implements Resource {
+  readonly sharesLog = false;
+  private readonly options: WithOwnTablesOptions;
+  private host: ResourceHost | null = null;
+  private readonly branches = new Map<TransactionId, ExternalBranch>();
+  /** Branches that end with the current journal transaction, and the changes that it applies. */
+  private readonly ending = new Map<TransactionId, readonly TableChange[]>();
+  /** Branches that the database has committed, and whose messages have to follow those of other branches. */
+  private readonly behindOthers = new Set<TransactionId>();
+  private lastVote = 0;
+  private isReleased = false;
+
+  constructor(options: WithOwnTablesOptions) {
+    this.options = options;
+  }
+
+  get tables(): JournalTables["own"] {
+    return this.options.journal.own;
+  }
+
+  attach(host: ResourceHost): void {
+    this.host = host;
+    this.options.external.attach(host);
+  }
+
+  execute(calls: readonly ResourceCall[]): (ResourceAnswer | null)[] {
+    return calls.map((call) => {
+      if (call.request.act === "adopt") return this.adopt(call, call.request.redo);
+      const branch = this.branches.get(call.transaction) ?? newBranch(call);
+      this.branches.set(call.transaction, branch);
+      const answer = this.run(call, branch);
+      if (answer.kind === "prepared" && answer.vote !== "yes") this.rollBack(call.transaction);
+      return answer;
+    });
+  }
+
+  private adopt(call: ResourceCall, redo: Uint8Array): null {
+    const { external, journal } = this.options;
+    const { branch, databaseRedo } = unpackBranch(call.transaction, redo);
+    // An operator's commit is repeated after each start, until the decision is known.
+    const isApplied = journal.isApplied(call.transaction);
+    this.branches.set(call.transaction, isApplied ? { ...branch, changes: [], locks: new Map() } : branch);
+    this.lastVote = Math.max(this.lastVote, branch.vote);
+    if (branch.isInDatabase)
+      external.execute([{ ...call, request: { act: "adopt", redo: databaseRedo }, operations: [] }]);
+    return null;
+  }
+
+  private run(call: ResourceCall, branch: ExternalBranch): ResourceAnswer {
+    if (branch.lostTo !== null) return refusal(call, overtakenBy(branch.lostTo));
+    const { request } = call;
+    const running = branch.running ?? this.begin(call, branch);
+    if ("kind" in running) return running;
+    const { done, operations } = running;
+    const asks = operations.length > 0 || (request.act === "prepare" && branch.isInDatabase);
+    branch.isInDatabase ||= asks;
+    const answer = asks ? (this.options.external.execute([{ ...call, operations }])[0] ?? null) : null;
+    branch.running = answer?.kind === "later" ? running : null;
+    if (answer !== null && !("result" in answer)) return answer;
+    const result = this.take(branch, done, answer?.result ?? NO_RESULTS);
+    if (request.act === "work") return { kind: "worked", item: request.item, ok: true, result };
+    const databaseRedo = answer !== null && "redo" in answer ? answer.redo : null;
+    branch.isInDatabase = databaseRedo !== null;
+    if (branch.key !== null) branch.changes = [...branch.changes, usedKey(call.transaction, branch.key, 0)];
+    const holds = request.act === "prepare" && request.holds === true && branch.locks.size > 0;
+    if (!branch.isInDatabase && branch.changes.length === 0 && !holds)
+      return { kind: "prepared", vote: "read-only", result };
+    this.lastVote += 1;
+    branch.vote = this.lastVote;
+    return { kind: "prepared", vote: "yes", redo: packBranch(branch, databaseRedo), result };
+  }
+
+  /** Runs a call's operations on nemcon's own tables, and takes their locks. @returns an answer if it can't go on now */
+  private begin(call: ResourceCall, branch: ExternalBranch): NonNullable<ExternalBranch["running"]> | ResourceAnswer {
+    const { journal, shortage, fullStore } = this.options;
+    const { request } = call;
+    const work = "work" in request && request.work !== null ? this.read(request.work) : NO_WORK;
+    if ("reason" in work) return refusal(call, work, true);
+    const full = request.act === "prepare" ? shortage() : null;
+    if (full !== null) return refusal(call, { reason: "DISK_FULL", detail: full });
+    const obstacleTo = (locks: readonly RowLock[]): ExternalBranch[] | null => {
+      const others = locks.length === 0 ? [] : [...this.branches.values()];
+      const holders = others.filter((other) => other !== branch && isInTheWay(other, locks));
+      return holders.length === 0 ? null : holders;
+    };
+    const done = workOnTables(journal.own, branch, work, { obstacleTo, whyFull: () => fullStore(work) });
+    if (done.kind === "refused") return refusal(call, done);
+    if (done.kind === "locked") return this.conflict(call, done.by, done.isKey) ?? this.begin(call, branch);
+    for (const { table, key, mode } of done.locks)
+      if (branch.locks.get(`${table} ${key}`) !== "own") branch.locks.set(`${table} ${key}`, mode);
+    if (request.act === "prepare") branch.phase = request.work === null ? "voted" : "voted-at-once";
+    return { done, operations: work.operations.filter((each) => each.kind === "sql" || each.kind === "call") };
+  }
+
+  private read(bytes: Uint8Array): ResolvedWork | BranchFailure {
+    try {
+      // A copy: parameters are used after this turn, and the bytes of a request are only lent.
+      const work = this.options.resolve(unpackWork(Buffer.from(bytes)));
+      if ("reason" in work || work.operations.length <= limits.operationsPerBranch) return work;
+      return { reason: "LIMIT_EXCEEDED", detail: `A branch has at most ${limits.operationsPerBranch} operations.` };
+    } catch (error) {
+      if (!(error instanceof UnreadableBytes)) throw error;
+      return { reason: "STATEMENT_FAILED", detail: "The work's bytes can't be read." };
+    }
+  }
+
+  /** @returns null: the holders have given way */
+  private conflict(call: ResourceCall, holders: readonly ExternalBranch[], isKey: boolean): ResourceAnswer | null {
+    const decision = decideLockConflict(call, call.request.act === "prepare", holders);
+    const by = holders.map(({ transaction }) => transaction);
+    if (decision === "holders-give-way") {
+      for (const holder of holders) {
+        this.rollBack(holder.transaction);
+        this.branches.set(holder.transaction, { ...newBranch(holder), lostTo: call.transaction });
+        this.host?.ready(holder.transaction);
+      }
+      return null;
+    }
+    if (call.mayWait && decision !== "conflict") return { kind: "blocked", by, isBrief: decision === "wait-briefly" };
+    const detail = `${by.join(", ")} holds ${isKey ? "the idempotency key" : "a consumer's position or a lock"} that this transaction needs.`;
+    return refusal(call, { reason: isKey ? "KEY_IN_PROGRESS" : "CONFLICT", detail });
+  }
+
+  /** Adds a call that has succeeded to its branch. @returns the results of all its operations */
+  private take(branch: ExternalBranch, { changes, key, results }: TablesDone, ofDatabase: Uint8Array): Uint8Array {
+    const isAll = results.every((each) => each === null);
+    const result = isAll ? ofDatabase : packResults(inOrder(results, unpackResults(ofDatabase)));
+    const isNewRequest = branch.key === null && key !== null && key.payload.length > 0;
+    branch.changes = changes;
+    branch.key = isNewRequest ? { ...key, results: result } : key;
+    return result;
+  }
+
+  apply(calls: readonly ResourceCall[]): (ResourceResult | Later | null)[] {
+    const voteOf = ({ transaction }: ResourceCall): number => this.branches.get(transaction)?.vote ?? 0;
+    const sorted = calls.toSorted((a, b) => voteOf(a) - voteOf(b));
+    const answers = new Map(sorted.map((call) => [call, this.applyOne(call)]));
+    const commits = sorted
+      .map(({ transaction }) => ({ transaction, changes: this.ending.get(transaction) ?? [] }))
+      .filter(({ changes }) => changes.length > 0);
+    if (commits.length > 0) this.options.journal.apply(commits, () => this.host?.openIds() ?? []);
+    return calls.map((call) => answers.get(call) ?? null);
+  }
+
+  private applyOne(call: ResourceCall): ResourceResult | Later | null {
+    const { transaction, request } = call;
+    const { external } = this.options;
+    if (request.act === "abort") {
+      this.ending.set(transaction, []);
+      return external.apply([call])[0] ?? null;
+    }
+    const branch = this.branches.get(transaction);
+    assert(branch !== undefined, "only a prepared branch commits");
+    if (branch.commit === null || branch.commit.kind === "later")
+      branch.commit = branch.isInDatabase ? (external.apply([call])[0] ?? LATER) : APPLIED;
+    if (branch.commit.kind !== "applied") return LATER;
+    const changes = branch.commit.outcome === "ok" ? branch.changes : [];
+    const isBefore = (other: ExternalBranch): boolean => !this.ending.has(other.transaction) && precedes(other, branch);
+    if (changes.some(({ table }) => table === "messages") && this.branches.values().some(isBefore)) {
+      this.behindOthers.add(transaction);
+      return LATER;
+    }
+    this.ending.set(transaction, changes);
+    return branch.commit;
+  }
+
+  /** The journal transaction is repeated, with the same calls. */
+  rolledBack(): void {
+    this.tables.keys.rolledBack();
+    this.ending.clear();
+  }
+
+  applied(): void {
+    this.options.external.applied();
+    if (this.ending.size === 0) return;
+    const changes = [...this.ending.values()].flat();
+    for (const transaction of this.ending.keys()) this.branches.delete(transaction);
+    this.ending.clear();
+    this.isReleased = true;
+    for (const transaction of this.behindOthers) this.host?.ready(transaction);
+    this.behindOthers.clear();
+    if (changes.length > 0) this.options.onTablesChanged(changes);
+  }
+
+  /** Ends a branch that has not voted yes. */
+  private rollBack(transaction: TransactionId): void {
+    this.options.external.apply([{ transaction, request: { act: "abort" }, began: 0, mayWait: false }]);
+    this.branches.delete(transaction);
+    this.isReleased = true;
+  }
+
+  hasReleased(): boolean {
+    const { isReleased } = this;
+    this.isReleased = false;
+    return isReleased;
+  }
+
+  restored(): void {
+    this.options.external.restored();
+  }
+
+  send(): void {
+    this.options.external.send();
+  }
+
+  /** What a branch has locked, in words. */
+  locks(transaction: TransactionId): string[] {
+    const branch = this.branches.get(transaction);
+    const own = [...(branch?.locks.keys() ?? [])].map((name) => `nemcon_${name.replaceAll("\0", " ")}`);
+    return branch?.isInDatabase === true ? ["what its database holds for it", ...own] : own;
+  }
+}

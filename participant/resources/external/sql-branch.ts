@@ -1,0 +1,235 @@
+/** One branch on an SQL server, from its first statement to its end. */
+
+import { setTimeout as delay } from "node:timers/promises";
+import { assert, type Decision, type ResourceResult, type TransactionId } from "../../../protocols/index.ts";
+import type { LockHolder } from "../../../runtime/engine/index.ts";
+import { limits, packResults, type OperationResult } from "../../../runtime/values/index.ts";
+import type { DefinedStatement } from "../../tables/index.ts";
+import { Refusal, unmetBy } from "../sqlite/index.ts";
+import type { DatabaseCall } from "./branch.ts";
+import { OWN_STATEMENT_MS, type ConnectionPool, type ServerConnection } from "./connections.ts";
+import type { Ownership } from "./ownership.ts";
+import { refusal, type BranchEnding, type BranchFailure } from "./resource.ts";
+import { statement, type CallerStatement, type ServerStatement, type SqlServer } from "./sql-server.ts";
+
+export interface SqlBranchSetting {
+  readonly server: SqlServer;
+  readonly pool: ConnectionPool;
+  readonly ownership: Pick<Ownership, "run" | "cannotPrepare">;
+  readonly lockWaitMs: number;
+  readonly statementMs: number;
+  /** A caller's statement in the server's form, with the clause that locks what it reads. @throws Refusal */
+  readonly translate: (operation: DefinedStatement) => CallerStatement | Promise<CallerStatement>;
+}
+
+const MOST = { rows: limits.rowsPerResult, bytes: limits.resultBytesPerBranch };
+/** SQLSTATE: another transaction has changed a row since this one's snapshot. */
+const SERIALIZATION_FAILURE = "40001";
+/** How long a prepared branch keeps a connection that it is pinned to, in milliseconds. */
+const PINNED_MS = 1_000;
+
+export class SqlBranch implements LockHolder {
+  readonly transaction: TransactionId;
+  readonly began: number;
+  /** Its name on the server. */
+  readonly name: string;
+  phase: LockHolder["phase"] = "working";
+  connection: ServerConnection | null = null;
+  /** The call whose statements the server is running. */
+  running: { readonly sinceMs: number; readonly isAtOnce: boolean } | null = null;
+  /** Why it can't go on; null: it can. */
+  stopped: BranchFailure | null = null;
+  private readonly setting: SqlBranchSetting;
+  /** none: the server has nothing of it. unknown: the server may have prepared or committed it. */
+  private state: "none" | "open" | "prepared" | "unknown" = "none";
+  /** The number of the last call's savepoint. With one name for all, a failure could undo the call before. */
+  private savepoint = 0;
+  private isExecuting = false;
+  private stopWaiting: ((error: Refusal) => void) | null = null;
+  /** The connection serves no other branch before the server has handled a request to cancel this one. */
+  private cancelling: Promise<unknown> = Promise.resolve();
+  private unpin: NodeJS.Timeout | undefined;
+
+  constructor(setting: SqlBranchSetting, { transaction, began }: DatabaseCall, name: string) {
+    this.setting = setting;
+    this.transaction = transaction;
+    this.began = began;
+    this.name = name;
+  }
+
+  async execute(call: DatabaseCall): Promise<ResourceResult> {
+    const { request } = call;
+    this.isExecuting = true;
+    try {
+      const result = packResults(await this.runUntilSerialized(call));
+      this.checkStopped();
+      if (request.act === "work") return { kind: "worked", item: request.item, ok: true, result };
+      this.phase = "work" in request && request.work !== null ? "voted-at-once" : "voted";
+      return { kind: "prepared", vote: "yes", redo: new Uint8Array(0), result };
+    } catch (error) {
+      if (this.stopped !== null) return refusal(call, this.stopped);
+      if (!(error instanceof Refusal)) throw error;
+      const { reason, message: detail } = error;
+      const usable = reason !== "CONFLICT" && reason !== "RESOURCE_FAILED" && this.connection?.isOpen !== false;
+      return refusal(call, { reason, detail }, usable);
+    } finally {
+      this.isExecuting = false;
+    }
+  }
+
+  /** Nobody has seen anything of a branch's first call, so that call can run again on a newer snapshot. */
+  private async runUntilSerialized(call: DatabaseCall): Promise<OperationResult[]> {
+    const untilMs = this.state === "none" ? performance.now() + this.setting.lockWaitMs : 0;
+    for (;;)
+      try {
+        return await this.run(call);
+      } catch (error) {
+        const mayRepeat =
+          error instanceof Refusal && error.code === SERIALIZATION_FAILURE && performance.now() < untilMs;
+        if (!mayRepeat) throw error;
+        await this.rollBack();
+        if (this.state !== "none") throw error;
+      }
+  }
+
+  private async run({ request, operations: given }: DatabaseCall): Promise<OperationResult[]> {
+    const { server, statementMs, translate } = this.setting;
+    const operations = given.filter((operation) => operation.kind === "sql");
+    const statements: CallerStatement[] = [];
+    for (const operation of operations) statements.push(await translate(operation));
+    this.checkStopped();
+    const isWork = request.act === "work";
+    const connection = (this.connection ??= await this.takeConnection(isWork));
+    this.checkStopped();
+    const prepares = request.act === "prepare" && request.isOnePhase !== true;
+    const { cannotPrepare } = this.setting.ownership;
+    if (prepares && cannotPrepare !== null) throw new Refusal("RESOURCE_FAILED", cannotPrepare);
+    const before = this.statementsBefore(isWork);
+    const after = isWork
+      ? []
+      : [...server.mark(this.name, this.transaction), ...(prepares ? [server.prepare(this.name)] : [])];
+    this.state = "open";
+    this.running = { sinceMs: performance.now(), isAtOnce: !isWork };
+    try {
+      const all = await connection.runAll([...before, ...statements, ...after], MOST, statementMs + OWN_STATEMENT_MS);
+      if (prepares) this.prepared();
+      return resultsOf(operations, statements, all.slice(before.length));
+    } catch (error) {
+      if (isWork)
+        await connection
+          .run(statement(`ROLLBACK TO SAVEPOINT nemcon_${this.savepoint}`))
+          .catch(() => connection.close());
+      throw error;
+    } finally {
+      this.running = null;
+    }
+  }
+
+  /** Each call of an interactive transaction has a savepoint, so that the branch can go on after a call has failed. */
+  private statementsBefore(isWork: boolean): readonly ServerStatement[] {
+    const before =
+      this.state === "none"
+        ? this.setting.server.begin(this.name)
+        : [statement(`RELEASE SAVEPOINT nemcon_${this.savepoint}`)];
+    this.savepoint += 1;
+    return isWork ? [...before, statement(`SAVEPOINT nemcon_${this.savepoint}`)] : before;
+  }
+
+  /** Interactive transactions can wait for each other's connections at two participants, so their wait is limited. */
+  private takeConnection(isWork: boolean): Promise<ServerConnection> {
+    const { pool, lockWaitMs } = this.setting;
+    const detail =
+      "All connections to the database are held by other transactions. Try again, or raise connections at the participant.";
+    return pool.take(
+      () =>
+        new Promise((_, reject) => {
+          this.stopWaiting = reject;
+          if (isWork) void delay(lockWaitMs, null, { ref: false }).then(() => reject(new Refusal("CONFLICT", detail)));
+        }),
+    );
+  }
+
+  private prepared(): void {
+    this.state = "prepared";
+    if (!this.setting.server.pinsBranches) return this.giveBack();
+    this.unpin = setTimeout(() => {
+      this.connection?.close();
+      this.giveBack();
+    }, PINNED_MS).unref();
+  }
+
+  /** Ends a branch that has not voted: its current call fails, or else its next one. May be called again. */
+  stop(why: BranchFailure): void {
+    if (this.phase !== "working") return;
+    this.stopped ??= why;
+    this.stopWaiting?.(new Refusal(why.reason, why.detail));
+    const { connection } = this;
+    const { ownership, server } = this.setting;
+    if (!this.isExecuting && this.state === "open") void this.rollBack();
+    else if (this.running !== null && connection !== null)
+      this.cancelling = ownership.run(server.cancel(connection.id)).catch(() => connection.close());
+  }
+
+  private checkStopped(): void {
+    if (this.stopped !== null) throw new Refusal(this.stopped.reason, this.stopped.detail);
+  }
+
+  /** Ends the branch on its own connection. @returns null: another connection has to end it, or to find out how it ended */
+  async end(decision: Decision): Promise<BranchEnding | null> {
+    clearTimeout(this.unpin);
+    if (decision === "abort" && this.state === "open") await this.rollBack();
+    const { connection, state, name } = this;
+    const { server } = this.setting;
+    try {
+      if (state === "none") return { did: "abort" };
+      if (connection === null) return null;
+      if (state === "prepared")
+        assert(await server.finish(connection.run, name, decision), "a session knows its branch");
+      else await connection.run(server.commitOnePhase(name));
+      return { did: decision };
+    } catch (error) {
+      connection?.close();
+      // Such as a deferred constraint. Whether the commit has failed is read from the mark all the same.
+      if (error instanceof Refusal) this.stopped = { reason: error.reason, detail: error.message };
+      return null;
+    } finally {
+      this.giveBack();
+    }
+  }
+
+  private async rollBack(): Promise<void> {
+    const { connection, name } = this;
+    const { server, pool } = this.setting;
+    if (connection === null) return;
+    [this.connection, this.state] = [null, "unknown"];
+    await this.cancelling;
+    try {
+      await server.rollBack(connection.run, name);
+      this.state = "none";
+    } catch {
+      connection.close();
+    }
+    pool.giveBack(connection);
+  }
+
+  private giveBack(): void {
+    const { connection } = this;
+    this.connection = null;
+    if (connection !== null) void this.cancelling.then(() => this.setting.pool.giveBack(connection));
+  }
+}
+
+/** The results that the caller gets. @throws Refusal if a statement changed another number of rows than it should */
+export function resultsOf(
+  operations: readonly DefinedStatement[],
+  statements: readonly CallerStatement[],
+  results: readonly OperationResult[],
+): OperationResult[] {
+  return operations.flatMap((operation, at) => {
+    const result = results[at];
+    assert(result !== undefined, "each statement has a result");
+    const unmet = unmetBy(statements[at]?.verb === "SELECT" ? "select" : "update", result.rowsAffected, operation);
+    if (unmet !== null) throw new Refusal("EXPECTATION_FAILED", unmet);
+    return operation.isPart === true ? [] : result;
+  });
+}

@@ -1,0 +1,70 @@
+/** Requests to the application. */
+
+import type { z } from "zod";
+import { limits, type Json } from "../../../runtime/values/index.ts";
+
+/** The application has answered, but not as it should. To ask again does not help. */
+export class WrongAnswer extends Error {
+  override readonly name = "WrongAnswer";
+}
+
+export class ApplicationConnection {
+  private readonly base: string;
+  private readonly headers: Readonly<Record<string, string>>;
+
+  /** @param url user and password in it are sent as basic authentication */
+  constructor(url: string) {
+    const { origin, pathname, username, password } = new URL(url);
+    this.base = origin + pathname.replace(/\/$/, "");
+    const credentials = Buffer.from(decodeURIComponent(`${username}:${password}`)).toString("base64");
+    this.headers = {
+      "content-type": "application/json",
+      ...(username + password !== "" && { authorization: `Basic ${credentials}` }),
+    };
+  }
+
+  /** @param body null: a GET @throws WrongAnswer, or Error if there is no answer yet */
+  async request<Answer>(path: string, body: Json, answer: z.ZodType<Answer>, signal: AbortSignal): Promise<Answer> {
+    const [method, url] = [body === null ? "GET" : "POST", `${this.base}/${path}`];
+    const sent = {
+      method,
+      headers: this.headers,
+      signal,
+      redirect: "manual",
+      ...(body !== null && { body: JSON.stringify(body) }),
+    } as const;
+    const response = await fetch(url, sent).catch((error: Error) => {
+      throw new Error(`${method} ${url}: ${error.cause instanceof Error ? error.cause.message : error.message}`);
+    });
+    const { ok, status } = response;
+    const text = await textOf(response);
+    if (status >= 500 || status === 408 || status === 429) throw new Error(`${method} ${url} answered ${status}`);
+    if (!ok) throw new WrongAnswer(`${method} ${url} answered ${status}`);
+    const { data, error } = answer.safeParse(jsonOf(text));
+    if (error === undefined) return data;
+    const [issue] = error.issues;
+    throw new WrongAnswer(
+      `the answer to ${method} ${url} is not as docs/databases.md says: ${issue?.path.join(".")} ${issue?.message}`,
+    );
+  }
+}
+
+async function textOf({ body, url }: Response): Promise<string> {
+  const parts: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const part of (body ?? []) as AsyncIterable<Uint8Array>) {
+    bytes += part.length;
+    if (bytes > limits.resultBytesPerBranch)
+      throw new WrongAnswer(`the answer of ${url} is larger than ${limits.resultBytesPerBranch} bytes`);
+    parts.push(part);
+  }
+  return Buffer.concat(parts).toString();
+}
+
+function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return null;
+  }
+}

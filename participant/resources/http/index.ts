@@ -1,0 +1,3 @@
+/** Public API: an application as an external database. */
+
+export { HttpApplication } from "./server.ts";

@@ -1,0 +1,147 @@
+/** The application itself as a resource: it answers prepare, commit, abort and branches over HTTP (docs/databases.md). */
+
+import { setTimeout as delay } from "node:timers/promises";
+import type { z } from "zod";
+import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
+import { limits, packResults, type Json } from "../../../runtime/values/index.ts";
+import type { DatabaseCall } from "../external/branch.ts";
+import { refusal, type BranchEnding, type ExternalDatabase } from "../external/resource.ts";
+import { Refusal } from "../sqlite/index.ts";
+import { ApplicationConnection, WrongAnswer } from "./connection.ts";
+import { branchesAnswer, callToJson, endAnswer, resultOf, voteAnswer } from "./statements.ts";
+
+export interface HttpApplicationOptions {
+  readonly url: string;
+  readonly service: string;
+  /** A hash of cluster, participant and journal. */
+  readonly owner: string;
+  readonly warn: (message: string) => void;
+}
+
+interface Branch {
+  readonly operations: Json[];
+  /** Ends the attempts to prepare; null: the application has not heard of the branch. */
+  preparing: AbortController | null;
+}
+
+/** How long an answer may take, and the pause before a prepare is sent again, in milliseconds. */
+const ANSWER_MS = 10_000;
+const RETRY_MS = 200;
+
+export class HttpApplication implements ExternalDatabase<DatabaseCall> {
+  private readonly options: HttpApplicationOptions;
+  private readonly connection: ApplicationConnection;
+  /** The `branch` of all requests: it tells this participant's branches from those of others, and of an earlier journal. */
+  private readonly name: string;
+  private readonly branches = new Map<TransactionId, Branch>();
+  private readonly underWay = new Set<AbortController>();
+
+  constructor(options: HttpApplicationOptions) {
+    this.options = options;
+    this.connection = new ApplicationConnection(options.url);
+    this.name = `${options.service}:${options.owner}`;
+  }
+
+  /** The calls of an interactive transaction are collected until its commit. */
+  async execute(call: DatabaseCall): Promise<ResourceResult> {
+    const { transaction, request } = call;
+    const branch = this.branches.get(transaction) ?? { operations: [], preparing: null };
+    this.branches.set(transaction, branch);
+    const calls = call.operations.filter((operation) => operation.kind === "call");
+    if (calls.length < call.operations.length)
+      return refusal(call, { reason: "STATEMENT_REFUSED", detail: this.noSql }, true);
+    const first = branch.operations.length;
+    if (first + calls.length > limits.operationsPerBranch)
+      return refusal(
+        call,
+        { reason: "LIMIT_EXCEEDED", detail: `A branch has at most ${limits.operationsPerBranch} operations.` },
+        true,
+      );
+    branch.operations.push(...calls.map(callToJson));
+    if (request.act === "work")
+      return { kind: "worked", item: request.item, ok: true, result: packResults(calls.map(() => resultOf())) };
+    const { vote, detail, results } = await this.prepare(transaction, branch);
+    if (vote === "no")
+      return refusal(call, { reason: "VOTED_NO", detail: detail ?? `${this.options.service} voted no` });
+    const result = packResults(calls.map((_, at) => resultOf(results?.[first + at])));
+    if (vote === "yes") return { kind: "prepared", vote, result, redo: Buffer.from(JSON.stringify(branch.operations)) };
+    this.branches.delete(transaction);
+    return { kind: "prepared", vote, result };
+  }
+
+  private async prepare(transaction: TransactionId, branch: Branch): Promise<z.infer<typeof voteAnswer>> {
+    const { signal } = (branch.preparing = new AbortController());
+    for (;;)
+      try {
+        return await this.request(
+          "prepare",
+          { transaction, branch: this.name, operations: branch.operations },
+          voteAnswer,
+        );
+      } catch (error) {
+        if (error instanceof WrongAnswer) throw error;
+        await delay(RETRY_MS, null, { signal });
+      }
+  }
+
+  adopt(transaction: TransactionId, redo: Uint8Array): void {
+    const operations = JSON.parse(Buffer.from(redo).toString()) as Json[];
+    this.branches.set(transaction, { operations, preparing: new AbortController() });
+  }
+
+  /** A prepare that is under way is waited for, so that the abort seldom overtakes it. */
+  cancel(transaction: TransactionId): void {
+    this.branches.get(transaction)?.preparing?.abort();
+  }
+
+  async end(transaction: TransactionId, decision: Decision): Promise<BranchEnding> {
+    const { operations = [], preparing } = this.branches.get(transaction) ?? {};
+    const answer =
+      preparing === null
+        ? null
+        : await this.request(decision, { transaction, branch: this.name, operations }, endAnswer);
+    this.branches.delete(transaction);
+    return { did: answer === null ? decision : answer.outcome === "committed" ? "commit" : "abort" };
+  }
+
+  async prepared(): Promise<TransactionId[]> {
+    const { service, warn } = this.options;
+    const all = await this.request("branches", null, branchesAnswer);
+    for (const { transaction, branch } of all)
+      if (branch !== this.name && branch.startsWith(`${service}:`))
+        warn(
+          `${transaction} was prepared by ${service} with another journal, and is left as it is (docs/databases.md).`,
+        );
+    return all.filter(({ branch }) => branch === this.name).map(({ transaction }) => transaction);
+  }
+
+  /** The application decides how long it remembers branches that have ended. */
+  forget(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  query(): Promise<never> {
+    return Promise.reject(new Refusal("STATEMENT_REFUSED", this.noSql));
+  }
+
+  close(): void {
+    for (const { preparing } of this.branches.values()) preparing?.abort();
+    for (const request of this.underWay) request.abort();
+  }
+
+  private get noSql(): string {
+    return `${this.options.service} is an application and takes no SQL: call one of its operations.`;
+  }
+
+  private async request<Answer>(path: string, body: Json, answer: z.ZodType<Answer>): Promise<Answer> {
+    const request = new AbortController();
+    const timer = setTimeout(() => request.abort(new Error(`no answer within ${ANSWER_MS} ms`)), ANSWER_MS);
+    this.underWay.add(request);
+    try {
+      return await this.connection.request(path, body, answer, request.signal);
+    } finally {
+      clearTimeout(timer);
+      this.underWay.delete(request);
+    }
+  }
+}

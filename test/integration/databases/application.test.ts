@@ -1,0 +1,106 @@
+/** An application as a resource; and what is the same for every external database, where an application shows it best. */
+
+import { expect, test } from "vitest";
+import { ExternalCluster, until } from "./cluster.ts";
+
+const reserve = { call: "reserve", arguments: { seat: "12a", price: 2n ** 60n } };
+const sent = { call: "reserve", arguments: { seat: "12a", price: { integer: String(2n ** 60n) } } };
+const branch = { participant: "app", operations: [reserve] };
+const withMessage = (body: number) => ({
+  participant: "app",
+  operations: [reserve, { message: { topic: "seats", key: "12a", body } }],
+});
+
+async function start() {
+  const cluster = await ExternalCluster.start();
+  return { cluster, client: cluster.client, application: await cluster.application("app") };
+}
+
+test("the application's vote decides, and its results and reasons reach the caller", async () => {
+  const { client, application } = await start();
+  const submit = (answer: { vote: string } & Record<string, unknown>) => {
+    application.vote = () => answer;
+    return client.submit({ branches: [branch] });
+  };
+  expect(await submit({ vote: "yes", results: [{ ticket: 7 }] })).toMatchObject({
+    kind: "committed",
+    results: { app: [{ columns: ["ticket"], rows: [[7]] }] },
+  });
+  expect(await submit({ vote: "read-only" })).toMatchObject({ kind: "committed" });
+  expect([...application.ended.values()]).toMatchObject([{ did: "commit", operations: [sent] }]);
+  expect(await submit({ vote: "no", detail: "12a is taken" })).toMatchObject({
+    reason: "VOTED_NO",
+    detail: "12a is taken",
+  });
+  expect(await submit({ vote: "maybe" })).toMatchObject({ reason: "RESOURCE_FAILED" });
+  expect(await client.submit({ branches: [{ participant: "app", operations: [{ sql: "SELECT 1" }] }] })).toMatchObject({
+    reason: "STATEMENT_REFUSED",
+  });
+});
+
+test("every request is repeated until it is answered; calls of an interactive transaction come with the prepare", async () => {
+  const { client, application } = await start();
+  const paths: string[] = [];
+  application.loses = (path) => path !== "branches" && paths.push(path) % 2 === 1;
+  const outcome = await client.transact(async (tx) => {
+    await tx.on("app").call("reserve", reserve.arguments);
+    await tx.on("app").call("reserve", reserve.arguments);
+  });
+  expect(outcome.kind).toBe("committed");
+  expect(paths).toEqual(["prepare", "prepare", "commit", "commit"]);
+  expect([...application.ended.values()]).toMatchObject([{ did: "commit", operations: [sent, sent] }]);
+});
+
+test("a one-phase commit that the participant never heard the end of is told as committed", async () => {
+  const { cluster, client, application } = await start();
+  application.loses = (path) => path === "commit";
+  const outcome = client.submit({ branches: [withMessage(1)] });
+  await until("it is committed", () => application.ended.size === 1);
+  await cluster.stop("app");
+  application.loses = () => false;
+  await cluster.serve("app");
+  expect(await outcome).toMatchObject({ kind: "committed", transaction: [...application.ended.keys()][0] });
+  expect(await cluster.messages("app", "seats")).toEqual([1]);
+});
+
+test("after a restart a key stays locked, and the commit has the branch's operations", async () => {
+  const { cluster, client, application } = await start();
+  const { id, decide } = await cluster.inDoubt([branch], "seat");
+  await cluster.stop("app");
+  await cluster.serve("app");
+  expect((await client.submit({ key: "seat", branches: [branch], timeoutMs: 1_500 })).kind).not.toBe("committed");
+  await decide("yes");
+  await cluster.settled();
+  expect([...application.ended.values()]).toMatchObject([{ transaction: id, did: "commit", operations: [sent] }]);
+});
+
+test("an operator's commit is carried out over restarts, and its message is sent once", async () => {
+  const { cluster, application } = await start();
+  const { id, decide } = await cluster.inDoubt([withMessage(1)]);
+  application.loses = (path) => path === "commit";
+  cluster.running.get("app")?.participant.engine.operate(id, "2pc", "force-commit", "by hand", null);
+  await until("the application has committed", () => application.ended.has(id));
+  for (const _ of [1, 2]) {
+    await cluster.stop("app");
+    application.loses = () => false;
+    await cluster.serve("app");
+    await until("the message is there", async () => (await cluster.messages("app", "seats")).length > 0);
+  }
+  await decide("yes");
+  await cluster.settled();
+  expect(await cluster.messages("app", "seats")).toEqual([1]);
+});
+
+test("messages are in the order of the database's commits, also if the first answer comes last", async () => {
+  const { cluster, client, application } = await start();
+  let repeats = 0;
+  application.loses = (path, request) => {
+    const isFirst = path === "commit" && request?.transaction === [...application.ended.keys()][0];
+    if (isFirst && application.ended.size === 2) repeats += 1;
+    return isFirst && repeats < 2;
+  };
+  const first = client.submit({ branches: [withMessage(1)] });
+  await until("the first is committed", () => application.ended.size === 1);
+  await Promise.all([first, client.submit({ branches: [withMessage(2)] })]);
+  expect(await cluster.messages("app", "seats")).toEqual([1, 2]);
+});

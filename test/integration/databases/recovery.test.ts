@@ -1,0 +1,128 @@
+/** What can go wrong between a journal and a database server that commits outside of it (protocols §A.15). */
+
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
+import { add, ExternalCluster, until } from "./cluster.ts";
+
+for (const kind of serverKinds)
+  describe.skipIf(isMissing(kind))(`${kind}`, () => {
+    const nodes = kind === "postgres" ? "nemcon.nodes" : "nemcon_nodes";
+    let server: DatabaseServer;
+    beforeAll(async () => void (server = await startServer(kind)), 120_000);
+    afterAll(() => server.close());
+
+    /** A participant that has stopped with a prepared branch. */
+    async function stoppedInDoubt() {
+      const cluster = await ExternalCluster.start();
+      const bank = await cluster.bank(server, "a");
+      const operations = [...add("a", 5).operations, { message: { topic: "paid", body: 5 } }];
+      const doubt = await cluster.inDoubt([{ participant: "a", operations }]);
+      const [name = ""] = await server.prepared();
+      await cluster.stop("a");
+      // MariaDB lets others end the branch once it has noticed the end of its session.
+      const byHand = (how: "COMMIT" | "ROLLBACK") =>
+        until("it is ended", () =>
+          server.endByHand(bank.database, name, how).then(
+            () => true,
+            () => false,
+          ),
+        );
+      return { cluster, bank, name, byHand, ...doubt };
+    }
+
+    test("a prepared branch outlives participant and server, and the participant waits for the server", async () => {
+      const { cluster, bank, decide } = await stoppedInDoubt();
+      await server.kill();
+      await cluster.serve("a");
+      await decide("yes");
+      expect(await cluster.client.submit({ branches: [add("a", 1, 2)] })).toMatchObject({ reason: "RESOURCE_FAILED" });
+      expect(await cluster.messages("a", "paid")).toEqual([]);
+      await server.start();
+      expect(await bank.balances()).toEqual([105, 100]);
+      expect(await cluster.messages("a", "paid")).toEqual([5]);
+    }, 60_000);
+
+    test("a commit whose answer was lost is found by its mark", async () => {
+      const { cluster, bank, byHand, decide } = await stoppedInDoubt();
+      await byHand("COMMIT");
+      await cluster.serve("a");
+      // The mark of a later transaction is deleted, and that of the branch in doubt has to stay.
+      const { transaction } = await cluster.client.submit({ branches: [add("a", 1, 2)] });
+      await until(
+        "marks were deleted",
+        async () =>
+          !(await bank.sql(`SELECT id FROM ${nodes.replace("nodes", "marks")}`)).flat().includes(transaction ?? ""),
+      );
+      await decide("yes");
+      expect(await bank.balances()).toEqual([105, 101]);
+      expect(cluster.said).not.toContain("alarm");
+    });
+
+    test("a branch that somebody rolled back is reported as damaged, and sends no message", async () => {
+      const { cluster, id, byHand, decide } = await stoppedInDoubt();
+      await byHand("ROLLBACK");
+      await cluster.serve("a");
+      await decide("yes");
+      await cluster.logs("the database no longer has it");
+      await until("the coordinator knows", async () => (await cluster.client.transaction(id)).state === "heuristic");
+      expect(await cluster.messages("a", "paid")).toEqual([]);
+    });
+
+    test("a branch that somebody committed against the decision raises an alarm", async () => {
+      const { cluster, byHand, decide } = await stoppedInDoubt();
+      await byHand("COMMIT");
+      await cluster.serve("a");
+      await decide("no");
+      await cluster.logs("had committed it already");
+    });
+
+    test("an empty journal under the old name leaves prepared branches alone, and serves a coordinator that is set up anew", async () => {
+      const { cluster, bank, name, decide } = await stoppedInDoubt();
+      const anew = await ExternalCluster.start();
+      await anew.serve("a", { database: bank.url });
+      await anew.logs(`${name} was prepared by a with another journal`);
+      expect(await anew.client.submit({ branches: [add("a", 1, 2)] })).toMatchObject({
+        kind: "committed",
+      });
+      await cluster.serve("a");
+      await cluster.logs("another process serves a");
+      await anew.stop("a");
+      await decide("yes");
+      expect(await bank.balances()).toEqual([105, 101]);
+    });
+
+    test("a branch that is prepared and never voted is rolled back", async () => {
+      const cluster = await ExternalCluster.start();
+      const bank = await cluster.bank(server, "a");
+      const name = `'nc1:${(await bank.sql(`SELECT owner FROM ${nodes}`)).join()}:c.0001.0000zzzz'`;
+      const change = "UPDATE account SET balance = 0";
+      await bank.sql(
+        ...(kind === "postgres"
+          ? ["BEGIN", change, `PREPARE TRANSACTION ${name}`]
+          : [`XA START ${name}`, change, `XA END ${name}`, `XA PREPARE ${name}`]),
+      );
+      await until("nothing is prepared", async () => (await server.prepared()).length === 0);
+      expect(await bank.balances()).toEqual([100, 100]);
+    });
+
+    test.each([
+      ["- 1", "an older copy of the database"],
+      ["+ 2", "the journal of a is an older copy"],
+    ])("a database whose generation is off by %s is not served, until an operator accepts it", async (off, said) => {
+      const cluster = await ExternalCluster.start();
+      const bank = await cluster.bank(server, "a");
+      await bank.sql(`UPDATE ${nodes} SET generation = generation ${off}`);
+      await cluster.logs(said);
+      const submit = () => cluster.client.submit({ branches: [add("a", 1)] });
+      expect(await submit()).toMatchObject({ reason: "RESOURCE_FAILED" });
+      await bank.sql(/UPDATE .*?' /.exec(cluster.said)?.[0] ?? "");
+      await cluster.logs("available again");
+      expect(await submit()).toMatchObject({ kind: "committed" });
+    });
+
+    test("a wrong database ends the participant with the server's reason", async () => {
+      const cluster = await ExternalCluster.start();
+      await cluster.serve("a", { database: server.urlOf("missing") });
+      await cluster.logs("fatal: The database server refuses this participant");
+    });
+  });
