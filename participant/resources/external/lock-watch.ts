@@ -30,7 +30,7 @@ export class LockWatch {
       // If the server does not tell, its own limit for lock waits ends the deadlock.
       void this.look()
         .catch(() => undefined)
-        .then(() => {
+        .finally(() => {
           this.isWatching = false;
           if ([...this.options.branches()].some(({ phase }) => phase === "working")) this.begin();
         });

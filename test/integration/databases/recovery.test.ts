@@ -5,7 +5,7 @@ import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../
 import { add, ExternalCluster, until } from "./cluster.ts";
 
 for (const kind of serverKinds)
-  describe.skipIf(isMissing(kind))(`${kind}`, () => {
+  describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
     const nodes = kind === "postgres" ? "nemcon.nodes" : "nemcon_nodes";
     let server: DatabaseServer;
     beforeAll(async () => void (server = await startServer(kind)), 120_000);
@@ -69,11 +69,12 @@ for (const kind of serverKinds)
     });
 
     test("a branch that somebody committed against the decision raises an alarm", async () => {
-      const { cluster, byHand, decide } = await stoppedInDoubt();
+      const { cluster, id, byHand, decide } = await stoppedInDoubt();
       await byHand("COMMIT");
       await cluster.serve("a");
       await decide("no");
       await cluster.logs("had committed it already");
+      expect(cluster.said).toContain(`"transaction":"${id}","alarm":"outside-write"`);
     });
 
     test("an empty journal under the old name leaves prepared branches alone, and serves a coordinator that is set up anew", async () => {
@@ -124,5 +125,6 @@ for (const kind of serverKinds)
       const cluster = await ExternalCluster.start();
       await cluster.serve("a", { database: server.urlOf("missing") });
       await cluster.logs("fatal: The database server refuses this participant");
+      expect(cluster.said).toContain("missing");
     });
   });

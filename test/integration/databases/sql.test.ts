@@ -7,7 +7,7 @@ import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../
 import { add, ADD, ExternalCluster, until } from "./cluster.ts";
 
 for (const kind of serverKinds)
-  describe.skipIf(isMissing(kind))(`${kind}`, () => {
+  describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
     const isPostgres = kind === "postgres";
     let server: DatabaseServer;
     beforeAll(async () => void (server = await startServer(kind)), 120_000);
