@@ -145,9 +145,10 @@ export class Supervisor {
   pause(name: string): void {
     const server = this.server(name);
     const { child } = server;
-    if (server.goOn !== null || child?.pid === undefined || !child.kill("SIGSTOP")) return;
+    if (server.goOn !== null || child?.pid === undefined || !child.kill(0)) return;
     // Suspended, it would not notice the end of this process, and keep its port and its journal.
     server.goOn = signalAtTheEnd("CONT", child.pid);
+    child.kill("SIGSTOP");
   }
 
   resume(name: string): void {
