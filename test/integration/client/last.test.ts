@@ -1,6 +1,7 @@
 /** The last statement begins the commit. Whatever is lost on its way, the whole transaction is done or nothing, and the client is told no other. */
 
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { Client as GrpcClient, status, type ClientUnaryCall } from "@grpc/grpc-js";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { TransactionAborted, type Client, type Result, type Transaction } from "../../../client/index.ts";
 import { call, Stubs } from "../../system/stubs.ts";
 import { Cluster, until } from "./cluster.ts";
@@ -18,6 +19,8 @@ beforeAll(async () => {
   client = cluster.client();
 });
 beforeEach(async () => {
+  // A client hears of a commit before the databases have it.
+  await cluster.settled();
   proxy = await cluster.proxy();
   far = cluster.client({}, proxy.address);
   before = balances();
@@ -64,6 +67,16 @@ test("where its answer is lost, a commit tells what came of it", async () => {
   expect(await transaction.commit()).toMatchObject({ kind: "committed" });
 });
 
+/** Ends the next statement's call as gRPC does at its deadline, but after an event, however slow the machine is. */
+async function passDeadlineAfter(event: Promise<unknown>): Promise<void> {
+  const requests = vi.spyOn(GrpcClient.prototype, "makeUnaryRequest");
+  onTestFinished(() => requests.mockRestore());
+  await event;
+  const { calls, results } = requests.mock;
+  const statement = results[calls.findIndex(([path]) => path.endsWith("/Execute"))]!.value as ClientUnaryCall;
+  statement.call!.cancelWithStatus(status.DEADLINE_EXCEEDED, "Deadline exceeded");
+}
+
 test("where its answer is lost, transact does not give the conflict of an earlier run for the outcome", async () => {
   const older = await client.begin();
   let run = 0;
@@ -75,10 +88,13 @@ test("where its answer is lost, transact does not give the conflict of an earlie
         await add(older, "bank-b", 0);
         await expect(add(transaction, "bank-b", 0)).rejects.toThrow(TransactionAborted);
         await older.commit();
-      } else proxy.silence();
+      } else {
+        proxy.silence();
+        void passDeadlineAfter(cluster.changed((state, id) => id === transaction.id && state.startsWith("commit")));
+      }
       await add(transaction, "bank-a", -10, { last: true });
     },
-    { ...begun, timeoutMs: 1_000 },
+    { ...begun, timeoutMs: 25_000 },
   );
   expect([run, outcome]).toMatchObject([2, { kind: "unknown" }]);
   expect(await client.transaction(outcome.transaction ?? "")).toMatchObject({
