@@ -12,7 +12,7 @@ import {
   type SubmitStreamRead,
 } from "../../runtime/link/index.ts";
 import { contradictions, readBooks } from "./books.ts";
-import { Cluster, eventually } from "./processes.ts";
+import { Cluster, eventually, progresses } from "./processes.ts";
 import { settingFor } from "./settings.ts";
 import { call, Stubs } from "./stubs.ts";
 import { transfer, type Transfer } from "./transfers.ts";
@@ -105,7 +105,7 @@ test(
     };
     const queue = all.values();
     const load = Promise.all(Array.from({ length: AT_ONCE }, () => run(queue)));
-    await eventually("some are answered", () => Promise.resolve(answered >= ANSWERED));
+    await progresses("transfers are answered", () => answered, ANSWERED);
     // Votes wait in front of the acceptors, and clients for their answers, when the coordinator dies.
     const held = cluster.acceptors.slice(0, 2);
     for (const acceptor of held) acceptor.signal("SIGSTOP");

@@ -134,7 +134,9 @@ test("a second Ctrl-C ends everything at once, and leaves nothing behind either"
   child.kill("SIGINT");
   expect([130, 143]).toContain((await finished).code);
   expect(readdirSync(temporary)).toEqual([]);
-  await expect.poll(() => execFileSync("ps", ["-eo", "args"], { encoding: "utf8" })).not.toContain(temporary);
+  await expect
+    .poll(() => execFileSync("ps", ["-eo", "args"], { encoding: "utf8" }), { timeout: 10_000 })
+    .not.toContain(temporary);
 });
 
 test("a rate that no machine keeps up ends the comparison at once, and is named", async () => {

@@ -15,7 +15,7 @@ import { connect, NemconError, type Client } from "../../client/index.ts";
 import { ParticipantStub, securityOf } from "../../runtime/link/index.ts";
 import { clusterExample } from "../runtime/config/pages.ts";
 import { main } from "./dev.ts";
-import { eventually } from "./processes.ts";
+import { eventually, progresses } from "./processes.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-machines-"));
 const names = ["m1", "m2", "m3"] as const;
@@ -120,8 +120,7 @@ test("transactions go on while a machine is away, and none is half done after it
   };
   const all = Promise.all(Array.from({ length: callers }, (_, id) => move(id)));
   const more = async (what: string): Promise<void> => {
-    const before = committed;
-    await eventually(`transactions commit ${what}`, () => Promise.resolve(committed >= before + 50));
+    await progresses(`transactions commit ${what}`, () => committed, committed + 50);
   };
   await more("at three machines");
   await end("m3", "SIGKILL");

@@ -2,7 +2,7 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { afterEach, expect, test } from "vitest";
-import { Cluster, eventually } from "./processes.ts";
+import { Cluster, eventually, progresses } from "./processes.ts";
 
 const WORKERS = 24;
 
@@ -51,7 +51,7 @@ test.each([
   };
   const more = async (count: number): Promise<void> => {
     const wanted = told.committed.size + count;
-    await eventually(`${count} more orders`, () => Promise.resolve(told.committed.size >= wanted), 30_000);
+    await progresses("orders are committed", () => told.committed.size, wanted, 30_000);
   };
   const working = Promise.all(Array.from({ length: WORKERS }, worker));
   await more(200);

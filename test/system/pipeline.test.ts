@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect, newKey, type Client } from "../../client/index.ts";
-import { Cluster, eventually, inCi } from "./processes.ts";
+import { Cluster, progresses, inCi } from "./processes.ts";
 
 const script = fileURLToPath(new URL("pipeline-worker.ts", import.meta.url));
 const CUSTOMERS = 10;
@@ -105,12 +105,13 @@ test(
       await victim?.start();
       const shipped = booked(last).length + BETWEEN_KILLS;
       if (turn < processes.length) continue;
-      await eventually("orders go on", () => Promise.resolve(booked(last).length >= Math.min(shipped, ORDERS)), 60_000);
+      await progresses("orders are shipped", () => booked(last).length, Math.min(shipped, ORDERS), 60_000);
     }
     await ordering;
-    await eventually(
-      () => `all orders are shipped, and ${booked(last).length} are; ${workers.map(({ stderr }) => stderr).join("")}`,
-      () => Promise.resolve(booked(last).length >= ORDERS),
+    await progresses(
+      () => `orders are shipped; ${workers.map(({ stderr }) => stderr).join("")}`,
+      () => booked(last).length,
+      ORDERS,
       60_000,
     );
     for (const { name, file } of cluster.banks) {

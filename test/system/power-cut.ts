@@ -11,7 +11,7 @@ import type { ProtocolName } from "../../protocols/index.ts";
 import { acceptJournal, journalFile } from "../../runtime/journal/index.ts";
 import { replayable } from "./checks.ts";
 import { contradictionsIn } from "./ledgers.ts";
-import { Cluster, eventually, type Server } from "./processes.ts";
+import { Cluster, eventually, progresses, type Server } from "./processes.ts";
 import { settingFor } from "./settings.ts";
 
 export type Victim = "participant" | "coordinator" | "acceptor";
@@ -140,7 +140,7 @@ class Load {
   }
 
   committed(count: number): Promise<void> {
-    return eventually(`${count} transfers are committed`, () => Promise.resolve(this.done.length >= count), LIMIT_MS);
+    return progresses("transfers are committed", () => this.done.length, count, LIMIT_MS);
   }
 
   stop(): void {

@@ -318,3 +318,27 @@ export async function eventually(
     await setTimeout(PAUSE_MS);
   }
 }
+
+/**
+ * Waits until a count of finished work has reached `wanted`. How long all the work takes depends on the machine, so this
+ * throws only if the count has not grown for `boundMs`.
+ */
+export async function progresses(
+  what: string | (() => string),
+  count: () => number | Promise<number>,
+  wanted: number,
+  boundMs = RECOVERY_MS,
+): Promise<void> {
+  let most = await count();
+  const hasGrown = async (): Promise<boolean> => {
+    const before = most;
+    most = Math.max(most, await count());
+    return most > before;
+  };
+  const text = (): string => `more than ${most} of ${wanted}: ${typeof what === "string" ? what : what()}`;
+  for (;;) {
+    if (most >= wanted) return;
+    await setTimeout(PAUSE_MS);
+    await eventually(text, hasGrown, boundMs);
+  }
+}

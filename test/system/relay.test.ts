@@ -9,9 +9,11 @@ import { freePorts } from "../../cli/ports.ts";
 import { connect, type Client } from "../../client/index.ts";
 import { natsProgram, NatsServer } from "../support/nats.ts";
 import { main } from "./dev.ts";
-import { Cluster, eventually, inCi } from "./processes.ts";
+import { Cluster, progresses, inCi } from "./processes.ts";
 
 const MESSAGES = inCi ? 2_000 : 300;
+/** The longest time without a new message, in milliseconds: relays start, and pause after each fault of the receiver. */
+const QUIET_MS = 20_000;
 
 let cluster: Cluster;
 let client: Client;
@@ -56,7 +58,8 @@ async function died(process: ChildProcess): Promise<void> {
 const all = Array.from({ length: MESSAGES }, (_, at) => at + 1);
 
 test("a webhook gets every message in order, over its own faults and the relay's death", async () => {
-  const events: Event[] = [];
+  // A receiver recognizes what comes again by its id.
+  const events = new Map<string, number>();
   let refusals = 3;
   const server = createServer((request, response) => {
     const parts: Buffer[] = [];
@@ -64,7 +67,10 @@ test("a webhook gets every message in order, over its own faults and the relay's
     request.on("end", () => {
       refusals -= 1;
       if (refusals >= 0) response.statusCode = 503;
-      else events.push(JSON.parse(Buffer.concat(parts).toString()) as Event);
+      else {
+        const { source, id, data } = JSON.parse(Buffer.concat(parts).toString()) as Event;
+        events.set(`${source} ${id}`, data.number);
+      }
       response.end();
     });
   });
@@ -74,17 +80,12 @@ test("a webhook gets every message in order, over its own faults and the relay's
   await send("orders", 1, MESSAGES / 2);
   const url = `http://127.0.0.1:${port}/orders`;
   const first = relay("orders", url);
-  await eventually("some have arrived", () => Promise.resolve(events.length > 20));
+  await progresses("messages have arrived", () => events.size, 21, QUIET_MS);
   await died(first);
   relay("orders", url);
   await send("orders", MESSAGES / 2 + 1, MESSAGES);
-  // A receiver recognizes what comes again by its id.
-  const distinct = () => new Map(events.map((event) => [`${event.source} ${event.id}`, event.data.number]));
-  await eventually(
-    () => `all have arrived, of ${distinct().size}`,
-    () => Promise.resolve(distinct().size === MESSAGES),
-  );
-  expect([...distinct().values()]).toEqual(all);
+  await progresses("messages have arrived", () => events.size, MESSAGES, QUIET_MS);
+  expect([...events.values()]).toEqual(all);
 });
 
 const program = natsProgram();
@@ -111,7 +112,7 @@ test.skipIf(program === null)(
     const url = `nats://${nats.address}/shop.orders`;
     await send("sales", 1, MESSAGES / 2);
     const relays = [relay("sales", url), relay("sales", url)];
-    await eventually("some have arrived", async () => (await count()) > 20);
+    await progresses("messages have arrived", count, 21, QUIET_MS);
     await died(relays[0]!);
     relay("sales", url);
     await nats.kill();
@@ -119,7 +120,7 @@ test.skipIf(program === null)(
     await died(relays[1]!);
     await send("sales", MESSAGES / 2 + 1, MESSAGES);
     relay("sales", url);
-    await eventually("all have arrived", async () => (await count()) >= MESSAGES);
+    await progresses("messages have arrived", count, MESSAGES, QUIET_MS);
 
     const consumer = await jetstream(connection).consumers.get("SHOP");
     const numbers: number[] = [];

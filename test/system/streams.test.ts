@@ -4,12 +4,12 @@ import { status } from "@grpc/grpc-js";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { CoordinatorStub, type SubmitStreamRead } from "../../runtime/link/index.ts";
 import { memoryMib } from "./memory.ts";
-import { Cluster, eventually, inCi } from "./processes.ts";
+import { Cluster, eventually, progresses, inCi } from "./processes.ts";
 
 const MOST_MIB = 512;
 const IN_A_MESSAGE = 500;
-/** For all of them, on a machine that does other things too. */
-const ANSWERED_MS = 240_000;
+/** The longest time without an answer, in milliseconds. This process packs all submits before it reads the first answer. */
+const ANSWERED_MS = 60_000;
 
 let cluster: Cluster;
 let next = 0;
@@ -87,14 +87,15 @@ test("very many submits at once: each is answered, most are refused, and memory 
   // Less time than all of them need, on any machine.
   const stream = heedless(count, 200);
   let most = 0;
-  await eventually(
-    () => `${stream.answers.size} of ${count} answered`,
+  await progresses(
+    "submits are answered",
     async () => {
       most = Math.max(most, memoryMib(cluster.coordinator.pid));
       // Others are heard meanwhile.
       await cluster.client.query("bank-a", "SELECT 1");
-      return stream.answers.size === count;
+      return stream.answers.size;
     },
+    count,
     ANSWERED_MS,
   );
   await stream.ended;
