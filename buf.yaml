@@ -5,7 +5,7 @@ lint:
   use:
     - STANDARD
   except:
-    # The services' names are published as they are: Coordinator, Participant, Peer.
+    # The services' names are published as they are: Coordinator, Participant, Operator.
     - SERVICE_SUFFIX
 breaking:
   use:

@@ -10,7 +10,6 @@ import type { Clock, Envelope, Journal, Network, Observer, PeerRole, Random, Sch
 import { reasons, type NemconError } from "./errors/index.ts";
 import type { SqliteJournal } from "./journal/index.ts";
 import {
-  services,
   type Links,
   type AddressedNode,
   type Peer,
@@ -287,7 +286,6 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
     });
     parts.open(replayed);
     opening.replayDone();
-    const peer: ServedService = { definition: services.peer, implementation: links.serviceImplementation };
     const labels = { node, role, cluster: config.cluster, version: software };
     const { engine } = parts.core;
     const isNeeded = (peer: string): boolean => !engine.services.isRetired(peer) && (parts.isNeeded?.(peer) ?? true);
@@ -302,7 +300,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
       links,
       readiness,
       callers,
-      services: [...parts.services(), peer],
+      services: parts.services(),
       metrics: () => [...nodeMetrics(measured, waiting(), parts.active?.()), ...(parts.metrics?.() ?? [])],
       waiting,
       close: () => {

@@ -121,6 +121,7 @@ export async function serveNodes<Parts extends NodeParts>(
       address,
       keepalive: { timeMs: config.links.pingMs, timeoutMs: config.links.pingTimeoutMs },
       services: joinServices(nodes),
+      linked: nodes,
       http: (host) =>
         answering.http({
           ...host,

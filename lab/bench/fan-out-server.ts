@@ -3,51 +3,51 @@
  * transaction with one forced write, and then answered in one frame. There are no votes, locks, journal or decisions.
  */
 
-import type { ServerDuplexStream } from "@grpc/grpc-js";
 import type { Statement } from "better-sqlite3";
 import type { Envelope } from "../../runtime/engine/index.ts";
-import { decodeFrame, encodeEnvelopes, serve, services } from "../../runtime/link/index.ts";
+import { decodeFrame, encodeEnvelopes, serve, type LinkSocket } from "../../runtime/link/index.ts";
 import { packResults, unpackWork, type OperationResult, type SqlOperation } from "../../runtime/values/index.ts";
 import { openStore, type BenchStore } from "./store.ts";
-
-type Request = ReturnType<typeof services.peer.Link.requestDeserialize>;
-type Response = Parameters<typeof services.peer.Link.responseSerialize>[0];
-type Stream = ServerDuplexStream<Request, Response>;
 
 class FanOutServer {
   private readonly store: BenchStore;
   private readonly statements = new Map<string, Statement>();
-  private readonly waiting = new Map<Stream, Envelope[]>();
+  private readonly waiting = new Map<LinkSocket, Envelope[]>();
 
   constructor(file: string) {
     this.store = openStore(file);
   }
 
-  readonly link = (stream: Stream): void => {
-    stream.on("data", ({ frame }: Request) => {
-      if (!frame) return;
-      // After the event loop's poll phase, as in nemcon's own turns, so that one turn has everything that has arrived
-      // by then.
-      if (this.waiting.size === 0) setImmediate(() => this.turn());
-      const arrived = decodeFrame(frame.rows).envelopes;
-      const waiting = this.waiting.get(stream);
-      if (waiting === undefined) this.waiting.set(stream, [...arrived]);
-      else waiting.push(...arrived);
-    });
-    stream.on("end", () => stream.end());
-    stream.on("error", () => this.waiting.delete(stream));
-  };
+  accept(link: LinkSocket): void {
+    link.admit();
+    link.listener = {
+      onFrame: ({ rows }) => this.onFrame(link, rows),
+      onMessage: () => undefined,
+      onLost: () => void this.waiting.delete(link),
+    };
+  }
+
+  private onFrame(link: LinkSocket, rows: Uint8Array): void {
+    // After the event loop's poll phase, as in nemcon's own turns, so that one turn has everything that has arrived
+    // by then.
+    if (this.waiting.size === 0) setImmediate(() => this.turn());
+    const arrived = decodeFrame(rows).envelopes;
+    const waiting = this.waiting.get(link);
+    if (waiting === undefined) this.waiting.set(link, [...arrived]);
+    else waiting.push(...arrived);
+  }
 
   private turn(): void {
     const turn = [...this.waiting];
     this.waiting.clear();
-    const answers: [Stream, Envelope[]][] = [];
+    const answers: [LinkSocket, Envelope[]][] = [];
     this.store.commit(() => {
-      for (const [stream, envelopes] of turn)
-        answers.push([stream, envelopes.flatMap((envelope) => this.answerTo(envelope))]);
+      for (const [link, envelopes] of turn)
+        answers.push([link, envelopes.flatMap((envelope) => this.answerTo(envelope))]);
     });
-    for (const [stream, envelopes] of answers)
-      for (const rows of encodeEnvelopes(envelopes)) stream.write({ frame: { version: 1, rows, sequence: 0 } });
+    for (const [link, envelopes] of answers)
+      for (const rows of encodeEnvelopes(envelopes))
+        link.writeFrame({ version: 1, sequence: 0, latestBegin: 0, heard: [], rows });
   }
 
   private answerTo({ transaction, protocol, body }: Envelope): Envelope[] {
@@ -77,10 +77,10 @@ export const methods = {
   /** Starts the server. @returns its address */
   serve: async ({ file }: { readonly file: string }): Promise<string> => {
     const server = new FanOutServer(file);
-    const implementation = { Link: server.link };
     const { address } = await serve({
       address: "127.0.0.1:0",
-      services: [{ definition: services.peer, implementation }],
+      services: [],
+      linked: [{ names: [], links: server }],
     });
     return address;
   },

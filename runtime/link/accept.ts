@@ -1,16 +1,11 @@
-/** The serving end of a link: handles one stream, from the peer's handshake to its end. */
+/** The serving end of a link: handles one connection, from the peer's handshake to its end. */
 
-import type { ServerDuplexStream } from "@grpc/grpc-js";
-import { reasons } from "../errors/index.ts";
-import type { LinkRequest__Output } from "./gen/nemcon/v1/LinkRequest.ts";
-import type { LinkResponse } from "./gen/nemcon/v1/LinkResponse.ts";
+import type { LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
 import { helloOf, checkHello, refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
 import type { LinkHost } from "./host.ts";
+import type { Frame } from "./packet.ts";
 import type { PeerSession, Wire } from "./session.ts";
-import { toServiceError } from "./status.ts";
-import type { PeerCertificate } from "./tls.ts";
-
-type Stream = ServerDuplexStream<LinkRequest__Output, LinkResponse>;
+import type { LinkSocket } from "./socket.ts";
 
 type State =
   | { readonly at: "hello" }
@@ -18,18 +13,13 @@ type State =
   | { readonly at: "open"; readonly session: PeerSession }
   | { readonly at: "over" };
 
-/** Handles one stream of `Peer.Link`. */
-export function accept(host: LinkHost, stream: Stream): void {
-  const { identity, accepts, security } = host.options;
-  // A caller with a token may have no certificate. A node has to, where there is TLS.
-  const certificate = (): PeerCertificate | undefined =>
-    stream.getAuthContext().sslPeerCertificate ?? (security?.identity ? {} : undefined);
+export function accept(host: LinkHost, link: LinkSocket): void {
+  const { identity, accepts } = host.options;
+  const { certificate } = link;
   let state: State = { at: "hello" };
 
   const wire: Wire = {
-    write: (frame, taken) => {
-      stream.write({ frame }, taken);
-    },
+    write: (frame, taken) => link.writeFrame(frame, taken),
     end: (why) => finish(why),
   };
 
@@ -37,12 +27,11 @@ export function accept(host: LinkHost, stream: Stream): void {
     refuse(refusal("LINK_BROKEN", `No handshake within ${host.tuning.handshakeMs} ms.`), nameOf(state));
   }, host.tuning.handshakeMs);
 
-  /** Ends the stream with a gRPC status that carries the reason. */
+  /** Ends the connection, and tells the peer why. */
   function finish(why: HandshakeRefusal): void {
     state = { at: "over" };
     clearTimeout(timer);
-    if (stream.cancelled || stream.writableEnded) return;
-    stream.emit("error", toServiceError({ ...why, code: reasons[why.reason].code }));
+    link.end(why);
   }
 
   function refuse(why: HandshakeRefusal, node: string | null): void {
@@ -51,19 +40,22 @@ export function accept(host: LinkHost, stream: Stream): void {
     host.refused({ node, address: null, byPeer: false, isDialed: false, reason: why.reason, message: why.message });
   }
 
-  function onRequest(request: LinkRequest__Output): void {
-    const { hello, frame, goodbye } = request;
-    if (frame && state.at === "open") {
-      state.session.receive(frame);
-    } else if (hello && state.at === "hello") {
-      const judged = checkHello(identity, accepts, hello, certificate());
+  function onFrame(frame: Frame): void {
+    if (state.at === "open") state.session.receive(frame);
+    else refuse(refusal("LINK_BROKEN", "Not expected now: a frame."), nameOf(state));
+  }
+
+  function onMessage(request: LinkMessage__Output): void {
+    const { hello, goodbye } = request;
+    if (hello && state.at === "hello") {
+      const judged = checkHello(identity, accepts, hello, certificate);
       if (!judged.ok) return refuse(judged, hello.node || null);
       const admitted = host.admit(judged.peer);
       if (!admitted.ok) return refuse(admitted, judged.peer.node);
       state = { at: "answered", peer: judged.peer, version: judged.version };
-      stream.write({ hello: helloOf(identity) });
+      link.write({ hello: helloOf(identity) });
     } else if (hello && state.at === "answered") {
-      const judged = checkHello(identity, accepts, hello, certificate());
+      const judged = checkHello(identity, accepts, hello, certificate);
       if (!judged.ok) return refuse(judged, state.peer.node);
       if (judged.peer.node !== state.peer.node) {
         return refuse(
@@ -73,6 +65,7 @@ export function accept(host: LinkHost, stream: Stream): void {
       }
       clearTimeout(timer);
       const { peer, version } = state;
+      link.admit();
       const session = host.open(wire, peer, version);
       // A callback in `open` may have ended the session already.
       if (!session.over) state = { at: "open", session };
@@ -80,7 +73,7 @@ export function accept(host: LinkHost, stream: Stream): void {
       const peer = peerOf(state);
       const { reason, message } = goodbye;
       gone(refusal("LINK_BROKEN", `The peer said goodbye: ${message}`));
-      stream.end();
+      link.end();
       host.refused({
         node: peer?.node ?? null,
         address: peer?.address || null,
@@ -94,7 +87,7 @@ export function accept(host: LinkHost, stream: Stream): void {
     }
   }
 
-  /** The peer ended the stream, or the connection was lost. */
+  /** The peer ended the link, or the connection was lost. */
   function gone(why: HandshakeRefusal): void {
     const was = state;
     state = { at: "over" };
@@ -102,13 +95,7 @@ export function accept(host: LinkHost, stream: Stream): void {
     if (was.at === "open") was.session.lost(why);
   }
 
-  stream.on("data", onRequest);
-  stream.on("end", () => {
-    gone(refusal("PEER_UNREACHABLE", "The peer ended the link."));
-    if (!stream.writableEnded) stream.end();
-  });
-  stream.on("cancelled", () => gone(refusal("PEER_UNREACHABLE", "The connection was lost.")));
-  stream.on("error", () => gone(refusal("PEER_UNREACHABLE", "The connection was lost.")));
+  link.listener = { onFrame, onMessage, onLost: gone };
 }
 
 function nameOf(state: State): string | null {

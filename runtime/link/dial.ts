@@ -1,23 +1,15 @@
 /** The connecting end of a link: connects to one address, again and again, as long as the node runs. */
 
-import type { ClientDuplexStream } from "@grpc/grpc-js";
 import type { NodeId } from "../../protocols/index.ts";
 import { isReason } from "../errors/index.ts";
-import type { LinkRequest } from "./gen/nemcon/v1/LinkRequest.ts";
-import type { LinkResponse__Output } from "./gen/nemcon/v1/LinkResponse.ts";
+import type { LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
 import { backoffMs } from "./backoff.ts";
+import { connectLink } from "./connect.ts";
 import { helloOf, checkHello, refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
 import type { LinkHost } from "./host.ts";
-import { PeerStub } from "./proto.ts";
-import { metadataTo } from "./route.ts";
-import { ownMachine } from "./security.ts";
+import type { Frame } from "./packet.ts";
 import type { PeerSession, Wire } from "./session.ts";
-import { fromServiceError } from "./status.ts";
-
-type Stream = ClientDuplexStream<LinkRequest, LinkResponse__Output>;
-
-/** The HTTP/2 flow-control window of a stream: bytes that a peer may send before they are read. */
-const flowControlBytes = 1024 * 1024;
+import type { LinkSocket } from "./socket.ts";
 
 export class Dialer {
   private readonly host: LinkHost;
@@ -79,8 +71,9 @@ class Attempt {
   private readonly address: string;
   private readonly expected: NodeId | null;
   private readonly onEnd: (livedMs: number, why: HandshakeRefusal) => void;
-  private readonly client: InstanceType<typeof PeerStub>;
-  private readonly stream: Stream;
+  private readonly connecting = new AbortController();
+  /** null: there is no connection yet. */
+  private link: LinkSocket | null = null;
   private readonly timer: NodeJS.Timeout;
   private state: State = { at: "hello" };
 
@@ -94,23 +87,32 @@ class Attempt {
     this.address = address;
     this.expected = expected;
     this.onEnd = onEnd;
-    const { options, tuning } = host;
-    // Each attempt has a channel of its own. A shared one would also wait by gRPC's back-off, in addition to ours.
-    this.client = new PeerStub(tuning.proxy ?? address, options.security ?? ownMachine, {
-      ...(tuning.proxy === null ? {} : { "grpc.http_connect_target": `dns:${address}` }),
-      "grpc.keepalive_time_ms": tuning.keepalive.timeMs,
-      "grpc.keepalive_timeout_ms": tuning.keepalive.timeoutMs,
-      "grpc.keepalive_permit_without_calls": 1,
-      "grpc-node.flow_control_window": flowControlBytes,
-    });
-    this.stream = this.client.link(metadataTo(expected));
+    const { tuning } = host;
     this.timer = setTimeout(() => {
       this.abandon(refusal("LINK_BROKEN", `No handshake with ${address} within ${tuning.handshakeMs} ms.`));
     }, tuning.handshakeMs);
-    this.stream.on("data", (response: LinkResponse__Output) => this.onResponse(response));
-    this.stream.on("error", (error) => this.failed(fromServiceError(error)));
-    this.stream.on("end", () => this.over(refusal("PEER_UNREACHABLE", `${address} ended the link.`)));
-    this.stream.write({ hello: helloOf(options.identity) });
+    void this.connect();
+  }
+
+  private async connect(): Promise<void> {
+    const { options, tuning } = this.host;
+    const { keepalive, proxy } = tuning;
+    const { signal } = this.connecting;
+    const how = { node: this.expected, security: options.security, keepalive, proxy, signal };
+    const link = await connectLink(this.address, how).catch((thrown: unknown) => {
+      // The error for a name with several addresses has only a code.
+      const { message, code = "" } = thrown as NodeJS.ErrnoException;
+      this.failed(refusal("PEER_UNREACHABLE", message.trim() || code));
+      return null;
+    });
+    if (link === null || signal.aborted) return link?.end();
+    this.link = link;
+    link.listener = {
+      onFrame: (frame) => this.onFrame(frame),
+      onMessage: (message) => this.onMessage(message),
+      onLost: (why) => this.failed(why),
+    };
+    link.write({ hello: helloOf(options.identity) });
   }
 
   /** Ends the connection from this side. */
@@ -120,23 +122,26 @@ class Attempt {
   }
 
   private readonly wire: Wire = {
-    write: (frame, taken) => {
-      this.stream.write({ frame }, taken);
-    },
+    write: (frame, taken) => this.link?.writeFrame(frame, taken),
     end: (why) => this.over(why),
   };
 
-  private onResponse({ hello, frame, kind }: LinkResponse__Output): void {
-    if (frame && this.state.at === "open") this.state.session.receive(frame);
-    else if (hello && this.state.at === "hello") this.onHello(hello);
+  private onFrame(frame: Frame): void {
+    if (this.state.at === "open") this.state.session.receive(frame);
+    else this.abandon(refusal("LINK_BROKEN", `Not expected now from ${this.address}: a frame.`));
+  }
+
+  private onMessage({ hello, goodbye, kind }: LinkMessage__Output): void {
+    if (hello && this.state.at === "hello") this.onHello(hello);
+    else if (goodbye) this.onGoodbye(goodbye);
     else if (this.state.at !== "over") {
       this.abandon(refusal("LINK_BROKEN", `Not expected now from ${this.address}: ${kind ?? "an empty message"}.`));
     }
   }
 
-  private onHello(hello: NonNullable<LinkResponse__Output["hello"]>): void {
+  private onHello(hello: NonNullable<LinkMessage__Output["hello"]>): void {
     const { identity, accepts, dials = accepts } = this.host.options;
-    const judged = checkHello(identity, dials, hello, this.stream.getAuthContext()?.sslPeerCertificate);
+    const judged = checkHello(identity, dials, hello, this.link?.certificate);
     if (!judged.ok) return this.refuse(judged, hello.node || null);
     const { peer, version } = judged;
     if (this.expected !== null && this.expected !== peer.node) {
@@ -146,7 +151,8 @@ class Attempt {
     const admitted = this.host.admit(peer);
     if (!admitted.ok) return this.refuse(admitted, peer.node);
     clearTimeout(this.timer);
-    this.stream.write({ hello: helloOf(identity) });
+    this.link?.admit();
+    this.link?.write({ hello: helloOf(identity) });
     this.opened(peer, version);
   }
 
@@ -159,25 +165,20 @@ class Attempt {
   private refuse(why: HandshakeRefusal, node: string | null): void {
     const { reason, message } = why;
     this.host.refused({ node, address: this.address, byPeer: false, isDialed: true, reason, message });
-    this.stream.write({ goodbye: { reason, message } });
-    // The server ends the stream when it has read this. If it does not, the handshake's timer does.
-    this.stream.end();
+    this.link?.end(why);
+    this.over(why);
   }
 
-  /** Handles the stream's error status: a refusal by the peer, or a network error. */
-  private failed({ reason, message }: { reason: string | null; message: string }): void {
+  /** Handles an error of the network or of TLS, or bytes that are no packet. */
+  private failed({ reason, message }: HandshakeRefusal): void {
     if (this.state.at === "over") return;
-    if (reason === null) {
-      // gRPC adds the time, and the log tells the same trouble only once.
-      const what = message.replace(/ \(\d{4}-\d\d-\d\dT[\d:.]+Z\)/, "");
-      const why = TLS_TROUBLE.test(what)
-        ? refusal("CERTIFICATE_REFUSED", `The certificate of ${this.address} is not accepted (${what}).`)
-        : refusal("PEER_UNREACHABLE", `${this.address}: ${what}`);
-      this.over(why);
-      if (why.reason === "CERTIFICATE_REFUSED")
-        this.host.refused({ node: this.expected, address: this.address, byPeer: false, isDialed: true, ...why });
-      return;
-    }
+    if (!TLS_TROUBLE.test(message)) return this.over(refusal(reason, `${this.address}: ${message}`));
+    const why = refusal("CERTIFICATE_REFUSED", `The certificate of ${this.address} is not accepted (${message}).`);
+    this.over(why);
+    this.host.refused({ node: this.expected, address: this.address, byPeer: false, isDialed: true, ...why });
+  }
+
+  private onGoodbye({ reason, message }: { readonly reason: string; readonly message: string }): void {
     const node = this.state.at === "open" ? this.state.session.peer.node : this.expected;
     this.over(refusal(isReason(reason) ? reason : "LINK_BROKEN", `${this.address}: ${message}`));
     this.host.refused({ node, address: this.address, byPeer: true, isDialed: true, reason, message });
@@ -189,8 +190,8 @@ class Attempt {
     this.state = { at: "over" };
     clearTimeout(this.timer);
     if (was.at === "open") was.session.lost(why);
-    this.stream.cancel();
-    this.client.close();
+    this.connecting.abort();
+    this.link?.end();
     this.onEnd(was.at === "open" ? performance.now() - was.openedMs : 0, why);
   }
 }

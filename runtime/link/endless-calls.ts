@@ -20,9 +20,8 @@ export class EndlessCalls {
         // gRPC calls this at every end, also after a status was sent.
         next({
           onReceiveMetadata: (metadata, pass) => {
-            // What a client sent on a new stream could be lost. Nodes still need links, to finish what is under way.
-            if (this.isLeaving && path.startsWith("/nemcon.") && !path.startsWith("/nemcon.v1.Peer/"))
-              call.sendStatus(stopping);
+            // What a client sent on a new stream could be lost.
+            if (this.isLeaving && path.startsWith("/nemcon.")) call.sendStatus(stopping);
             else pass(metadata);
           },
           onCancel: () => void this.calls.delete(call),

@@ -1,4 +1,4 @@
-/** The functions of `Links` that both ends of a stream use. */
+/** The functions of `Links` that both ends of a connection use. */
 
 import type { PeerAdmission, PeerIdentity } from "./handshake.ts";
 import type { LinkOptions, LinkTuning, RefusedPeer } from "./options.ts";

@@ -1,6 +1,8 @@
 /** Public API: links between nodes, gRPC servers, types of the services, and errors in gRPC form. */
 
 export { Links, type PeerStatus } from "./links.ts";
+export { connectLink } from "./connect.ts";
+export type { LinkSocket } from "./socket.ts";
 export { channelOptions, defaultKeepalive } from "./options.ts";
 export type { Keepalive, LinkEvents, LinkLog, LinkOptions, LinkTuning, Peer, RefusedPeer } from "./options.ts";
 export {

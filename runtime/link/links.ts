@@ -1,6 +1,5 @@
 /** The links of a node to its peers: the engine's network, and the calls and control messages between nodes. */
 
-import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { NodeId } from "../../protocols/index.ts";
 import { seenOf, type Envelope, type Network, type PeerRole } from "../engine/index.ts";
 import { NemconError } from "../errors/index.ts";
@@ -8,13 +7,13 @@ import { accept } from "./accept.ts";
 import { Calls } from "./calls.ts";
 import type { DecodedFrame } from "./codec.ts";
 import { Dialer } from "./dial.ts";
-import type { PeerHandlers } from "./gen/nemcon/v1/Peer.ts";
 import { refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
 import type { LinkHost } from "./host.ts";
 import type { CallMethod, ControlMessage } from "./items.ts";
 import { defaultTuning, type LinkOptions, type LinkTuning, type Peer, type RefusedPeer } from "./options.ts";
 import { hostOf } from "./security.ts";
 import { PeerSession, type Wire } from "./session.ts";
+import type { LinkSocket } from "./socket.ts";
 
 /** The state of the link to a peer, for people and metrics. Covers peers linked since this process started. */
 export interface PeerStatus {
@@ -56,8 +55,6 @@ export class Links implements Network {
   /** When each refusal was logged last, by its text. */
   private readonly refusals = new Map<string, number>();
   private closed = false;
-  /** Handles `Peer.Link`, for `Server.addService(services.peer, …)`. */
-  readonly serviceImplementation: PeerHandlers & UntypedServiceImplementation;
 
   constructor(options: LinkOptions) {
     this.options = options;
@@ -70,7 +67,11 @@ export class Links implements Network {
       open: (wire, peer, version) => this.open(wire, peer, version),
       refused: (refused) => this.refused(refused),
     };
-    this.serviceImplementation = { Link: (stream) => accept(this.host, stream) };
+  }
+
+  /** Takes a connection that a peer has opened to this node. */
+  accept(link: LinkSocket): void {
+    accept(this.host, link);
   }
 
   /**

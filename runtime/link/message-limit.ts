@@ -1,6 +1,6 @@
 /**
- * Limits requests to the public API. gRPC has one limit for a whole server, and links on the same server need a higher
- * one. So a request that is too large for the API is replaced by a marker, and an interceptor ends its call.
+ * Limits requests to the public API. gRPC's own limit refuses without a reason that clients know, and is set higher.
+ * So a request that is too large for the API is replaced by a marker, and an interceptor ends its call.
  */
 
 import {

@@ -1,4 +1,4 @@
-/** One port for gRPC and HTTP/1.1: the first bytes of a connection tell which of them it speaks. */
+/** One port for gRPC, links and HTTP/1.1: the first bytes of a connection tell which of them it speaks. */
 
 import type { RequestListener } from "node:http";
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
@@ -7,6 +7,7 @@ import { createServer as createTlsServer, type Server as TlsServer, type TLSSock
 import type { ConnectionInjector } from "@grpc/grpc-js";
 import { NemconError } from "../errors/index.ts";
 import { HttpConnections, NEXT_REQUEST_MS } from "./http-connections.ts";
+import { LINK_PREFACE } from "./socket.ts";
 import type { TlsIdentity } from "./tls.ts";
 
 /** What an HTTP handler knows of its server. */
@@ -24,6 +25,8 @@ export type LoadHttp = (host: HttpHost) => Promise<RequestListener>;
 
 export interface OnePortOptions {
   readonly grpc: Pick<ConnectionInjector, "injectConnection">;
+  /** Takes the connections of links, after their preface. Default: they are closed. */
+  readonly links?: { add(socket: Socket): void };
   readonly http: LoadHttp;
   readonly isServing: () => boolean;
   /** Default: none, and connections have no TLS. */
@@ -34,7 +37,7 @@ export interface OnePortOptions {
   readonly silentMs?: number;
 }
 
-/** The beginning of each HTTP/2 connection. No HTTP/1.1 request has this method. */
+/** The beginning of each HTTP/2 connection. No HTTP/1.1 request has this method. A link's preface is as long. */
 const HTTP2 = "PRI ";
 const SILENT_MS = 10_000;
 /** How often it is looked whether a handshake has ended, in milliseconds. */
@@ -107,10 +110,10 @@ export class OnePort {
       if (more === null) return;
       seen = Buffer.concat([seen, more]);
       const begin = seen.toString("latin1", 0, HTTP2.length);
-      if (begin.length < HTTP2.length && HTTP2.startsWith(begin)) return;
+      if (begin.length < HTTP2.length && (HTTP2.startsWith(begin) || LINK_PREFACE.startsWith(begin))) return;
       socket.off("readable", look);
       socket.setTimeout(0).removeAllListeners("timeout");
-      socket.unshift(seen);
+      socket.unshift(begin === LINK_PREFACE ? seen.subarray(begin.length) : seen);
       this.silent.delete(socket);
       if (begin === HTTP2) {
         // The gRPC server ends the connections that it has when it stops, and no later ones.
@@ -120,6 +123,10 @@ export class OnePort {
           socket.once("close", () => this.grpcSockets.delete(socket));
           this.options.grpc.injectConnection(socket);
         }
+      } else if (begin === LINK_PREFACE) {
+        const { links } = this.options;
+        if (links === undefined || this.stopping.signal.aborted) socket.destroy();
+        else links.add(socket);
       } else void this.http.add(socket);
     };
     socket.on("readable", look);

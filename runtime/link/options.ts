@@ -105,7 +105,7 @@ export const defaultTuning: LinkTuning = {
   random: Math.random,
 };
 
-/** The largest message on a link, in bytes: a full frame and one more item of the largest size. */
+/** The largest packet on a link, and the largest gRPC message, in bytes: a full frame and one more item of the largest size. */
 export const linkMessageBytes = 16 * 1024 * 1024;
 
 /** Options for each channel to a nemcon server. */

@@ -1,5 +1,5 @@
 /**
- * The messages that wait to be sent to one peer. While the stream accepts frames, they are sent directly. Otherwise
+ * The messages that wait to be sent to one peer. While the connection accepts frames, they are sent directly. Otherwise
  * they wait in two queues with a size limit each. When the queue of messages that begin something is full, new ones are
  * dropped: no vote or decision depends on them, and the machines repeat them. Messages that finish transactions are
  * never dropped. When their queue is full, the session ends, as if the peer were down.
@@ -11,7 +11,7 @@ import { encodeEnvelopes, encodeControl } from "./codec.ts";
 import type { ControlMessage } from "./items.ts";
 
 export interface OutboxBounds {
-  /** Handed to the stream but not sent yet. Above either limit, frames wait in the queues. */
+  /** Handed to the connection but not sent yet. Above either limit, frames wait in the queues. */
   readonly inFlightBytes: number;
   readonly inFlightFrames: number;
   /** Limit for waiting messages that begin something: above it, new ones are dropped. */
@@ -66,7 +66,7 @@ const mayDrop: Readonly<Record<MessageKind, boolean>> = {
 };
 
 export interface OutboxPorts {
-  /** Hands a frame to the stream. `taken` is called when the network has accepted it. */
+  /** Hands a frame to the connection. `taken` is called when the network has accepted it. */
   write(rows: Buffer, taken: () => void): void;
   /** Called when the queue of messages that finish transactions is full: the session must end. */
   overflow(): void;
@@ -154,7 +154,7 @@ export class Outbox {
     return this.ordinary.bytes >= this.bounds.queuedBytes;
   }
 
-  /** Whether a frame can be sent directly: the stream accepts more, and no earlier frame waits. */
+  /** Whether a frame can be sent directly: the connection accepts more, and no earlier frame waits. */
   private get flows(): boolean {
     return this.hasRoom && this.urgent.bytes === 0 && this.ordinary.bytes === 0;
   }

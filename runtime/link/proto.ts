@@ -2,12 +2,12 @@
 
 import { fileURLToPath } from "node:url";
 import { makeClientConstructor, type ClientOptions } from "@grpc/grpc-js";
-import { loadSync, type PackageDefinition } from "@grpc/proto-loader";
+import { loadSync, type MessageTypeDefinition, type PackageDefinition } from "@grpc/proto-loader";
 import type { CoordinatorClient, CoordinatorDefinition } from "./gen/nemcon/v1/Coordinator.ts";
 import type { OperatorClient, OperatorDefinition } from "./gen/nemcon/v1/Operator.ts";
 import type { ParticipantClient, ParticipantDefinition } from "./gen/nemcon/v1/Participant.ts";
 import type { MessagesDefinition } from "./gen/nemcon/v1/Messages.ts";
-import type { PeerClient, PeerDefinition } from "./gen/nemcon/v1/Peer.ts";
+import type { LinkMessage, LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
 import { channelOptions } from "./options.ts";
 import { interceptorTo, splitPlace } from "./route.ts";
 import { channelTo, type Security } from "./security.ts";
@@ -21,9 +21,9 @@ const loaded: PackageDefinition = loadSync(
   { includeDirs: [protoFolder], longs: String, enums: String, bytes: Buffer, defaults: true, oneofs: true },
 );
 
-function definition(service: string): unknown {
-  const found = loaded[`nemcon.v1.${service}`];
-  if (found === undefined) throw new TypeError(`${protoFolder} has no service ${service}`);
+function definition(name: string): unknown {
+  const found = loaded[`nemcon.v1.${name}`];
+  if (found === undefined) throw new TypeError(`${protoFolder} does not define ${name}`);
   return found;
 }
 
@@ -33,8 +33,10 @@ export const services = {
   messages: definition("Messages") as MessagesDefinition,
   operator: definition("Operator") as OperatorDefinition,
   participant: definition("Participant") as ParticipantDefinition,
-  peer: definition("Peer") as PeerDefinition,
 } as const;
+
+/** Writes and reads the messages of links. */
+export const linkMessage = definition("LinkMessage") as MessageTypeDefinition<LinkMessage, LinkMessage__Output>;
 
 /** `place`: `host:port`, or `name@host:port`; `security`: default: that of the environment. */
 type ClientConstructor<T> = new (place: string, security?: Security, options?: ClientOptions) => T;
@@ -43,9 +45,7 @@ function client<T>(service: keyof typeof services): ClientConstructor<T> {
   const Stub = class extends makeClientConstructor(services[service], service) {
     constructor(place: string, security?: Security, options: ClientOptions = {}) {
       const { node, address } = splitPlace(place);
-      // Through a proxy the server's address is another one.
-      const server = (options["grpc.http_connect_target"] ?? address).replace(/^dns:/, "");
-      const channel = channelTo(server, security);
+      const channel = channelTo(address, security);
       super(address, channel.credentials, {
         ...channelOptions,
         ...channel.options,
@@ -57,7 +57,6 @@ function client<T>(service: keyof typeof services): ClientConstructor<T> {
   return Stub as unknown as ClientConstructor<T>;
 }
 
-export const PeerStub = client<PeerClient>("peer");
 export const CoordinatorStub = client<CoordinatorClient>("coordinator");
 export const OperatorStub = client<OperatorClient>("operator");
 export const ParticipantStub = client<ParticipantClient>("participant");

@@ -2,7 +2,7 @@
 
 import {
   InterceptingCall,
-  Metadata,
+  type Metadata,
   type Interceptor,
   type sendUnaryData,
   type ServiceDefinition,
@@ -14,13 +14,6 @@ import { toServiceError } from "./status.ts";
 
 /** The key in a call's metadata. */
 const KEY = "nemcon-node";
-
-/** The metadata of a call to a node. @param node null: the first node at the address */
-export function metadataTo(node: string | null): Metadata {
-  const metadata = new Metadata();
-  if (node !== null) metadata.set(KEY, node);
-  return metadata;
-}
 
 /** Makes all calls of a client go to one node. */
 export function interceptorTo(node: string): Interceptor {
@@ -107,7 +100,11 @@ function chosen(
   const fitting = name === undefined ? handlers : handlers.filter(({ names }) => names.includes(String(name)));
   const able = fitting.find((each): each is Handler & { readonly handle: Handle } => each.handle !== undefined);
   if (able !== undefined) return able;
-  const all = handlers.map(({ names }) => names[0]).join(", ");
-  if (fitting.length === 0) throw new NemconError("WRONG_NODE", `This is ${all}, not ${String(name)}.`);
+  if (fitting.length === 0) throw wrongNode(handlers, String(name));
   throw new NemconError("NOT_AVAILABLE", `${String(name)} does not offer ${method}.`);
+}
+
+/** The error for a call or a link that names none of the nodes at this address. */
+export function wrongNode(nodes: readonly Pick<AddressedNode, "names">[], name: string): NemconError {
+  return new NemconError("WRONG_NODE", `This is ${nodes.map(({ names }) => names[0]).join(", ")}, not ${name}.`);
 }

@@ -131,6 +131,10 @@ export function hostOf(address: string): string {
   throw new NemconError("ADDRESS_INVALID", `"${address}" ${hint}: write host:port, such as 127.0.0.1:7410.`);
 }
 
+export function portOf(address: string): number {
+  return Number(address.slice(address.lastIndexOf(":") + 1));
+}
+
 export function isAddress(text: string): boolean {
   return hostOrNull(text) !== null;
 }

@@ -15,19 +15,22 @@ import { limits } from "../values/index.ts";
 import { limitRequests, refuseTooLarge } from "./message-limit.ts";
 import { EndlessCalls } from "./endless-calls.ts";
 import { defaultKeepalive, linkMessageBytes, type Keepalive } from "./options.ts";
+import { LinkConnections, type LinkTarget } from "./link-connections.ts";
 import { OnePort, type LoadHttp } from "./one-port.ts";
 import { describePortHolder } from "./port-holder.ts";
-import { services, protoFolder } from "./proto.ts";
+import { protoFolder } from "./proto.ts";
 import { CallerChecks, type Authorize } from "./rights.ts";
 import type { ServedService } from "./route.ts";
 import type { TlsIdentity } from "./tls.ts";
-import { checkListen, hostOf, isLoopback, ownMachine, type Security } from "./security.ts";
+import { checkListen, hostOf, isLoopback, ownMachine, portOf, type Security } from "./security.ts";
 import { Reader } from "../packing/index.ts";
 
 export interface GrpcServerOptions {
   /** `host:port`; port 0 picks any free one. */
   readonly address: string;
   readonly services: readonly ServedService[];
+  /** The nodes that take links at this address. Default: none. */
+  readonly linked?: readonly LinkTarget[];
   readonly keepalive?: Keepalive;
   /** Default: no TLS, and only this machine may connect. */
   readonly security?: Security;
@@ -57,7 +60,7 @@ export interface RunningServer {
   leave(): void;
   /** Takes no new connections, and resolves when the HTTP requests that run are answered. */
   answerRequests(): Promise<void>;
-  /** Refuses new calls, waits up to `graceMs` for running ones, then cancels them; that takes up to half a second. */
+  /** Refuses new calls, waits up to `graceMs` for running ones, then cancels them; that takes up to a second. */
   shutdown(graceMs: number): Promise<void>;
 }
 
@@ -76,7 +79,7 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
   const server = new Server({
     "grpc.max_receive_message_length": linkMessageBytes,
     "grpc.max_send_message_length": linkMessageBytes,
-    // Detects dead connections, so that their streams and locks are released and their links end.
+    // Detects dead connections, so that their streams and locks are released.
     "grpc.keepalive_time_ms": keepalive.timeMs,
     "grpc.keepalive_timeout_ms": keepalive.timeoutMs,
     "grpc.enable_channelz": 0,
@@ -87,10 +90,8 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
       endless.interceptor,
     ],
   });
-  for (const { definition, implementation } of options.services) {
-    const limited = definition === services.peer ? definition : limitRequests(definition, limits.messageBytes);
-    server.addService(limited, implementation);
-  }
+  for (const { definition, implementation } of options.services)
+    server.addService(limitRequests(definition, limits.messageBytes), implementation);
   const health = new HealthImplementation({});
   health.addToServer(server);
   const names = options.services.flatMap(({ definition }) => serviceName(definition));
@@ -107,8 +108,10 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
   // Connections come here after their TLS handshake.
   const grpc = server.createConnectionInjector(ServerCredentials.createInsecure());
   const { identity } = security;
+  const links = new LinkConnections(options.linked ?? [], keepalive, options.authorize);
   const listener = new OnePort({
     grpc,
+    links,
     http: options.http ?? nothing,
     isServing: () => isServing,
     identity,
@@ -116,7 +119,7 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
   });
   const port = await listen(listener, address);
   const served = `${address.slice(0, address.lastIndexOf(":"))}:${port}`;
-  // Without gRPC: a node that links there would not have to say who it is.
+  // Without gRPC and links: a caller or a node there would not have to say who it is.
   const refuse = { injectConnection: (socket: Duplex) => void socket.destroy() };
   const isApart = identity !== null && options.isBesideApplication === true;
   const local = isApart
@@ -145,6 +148,7 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
       if (endless.areOpen) await pause(Math.min(graceMs, leftMs + REFUSALS_MS - performance.now()));
       endless.end();
       await Promise.all([shutdown(server, closed, graceMs), ...listeners.map((each) => each.close(graceMs))]);
+      await atMost(FORCED_MS, links.end());
     },
   };
 }
@@ -185,10 +189,6 @@ export async function checkAddressIsFree(address: string, security: Security = o
     throw bindingError(address, thrown instanceof Error ? thrown : new Error(String(thrown)));
   }
   await new Promise((resolve) => server.close(resolve));
-}
-
-function portOf(address: string): number {
-  return Number(address.slice(address.lastIndexOf(":") + 1));
 }
 
 async function listen(listener: OnePort, address: string): Promise<number> {

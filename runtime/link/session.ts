@@ -1,18 +1,18 @@
-/** A link after its handshake: frames go both ways. Used by both ends of the stream. */
+/** A link after its handshake: frames go both ways. Used by both ends of the connection. */
 
 import { assert } from "../../protocols/index.ts";
 import { seenOf, type Envelope, type JournalPosition } from "../engine/index.ts";
-import type { Frame, Frame__Output } from "./gen/nemcon/v1/Frame.ts";
 import { decodeFrame, type DecodedFrame } from "./codec.ts";
 import { refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
 import type { ControlMessage } from "./items.ts";
 import { Outbox, type OutboxBounds } from "./outbox.ts";
+import type { Frame } from "./packet.ts";
 import { UnreadableBytes } from "../packing/index.ts";
 
-/** The stream under a session, at either end. */
+/** The connection under a session, at either end. */
 export interface Wire {
   write(frame: Frame, taken: () => void): void;
-  /** Ends the stream. The peer is told `why` if the stream can carry it. */
+  /** Ends the connection. The peer is told `why` if the connection can carry it. */
   end(why: HandshakeRefusal): void;
 }
 
@@ -51,7 +51,7 @@ export class PeerSession {
           const sequence = ownSequence();
           assert(sequence >= this.sentSequence, `this journal went back from row ${this.sentSequence} to ${sequence}`);
           this.sentSequence = sequence;
-          wire.write({ version, rows, sequence, heard: [...heard()], latestBegin: latestBegin() }, taken);
+          wire.write({ version, rows, sequence, heard: heard(), latestBegin: latestBegin() }, taken);
         },
         overflow: () => this.end(refusal("OVERLOADED", `${this.peer.node} takes its messages too slowly.`)),
       },
@@ -82,11 +82,10 @@ export class PeerSession {
   }
 
   /** Handles a frame. Frames that arrive after the session's end are dropped. */
-  receive(frame: Frame__Output): void {
+  receive(frame: Frame): void {
     if (this.ended) return;
-    const positions = this.positionsIn(frame);
-    const decoded = this.decode(frame, positions);
-    if (decoded !== null) this.options.onFrame(decoded, positions);
+    const decoded = this.decode(frame);
+    if (decoded !== null) this.options.onFrame(decoded, this.positionsIn(frame));
   }
 
   /** Ends the session from this side. */
@@ -96,7 +95,7 @@ export class PeerSession {
     this.wire.end(why);
   }
 
-  /** To be called when the stream has ended. */
+  /** To be called when the connection has ended. */
   lost(why: HandshakeRefusal): void {
     if (this.ended) return;
     this.ended = true;
@@ -104,20 +103,19 @@ export class PeerSession {
     this.options.onEnd(why);
   }
 
-  private positionsIn({ sequence, heard, latestBegin }: Frame__Output): JournalPosition[] {
+  private positionsIn({ sequence, heard, latestBegin }: Frame): JournalPosition[] {
     const { node } = this.peer;
     const { incarnation } = seenOf(this.peer);
-    const own = { node, incarnation, sequence: Number(sequence), latestBegin: Number(latestBegin) };
-    return [own, ...heard.map((each) => ({ ...each, sequence: Number(each.sequence) }))];
+    return [{ node, incarnation, sequence, latestBegin }, ...heard];
   }
 
-  private decode(frame: Frame__Output, positions: readonly JournalPosition[]): DecodedFrame | null {
+  private decode(frame: Frame): DecodedFrame | null {
     const { peer, version } = this.options;
-    if (frame.version !== version || !positions.every(({ sequence }) => Number.isSafeInteger(sequence))) {
+    if (frame.version !== version) {
       this.end(refusal("LINK_BROKEN", `${peer.node} sent a frame of version ${frame.version}, agreed was ${version}.`));
       return null;
     }
-    const sequence = positions[0]?.sequence ?? 0;
+    const { sequence } = frame;
     if (sequence < this.heardSequence) {
       this.end(
         refusal("LINK_BROKEN", `${peer.node}'s journal went back from row ${this.heardSequence} to ${sequence}.`),

@@ -2,10 +2,13 @@
 
 import { readFileSync, unwatchFile, watchFile } from "node:fs";
 import { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
 import {
   checkServerIdentity,
   connect,
   createSecureContext,
+  type ConnectionOptions,
+  type SecureContext,
   type SecureContextOptions,
   type TlsOptions,
 } from "node:tls";
@@ -67,16 +70,27 @@ export class TlsIdentity {
     return cert === undefined ? Number.POSITIVE_INFINITY : new X509Certificate(cert).validToDate.getTime();
   }
 
-  /** For connections to a server whose certificate has to name the host. */
+  /** For gRPC connections to a server whose certificate has to name the host. */
   channelCredentials(host: string): ChannelCredentials {
+    return ChannelCredentials.createFromSecureContext(this.currentContext(), {
+      checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
+    });
+  }
+
+  /** For a link to a server whose certificate has to name the host. */
+  connectionOptions(host: string): ConnectionOptions {
+    // TLS takes no IP address for the name that a client asks for.
+    const name = isIP(host) === 0 ? { servername: host } : {};
+    return { host, ...name, secureContext: this.currentContext(), rejectUnauthorized: true };
+  }
+
+  private currentContext(): SecureContext {
     try {
       this.context = read(this.files, this.nodes);
     } catch {
       // The old files do as long as they are valid. A server's log says what is wrong with the new ones.
     }
-    return ChannelCredentials.createFromSecureContext(createSecureContext(this.context), {
-      checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
-    });
+    return createSecureContext(this.context);
   }
 
   /**

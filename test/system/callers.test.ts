@@ -3,13 +3,11 @@
 import { hash, randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Client as GrpcClient, Metadata, type ServiceError } from "@grpc/grpc-js";
+import { Metadata, type ServiceError } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { makeCertificates } from "../../cli/certificates/make.ts";
 import { connect, type NemconError } from "../../client/index.ts";
 import {
-  channelOptions,
-  channelTo,
   CoordinatorStub,
   errorOfServer,
   fromServiceError,
@@ -18,12 +16,12 @@ import {
   OperatorStub,
   ParticipantStub,
   securityOf,
-  services,
   type SecurityConfig,
 } from "../../runtime/link/index.ts";
 import type { BranchOperation } from "../../runtime/values/index.ts";
 import { eventually } from "./processes.ts";
 import { SecuredNodes, type Shown } from "./secured.ts";
+import { Stranger } from "./stranger.ts";
 
 const nodes = new SecuredNodes();
 const token = randomBytes(32).toString("hex");
@@ -186,17 +184,9 @@ test("where tokens are taken, a certificate of another authority is still refuse
 });
 
 /** Introduces itself as a node. @returns why it was refused */
-function linkAs(node: string, security: Omit<SecurityConfig, "plaintext">): Promise<string> {
-  const { credentials, options } = channelTo(coordinator, securityOf({ ...security, plaintext: "refused" }));
-  const client = new GrpcClient(coordinator, credentials, { ...channelOptions, ...options });
-  const { path, requestSerialize, responseDeserialize } = services.peer.Link;
-  const stream = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
-  const hello = { cluster: "nemcon", node, role: "participant", log: "1".repeat(32), software: "", address: "" };
-  return new Promise((resolve) => {
-    stream.on("data", () => resolve("accepted"));
-    stream.on("error", (error) => resolve(JSON.stringify(errorOfServer(fromServiceError(error as ServiceError)))));
-    stream.write({ hello: { ...hello, versions: [1], starts: [{ incarnation: 1 }], sequence: 0 } });
-  }).finally(() => client.close()) as Promise<string>;
+function linkAs(node: string, security: Omit<SecurityConfig, "plaintext">): Promise<string | null> {
+  const stranger = new Stranger(coordinator, { node }, securityOf({ ...security, plaintext: "refused" }));
+  return stranger.link().finally(() => stranger.close());
 }
 
 test.each(["a coordinator", "the participant"])("who may not use SQL can't query, at %s", async (where) => {

@@ -6,6 +6,8 @@ import type { Duplex } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { SeededRandom } from "../../lab/index.ts";
+import { messagePacket } from "../../runtime/link/packet.ts";
+import { LINK_PREFACE } from "../../runtime/link/socket.ts";
 import { memoryMib } from "./memory.ts";
 import { Cluster } from "./processes.ts";
 
@@ -66,11 +68,15 @@ test("connections that say nothing, or never finish, requests without measure, a
   const random = new SeededRandom(Number(process.env["SEED"] ?? 1));
   const frames = () => Buffer.concat([Buffer.from(PREFACE), ...Array.from({ length: 20 }, () => frameOf(random))]);
   const request = "GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n";
+  const link = Buffer.concat([Buffer.from(LINK_PREFACE), messagePacket({ to: "" })]);
   const floods = Promise.all([
     opened(500, ""),
     opened(500, "GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nX-Never-"),
     opened(500, PREFACE),
     opened(500, frames),
+    opened(100, LINK_PREFACE),
+    opened(100, () => link),
+    opened(100, () => Buffer.concat([link, frameOf(random)])),
     opened(50, request.repeat(500)),
     reset(5_000),
     ...Array.from({ length: 5 }, () => called(100, random)),
@@ -84,7 +90,7 @@ test("connections that say nothing, or never finish, requests without measure, a
   expect(cluster.said()).not.toContain("INTERNAL");
 }, 90_000);
 
-const paths = ["Coordinator/Submit", "Coordinator/SubmitStream", "Coordinator/WatchTransactions", "Peer/Link", "None"];
+const paths = ["Coordinator/Submit", "Coordinator/SubmitStream", "Coordinator/WatchTransactions", "None"];
 const types = ["application/grpc", "application/grpc+json", "text/plain", ""];
 
 /** Makes calls with headers and bodies of all kinds, most of them wrong. Resolves when all have ended. */

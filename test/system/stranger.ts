@@ -1,28 +1,21 @@
 /** A peer link spoken by hand, so that a test can say on it what no server of ours would. */
 
-import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import type { Envelope } from "../../runtime/engine/index.ts";
 import { decodeFrame, encodeEnvelopes } from "../../runtime/link/codec.ts";
 import type { Hello } from "../../runtime/link/gen/nemcon/v1/Hello.ts";
-import type { LinkRequest } from "../../runtime/link/gen/nemcon/v1/LinkRequest.ts";
-import type { LinkResponse__Output } from "../../runtime/link/gen/nemcon/v1/LinkResponse.ts";
-import { fromServiceError } from "../../runtime/link/index.ts";
-import { PeerStub } from "../../runtime/link/proto.ts";
-
-const LINK_MS = 30_000;
+import type { LinkMessage } from "../../runtime/link/gen/nemcon/v1/LinkMessage.ts";
+import { connectLink, type LinkSocket, type Security } from "../../runtime/link/index.ts";
 
 export class Stranger {
   readonly hello: Hello;
-  private readonly stub: InstanceType<typeof PeerStub>;
-  private readonly stream: ClientDuplexStream<LinkRequest, LinkResponse__Output>;
+  private readonly socket: Promise<LinkSocket>;
   private readonly received: Envelope[] = [];
   private greeted = false;
   private end: string | null = null;
   private wake: () => void = () => undefined;
 
-  constructor(address: string, hello: Partial<Hello> = {}) {
-    this.stub = new PeerStub(address);
-    this.stream = this.stub.Link({ deadline: Date.now() + LINK_MS });
+  constructor(address: string, hello: Partial<Hello> = {}, security?: Security) {
+    this.socket = this.connect(address, security);
     this.hello = {
       cluster: "nemcon",
       node: "stranger",
@@ -35,19 +28,35 @@ export class Stranger {
       address: "",
       ...hello,
     };
-    this.stream.on("data", ({ hello: answer, frame }: LinkResponse__Output) => {
-      if (answer) this.greeted = true;
-      if (frame) this.received.push(...decodeFrame(frame.rows).envelopes);
-      this.wake();
-    });
-    this.stream.on("error", (error: ServiceError) => {
-      this.end = fromServiceError(error).reason ?? `gRPC ${error.code}`;
-      this.wake();
-    });
+  }
+
+  private async connect(address: string, security: Security | undefined): Promise<LinkSocket> {
+    const socket = await connectLink(address, { security });
+    socket.admit();
+    socket.listener = {
+      onFrame: ({ rows }) => {
+        this.received.push(...decodeFrame(rows).envelopes);
+        this.wake();
+      },
+      onMessage: ({ hello, goodbye }) => {
+        if (hello) this.greeted = true;
+        if (goodbye) this.end = goodbye.reason;
+        this.wake();
+      },
+      onLost: ({ message }) => {
+        this.end ??= message;
+        this.wake();
+      },
+    };
+    return socket;
+  }
+
+  write(message: LinkMessage): void {
+    void this.socket.then((socket) => socket.write(message));
   }
 
   greet(): void {
-    this.stream.write({ hello: this.hello });
+    this.write({ hello: this.hello });
   }
 
   /** The whole handshake; gives the reason of a refusal, or null. */
@@ -60,7 +69,7 @@ export class Stranger {
 
   /** A frame of any bytes. */
   frame(rows: Uint8Array, version = 1): void {
-    this.stream.write({ frame: { version, rows, sequence: 0 } });
+    void this.socket.then((socket) => socket.writeFrame({ version, sequence: 0, latestBegin: 0, heard: [], rows }));
   }
 
   say(envelopes: readonly Envelope[]): void {
@@ -83,8 +92,7 @@ export class Stranger {
   }
 
   close(): void {
-    this.stream.cancel();
-    this.stub.close();
+    void this.socket.then((socket) => socket.end());
   }
 
   private async until(holds: () => boolean): Promise<void> {

@@ -224,9 +224,7 @@ test("a caller whose right is taken away is refused, without a restart", async (
   await eventually("the right is gone", async () => (await listed()) === 403);
 });
 
-test("each method of the API needs a right, except those of nodes among themselves", () => {
+test("each method of the API needs a right", () => {
   const all = Object.values(services).flatMap((service) => Object.values(service).map(({ path }) => path));
-  expect(Object.keys(rightsOfMethods).toSorted()).toEqual(
-    all.filter((path) => path !== "/nemcon.v1.Peer/Link").toSorted(),
-  );
+  expect(Object.keys(rightsOfMethods).toSorted()).toEqual(all.toSorted());
 });

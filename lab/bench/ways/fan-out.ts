@@ -3,16 +3,11 @@
  * without coordination. The frames are those of links between nodes, so that only the protocol differs.
  */
 
-import { Client, type ClientDuplexStream } from "@grpc/grpc-js";
 import type { Envelope } from "../../../runtime/engine/index.ts";
-import { channelTo, decodeFrame, encodeEnvelopes, services } from "../../../runtime/link/index.ts";
+import { connectLink, decodeFrame, encodeEnvelopes, type LinkSocket } from "../../../runtime/link/index.ts";
 import { packWork } from "../../../runtime/values/index.ts";
-import { clientOptions, houseOperation } from "./messages.ts";
+import { houseOperation } from "./messages.ts";
 import type { Tell, Way } from "./way.ts";
-
-type Serialized<F> = F extends (message: infer M) => Buffer ? M : never;
-type Request = Serialized<typeof services.peer.Link.requestSerialize>;
-type Response = ReturnType<typeof services.peer.Link.responseDeserialize>;
 
 interface Open {
   left: number;
@@ -40,31 +35,37 @@ export function fanOutWay(servers: ReadonlyMap<string, string>): Way {
   };
 }
 
-/** The stream to one server. */
+/** The link to one server. */
 class Lane {
-  private readonly call: ClientDuplexStream<Request, Response>;
+  private readonly link: Promise<LinkSocket>;
   private readonly open: Map<string, Open>;
   private waiting: Envelope[] = [];
 
   constructor(address: string, open: Map<string, Open>) {
     this.open = open;
-    const { path, requestSerialize, responseDeserialize } = services.peer.Link;
-    const client = new Client(address, channelTo(address).credentials, clientOptions);
-    this.call = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
-    this.call.on("data", ({ frame }: Response) => {
-      if (frame) this.onFrame(frame.rows);
-    });
-    this.call.on("error", (error) => this.lost(error));
+    this.link = this.connect(address);
+  }
+
+  private async connect(address: string): Promise<LinkSocket> {
+    const link = await connectLink(address);
+    link.admit();
+    link.listener = {
+      onFrame: ({ rows }) => this.onFrame(rows),
+      onMessage: () => undefined,
+      onLost: ({ message }) => this.lost(message),
+    };
+    return link;
   }
 
   /** Transactions that the answers of one frame start are sent together in one frame, without delay. */
   send(envelope: Envelope): void {
-    if (this.waiting.length === 0) queueMicrotask(() => this.flush());
+    if (this.waiting.length === 0) void this.link.then((link) => this.flush(link));
     this.waiting.push(envelope);
   }
 
-  private flush(): void {
-    for (const rows of encodeEnvelopes(this.waiting)) this.call.write({ frame: { version: 1, rows, sequence: 0 } });
+  private flush(link: LinkSocket): void {
+    for (const rows of encodeEnvelopes(this.waiting))
+      link.writeFrame({ version: 1, sequence: 0, latestBegin: 0, heard: [], rows });
     this.waiting = [];
   }
 
@@ -80,9 +81,9 @@ class Lane {
     }
   }
 
-  private lost(error: Error): void {
+  private lost(why: string): void {
     const lost = [...this.open.values()];
     this.open.clear();
-    for (const { tell } of lost) tell("unknown", error.message);
+    for (const { tell } of lost) tell("unknown", why);
   }
 }

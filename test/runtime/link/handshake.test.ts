@@ -1,15 +1,11 @@
 /** Whom a node talks to, by the hello alone; how a stranger on the wire is answered; how long a dialer waits. */
 
-import { once } from "node:events";
-import { type ClientDuplexStream, type ServiceError } from "@grpc/grpc-js";
 import * as fc from "fast-check";
 import { afterEach, describe, expect, test } from "vitest";
 import { backoffMs, defaultBackoff } from "../../../runtime/link/backoff.ts";
 import type { Hello__Output } from "../../../runtime/link/gen/nemcon/v1/Hello.ts";
-import type { LinkRequest } from "../../../runtime/link/gen/nemcon/v1/LinkRequest.ts";
-import type { LinkResponse__Output } from "../../../runtime/link/gen/nemcon/v1/LinkResponse.ts";
-import { fromServiceError, checkHello, type PeerIdentity } from "../../../runtime/link/index.ts";
-import { PeerStub } from "../../../runtime/link/proto.ts";
+import { checkHello, type PeerIdentity } from "../../../runtime/link/index.ts";
+import { Stranger } from "../../system/stranger.ts";
 import { TestNode } from "./node.ts";
 
 const self: PeerIdentity = {
@@ -124,66 +120,54 @@ test("the back-off doubles to its cap, and the jitter takes all of it", () => {
 
 describe("a stranger on the wire", () => {
   const nodes: TestNode[] = [];
-  const stubs: InstanceType<typeof PeerStub>[] = [];
+  const strangers: Stranger[] = [];
 
   afterEach(async () => {
-    for (const stub of stubs.splice(0)) stub.close();
+    for (const stranger of strangers.splice(0)) stranger.close();
     await Promise.all(nodes.splice(0).map((node) => node.close()));
   });
 
-  async function connect(handshakeMs = 5_000): Promise<{
-    c: TestNode;
-    stream: ClientDuplexStream<LinkRequest, LinkResponse__Output>;
-    failed: Promise<string | null>;
-  }> {
+  async function connect(handshakeMs = 5_000): Promise<{ c: TestNode; stranger: Stranger }> {
     const c = new TestNode("c1", "coordinator", { tuning: { handshakeMs } });
     nodes.push(c);
-    const stub = new PeerStub(await c.listen());
-    stubs.push(stub);
-    const stream = stub.link();
-    stream.on("data", () => {});
-    const failed = new Promise<string | null>((resolve) => {
-      stream.on("error", (error: ServiceError) => resolve(fromServiceError(error).reason));
-    });
-    return { c, stream, failed };
+    const stranger = new Stranger(await c.listen(), hello);
+    strangers.push(stranger);
+    return { c, stranger };
   }
 
   test("that says nothing is sent away after a while", async () => {
-    const { failed } = await connect(50);
-    expect(await failed).toBe("LINK_BROKEN");
+    const { stranger } = await connect(50);
+    expect(await stranger.refused()).toBe("LINK_BROKEN");
   });
 
   test("that begins with a frame is sent away", async () => {
-    const { stream, failed } = await connect();
-    stream.write({ frame: { version: 1, rows: Buffer.alloc(0) } });
-    expect(await failed).toBe("LINK_BROKEN");
+    const { stranger } = await connect();
+    stranger.frame(Buffer.alloc(0));
+    expect(await stranger.refused()).toBe("LINK_BROKEN");
   });
 
   test("that sends an empty message is sent away", async () => {
-    const { stream, failed } = await connect();
-    stream.write({});
-    expect(await failed).toBe("LINK_BROKEN");
+    const { stranger } = await connect();
+    stranger.write({});
+    expect(await stranger.refused()).toBe("LINK_BROKEN");
   });
 
   test("that turns into another node between its hellos is sent away", async () => {
-    const { stream, failed } = await connect();
-    stream.write({ hello });
-    await once(stream, "data");
-    stream.write({ hello: { ...hello, node: "p2" } });
-    expect(await failed).toBe("LINK_BROKEN");
+    const { stranger } = await connect();
+    stranger.greet();
+    stranger.write({ hello: { ...hello, node: "p2" } });
+    expect(await stranger.refused()).toBe("LINK_BROKEN");
   });
 
   test.each([
     ["bytes that are no frame", { version: 1, rows: Buffer.from([63]) }],
     ["a version that was not agreed", { version: 2, rows: Buffer.alloc(0) }],
-  ])("that sends %s loses its session", async (_what, frame) => {
-    const { c, stream, failed } = await connect();
-    stream.write({ hello });
-    await once(stream, "data");
-    stream.write({ hello });
+  ])("that sends %s loses its session", async (_what, { version, rows }) => {
+    const { c, stranger } = await connect();
+    await stranger.link();
     await c.next("up");
-    stream.write({ frame });
+    stranger.frame(rows, version);
     await c.next("down");
-    expect(await failed).toBe("LINK_BROKEN");
+    expect(await stranger.refused()).toBe("LINK_BROKEN");
   });
 });

@@ -125,11 +125,11 @@ describe("the handshake refuses", () => {
 test("another node than the one that was expected at an address is refused, and its link with others is left alone", async () => {
   const { c, p, address } = await linked();
   // The same server by another name: a second session would take the place of the first.
-  p.links.dial(address.replace("127.0.0.1", "localhost"), "c2");
+  p.links.dial(address.replace("127.0.0.1", "localhost"), "service-of-c1");
   const [{ refused }, told] = await Promise.all([p.next("refused"), c.next("refused")]);
   expect(refused).toMatchObject({ node: "c1", reason: "WRONG_NODE", byPeer: false });
   expect(told.refused).toMatchObject({ node: "p1", reason: "WRONG_NODE", byPeer: true });
-  expect(refused.message).toContain("c2 was expected at localhost");
+  expect(refused.message).toContain("service-of-c1 was expected at localhost");
   expect([...c.happened, ...p.happened].map(({ kind }) => kind)).not.toContain("down");
   p.links.send("c1", [inquire]);
   expect((await c.next("envelopes")).from).toBe("p1");

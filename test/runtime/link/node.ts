@@ -7,7 +7,6 @@ import {
   defaultKeepalive,
   Links,
   serve,
-  services,
   type PeerAdmission,
   type PeerIdentity,
   type Keepalive,
@@ -38,6 +37,7 @@ export interface NodeOptions extends Partial<PeerIdentity> {
 }
 
 export class TestNode {
+  private readonly name: string;
   readonly links: Links;
   readonly happened: Happening[] = [];
   readonly logged: string[] = [];
@@ -91,6 +91,7 @@ export class TestNode {
         onRefused: (refused) => this.note({ kind: "refused", refused }),
       },
     };
+    this.name = base.identity.node;
     this.links = new Links(tuning === undefined ? base : { ...base, tuning });
   }
 
@@ -99,7 +100,8 @@ export class TestNode {
     this.server = await serve({
       keepalive,
       address: `127.0.0.1:${port}`,
-      services: [{ definition: services.peer, implementation: this.links.serviceImplementation }],
+      services: [],
+      linked: [{ names: [this.name, `service-of-${this.name}`], links: this.links }],
     });
     return this.server.address;
   }

@@ -10,6 +10,7 @@ import { connect as connectTls } from "node:tls";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { makeCertificates } from "../../../cli/certificates/make.ts";
 import { OnePort, type HttpHost, type LoadHttp, type OnePortOptions } from "../../../runtime/link/one-port.ts";
+import { LINK_PREFACE } from "../../../runtime/link/socket.ts";
 import { TlsIdentity } from "../../../runtime/link/tls.ts";
 
 const open: OnePort[] = [];
@@ -172,4 +173,11 @@ test("after a stop has begun no gRPC connection is taken, since nothing would en
   client.write("PRI * HTTP/2.0\r\n\r\n");
   await Promise.all([once(client, "close"), ...closed]);
   expect(grpc).toEqual([]);
+});
+
+test("a port that takes no links, as the one without TLS beside an application, closes them without a word", async () => {
+  const { port } = await start(hello);
+  const socket = connect({ port, host: "127.0.0.1" });
+  socket.write(LINK_PREFACE);
+  expect(await socket.toArray()).toEqual([]);
 });

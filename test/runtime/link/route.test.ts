@@ -17,13 +17,11 @@ beforeAll(async () => {
     const method = index === 0 ? "ListAcceptors" : "ListInDoubt";
     return {
       names: [name, `service-${index}`],
-      services: [
-        { definition: services.peer, implementation: links.serviceImplementation },
-        { definition: services.operator, implementation: { [method]: unary(() => ({ node: name })) } },
-      ],
+      links,
+      services: [{ definition: services.operator, implementation: { [method]: unary(() => ({ node: name })) } }],
     };
   });
-  server = await serve({ address: "127.0.0.1:0", services: joinServices(nodes) });
+  server = await serve({ address: "127.0.0.1:0", services: joinServices(nodes), linked: nodes });
 });
 afterAll(async () => {
   await Promise.all([dialer, ...serving].map((node) => node.close()));

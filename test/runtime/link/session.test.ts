@@ -18,8 +18,8 @@ const peer = {
 const inquiry = { transaction: "C.0001.00000001", protocol: "2pc", body: { kind: "inquire" } } as const;
 const [rows = Buffer.alloc(0)] = encodeEnvelopes([inquiry]);
 
-function frameAt(sequence: string): Parameters<PeerSession["receive"]>[0] {
-  return { version: 1, rows, sequence, heard: [], latestBegin: "0" };
+function frameAt(sequence: number): Parameters<PeerSession["receive"]>[0] {
+  return { version: 1, rows, sequence, heard: [], latestBegin: 0 };
 }
 
 function open(options: Partial<PeerSessionOptions> = {}): PeerSession {
@@ -42,19 +42,19 @@ function open(options: Partial<PeerSessionOptions> = {}): PeerSession {
 test("a frame that comes after its session has ended is dropped: a newer one may be there", () => {
   let frames = 0;
   const session = open({ onFrame: () => void (frames += 1) });
-  session.receive(frameAt("1"));
+  session.receive(frameAt(1));
   session.lost(refusal("LINK_BROKEN", "gone"));
-  session.receive(frameAt("1"));
+  session.receive(frameAt(1));
   expect(frames).toBe(1);
 });
 
 test("a session ends where the peer's journal goes back", () => {
   const ends: string[] = [];
   const session = open({ onEnd: ({ message }) => void ends.push(message) });
-  session.receive(frameAt("7"));
-  session.receive(frameAt("7"));
+  session.receive(frameAt(7));
+  session.receive(frameAt(7));
   expect(ends).toEqual([]);
-  session.receive(frameAt("6"));
+  session.receive(frameAt(6));
   expect(ends).toEqual(["C's journal went back from row 7 to 6."]);
 });
 
