@@ -10,6 +10,8 @@ export interface Loop {
   readonly warmUpMs: number;
   /** How long the measurement takes, in milliseconds; longer until there were `concurrency` answers. */
   readonly measureMs: number;
+  /** Measures so many answers from the very first one, whatever the two times are. Default: the times decide. */
+  readonly first?: number;
 }
 
 export interface LoopEvents {
@@ -34,7 +36,11 @@ export interface Driven {
 const BOUND_MS = 60_000;
 
 /** @throws Error if answers are missing for too long */
-export function drive(way: Way, { concurrency, warmUpMs, measureMs }: Loop, events: LoopEvents): Promise<Driven> {
+export function drive(
+  way: Way,
+  { concurrency, warmUpMs, measureMs, first }: Loop,
+  events: LoopEvents,
+): Promise<Driven> {
   const samples = new Samples();
   const counts: Record<WayAnswer, number> = { committed: 0, aborted: 0, unknown: 0 };
   let state: "warming" | "measuring" | "draining" = "warming";
@@ -59,7 +65,10 @@ export function drive(way: Way, { concurrency, warmUpMs, measureMs }: Loop, even
       } else {
         state = "measuring";
         beganMs = nowMs;
-        due = { atMs: nowMs + measureMs, answers: answers + concurrency };
+        due =
+          first === undefined
+            ? { atMs: nowMs + measureMs, answers: answers + concurrency }
+            : { atMs: 0, answers: first };
       }
       events.edge();
     };
@@ -71,6 +80,7 @@ export function drive(way: Way, { concurrency, warmUpMs, measureMs }: Loop, even
         const endedMs = performance.now();
         open -= 1;
         answers += 1;
+        if (first !== undefined) bound.refresh();
         events.hear(job, told, why);
         if (state === "measuring") {
           counts[told] += 1;
@@ -84,6 +94,7 @@ export function drive(way: Way, { concurrency, warmUpMs, measureMs }: Loop, even
         }
       });
     };
+    if (first !== undefined) edge(performance.now());
     for (let index = 0; index < concurrency; index += 1) startOne();
   });
 }

@@ -12,6 +12,8 @@ export type FigureName =
   | "latency"
   | "cpu-ascending"
   | "cpu-random"
+  | "p99"
+  | "fresh"
   | "key"
   | "message"
   | "unary";
@@ -25,7 +27,7 @@ export interface Goal {
 
 export interface Figure extends Goal {
   readonly name: FigureName;
-  readonly unit: "ratio" | "µs";
+  readonly unit: "ratio" | "µs" | "ms";
   /** A sentence that says what is divided by what. */
   readonly meaning: string;
   /** The value in each round in which it could be computed. */
@@ -105,7 +107,7 @@ export function figuresOf(measured: Measured): Figure[] {
       "atomicity",
       "ratio",
       "CPU of the uncoordinated fan-out / CPU of 2PC, the same rows, streamed, 1,024 at a time",
-      atLeast(0.5, 0.65),
+      atLeast(0.5, null),
       each((round) => ratio(cpu(round, { system: "fan-out", concurrency: STREAMED }), cpu(round, streamed))),
       past1("the fan-out costs more CPU than 2PC, which does the same and more"),
     ),
@@ -113,7 +115,7 @@ export function figuresOf(measured: Measured): Figure[] {
       "storage",
       "ratio",
       "throughput of 2PC / of the same SQLite writes in four processes without messages",
-      atLeast(0.5, 0.75),
+      atLeast(0.28, 0.4),
       each((round) => ratio(rate(round, streamed), storage.find((one) => one.round === round)?.perSecond)),
       (median) => noDisk ?? past1("the writes alone took longer than with the messages")(median),
     ),
@@ -121,14 +123,14 @@ export function figuresOf(measured: Measured): Figure[] {
       "paxos",
       "ratio",
       "CPU of 2PC / CPU of Paxos Commit with F=1",
-      atLeast(0.65, 0.8),
+      atLeast(0.75, null),
       each((round) => ratio(cpu(round, streamed), cpu(round, { ...streamed, system: "paxos-commit" }))),
     ),
     build(
       "latency",
       "ratio",
       "p50 one at a time / (p50 with the journal never forced + 2 × p50 of a forced commit while three processes commit)",
-      atMost(1.5, 1.2),
+      atMost(1.2, null),
       each((round) => {
         const alone = { concurrency: 1, keys: "ascending" } as const;
         const forced = find(round, { ...alone, system: "2pc" })?.latencyMs.p50;
@@ -149,8 +151,26 @@ export function figuresOf(measured: Measured): Figure[] {
       "cpu-random",
       "µs",
       "CPU a transaction as in cpu-ascending, with random keys",
-      atMost(80, 60),
+      atMost(70, 50),
       each((round) => cpu(round, { ...streamed, keys: "random" })),
+    ),
+    build(
+      "p99",
+      "ms",
+      "p99 of the time from submit to answer; streamed, 1,024 at a time",
+      atMost(60, null),
+      each((round) => find(round, streamed)?.latencyMs.p99),
+    ),
+    build(
+      "fresh",
+      "ratio",
+      "CPU for each of the first 1,000 transactions of fresh servers and a fresh client / of warm ones, one at a time",
+      atMost(3, null),
+      each((round) => ratio(cpu(round, { system: "2pc-fresh" }), cpu(round, { ...streamed, concurrency: 1 }))),
+      () =>
+        measurements.some(({ system, concurrency }) => system === "2pc" && concurrency === STREAMED)
+          ? null
+          : "the servers to compare with are warm only after the part streamed",
     ),
     build(
       "key",

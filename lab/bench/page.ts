@@ -18,6 +18,8 @@ const lessons: Readonly<Record<FigureName, string>> = {
     "A commit waits for two forced writes, one after the other; 1 would mean that it waits for nothing else but messages.",
   "cpu-ascending": "What a transaction costs. On two cores that are full, two million divided by this is the rate.",
   "cpu-random": "How much random keys add to the cost of ascending ones.",
+  p99: "How long the slowest transactions take under full load.",
+  fresh: "What a service with few transactions pays for code that is not compiled yet.",
   key: "What it costs to do a request once, however often it is sent.",
   message: "What it costs to tell others of a transaction, exactly if it commits.",
   unary: "What the library's one stream is worth against a call for each transaction.",
@@ -44,6 +46,12 @@ export function pageOf(report: BenchReport & { readonly nemcon: string }, comman
   const { invalid, disturbed, batches } = tables;
   return `${[
     "# Benchmarks",
+    ...(tables.summary.rows.length === 0
+      ? []
+      : [
+          `Each transaction updates a row in each of three SQLite databases. All servers and the client share ${machine.cores} cores.`,
+          aligned(tables.summary),
+        ]),
     "This page is written by the benchmark itself. It is what one machine did on one day; run it on yours:",
     fenced(command, "sh"),
     bullets([
@@ -86,6 +94,7 @@ export function pageOf(report: BenchReport & { readonly nemcon: string }, comman
       "_2PC without guards_ has participants with `outsideWrites: detected`.",
       "_2PC, traced_ has servers that send the spans of each transaction to a collector on this machine, which throws them away. To trace one transaction of a hundred costs a hundredth of what that adds.",
       "_2PC with TLS_ has certificates by `nemcon certificates` for servers and client, and TLS on all connections.",
+      "_2PC in fresh processes_ starts servers and a client in each round, and measures their first 1,000 transactions without a warm-up. The start itself is not counted.",
       "_2PC never forced_ is the product with `synchronous = OFF`, which no configuration can ask for.",
       `A measurement lasts ${seconds} s after a warm-up of a quarter of that, which is thrown away, and so is a whole round before the first. Everything is measured once a round, in turn, so that a slow minute of the machine meets all of it.`,
       "_a step of an empty loop_ says how fast a core is: on a machine that is shared below the operating system it moves, and every figure of CPU with it.",

@@ -42,6 +42,7 @@ export class Processes {
   private readonly commands: Commands;
   private readonly profiles: string | null;
   private readonly children = new Set<ChildProcess>();
+  private readonly dismissed = new Set<ChildProcess>();
   private stopping = false;
   /** Rejects when a process ends before it was told to. */
   readonly lost: Promise<never>;
@@ -110,8 +111,18 @@ export class Processes {
   /** Ends all processes. */
   async stop(): Promise<void> {
     this.stopping = true;
+    await this.end([...this.children]);
+  }
+
+  /** Ends some processes, while the run goes on. */
+  dismiss(pids: readonly number[]): Promise<void> {
+    return this.end([...this.children].filter(({ pid = 0 }) => pids.includes(pid)));
+  }
+
+  private async end(children: readonly ChildProcess[]): Promise<void> {
     await Promise.all(
-      [...this.children].map(async (child) => {
+      children.map(async (child) => {
+        this.dismissed.add(child);
         const gone = new Promise<void>((resolve) => child.once("exit", () => resolve()));
         if (!this.children.has(child)) return;
         if (child.connected) child.disconnect();
@@ -144,7 +155,7 @@ export class Processes {
     this.children.add(child);
     child.once("exit", (code, signal) => {
       this.children.delete(child);
-      if (!this.stopping) this.lose(ended(log, signal ?? `exit ${code}`));
+      if (!this.dismissed.delete(child)) this.lose(ended(log, signal ?? `exit ${code}`));
     });
     return child;
   }

@@ -22,7 +22,9 @@ export interface Stage {
   readonly load: StartedWorker;
   readonly cluster: Cluster;
   /** null: nothing is measured there. */
-  readonly targets: Readonly<Record<MeasuredSystem, Target | null>>;
+  readonly targets: Readonly<Record<Exclude<MeasuredSystem, "2pc-fresh">, Target | null>>;
+  /** Starts a cluster and a client for one measurement, and stops them after it. */
+  withFresh(measure: (load: StartedWorker, target: Target) => Promise<Measurement>): Promise<Measurement>;
   /** The processes that repeat writes, by the name of the nemcon process whose writes they repeat. */
   readonly storage: Readonly<Record<string, StartedWorker>>;
   readonly limits: { readonly worker: StartedWorker; readonly echoAddress: string } | null;
@@ -70,6 +72,7 @@ const subjects: Readonly<Record<string, Subject>> = {
   unary,
   alone,
   unsynced: { ...alone, name: "2PC never forced, library, 1", system: "2pc-unsynced" },
+  fresh: { ...alone, name: "2PC in fresh processes, library, 1", system: "2pc-fresh" },
 };
 
 /**
@@ -95,8 +98,11 @@ export const parts: readonly string[] = [
   "limits",
   "alone",
   "unsynced",
+  "fresh",
 ];
 
+/** How many transactions of fresh processes are measured. */
+const FIRST = 1_000;
 const WARM_UP_PART = 0.25;
 /** How long one limit is measured, as a share of the time for a measurement of transactions. */
 const LIMIT_PART = 0.125;
@@ -122,7 +128,11 @@ export async function runRound(
     if (subject !== undefined) {
       before = mapValues(stage.cluster.journals, lastRow);
       step(subject.name);
-      measurements.push(await measured(round, subject, stage, options));
+      const { system } = subject;
+      const measure = (load: StartedWorker, target: Target | null) => measured(round, subject, load, target, options);
+      // Fresh processes gain nothing from the round for warming up.
+      if (system !== "2pc-fresh") measurements.push(await measure(stage.load, stage.targets[system]));
+      else if (round > 0) measurements.push(await stage.withFresh(measure));
     } else if (part === "storage") {
       step("the same writes without messages");
       storage = await replayed(round, stage, options, before, measurements.at(-1)?.compared ?? 0);
@@ -137,11 +147,11 @@ export async function runRound(
 async function measured(
   round: number,
   subject: Subject,
-  { load, targets }: Stage,
+  load: StartedWorker,
+  target: Target | null,
   { workload, seconds, plant }: RoundOptions,
 ): Promise<Measurement> {
   const { system, way, keys, concurrency } = subject;
-  const target = targets[system];
   if (target === null) throw new Error(`nobody runs ${system}`);
   const request: LoadRequest = {
     target,
@@ -152,6 +162,7 @@ async function measured(
     plant,
     warmUpMs: seconds * 1_000 * WARM_UP_PART,
     measureMs: seconds * 1_000,
+    ...(system === "2pc-fresh" ? { first: FIRST } : {}),
   };
   const { windowMs, cpuMs, machineCpuMs, ...result } = await load.call<LoadResult>("run", request);
   const allMs = Object.values(cpuMs).reduce((sum, ms) => sum + ms, 0);

@@ -192,6 +192,14 @@ async function setUp(
     if (target !== null) await load.call("reach", target);
   return {
     load,
+    withFresh: async (measure) => {
+      const target = await startCluster(processes, place("fresh"), makeBanks(place("fresh"), workload));
+      const client = processes.worker("fresh-load", "load");
+      const measurement = await measure(client, target);
+      await processes.dismiss([client.pid, ...Object.values(target.pids)]);
+      rmSync(place("fresh"), { recursive: true });
+      return measurement;
+    },
     cluster,
     targets: {
       "2pc": cluster,

@@ -12,6 +12,8 @@ export interface PrintedTable {
 
 /** Everything that a report contains. Tables without rows and texts that are null are left out. */
 export interface Said {
+  /** Rates and times of the library with default settings, which most readers look for. */
+  readonly summary: PrintedTable;
   readonly rates: PrintedTable;
   readonly cpu: PrintedTable;
   readonly limits: PrintedTable;
@@ -26,6 +28,7 @@ export interface Said {
 
 export function said(report: BenchReport): Said {
   return {
+    summary: summaryTable(report),
     rates: rateTable(report),
     cpu: cpuTable(report),
     limits: limitTable(report),
@@ -50,12 +53,12 @@ function figureTable({ figures }: BenchReport): PrintedTable {
   return {
     head: ["figure", "median", "min – max", "goal", "reached"],
     rows: figures.map(({ name, unit, spread, direction, target, later, reached }) => {
-      const digits = unit === "µs" ? 1 : 2;
+      const digits = unit === "ratio" ? 2 : 1;
       const [median = NONE, range = NONE] =
         spread === null
           ? []
           : [spread.median.toFixed(digits), `${spread.min.toFixed(digits)} – ${spread.max.toFixed(digits)}`];
-      const goal = `${direction} ${target}${later === null ? "" : `, then ${later}`}${unit === "µs" ? " µs" : ""}`;
+      const goal = `${direction} ${target}${later === null ? "" : `, then ${later}`}${unit === "ratio" ? "" : ` ${unit}`}`;
       return [name, median, range, goal, reached === null ? "invalid" : reached ? "yes" : "no"];
     }),
   };
@@ -98,6 +101,30 @@ function percent(share: number): string {
 
 function groups({ measurements }: BenchReport): [string, Measurement[]][] {
   return [...Map.groupBy(measurements, ({ name }) => name)];
+}
+
+function summaryTable({ measurements }: BenchReport): PrintedTable {
+  const protocols = [
+    ["2pc", "two-phase commit"],
+    ["paxos-commit", "Paxos Commit"],
+  ] as const;
+  const plain = measurements
+    .filter(({ way, keys }) => way === "library" && keys === "ascending")
+    .toSorted((a, b) => a.concurrency - b.concurrency);
+  const rows = protocols.flatMap(([protocol, name]) => {
+    const own = plain.filter(({ system }) => system === protocol);
+    return Array.from(
+      Map.groupBy(own, ({ concurrency }) => concurrency),
+      ([concurrency, all]) => [
+        name,
+        concurrency.toLocaleString("en-US"),
+        ranged(all.map(({ perSecond }) => perSecond))[0] ?? NONE,
+        median(all, 1, ({ latencyMs }) => latencyMs.p50),
+        median(all, 1, ({ latencyMs }) => latencyMs.p99),
+      ],
+    );
+  });
+  return { head: ["protocol", "under way", "transactions a second", "p50 ms", "p99 ms"], rows };
 }
 
 function rateTable(report: BenchReport): PrintedTable {

@@ -49,7 +49,16 @@ test.runIf(inCi)(
     expect(report.machine).toMatchObject({ cores: expect.any(Number), node: process.versions.node });
 
     expect(new Set(report.measurements.map(({ system }) => system))).toEqual(
-      new Set(["2pc", "2pc-unsynced", "2pc-unguarded", "2pc-traced", "2pc-tls", "paxos-commit", "fan-out"]),
+      new Set([
+        "2pc",
+        "2pc-unsynced",
+        "2pc-unguarded",
+        "2pc-traced",
+        "2pc-tls",
+        "2pc-fresh",
+        "paxos-commit",
+        "fan-out",
+      ]),
     );
     for (const { name, committed, compared, perSecond, violations, cpuMicros } of report.measurements) {
       expect({ name, violations }).toEqual({ name, violations: [] });
@@ -59,6 +68,10 @@ test.runIf(inCi)(
       const sum = Object.values(cpuMicros.processes).reduce((all, micros) => all + micros, 0);
       expect(cpuMicros.total).toBeCloseTo(sum, 6);
     }
+    expect(report.measurements.find(({ system }) => system === "2pc-fresh")).toMatchObject({
+      committed: 1_000,
+      compared: 1_000,
+    });
     const processesOf = (system: string): string[] => {
       const measured = report.measurements.find((each) => each.system === system);
       return Object.keys(measured!.cpuMicros.processes).toSorted();
@@ -85,6 +98,8 @@ test.runIf(inCi)(
     expect(readFileSync(page, "utf8")).toContain("- unary: the plain client is too slow");
     expect(readdirSync(directory)).toEqual(["page.md"]);
   },
+  // Eight clusters start, on a machine that runs other tests, too.
+  300_000,
 );
 
 test("a committed write that is gone makes the run invalid, and no figure of it is reached", async () => {

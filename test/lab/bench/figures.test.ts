@@ -17,6 +17,8 @@ test("each figure is what its name says", () => {
     ["latency", expect.closeTo(1.1), true],
     ["cpu-ascending", 25, true],
     ["cpu-random", 50, true],
+    ["p99", 30, true],
+    ["fresh", 2.5, true],
     ["key", 1.25, true],
     ["message", 1.2, true],
     ["unary", 7.5, true],

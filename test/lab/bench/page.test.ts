@@ -39,9 +39,20 @@ test("it names the command, the day and the machine", () => {
     expect(text).toContain(what);
 });
 
+test("it opens with transactions a second and milliseconds", () => {
+  const [, , table = ""] = page(measured()).split("\n\n");
+  expect(table.replaceAll(/ +/g, " ").split("\n").toSpliced(1, 1)).toEqual([
+    "| protocol | under way | transactions a second | p50 ms | p99 ms |",
+    "| two-phase commit | 1 | 50,000 | 1.1 | 1.1 |",
+    "| two-phase commit | 128 | 30,000 | 20.0 | 30.0 |",
+    "| two-phase commit | 1,024 | 50,000 | 20.0 | 30.0 |",
+    "| Paxos Commit | 1,024 | 50,000 | 20.0 | 30.0 |",
+  ]);
+});
+
 test("columns line up", () => {
   const tables = page(measured()).match(/(^\|.*\n)+/gm) ?? [];
-  expect(tables).toHaveLength(4);
+  expect(tables).toHaveLength(5);
   for (const table of tables)
     expect(
       new Set(
