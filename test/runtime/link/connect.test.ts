@@ -1,0 +1,69 @@
+/** A link with TLS is made only to a server whose certificate names the host, also through a proxy. */
+
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { connect, type AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pipeline } from "node:stream";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { makeCertificates } from "../../../cli/certificates/make.ts";
+import {
+  connectLink,
+  nodesIn,
+  securityOf,
+  serve,
+  type LinkSocket,
+  type RunningServer,
+  type Security,
+} from "../../../runtime/link/index.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "nemcon-connect-"));
+const accepted = Promise.withResolvers<LinkSocket>();
+let server: RunningServer;
+/** Leads to the server, whatever address is asked for. */
+const proxy = createServer().on("connect", (_request, inner) => {
+  inner.write("HTTP/1.1 200 OK\r\n\r\n");
+  pipeline(inner, connect(server.port, "127.0.0.1"), inner, () => undefined);
+});
+
+function securityFor(node: string): Security {
+  const file = (name: string): string => join(directory, name);
+  const tls = { certificate: file(`${node}.pem`), key: file(`${node}.key`), authority: file("authority.pem") };
+  return securityOf({ tls, plaintext: "refused" });
+}
+
+function dial(address: string): Promise<LinkSocket> {
+  return connectLink(address, {
+    security: securityFor("p1"),
+    proxy: `127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+  });
+}
+
+beforeAll(async () => {
+  const holders = ["c1", "p1"].map((name) => ({ name, hosts: [`${name}.example`], isNode: true }));
+  await makeCertificates(directory, holders, { days: 1, renew: false });
+  const linked = [{ names: ["c1"], links: { accept: accepted.resolve } }];
+  server = await serve({ address: "127.0.0.1:0", services: [], linked, security: securityFor("c1") });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+});
+afterAll(async () => {
+  proxy.close();
+  await server.shutdown(0);
+  rmSync(directory, { recursive: true });
+});
+
+test("each end sees the certificate of the other one", async () => {
+  const link = await dial("c1.example:7410");
+  expect(nodesIn(link.certificate ?? {})).toContain("c1");
+  expect(nodesIn((await accepted.promise).certificate ?? {})).toContain("p1");
+  link.end();
+});
+
+test.each(["c2.example:7410", "192.0.2.1:7410"])(
+  "the server is refused at %s, which its certificate does not name",
+  async (address) => {
+    await expect(dial(address)).rejects.toMatchObject({ code: "ERR_TLS_CERT_ALTNAME_INVALID" });
+  },
+);
