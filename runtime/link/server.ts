@@ -145,7 +145,7 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
     shutdown: async (graceMs) => {
       const closed = Promise.all(listeners.map((each) => each.grpcClosed()));
       // What is on its way would be lost. Until then clients learn from a refusal that they have to go elsewhere.
-      if (endless.areOpen) await pause(Math.min(graceMs, leftMs + REFUSALS_MS - performance.now()));
+      if (endless.areOpen) await pause(Math.min(graceMs, Math.max(0, leftMs + REFUSALS_MS - performance.now())));
       endless.end();
       await Promise.all([shutdown(server, closed, graceMs), ...listeners.map((each) => each.close(graceMs))]);
       await atMost(FORCED_MS, links.end());
