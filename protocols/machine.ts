@@ -100,11 +100,21 @@ export type ResourceResult =
       readonly detail: string;
       /** false: the branch is lost; true: it may go on after the failed statement */ readonly usable: boolean;
     }
-  | { readonly kind: "prepared"; readonly vote: "yes"; readonly redo: Uint8Array; readonly result: Uint8Array }
+  | {
+      readonly kind: "prepared";
+      readonly vote: "yes";
+      readonly redo: Uint8Array;
+      readonly result: Uint8Array;
+      /**
+       * Only after `mayBeLast`: the database can't prepare, so the branch is still open (§A.16). The branch has to end
+       * with this process: a `commit` after a restart must commit nothing, and only tell how the branch has ended.
+       */
+      readonly isLast?: true;
+    }
   | { readonly kind: "prepared"; readonly vote: "read-only"; readonly result: Uint8Array }
   | { readonly kind: "prepared"; readonly vote: "no"; readonly reason: AbortReason; readonly detail: string }
   | { readonly kind: "applied"; readonly outcome: "ok" }
-  /** Only after a prepare with `isOnePhase`: the resource could not commit, and never will. */
+  /** Only after a prepare with `isOnePhase` or `isLast`: the resource could not commit, and never will. */
   | { readonly kind: "applied"; readonly outcome: "aborted"; readonly reason: AbortReason; readonly detail: string }
   /** Somebody outside nemcon wrote to a locked row, or rolled the branch back, so nothing of the branch was applied. */
   | { readonly kind: "applied"; readonly outcome: "damaged"; readonly detail: string };
@@ -122,9 +132,16 @@ export type ResourceRequest =
    * transaction may still take locks for their own statements. So this branch keeps its read locks until the decision,
    * and votes yes even if it wrote nothing: a transaction that frees locks before it has all of them is not
    * serializable (two-phase locking: Eswaran, Gray, Lorie, Traiger 1976). `isOnePhase`: no other node relies on a yes,
-   * so an external resource need not make the branch durable before its commit.
+   * so an external resource need not make the branch durable before its commit. `mayBeLast`: the protocol has a place
+   * for a database that can't prepare.
    */
-  | { readonly act: "prepare"; readonly work: Uint8Array | null; readonly holds?: true; readonly isOnePhase?: true }
+  | {
+      readonly act: "prepare";
+      readonly work: Uint8Array | null;
+      readonly holds?: true;
+      readonly isOnePhase?: true;
+      readonly mayBeLast?: true;
+    }
   /** An external resource may be asked again after a restart, and gives the same answer. */
   | { readonly act: "commit" }
   | { readonly act: "abort" }

@@ -41,7 +41,8 @@ export type Message =
       readonly workCount: number;
       readonly work: Uint8Array | null;
     }
-  | { readonly kind: "vote"; readonly vote: "yes" | "read-only"; readonly result: Uint8Array }
+  /** last: the work is done, but the database can't prepare. The branch's commit has to be the decision (§A.16). */
+  | { readonly kind: "vote"; readonly vote: "yes" | "read-only" | "last"; readonly result: Uint8Array }
   | { readonly kind: "vote"; readonly vote: "no"; readonly reason: AbortReason; readonly detail: string }
   | { readonly kind: "decision"; readonly decision: Decision }
   | {

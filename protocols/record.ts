@@ -18,6 +18,8 @@ export type CoordinatorRecord =
   | { readonly kind: "commit"; readonly participants: readonly NodeId[] }
   /** Forced before COMMIT_1P. Without it, a crash here would presume the abort of a committed branch (§A.7-2). */
   | { readonly kind: "one-phase"; readonly participant: NodeId }
+  /** Forced before COMMIT_1P to the last resource, `participant`. `participants` also has the yes voters (§A.16). */
+  | { readonly kind: "last-resource"; readonly participant: NodeId; readonly participants: readonly NodeId[] }
   | TerminationRecord;
 
 export type ParticipantRecord =

@@ -110,6 +110,7 @@ export function define(command: Command, shell: Shell): void {
       between(0, LARGEST_BUDGET),
     )
     .option("--external", "machines: participants have a database server, which answers later")
+    .option("--last-resource", "machines: as --external, and a database may be unable to prepare")
     .option("--enlisted", "machines: the work was done before the commit, not as part of the prepare")
     .option("--trace <file>", "machines: write the first counterexample to this file, for nemcon check")
     .option("--states <number>", "stop after this many distinct states", between(1, LARGEST_STATES), DEFAULT_STATES)
@@ -194,7 +195,8 @@ function specSubject(spec: SpecName, options: Options): Subject {
   if (options.trace !== undefined)
     throw usage("--trace is for the shipped machines: a specification has no processes to trace.");
   for (const option of machineOptions)
-    if (options[option] !== undefined) throw usage(`--${option} is for the shipped machines: --protocol.`);
+    if (options[option] !== undefined)
+      throw usage(`--${option.replace(/[A-Z]/, "-$&").toLowerCase()} is for the shipped machines: --protocol.`);
   if (spec !== "paxos-commit")
     for (const option of ["acceptors", "ballots", "quorum"] as const)
       if (options[option] !== undefined) throw usage(`--${option}: ${spec} has no acceptors.`);

@@ -18,6 +18,7 @@ export const machineOptions: readonly (keyof Budgets)[] = [
   "timers",
   "enlisted",
   "external",
+  "lastResource",
 ];
 
 export const LARGEST_PARTICIPANTS = 8;
@@ -48,6 +49,8 @@ export async function machinesOf(protocol: ProtocolName, bug: Bug | null, option
     throw usage(`--coordinators: only with acceptors can another coordinator finish a transaction.`);
   if (options.external === true && protocol === "2pc-presumed-commit")
     throw usage(`--external: participants with an external database refuse ${protocol}.`);
+  if (options.lastResource === true && protocol !== "2pc" && protocol !== "2pc-presumed-nothing")
+    throw usage(`--last-resource: under ${protocol} every database has to prepare.`);
   return bug === null ? withinBudgets(protocol, options) : (await loadBugs()).plantedModel(bug, options);
 }
 

@@ -120,7 +120,7 @@ class TraceJudge {
           ballots.promises(event.node, event.message, this.nodeOf(event).sequence),
         );
       case "alone":
-        facts.alone = true;
+        facts.alone = facts.members.length === 0;
         return;
       case "vote":
         return this.votes(facts, event, meaning.vote);

@@ -21,7 +21,7 @@ export type Meaning =
   | { readonly says: "proposal" }
   | { readonly says: "acceptance" }
   | { readonly says: "promise" }
-  /** The only participant is to decide alone, without a vote. */
+  /** The only participant is to decide alone, without a vote; or the last resource, after all votes. */
   | { readonly says: "alone" }
   /** The decision of a participant that decided alone. */
   | { readonly says: "result"; readonly decision: TracedDecision }
@@ -30,7 +30,8 @@ export type Meaning =
 export function meaningOf(message: Fields): Meaning | null {
   switch (message.kind) {
     case "vote":
-      return { says: "vote", vote: message["vote"] as TracedVote };
+      // A last resource has forced its record like a yes voter, and TCommit lets it abort until a branch has committed.
+      return { says: "vote", vote: message["vote"] === "last" ? "yes" : (message["vote"] as TracedVote) };
     case "decision":
       return { says: "decision", decision: message["decision"] as TracedDecision };
     // In three-phase commit, a node that knows the decision tells it to every node that asks.

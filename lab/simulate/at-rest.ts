@@ -144,7 +144,11 @@ export async function judgeRest(world: World, report: (what: string) => void): P
  */
 export async function judgeService(world: World, report: (what: string) => void): Promise<void> {
   // Without the participants that replace each other, which no transaction needs, and without a retired one.
-  const participants = world.participants.slice(0, world.options.participants).filter(({ isGone }) => !isGone);
+  const serving = world.participants.slice(0, world.options.participants).filter(({ isGone }) => !isGone);
+  // A transaction may include one database that can't prepare, and only under two-phase commit.
+  const refused = world.options.withoutPrepare?.slice(world.options.protocol.startsWith("2pc") ? 1 : 0) ?? [];
+  const participants = serving.filter(({ name }) => !refused.includes(name));
+  if (participants.length === 0) return;
   let committed: TransactionId | null = null;
   world.probes.push({
     answered: (id, { outcome }) => {

@@ -13,6 +13,7 @@ export interface DatabaseSetting {
   readonly store: FakeResource;
   readonly random: Random;
   readonly lockWaitMs: number;
+  readonly canPrepare: boolean;
   /** Whether the connection ends now, so that a request or an answer is lost. */
   readonly loses: () => boolean;
 }
@@ -20,6 +21,7 @@ export interface DatabaseSetting {
 /** The longest time that a request or an answer takes, in milliseconds. */
 const LATENCY_MS = 6;
 const LOCK_RETRY_MS = 10;
+const CANNOT_PREPARE: ResourceResult = { kind: "prepared", vote: "no", reason: "CANNOT_PREPARE", detail: "" };
 
 export class SimulatedDatabase {
   private readonly setting: DatabaseSetting;
@@ -76,7 +78,7 @@ export class SimulatedDatabase {
     answer: (result: ResourceResult) => void,
   ): void {
     const { transaction, request } = call;
-    const { store, lockWaitMs } = this.setting;
+    const { store, lockWaitMs, canPrepare } = this.setting;
     if (this.prepared.has(transaction)) throw new Error(`${transaction} is prepared, and gets more work`);
     this.open.add(transaction);
     const [result] = store.execute([{ ...call, mayWait: waitedMs < lockWaitMs && !this.cancelled.has(transaction) }]);
@@ -85,6 +87,8 @@ export class SimulatedDatabase {
       return;
     }
     const isYes = result.kind === "prepared" && result.vote === "yes";
+    if (isYes && !canPrepare && request.act === "prepare" && request.isOnePhase !== true)
+      return answer(request.mayBeLast === true ? { ...result, isLast: true } : CANNOT_PREPARE);
     if (request.act === "prepare" && !(isYes && request.isOnePhase === true)) {
       this.open.delete(transaction);
       if (isYes) this.prepared.add(transaction);

@@ -255,7 +255,14 @@ export class ParticipantHost extends FollowerHost<Participant> {
   private connect(): ExternalResource {
     const { random, options } = this.world;
     const loses = (): boolean => this.world.losesDatabase();
-    this.database ??= new SimulatedDatabase({ store: this.resource, random, lockWaitMs: options.lockWaitMs, loses });
+    const canPrepare = options.withoutPrepare?.includes(this.name) !== true;
+    this.database ??= new SimulatedDatabase({
+      store: this.resource,
+      random,
+      lockWaitMs: options.lockWaitMs,
+      loses,
+      canPrepare,
+    });
     const scheduler = this.schedulerWith(new Set());
     this.external = new ExternalResource({
       database: this.database.connect(scheduler),

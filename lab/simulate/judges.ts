@@ -77,6 +77,8 @@ interface Decided {
 interface Facts {
   readonly plan: SchedulePlan;
   readonly firstVotes: Map<NodeId, "yes" | "read-only" | "no">;
+  /** The first participant that voted last. */
+  lastResource: NodeId | null;
   decided: Decided | null;
   /**
    * When a node or client was first told the decision: no votes may be collected after that. A single branch that
@@ -151,6 +153,7 @@ export class Judges implements Probe {
     this.facts.set(plan.id, {
       plan,
       firstVotes: new Map(),
+      lastResource: null,
       decided: null,
       collectionEndedAtMs: Number.POSITIVE_INFINITY,
       collectedIn: 0,
@@ -279,7 +282,9 @@ export class Judges implements Probe {
       case "vote":
         // A branch loses its work only through a fault; every other no vote has its reason in the work itself.
         if (body.vote === "no" && body.reason === "BRANCH_LOST") facts.isLost = true;
-        this.voted(facts, from, body.vote);
+        // A second last resource aborts the transaction.
+        if (body.vote === "last" && (facts.lastResource ??= from) !== from) facts.excused = true;
+        this.voted(facts, from, body.vote === "last" ? "yes" : body.vote);
         return;
       case "phase-2a":
         if (body.ballot.counter > 0) return;

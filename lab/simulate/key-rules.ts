@@ -98,7 +98,8 @@ export class KeyRules implements Probe {
           `${what} is told ${whyOf(answer)}, and it had committed at ${Math.round(before.sinceMs)} ms`,
         );
       const isRefused =
-        (answer.outcome === "aborted" && answer.reason === "KEY_REUSED") || Object.values(work).flat().includes("no");
+        (answer.outcome === "aborted" && (answer.reason === "KEY_REUSED" || answer.reason === "CANNOT_PREPARE")) ||
+        Object.values(work).flat().includes("no");
       if (this.isQuiet && !isRefused && before === undefined)
         this.report(
           "free keys",

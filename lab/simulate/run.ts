@@ -132,6 +132,7 @@ class Run {
     this.world = new World(
       {
         storage: setup.storage ?? "local",
+        withoutPrepare: setup.withoutPrepare ?? [],
         protocol: setup.defaultProtocol,
         participants,
         coordinators,

@@ -14,6 +14,8 @@ import type { SimulatedWork, StorageKind } from "./setting.ts";
 export interface Setup {
   /** Default: local. */
   readonly storage?: StorageKind;
+  /** Participants whose external database has no prepared transactions. */
+  readonly withoutPrepare?: readonly NodeId[];
   readonly participants: number;
   readonly coordinators: number;
   readonly acceptors: number;

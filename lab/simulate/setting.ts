@@ -80,6 +80,8 @@ export type StorageKind = (typeof storageKinds)[number];
 
 export interface WorldOptions {
   readonly storage: StorageKind;
+  /** Participants whose external database has no prepared transactions. */
+  readonly withoutPrepare?: readonly NodeId[];
   /** The nodes' names by role; absent: C, C2 …, P1 …, A1 …. */
   readonly names?: Readonly<Record<"coordinators" | "participants" | "acceptors", readonly NodeId[]>>;
   /** The storage of a node; null or absent: the simulated disk and resource. */

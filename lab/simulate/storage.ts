@@ -1,6 +1,8 @@
 /** Gives a schedule resources or journals that answer later. */
 
-import type { ProtocolName } from "../../protocols/index.ts";
+import type { NodeId, ProtocolName } from "../../protocols/index.ts";
+import { randomFor } from "../random.ts";
+import { hashOf } from "./digest.ts";
 import type { Schedule } from "./scheduled.ts";
 import type { StorageKind } from "./setting.ts";
 
@@ -15,11 +17,28 @@ export function withStorage(schedule: Schedule, storage: StorageKind): Schedule 
   if (storage === "later-journals") return changed;
   return {
     ...changed,
-    setup: { ...changed.setup, defaultProtocol: offered(schedule.setup.defaultProtocol) },
+    setup: {
+      ...changed.setup,
+      defaultProtocol: offered(schedule.setup.defaultProtocol),
+      withoutPrepare: drawWithoutPrepare(schedule),
+    },
     transactions: schedule.transactions.map(withOfferedProtocol),
     keyed: schedule.keyed.map(withOfferedProtocol),
     workers: schedule.workers.map(withOfferedProtocol),
   };
+}
+
+/** One participant in 3 of 10 schedules, and two participants in 1 of 10 (protocols §A.16). */
+function drawWithoutPrepare({ seed, setup, faults, transactions }: Schedule): NodeId[] {
+  // The other protocols would only abort.
+  if (!transactions.some(({ protocol }) => protocol.startsWith("2pc"))) return [];
+  const random = randomFor(hashOf(`${seed} without prepare`));
+  const share = random.next();
+  const count = Math.min(setup.participants, share < 0.1 ? 2 : share < 0.4 ? 1 : 0);
+  const first = Math.floor(random.next() * setup.participants);
+  const drawn = Array.from({ length: count }, (_, at) => `P${((first + at) % setup.participants) + 1}`);
+  // The simulated operators don't decide in place of a retired last resource.
+  return drawn.filter((node) => !faults.some((fault) => fault.kind === "retired" && fault.node === node));
 }
 
 function withOfferedProtocol<Planned extends { readonly protocol: ProtocolName }>(planned: Planned): Planned {

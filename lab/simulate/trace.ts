@@ -18,7 +18,7 @@ import type {
 import type { Entry, Envelope } from "../../runtime/engine/index.ts";
 import type { DiskRow } from "./disk.ts";
 import type { AnswerTo, Probe } from "./probe.ts";
-import { text } from "./work.ts";
+import { text, unpacked } from "./work.ts";
 import type { SchedulePlan } from "./plan.ts";
 
 export class Trace implements Probe {
@@ -140,6 +140,8 @@ function recordText(record: LogRecord): string {
       return `heuristic(${record.did}, ${record.reason})`;
     case "told":
       return `told(${record.decision})`;
+    case "last-resource":
+      return `last-resource(${record.participant})`;
     case "one-phase":
       return `one-phase(${record.participant})`;
     case "promise":
@@ -192,7 +194,7 @@ function proposalsText(proposals: readonly Proposal[] | "*"): string {
 function messageText(body: Message): string {
   switch (body.kind) {
     case "work":
-      return `WORK ${body.item}${body.token === null ? "" : ` ${body.token.incarnation}.${body.token.number}`} "${text(body.work)}"`;
+      return `WORK ${body.item}${body.token === null ? "" : ` ${body.token.incarnation}.${body.token.number}`} "${unpacked(body.work).work}"`;
     case "worked":
       return `WORKED ${body.item} ${body.token.incarnation}.${body.token.number}`;
     case "work-failed":
@@ -212,7 +214,7 @@ function messageText(body: Message): string {
       return body.token === null ? name : `${name} ${body.token.incarnation}.${body.token.number} ×${body.workCount}`;
     }
     case "vote":
-      return body.vote === "no" ? `NO ${body.reason}` : body.vote === "yes" ? "YES" : "READ_ONLY";
+      return body.vote === "no" ? `NO ${body.reason}` : body.vote.toUpperCase().replace("-", "_");
     case "decision":
       return body.decision.toUpperCase();
     case "ack":

@@ -105,7 +105,8 @@ export class WatchedResource implements Resource {
       this.waits.set(request, { transaction, sinceMs, by: new Set(answer.by), freeMs: null });
     }
     if (answer?.kind === "later") this.workedMs.delete(transaction);
-    if (answer?.kind === "worked") this.workedMs.set(transaction, this.times.clock.nowMs());
+    const isLast = answer !== null && "isLast" in answer;
+    if (answer?.kind === "worked" || isLast) this.workedMs.set(transaction, this.times.clock.nowMs());
     if (answer?.kind === "prepared" && answer.vote !== "yes") this.over(transaction);
   }
 

@@ -14,7 +14,7 @@ export const mustHave: {
     has: (what: string) => boolean,
   ) => readonly string[] | null;
 } = {
-  vote: ({ vote }) => (vote === "yes" ? ["prepare"] : null),
+  vote: ({ vote }) => (vote === "yes" || vote === "last" ? ["prepare"] : null),
   decision: ({ decision }) => (decision === "commit" ? ["commit", "committed", "heuristic", "decided"] : null),
   // A branch that never prepared needs no row. A branch that had committed, and is told abort by presumption because
   // the coordinator has forgotten the transaction, is judged by its committed row.
@@ -28,7 +28,7 @@ export const mustHave: {
     answer === "commit" ? ["committed", "damaged", "told"] : answer === "abort" ? ["aborted", "told"] : null,
   "phase-2a": ({ proposals, ballot }) =>
     ballot.counter === 0 && proposals.some(({ value }) => value === "prepared") ? ["paxos-prepare"] : null,
-  "commit-one-phase": () => ["one-phase"],
+  "commit-one-phase": () => ["one-phase", "last-resource"],
   precommit: () => ["precommit"],
   preabort: () => ["preabort"],
   "attempt-ack": () => ["precommit", "preabort"],

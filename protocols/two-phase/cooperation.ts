@@ -55,9 +55,10 @@ export function requestsToPeers(env: Env, { neverRestarted, participants, unansw
 export function onPeerRequest(env: Env, state: State, from: NodeId): ParticipantStep {
   switch (state.phase) {
     case "active":
+    case "last":
     case "preparing": {
       if (!state.neverRestarted || state.onePhase) return { state, sends: [reply(from, "unknown")] };
-      const detail = `${from} was in doubt and asked before this branch had voted`;
+      const detail = `${from} was in doubt and asked before this branch had ${state.phase === "last" ? "committed" : "voted"}`;
       // PREPARE has arrived already, and the coordinator would otherwise get no answer to it.
       const vote: Send = {
         to: state.coordinator,

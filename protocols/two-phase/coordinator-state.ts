@@ -8,8 +8,15 @@ import type { HeuristicReport } from "../heuristic.ts";
 /** A branch's vote, with what its statements returned. */
 interface Vote {
   readonly from: NodeId;
-  readonly vote: "yes" | "read-only";
+  readonly vote: "yes" | "read-only" | "last";
   readonly result: Uint8Array;
+}
+
+/** The branch that can't prepare, and whose commit is the decision (§A.16). */
+export interface LastResource {
+  readonly participant: NodeId;
+  /** Why the participant can't tell any more whether it has committed (`reportText`); null: it can. */
+  readonly doubt: string | null;
 }
 
 export interface State {
@@ -20,8 +27,13 @@ export interface State {
   readonly descriptor: Descriptor | null;
   /** In order of arrival; one for each branch. */
   readonly votes: readonly Vote[];
-  /** committing: those who voted yes. aborting: those who may have voted yes. one-phase: the only participant. */
+  /**
+   * committing: those who voted yes or last. aborting: those who may have voted yes. one-phase: the only participant,
+   * or those who voted yes or last.
+   */
   readonly members: readonly NodeId[];
+  /** Set in phase one-phase if a branch has voted last. Otherwise null. */
+  readonly last: LastResource | null;
   readonly unacknowledged: readonly NodeId[];
   /** Branches that did not follow the decision. */
   readonly reports: readonly HeuristicReport[];

@@ -4,7 +4,8 @@
  * coordinator-without-state.ts handles ids without a state.
  *
  * init → [beginning →] collecting → committing | aborting → forgotten, or init → one-phase → forgotten. A decision that
- * needs no acknowledgement is forgotten at once.
+ * needs no acknowledgement is forgotten at once. With a last resource (last-resource.ts), one-phase comes between
+ * collecting and the decision.
  *
  * **Unsolicited vote.** If `descriptor.initiator` is set at `start`, the initiator's plan holds its last item of work
  * (`work`, not counted in `workCount`). This machine sends it as `last-work`, and asks the others to prepare once the
@@ -13,7 +14,7 @@
  */
 
 import { backoff } from "../backoff.ts";
-import type { Answer, Env, Input, Machine, OperatorAct, ReplyId, Send, Times, TimerStep, View } from "../machine.ts";
+import type { Answer, Env, Input, Machine, ReplyId, Send, Times, TimerStep, View } from "../machine.ts";
 import { AssertionError, unreachable } from "../machine.ts";
 import type { Message } from "../message.ts";
 import type { CoordinatorRecord } from "../record.ts";
@@ -28,9 +29,19 @@ import {
   type TransactionId,
 } from "../transaction.ts";
 import { stepWithoutState } from "./coordinator-without-state.ts";
-import type { CoordinatorStep, State } from "./coordinator-state.ts";
+import type { CoordinatorStep, LastResource, State } from "./coordinator-state.ts";
 import { answerFor } from "../answer.ts";
 import { heuristicRow, lostRow } from "../heuristic.ts";
+import {
+  abortByHand,
+  askLastResource,
+  awaitOperator,
+  deciderOf,
+  lastVoter,
+  leaveOnePhase,
+  twoLastResources,
+  viewInDoubt,
+} from "./last-resource.ts";
 import { sharedFor, sharedNames, withOne } from "../shared.ts";
 import type { Presumption } from "./presumption.ts";
 
@@ -58,6 +69,7 @@ function init(_env: Env, id: TransactionId): State {
     descriptor: null,
     votes: [],
     members: [],
+    last: null,
     unacknowledged: [],
     reports: [],
     cause: null,
@@ -79,7 +91,7 @@ function stepBy(rules: Presumption, env: Env, state: State, input: Input): Coord
     case "ask":
       return { state, effects: [{ kind: "reply", to: input.reply, answer: answerOf(state) }] };
     case "operator":
-      return onOperator(rules, env, state, input.act, input.reply);
+      return onOperator(rules, env, state, input);
     case "resource":
       return { state, ignored: "late-resource-result" };
     case "closed":
@@ -172,7 +184,9 @@ function onMessage(rules: Presumption, env: Env, state: State, from: NodeId, bod
     case "inquire":
       return onInquire(state, from);
     case "one-phase-result":
-      return onOnePhaseResult(state, from, body);
+      if (state.last === null) return onOnePhaseResult(state, from, body);
+      if (from !== state.last.participant) return { state, ignored: "late-one-phase-result" };
+      return onLastResult(rules, env, state, state.last, body);
     default:
       return {
         state,
@@ -196,6 +210,8 @@ function onVote(
   if (hasVoted(state, from)) return { state, ignored: "duplicate-vote" };
   if (body.vote === "no")
     return abort(rules, env, state, { reason: body.reason, detail: body.detail, participant: from }, from);
+  const otherLast = body.vote === "last" ? lastVoter(state) : null;
+  if (otherLast !== null) return abort(rules, env, state, twoLastResources(otherLast, from));
   const votes = withOne(state.votes, { from, vote: body.vote, result: body.result });
   const next = { ...state, votes };
   if (phase === "beginning") {
@@ -206,6 +222,8 @@ function onVote(
   // In the order of the branches, not of their votes.
   const all = participantsOf(branches);
   const members = votes.every(({ vote }) => vote === "yes") ? all : all.filter((node) => !isReadOnly(next, node));
+  const last = lastVoter(next);
+  if (last !== null) return askLastResource(env, { ...next, members }, last);
   return members.length === 0 ? commitReadOnly(next) : commit(rules, env, { ...next, members });
 }
 
@@ -291,9 +309,8 @@ function abortAndForget(state: State, cause: Cause, members: readonly NodeId[], 
 }
 
 function whoMayHaveVotedYes(state: State, refuser: NodeId | null): NodeId[] {
-  return (state.descriptor?.branches ?? [])
-    .map(({ participant }) => participant)
-    .filter((node) => node !== refuser && !isReadOnly(state, node));
+  const asked = state.descriptor?.branches.map(({ participant }) => participant) ?? state.members;
+  return asked.filter((node) => node !== refuser && !isReadOnly(state, node));
 }
 
 function isReadOnly(state: State, node: NodeId): boolean {
@@ -336,6 +353,20 @@ function onInquire(state: State, from: NodeId): CoordinatorStep {
   if (decision === null) return { state, sends: [{ to: from, body: { kind: "pending" } }] };
   const told = state.members.includes(from) ? decision : "abort";
   return { state, sends: [{ to: from, body: decisionOf(told) }] };
+}
+
+function onLastResult(
+  rules: Presumption,
+  env: Env,
+  state: State,
+  last: LastResource,
+  body: Message & { kind: "one-phase-result" },
+): CoordinatorStep {
+  if (body.outcome === "unknown") return awaitOperator(state, last, body.report);
+  if (body.outcome === "committed") return leaveOnePhase(commit(rules, env, state));
+  const { reason, detail, doubt } = body;
+  if (doubt !== undefined) return awaitOperator(state, last, doubt);
+  return leaveOnePhase(abort(rules, env, state, { reason, detail, participant: last.participant }, last.participant));
 }
 
 function onOnePhaseResult(state: State, from: NodeId, body: Message & { kind: "one-phase-result" }): CoordinatorStep {
@@ -413,7 +444,7 @@ function resolve(env: Env, state: State): CoordinatorStep {
   const attempt = state.attempt + 1;
   return {
     state: { ...state, attempt },
-    sends: state.members.map((to) => ({ to, body: { kind: "resolve-one-phase" } })),
+    sends: [{ to: deciderOf(state), body: { kind: "resolve-one-phase" } }],
     timers: [{ set: "one-phase", ...backoff(env.times.acknowledgementMs, env.times.retryCapMs, attempt) }],
   };
 }
@@ -426,7 +457,7 @@ function onReconnected(env: Env, state: State, node: NodeId): CoordinatorStep {
   const decision = decided(state);
   if (decision !== null && state.unacknowledged.includes(node))
     return { state: { ...state, attempt: -1 }, sends: [{ to: node, body: decisionOf(decision) }] };
-  if (state.phase === "one-phase" && state.members.includes(node)) return resolve(env, { ...state, attempt: -1 });
+  if (state.phase === "one-phase" && node === deciderOf(state)) return resolve(env, { ...state, attempt: -1 });
   const { descriptor, phase } = state;
   const branch = descriptor?.branches.find((each) => each.participant === node);
   if (descriptor === null || branch === undefined || hasVoted(state, node)) return { state, ignored: "nothing-to-do" };
@@ -436,16 +467,20 @@ function onReconnected(env: Env, state: State, node: NodeId): CoordinatorStep {
   return { state, ignored: "nothing-to-do" };
 }
 
-/** Only a cancel has an effect, before the decision. A coordinator is never in doubt, so nothing can be forced. */
+/** A cancel has an effect before the decision. A decision can be forced only in place of a lost last resource. */
 function onOperator(
   rules: Presumption,
   env: Env,
   state: State,
-  act: OperatorAct,
-  reply: ReplyId | null,
+  { act, reason, reply }: Input & { kind: "operator" },
 ): CoordinatorStep {
+  const { last } = state;
+  const replies = reply === null ? state.replies : [...state.replies, reply];
+  if (last !== null && last.doubt !== null) {
+    if (act === "force-commit") return leaveOnePhase(commit(rules, env, { ...state, replies }));
+    if (act === "force-abort") return abortByHand({ ...state, replies }, last.participant, last.doubt, reason);
+  }
   if (act === "cancel" && undecided.has(state.phase)) {
-    const replies = reply === null ? state.replies : [...state.replies, reply];
     const cause = { reason: "CANCELLED", detail: "", participant: null } as const;
     return abort(rules, env, { ...state, replies }, cause);
   }
@@ -467,6 +502,10 @@ function restore(env: Env, id: TransactionId, records: readonly CoordinatorRecor
   switch (last.kind) {
     case "one-phase":
       return resolve(env, { ...state, phase: "one-phase", members: [last.participant] });
+    case "last-resource": {
+      const { participant, participants: members } = last;
+      return resolve(env, { ...state, phase: "one-phase", members, last: { participant, doubt: null } });
+    }
     case "commit":
       return resend(env, {
         ...state,
@@ -557,6 +596,7 @@ function decisionOf(decision: Decision): Message {
 
 function view(state: State): View {
   const participants = state.descriptor?.branches.map((branch) => branch.participant) ?? state.members;
+  if (state.last !== null && state.last.doubt !== null) return viewInDoubt(state.last, participants);
   const shown = {
     init: "active",
     beginning: "preparing",

@@ -9,7 +9,8 @@ import { sharedFor } from "../shared.ts";
 import type { AbortReason, OutcomeRow, Decision, NodeId } from "../transaction.ts";
 
 export interface State extends HeuristicBranch {
-  readonly phase: "active" | "preparing" | "prepared" | "committing" | "damaged" | "heuristic";
+  /** last: the branch has voted "last". It may still abort on its own, so it is not in doubt (§A.16). */
+  readonly phase: "active" | "preparing" | "last" | "prepared" | "committing" | "damaged" | "heuristic";
   /** In phase preparing or committing: the coordinator left the decision to this branch (§A.7-2). */
   readonly onePhase: boolean;
   /** false: the branch may have voted read-only before a restart, which lost that unforced row (cooperation.ts). */
@@ -48,7 +49,9 @@ export function toResource(state: State, work: Uint8Array | null, holds = false)
   return {
     state,
     timers: CANCEL_IDLE,
-    effects: [resource(holds ? { act: "prepare", work, holds } : { act: "prepare", work })],
+    effects: [
+      resource(holds ? { act: "prepare", work, holds, mayBeLast: true } : { act: "prepare", work, mayBeLast: true }),
+    ],
   };
 }
 
@@ -82,6 +85,8 @@ export function view(state: State): View {
   const shown = {
     active: "active",
     preparing: "preparing",
+    // A participant aborts its active branches when their coordinator is lost, and this branch with them.
+    last: "active",
     prepared: "in-doubt",
     committing: "committing",
     damaged: "heuristic",

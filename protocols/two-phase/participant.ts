@@ -6,7 +6,7 @@
  * active → preparing → prepared (in doubt) → committing → forgotten. A forgotten branch leaves an outcome row or a
  * tombstone, which answers late copies of messages without work until the coordinator reports the id closed. A branch
  * that could not apply its commit is "damaged", one that an operator ended is "heuristic", until an operator
- * acknowledges it.
+ * acknowledges it. A branch whose database can't prepare is "last" instead of "prepared" (§A.16).
  */
 
 import { backoff } from "../backoff.ts";
@@ -122,6 +122,7 @@ function stepBy(rules: Presumption, env: Env, state: State, input: Input): Parti
  * prepared one has missed the decision, so it asks.
  */
 function onClosed(env: Env, state: State): ParticipantStep {
+  if (state.phase === "last") return undo(env, state, "BRANCH_LOST", FROM_EARLIER_INCARNATION, true);
   if (state.phase === "active" || state.phase === "preparing")
     return undo(env, state, "BRANCH_LOST", FROM_EARLIER_INCARNATION, false);
   return isInDoubt(state) ? inquire(env, { ...state, attempt: -1 }) : { state, ignored: "nothing-to-do" };
@@ -151,9 +152,9 @@ function onMessage(rules: Presumption, env: Env, state: State, from: NodeId, bod
         ? onPrepare(env, state, from, body)
         : refuse(from, UNASKED, participantsForTombstone(env, state));
     case "commit-one-phase":
-      return onCommitOnePhase(state, from, body);
+      return state.phase === "last" ? commitLast(state) : onCommitOnePhase(state, from, body);
     case "resolve-one-phase":
-      return onResolve(state, from);
+      return state.phase === "last" ? commitLast(state) : onResolve(state, from);
     case "decision":
       return body.decision === "commit" ? onCommit(rules, env, state, from) : onAbort(rules, env, state, from);
     case "pending":
@@ -192,6 +193,8 @@ function onPrepare(
     }
     case "prepared":
       return { state, sends: [{ to: from, body: { kind: "vote", vote: "yes", result: state.result } }] };
+    case "last":
+      return { state, sends: [{ to: from, body: { kind: "vote", vote: "last", result: state.result } }] };
     case "preparing":
     case "committing":
     case "damaged":
@@ -227,6 +230,11 @@ function onResolve(state: State, from: NodeId): ParticipantStep {
 
 const COMMIT: readonly Effect[] = [resource({ act: "commit" })];
 
+/** RESOLVE_1P commits like COMMIT_1P: the coordinator sends both only after all other branches have voted. */
+function commitLast(state: State): ParticipantStep {
+  return { state: { ...state, phase: "committing", onePhase: true }, timers: [{ cancel: "idle" }], effects: COMMIT };
+}
+
 const whileInDoubt = sharedFor(({ decisionMs, retryCapMs }: Times): readonly TimerStep[] => [
   { set: "decision", ...backoff(decisionMs, retryCapMs, 0) },
 ]);
@@ -242,6 +250,7 @@ function onCommit(rules: Presumption, env: Env, state: State, from: NodeId): Par
       return onTold(rules, env, state, from, "commit");
     case "active":
     case "preparing":
+    case "last":
       return { state, effects: [impossible(from, { kind: "decision", decision: "commit" })] };
     default:
       return unreachable(state.phase);
@@ -257,6 +266,7 @@ function onAbort(rules: Presumption, env: Env, state: State, from: NodeId): Part
   switch (state.phase) {
     case "active":
       return aborted(forcesTombstone.active);
+    case "last":
     case "prepared":
       return aborted(acknowledged.abort);
     case "preparing":
@@ -310,6 +320,14 @@ function onPrepared(env: Env, state: State, result: ResourceResult & { kind: "pr
         redo: result.redo,
         result: result.result,
       } as const;
+      // The record of a one-phase commit, forced before the vote: after a crash no late PREPARE does the work again.
+      if (result.isLast === true)
+        return {
+          state: { ...state, phase: "last", result: result.result, lastAnswer: null },
+          records: [{ record: { ...record, participants: [] }, force: true }],
+          sends: [{ to: coordinator, body: { kind: "vote", vote: "last", result: result.result } }],
+          timers: [{ set: "idle", minMs: env.times.idleMs, maxMs: env.times.idleMs }],
+        };
       const prepared = { record, force: true };
       // An external resource commits outside the journal. Without a record before that, a crash would leave a commit
       // that this node takes for an abort (§A.15). The record of a one-phase commit names no participants.
@@ -407,6 +425,8 @@ function onTimeout(env: Env, state: State, timer: string): ParticipantStep {
   if (timer === "decision" && state.told !== null) return reportedAgain(env, state, state.told);
   // A branch that has not voted may abort on its own.
   if (timer === "idle" && isIdle(state)) return undo(env, state, "IDLE_TIMEOUT", "no work came in time", false);
+  if (timer === "idle" && state.phase === "last")
+    return undo(env, state, "IDLE_TIMEOUT", "the last resource was not asked to commit in time", true);
   return { state, ignored: "late-timeout" };
 }
 
@@ -436,7 +456,7 @@ function restore(env: Env, id: TransactionId, records: readonly ParticipantRecor
   };
   for (const record of records) state = replayed(state, record);
   const locks = restoreEffects(env, state, redo);
-  // A one-phase commit: only the resource knows whether it has happened.
+  // A one-phase commit, or a last resource: only the resource knows whether the commit has happened.
   if (participants.length === 0 && !env.sharesLog)
     return { state: { ...state, phase: "committing", onePhase: true }, effects: [...locks, ...COMMIT] };
   if (isInDoubt(state)) {

@@ -51,4 +51,5 @@ export const reasonNumbers = numbered<AbortReason>({
   LOCK_LOST: 24,
   OPERATION_REFUSED: 25,
   OPERATION_FORBIDDEN: 26,
+  CANNOT_PREPARE: 27,
 });

@@ -91,6 +91,12 @@ export const aborts: Readonly<Record<string, AbortEntry>> = {
     remedy: "Mend the database, then run the transaction again.",
     retryable: true,
   },
+  CANNOT_PREPARE: {
+    meaning:
+      "Two databases of the transaction have no prepared transactions, or one has none and the protocol needs them everywhere.",
+    remedy: "Enable prepared transactions, or use `2pc` with at most one such database in a transaction.",
+    retryable: false,
+  },
   DISK_FULL: {
     meaning: "A participant's disk has too little space for new transactions.",
     remedy: "Free space on the disk that the detail names, then run the transaction again.",

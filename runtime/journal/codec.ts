@@ -75,6 +75,7 @@ const recordTags = {
   preabort: 11,
   elected: 12,
   decided: 13,
+  "last-resource": 14,
 } as const satisfies Record<LogRecord["kind"], number>;
 const outcomes = numbered<OutcomeRow["outcome"]>({ committed: 1, aborted: 2, heuristic: 3, "read-only": 4 });
 const untils = numbered<OutcomeRow["until"]>({ retention: 1, closed: 2, acknowledged: 3 });
@@ -169,6 +170,9 @@ export class RowWriter {
         this.nodeList(record.participants);
         out.byte(reasonNumbers.code[record.reason]).text(record.detail);
         return;
+      case "last-resource":
+        this.node(record.participant);
+        return this.nodeList(record.participants);
       case "one-phase":
         return this.node(record.participant);
       case "prepare":
@@ -391,6 +395,8 @@ class EntryReader {
         return { kind: "commit", participants: this.nodeList() };
       case recordTags["one-phase"]:
         return { kind: "one-phase", participant: this.node() };
+      case recordTags["last-resource"]:
+        return { kind: "last-resource", participant: this.node(), participants: this.nodeList() };
       case recordTags.prepare:
         return {
           kind: "prepare",

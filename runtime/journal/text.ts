@@ -77,6 +77,8 @@ function recordText(record: Extract<InspectedJson<Entry>, { kind: "record" }>["r
       return `told  ${record.decision}`;
     case "prepared-after-restart":
       return "prepared-after-restart";
+    case "last-resource":
+      return `last-resource  ${record.participant} of ${list(record.participants)}`;
     case "one-phase":
       return `one-phase  ${record.participant}`;
     case "prepare": {

@@ -114,7 +114,7 @@ const timed = 0x80;
 
 const replies = numbered<Decision | "uncertain" | "unknown">({ commit: 1, abort: 2, uncertain: 3, unknown: 4 });
 
-const votes = numbered<"yes" | "read-only" | "no">({ yes: 1, "read-only": 2, no: 3 });
+const votes = numbered<"yes" | "read-only" | "no" | "last">({ yes: 1, "read-only": 2, no: 3, last: 4 });
 
 const siteStates = numbered<SiteState>({
   waiting: 1,
@@ -654,7 +654,7 @@ function writeElection({ round, node }: Election): void {
   if (round > 0) out.nodeName(node);
 }
 
-let recentVote: Message & { kind: "vote"; vote: "yes" | "read-only" } = {
+let recentVote: Message & { kind: "vote"; vote: "yes" | "read-only" | "last" } = {
   kind: "vote",
   vote: "yes",
   result: new Uint8Array(0),
@@ -665,7 +665,7 @@ class MessageReader extends FrameReader {
   private lastBegan = 0;
 
   /** Returns the object of the previous vote if this vote is equal to it, as most are. */
-  vote(vote: "yes" | "read-only"): Message {
+  vote(vote: "yes" | "read-only" | "last"): Message {
     const result = this.usualBytes();
     if (recentVote.vote === vote && recentVote.result === result) return recentVote;
     const said = { kind: "vote", vote, result } as const;

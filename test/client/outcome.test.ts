@@ -50,6 +50,7 @@ test("the reasons are the protocols'", () => {
     LOCK_LOST: true,
     OPERATION_REFUSED: true,
     OPERATION_FORBIDDEN: true,
+    CANNOT_PREPARE: true,
   };
   expect(Object.keys(reasons).toSorted()).toEqual(abortReasons.toSorted());
 });

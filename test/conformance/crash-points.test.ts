@@ -80,11 +80,13 @@ interface Outcome {
 interface Kind {
   readonly protocol: ProtocolName;
   readonly storage: StorageKind;
+  readonly withoutPrepare?: readonly string[];
 }
 
 const kinds: readonly Kind[] = [
   ...names.map((protocol): Kind => ({ protocol, storage: "local" })),
   { protocol: "2pc", storage: "external-databases" },
+  { protocol: "2pc", storage: "external-databases", withoutPrepare: ["P1"] },
   { protocol: "2pc", storage: "later-journals" },
   ...(inCi ? (["3pc", "paxos-commit"] as const) : []).map((protocol): Kind => ({
     protocol,
@@ -92,15 +94,11 @@ const kinds: readonly Kind[] = [
   })),
 ];
 
-async function outcome(
-  { protocol, storage }: Kind,
-  begin: Begin,
-  crash: (world: World) => Promise<void>,
-): Promise<Outcome> {
+async function outcome(kind: Kind, begin: Begin, crash: (world: World) => Promise<void>): Promise<Outcome> {
   let crashed = false;
   const judges = new Judges();
-  const more = capabilitiesOf(protocol).acceptors ? { acceptors: 3, coordinators: 2 } : {};
-  const world = new World({ protocol, storage, ...more }, [judges, { crashed: () => (crashed = true) }]);
+  const more = capabilitiesOf(kind.protocol).acceptors ? { acceptors: 3, coordinators: 2 } : {};
+  const world = new World({ ...kind, ...more }, [judges, { crashed: () => (crashed = true) }]);
   judges.watch(world);
   world.startAll();
   await world.run(20);
@@ -117,8 +115,13 @@ async function outcome(
   return { faults: judges.violations.map(({ rule, what }) => `${rule}: ${what}`), crashed };
 }
 
-describe.each(kinds)("$protocol, $storage", (kind) => {
-  const can = capabilitiesOf(kind.protocol);
+const titleOf = ({ protocol, storage, withoutPrepare }: Kind): string =>
+  `${protocol}, ${withoutPrepare === undefined ? storage : "last resource"}`;
+
+describe.each(kinds.map((kind) => [titleOf(kind), kind] as const))("%s", (_title, kind) => {
+  // The last resource is tried where two branches write.
+  const skipped = kind.withoutPrepare && { onePhase: false, readOnlyVotes: false };
+  const can = { ...capabilitiesOf(kind.protocol), ...skipped };
   const mortal = can.acceptors ? [...nodes, ...acceptors] : nodes;
   const possible = cases.filter(({ needs }) => needs.every((need) => can[need]));
 

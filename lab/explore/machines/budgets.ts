@@ -22,6 +22,8 @@ export interface Budgets {
   readonly enlisted?: true;
   /** The participants have external databases. */
   readonly external?: true;
+  /** The participants have external databases, and any of the databases may be unable to prepare. */
+  readonly lastResource?: true;
 }
 
 /**
@@ -35,7 +37,7 @@ export const COUNTED_TIMERS = 2;
  * @throws NemconError USAGE
  */
 export function withinBudgets(protocol: ProtocolName, budgets: Budgets, changes: Partial<Model> = {}): Model {
-  const { participants, acceptors, coordinators, rounds, enlisted, external } = budgets;
+  const { participants, acceptors, coordinators, rounds, enlisted, external, lastResource } = budgets;
   return modelOf(protocol, {
     ...changes,
     ...(participants !== undefined && { participants }),
@@ -44,6 +46,7 @@ export function withinBudgets(protocol: ProtocolName, budgets: Budgets, changes:
     ...(rounds !== undefined && { rounds }),
     ...(enlisted === true && { oneShot: false }),
     ...(external === true && { isExternal: true }),
+    ...(lastResource === true && { isExternal: true, votes: ["yes", "no", "read-only", "last"] }),
     faults: faultsOf(budgets),
   });
 }

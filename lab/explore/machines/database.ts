@@ -12,6 +12,8 @@ export interface ExploredDatabase {
 
 export const emptyDatabase: ExploredDatabase = { branch: "none", request: null, isOnePhase: false };
 
+export const LAST_REDO = Uint8Array.of(1);
+
 export function asked(database: ExploredDatabase, request: ResourceRequest): ExploredDatabase {
   switch (request.act) {
     case "prepare":
@@ -24,6 +26,9 @@ export function asked(database: ExploredDatabase, request: ResourceRequest): Exp
       return { ...database, request: "commit" };
     case "abort":
       return database.branch === "committed" ? database : emptyDatabase;
+    case "adopt":
+      // The abort of a last resource is not forced, so its record may come back without its branch.
+      return request.redo[0] === LAST_REDO[0] ? { ...database, isOnePhase: true } : database;
     default:
       return database;
   }

@@ -46,7 +46,8 @@ export interface Model {
   readonly votes: readonly Vote[];
 }
 
-export type Vote = "yes" | "no" | "read-only";
+/** last: only with an external database, under two-phase commit (protocols §A.16). */
+export type Vote = "yes" | "no" | "read-only" | "last";
 export type ExploredRole = "coordinator" | "participant" | "acceptor";
 
 /** The coordinator that gives out the transaction's id. */

@@ -213,8 +213,9 @@ export class Moves {
   }
 
   private databaseMoves(site: Site, on: On, add: Add): void {
-    const { database, vote } = site;
+    const { database } = site;
     if (database === null || database.request === null) return;
+    const vote = site.vote === "last" && database.isOnePhase ? "yes" : site.vote;
     const name = `the database of ${this.name(site.node)}`;
     const result = isCommitting(site) ? commitResult(database) : resultOf({ act: "prepare", work: null }, vote);
     if (result === null) {
@@ -223,10 +224,11 @@ export class Moves {
       return;
     }
     const isYes = result.kind === "prepared" && result.vote === "yes";
-    const branch = !isYes ? database.branch : database.isOnePhase ? "open" : "prepared";
+    const isOnePhase = database.isOnePhase || vote === "last";
+    const branch = !isYes ? database.branch : isOnePhase ? "open" : "prepared";
     add(
       `${name} answers`,
-      on({ kind: "resource", result }, { ...site, database: { ...database, branch, request: null } }),
+      on({ kind: "resource", result }, { ...site, database: { branch, isOnePhase, request: null } }),
     );
   }
 

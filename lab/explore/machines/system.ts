@@ -59,8 +59,9 @@ export class MachineSystem implements System<State> {
       const sites = this.moves.nodes.map(({ role }, node) =>
         this.moves.first(node, role === "participant" ? (votes[voter++] ?? "yes") : "yes"),
       );
-      // Any transaction may abort if it has a no vote, or if timers may fire at any time.
-      const flags = votes.includes("no") || timers === null ? EXCUSED : 0;
+      // Any transaction may abort if it has a no vote or two last resources, or if timers may fire at any time.
+      const isRefused = votes.includes("no") || votes.indexOf("last") !== votes.lastIndexOf("last");
+      const flags = isRefused || timers === null ? EXCUSED : 0;
       const state = [...sites, crashes, losses ?? 0, duplicates ?? 0, suspicions, timers ?? 0, flags, 0];
       if (this.keeps) this.saturate(state);
       yield state;

@@ -21,7 +21,7 @@ import {
 } from "../../../protocols/index.ts";
 import { otherIdKnowledge, Outcomes, type IdKnowledge } from "../../../runtime/engine/index.ts";
 import { coordinatorIdKnowledge, Ids } from "../../../coordinator/coordinator.ts";
-import { asked } from "./database.ts";
+import { asked, LAST_REDO } from "./database.ts";
 import { replayedAll, type ExploredRow } from "./disk.ts";
 import { END, FIRST, ID, type ExploredRole, type Vote } from "./model.ts";
 import { branchAfter, decisionAfter, written, type Site } from "./site.ts";
@@ -211,6 +211,7 @@ export function resultOf(request: ResourceRequest, vote: Vote): ResourceResult |
     case "prepare":
       if (vote === "no") return { kind: "prepared", vote, reason: "VOTED_NO", detail: "" };
       if (vote === "read-only") return { kind: "prepared", vote, result: NOTHING };
+      if (vote === "last") return { kind: "prepared", vote: "yes", redo: LAST_REDO, result: NOTHING, isLast: true };
       return { kind: "prepared", vote, redo: new Uint8Array(1), result: NOTHING };
     case "commit":
       return { kind: "applied", outcome: "ok" };

@@ -124,7 +124,7 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     branch.result = null;
     if (result.kind !== "prepared") return result;
     if (result.vote === "yes") {
-      branch.isOnePhase = request.act === "prepare" && request.isOnePhase === true;
+      branch.isOnePhase = result.isLast === true || (request.act === "prepare" && request.isOnePhase === true);
       return { ...result, redo: Buffer.concat([Uint8Array.of(branch.isOnePhase ? 1 : 0), result.redo]) };
     }
     // After a lost connection the vote is no, and the branch may be prepared nevertheless.

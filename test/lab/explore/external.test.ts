@@ -14,8 +14,9 @@ const short: readonly Row[] = [
   ["2pc", 2, { participants: 1, oneShot: false }],
   ["3pc", 1, { participants: 1 }],
   ["paxos-commit", 1, { participants: 1, acceptors: 1 }],
+  ["2pc", 1, { votes: ["read-only", "last"] }],
 ];
-const long: readonly Row[] = [["2pc", 1, { participants: 2, votes: ["yes"] }]];
+const long: readonly Row[] = [["2pc", 1, { participants: 2, votes: ["yes", "last"] }]];
 
 test.each([...short, ...(inCi ? long : [])])("%s holds with %i crashes and %j", async (protocol, crashes, changes) => {
   const exploration = await exploreMachines(asynchronous(protocol, crashes, { ...changes, isExternal: true }));
@@ -29,4 +30,14 @@ test("a one-phase commit needs its forced record with an external database, and 
   expect((await exploreMachines(model)).violations).toEqual([]);
   const { violations } = await exploreMachines({ ...model, isExternal: true });
   expect(violations.map(({ rule }) => rule)).toContain("stability");
+});
+
+test.each([
+  ["coordinator", "last-resource"],
+  ["participant", "prepare"],
+] as const)("a last resource needs the %s's forced record", async (role, record) => {
+  const machines = wrapped("2pc", { [role]: unforced(record) });
+  // A single participant is asked for a vote only without a link, so a second one takes part, which only reads.
+  const model = asynchronous("2pc", 1, { isExternal: true, votes: ["read-only", "last"], machines });
+  expect((await exploreMachines(model)).violations).not.toEqual([]);
 });

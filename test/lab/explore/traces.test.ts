@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { bugs, plantedModel } from "../../../lab/bugs/plant.ts";
 import { exploreMachines } from "../../../lab/explore/machines/index.ts";
-import { modelOf, noFaults } from "../../../lab/explore/machines/model.ts";
+import { modelOf, noFaults, type Model } from "../../../lab/explore/machines/model.ts";
 import { MachineSystem } from "../../../lab/explore/machines/system.ts";
 import { judgeTrace, randomFor } from "../../../lab/index.ts";
 import { protocols, type ProtocolName } from "../../../protocols/index.ts";
@@ -14,10 +14,15 @@ const WALKS = inCi ? 1_000 : 20;
 const STEPS = 60;
 const names = Object.keys(protocols) as ProtocolName[];
 
-describe.each(names.filter((name) => protocols[name].unsafe === null))("random ways through %s", (protocol) => {
+const walked: readonly (readonly [title: string, protocol: ProtocolName, changes: Partial<Model>])[] = [
+  ...names.filter((name) => protocols[name].unsafe === null).map((name) => [name, name, {}] as const),
+  ["2pc with a last resource", "2pc", { isExternal: true, votes: ["yes", "last"] }],
+];
+
+describe.each(walked)("random ways through %s", (_title, protocol, changes) => {
   test("keep every rule of a trace", { timeout: 120_000 }, () => {
     const faults = { ...noFaults, crashes: 2, losses: 2, duplicates: 2, timers: 4, suspicions: 1 };
-    const system = new MachineSystem(modelOf(protocol, { faults }));
+    const system = new MachineSystem(modelOf(protocol, { ...changes, faults }));
     const starts = [...system.initial()];
     for (let seed = 1; seed <= WALKS; seed += 1) {
       const random = randomFor(seed);

@@ -40,6 +40,13 @@ test("the text of every entry is that of the golden file", () => {
   expect(text).toBe(readFileSync(golden("entries.txt"), "utf8"));
 });
 
+test("the record of a last resource comes back", () => {
+  const record = { kind: "last-resource", participant: "b", participants: ["a", "b"] } as const;
+  const entry: Entry = { kind: "record", transaction: "c-1.0001.00000001", protocol: "2pc", record };
+  expect(readEntries(pack([entry]))).toEqual([entry]);
+  expect(entryText(json(entry))).toContain("last-resource  b of");
+});
+
 test("every abort reason comes back", () => {
   const entries = abortReasons.map((reason): Entry => ({
     kind: "closed",

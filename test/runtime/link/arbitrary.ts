@@ -87,7 +87,7 @@ const bodies: { readonly [K in MessageKind]: fc.Arbitrary<Extract<Message, { kin
     work: fc.option(bytes),
   }),
   vote: fc.oneof(
-    fc.record({ kind: fc.constant("vote"), vote: fc.constantFrom("yes", "read-only"), result: bytes }),
+    fc.record({ kind: fc.constant("vote"), vote: fc.constantFrom("yes", "read-only", "last"), result: bytes }),
     fc.record({ kind: fc.constant("vote"), vote: fc.constant("no"), reason, detail: text }),
   ),
   decision: fc.record({ kind: fc.constant("decision"), decision }),
