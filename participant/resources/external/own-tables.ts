@@ -121,7 +121,8 @@ export class WithOwnTables implements Resource {
       return { kind: "prepared", vote: "read-only", result };
     this.lastVote += 1;
     branch.vote = this.lastVote;
-    return { kind: "prepared", vote: "yes", redo: packBranch(branch, databaseRedo), result };
+    const isLast = answer !== null && "isLast" in answer && answer.isLast;
+    return { kind: "prepared", vote: "yes", redo: packBranch(branch, databaseRedo), result, ...(isLast && { isLast }) };
   }
 
   /** Runs a call's operations on nemcon's own tables, and takes their locks. @returns an answer if it can't go on now */

@@ -45,6 +45,8 @@ export class SqlBranch implements LockHolder {
   /** The number of the last call's savepoint. With one name for all, a failure could undo the call before. */
   private savepoint = 0;
   private isExecuting = false;
+  /** The branch was asked to prepare and stays open instead, as the last resource (protocols §A.16). */
+  private isLast = false;
   private stopWaiting: ((error: Refusal) => void) | null = null;
   /** The connection serves no other branch before the server has handled a request to cancel this one. */
   private cancelling: Promise<unknown> = Promise.resolve();
@@ -65,7 +67,7 @@ export class SqlBranch implements LockHolder {
       this.checkStopped();
       if (request.act === "work") return { kind: "worked", item: request.item, ok: true, result };
       this.phase = "work" in request && request.work !== null ? "voted-at-once" : "voted";
-      return { kind: "prepared", vote: "yes", redo: new Uint8Array(0), result };
+      return { kind: "prepared", vote: "yes", redo: new Uint8Array(0), result, ...(this.isLast && { isLast: true }) };
     } catch (error) {
       if (this.stopped !== null) return refusal(call, this.stopped);
       if (!(error instanceof Refusal)) throw error;
@@ -101,9 +103,12 @@ export class SqlBranch implements LockHolder {
     const isWork = request.act === "work";
     const connection = (this.connection ??= await this.takeConnection(isWork));
     this.checkStopped();
-    const prepares = request.act === "prepare" && request.isOnePhase !== true;
+    const votes = request.act === "prepare" && request.isOnePhase !== true;
     const { cannotPrepare } = this.setting.ownership;
-    if (prepares && cannotPrepare !== null) throw new Refusal("RESOURCE_FAILED", cannotPrepare);
+    if (votes && cannotPrepare !== null && request.mayBeLast !== true)
+      throw new Refusal("CANNOT_PREPARE", cannotPrepare);
+    this.isLast = votes && cannotPrepare !== null;
+    const prepares = votes && !this.isLast;
     const before = this.statementsBefore(isWork);
     const after = isWork
       ? []

@@ -18,7 +18,7 @@ const TABLES = [
 ];
 const MARK = "INSERT INTO nemcon.marks VALUES ($1, $2)";
 const NO_PREPARE =
-  "PostgreSQL has max_prepared_transactions = 0. Run ALTER SYSTEM SET max_prepared_transactions = 1024, and restart the server (docs/databases.md).";
+  "PostgreSQL has max_prepared_transactions = 0: a transaction can include one such database under 2pc, and none under 3pc or paxos-commit. To lift the limit, run ALTER SYSTEM SET max_prepared_transactions = 1024, and restart the server (docs/databases.md).";
 /** A prepared holder has no session: it is found by its transaction's number. */
 const LOCK_WAITS = `
   SELECT locks.pid, unnest(pg_blocking_pids(locks.pid)), prepared.gid FROM pg_locks locks
