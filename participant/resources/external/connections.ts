@@ -11,6 +11,8 @@ const UNLIMITED: ResultLimits = { rows: Number.POSITIVE_INFINITY, bytes: Number.
 
 export class ServerConnection {
   readonly id: number;
+  /** A caller's statement has changed the session, so that it serves no further transaction. */
+  isChanged = false;
   private readonly driver: DriverConnection;
   private last: Promise<unknown> = Promise.resolve();
 
@@ -25,6 +27,7 @@ export class ServerConnection {
 
   /** As `DriverConnection.run`, after earlier calls. Where it is unknown what the server did, the connection is closed. */
   runAll(statements: readonly ServerStatement[], most: ResultLimits, timeoutMs: number): Promise<OperationResult[]> {
+    this.isChanged ||= statements.some((each) => "changesSession" in each && each.changesSession === true);
     const run = async (): Promise<OperationResult[]> => {
       if (!this.isOpen) throw new Error("the connection has ended");
       const late = Promise.withResolvers<never>();
@@ -89,6 +92,7 @@ export class ConnectionPool {
 
   /** @param connection closed, or outside of any transaction */
   giveBack(connection: ServerConnection): void {
+    if (connection.isChanged) connection.close();
     if (connection.isOpen) this.idle.push(connection);
     this.release();
   }

@@ -216,7 +216,11 @@ export class WithOwnTables implements Resource {
       return LATER;
     }
     this.ending.set(transaction, changes);
-    return branch.commit;
+    if (branch.commit.outcome !== "damaged" || branch.changes.length === 0) return branch.commit;
+    const lost = new Set(
+      branch.changes.map((each) => (each.table === "messages" ? `messages for ${each.message.topic}` : each.table)),
+    );
+    return { ...branch.commit, detail: `${branch.commit.detail} Also not stored: its ${[...lost].join(", ")}.` };
   }
 
   /** The journal transaction is repeated, with the same calls. */

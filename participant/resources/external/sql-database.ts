@@ -118,7 +118,11 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   private async hasMark(run: RunStatements, transaction: TransactionId): Promise<boolean> {
     const { rowsAffected } = await run(statement("START TRANSACTION"), this.options.server.probeMark(transaction));
     await run(ROLLBACK);
-    return rowsAffected === 0;
+    if (rowsAffected > 0) return false;
+    // The commit may not have reached a synchronous standby. This write returns when the standby has all earlier ones.
+    const { server, owner } = this.options;
+    await run(statement(`UPDATE ${server.tables.nodes} SET generation = generation WHERE owner = '${owner}'`));
+    return true;
   }
 
   async prepared(): Promise<TransactionId[]> {

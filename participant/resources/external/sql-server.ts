@@ -6,13 +6,15 @@ import type { OperationResult, SqlOperation, SqlValue } from "../../../runtime/v
 export interface ServerStatement {
   readonly text: string;
   readonly values: readonly SqlValue[];
-  /** Whether the server may keep its plan: the text comes again, and no change of a table can change its columns. */
+  /** Whether the server may keep its plan: the text comes again, and no change of a table can change what it means. */
   readonly isReused: boolean;
 }
 
 export interface CallerStatement extends ServerStatement {
   /** The first word, in upper case. */
   readonly verb: string;
+  /** Whether it may leave a lock or a variable in the session, which then serves no other transaction. */
+  readonly changesSession: boolean;
 }
 
 /** A statement of nemcon's own. */
@@ -25,6 +27,11 @@ export interface ResultLimits {
   readonly rows: number;
   /** Bytes of all statements together. */
   readonly bytes: number;
+}
+
+/** Drivers read a whole row, or a whole result, before it can be counted. Past so many bytes they are not let go on. */
+export function mostWireBytes({ bytes }: ResultLimits): number {
+  return 4 * bytes + 1024 * 1024;
 }
 
 /** One connection of a driver. */

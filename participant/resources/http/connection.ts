@@ -8,6 +8,8 @@ export class WrongAnswer extends Error {
   override readonly name = "WrongAnswer";
 }
 
+const MOST_LIST_BYTES = 64 * 1024 * 1024;
+
 export class ApplicationConnection {
   private readonly base: string;
   private readonly headers: Readonly<Record<string, string>>;
@@ -37,10 +39,12 @@ export class ApplicationConnection {
       throw new Error(`${method} ${url}: ${error.cause instanceof Error ? error.cause.message : error.message}`);
     });
     const { ok, status } = response;
-    const text = await textOf(response);
+    const text = await textOf(response, body === null ? MOST_LIST_BYTES : limits.resultBytesPerBranch);
     if (status >= 500 || status === 408 || status === 429) throw new Error(`${method} ${url} answered ${status}`);
-    if (!ok) throw new WrongAnswer(`${method} ${url} answered ${status}`);
     const { data, error } = answer.safeParse(jsonOf(text));
+    // Applications often give a no, or the other outcome, the status 409.
+    if (!ok && (status !== 409 || (data ?? null) === null))
+      throw new WrongAnswer(`${method} ${url} answered ${status}`);
     if (error === undefined) return data;
     const [issue] = error.issues;
     throw new WrongAnswer(
@@ -49,13 +53,12 @@ export class ApplicationConnection {
   }
 }
 
-async function textOf({ body, url }: Response): Promise<string> {
+async function textOf({ body, url }: Response, mostBytes: number): Promise<string> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
   for await (const part of (body ?? []) as AsyncIterable<Uint8Array>) {
     bytes += part.length;
-    if (bytes > limits.resultBytesPerBranch)
-      throw new WrongAnswer(`the answer of ${url} is larger than ${limits.resultBytesPerBranch} bytes`);
+    if (bytes > mostBytes) throw new WrongAnswer(`the answer of ${url} is larger than ${mostBytes} bytes`);
     parts.push(part);
   }
   return Buffer.concat(parts).toString();

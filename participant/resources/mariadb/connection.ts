@@ -8,8 +8,13 @@ import type { Connection, ConnectionConfig, FieldInfo, SqlError, UpsertResult } 
 import type { AbortReason } from "../../../protocols/index.ts";
 import type { OperationResult, SqlValue } from "../../../runtime/values/index.ts";
 import { CONNECT_MS, loadDriver, refusedByServer } from "../external/driver.ts";
-import type { DriverConnection, ResultLimits, ServerStatement } from "../external/sql-server.ts";
-import { countRow, Refusal } from "../sqlite/index.ts";
+import {
+  mostWireBytes,
+  type DriverConnection,
+  type ResultLimits,
+  type ServerStatement,
+} from "../external/sql-server.ts";
+import { countRow, Refusal, resultsTooLarge } from "../sqlite/index.ts";
 
 /** @param initSql statements that set the session up */
 export async function connect(url: string, initSql: readonly string[]): Promise<DriverConnection> {
@@ -50,8 +55,7 @@ export async function connect(url: string, initSql: readonly string[]): Promise<
 
 type Rows = unknown[][] & { readonly meta?: readonly FieldInfo[] };
 
-/** The driver keeps all rows of a result. A result that takes so many times its limit on the wire is not read to its end. */
-const WIRE_FACTOR = 4;
+/** How often the bytes of a long answer are counted, in milliseconds. */
 const WIRE_LOOK_MS = 20;
 
 class MariadbConnection implements DriverConnection {
@@ -73,7 +77,7 @@ class MariadbConnection implements DriverConnection {
   async run(statements: readonly ServerStatement[], most: ResultLimits): Promise<OperationResult[]> {
     const { connection, socket } = this;
     const [results, budget]: [OperationResult[], { bytes: number }] = [[], { bytes: 0 }];
-    const mostRead = socket.bytesRead + WIRE_FACTOR * most.bytes;
+    const mostRead = socket.bytesRead + mostWireBytes(most);
     const watch = setInterval(() => socket.bytesRead > mostRead && this.close(), WIRE_LOOK_MS);
     try {
       for (const { text, values, isReused } of statements) {
@@ -87,7 +91,7 @@ class MariadbConnection implements DriverConnection {
       }
       return results;
     } catch (error) {
-      if (socket.bytesRead > mostRead) countRow([], 0, { bytes: WIRE_FACTOR * most.bytes }, most);
+      if (socket.bytesRead > mostRead) throw resultsTooLarge(most.bytes);
       throw error instanceof Refusal ? error : failureOf(error as SqlError);
     } finally {
       clearInterval(watch);

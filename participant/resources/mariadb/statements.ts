@@ -8,7 +8,7 @@ import { Refusal } from "../sqlite/index.ts";
 const PIECE = new RegExp(
   [
     // The server runs what stands in a comment that begins with an exclamation mark.
-    String.raw`(?<piece>/\*M?!|[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*|\?|:[A-Za-z_]\w*)`,
+    String.raw`(?<piece>/\*M?!|[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*|[?@]|:[A-Za-z_]\w*)`,
     String.raw`(?:--(?=[\0- \x7f])|#)[^\n]*|/\*[^]*?(?:\*/|$)`,
     String.raw`'(?:[^'\\]|\\[^])*'?|"(?:[^"\\]|\\[^])*"?|\x60[^\x60]*\x60?`,
   ].join("|"),
@@ -33,5 +33,6 @@ export function translate(operation: Pick<SqlOperation, "statement" | "parameter
       "STATEMENT_REFUSED",
       `A statement of a branch begins with one of ${VERBS.join(", ")}: MariaDB can't prepare others. Change tables outside of nemcon.`,
     );
-  return { ...withPlaceholders(operation, pieces, () => "?"), verb, isReused: true };
+  const changesSession = pieces.some(({ text }) => /^(@|GET_LOCK)$/i.test(text));
+  return { ...withPlaceholders(operation, pieces, () => "?"), verb, isReused: true, changesSession };
 }

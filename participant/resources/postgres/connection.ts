@@ -4,16 +4,19 @@ import type { Client, Connection, DatabaseError, FieldDef, Submittable } from "p
 import type { AbortReason } from "../../../protocols/index.ts";
 import type { OperationResult, SqlValue } from "../../../runtime/values/index.ts";
 import { CONNECT_MS, loadDriver, refusedByServer } from "../external/driver.ts";
-import type { DriverConnection, ResultLimits, ServerStatement } from "../external/sql-server.ts";
-import { countRow, Refusal } from "../sqlite/index.ts";
-
-/** How many plans a session keeps. */
-const MOST_PLANS = 200;
+import {
+  mostWireBytes,
+  type DriverConnection,
+  type ResultLimits,
+  type ServerStatement,
+} from "../external/sql-server.ts";
+import { countRow, Refusal, resultsTooLarge } from "../sqlite/index.ts";
 
 export async function connect(url: string, warn: (message: string) => void): Promise<DriverConnection> {
   const { Client } = await loadDriver("pg", () => import("pg"));
   const client = new Client({ connectionString: url, connectionTimeoutMillis: CONNECT_MS, keepAlive: true });
   const connection = new PostgresConnection(client, warn);
+  const late = setTimeout(() => connection.close(), 2 * CONNECT_MS);
   try {
     await client.connect();
     connection.id = (await client.query<{ id: number }>("SELECT pg_backend_pid() AS id")).rows[0]?.id ?? 0;
@@ -22,6 +25,8 @@ export async function connect(url: string, warn: (message: string) => void): Pro
     connection.close();
     const { code = "", message } = error as DatabaseError;
     throw /^(28|3D|42501)/.test(code) || message.startsWith("SASL") ? refusedByServer(message) : error;
+  } finally {
+    clearTimeout(late);
   }
 }
 
@@ -38,6 +43,9 @@ class PostgresConnection implements DriverConnection {
     this.client = client;
     this.warn = warn;
     client.on("error", () => this.close());
+    client.once("connect", () =>
+      client.connection.stream.on("data", ({ length }: Buffer) => this.current?.countBytes(length)),
+    );
     client.on("notice", (notice) => this.current?.handleNotice(notice));
   }
 
@@ -69,6 +77,7 @@ class Pipeline implements Submittable {
   private readonly close: () => void;
   private readonly results: OperationResult[] = [];
   private readonly budget = { bytes: 0 };
+  private wireBytes = 0;
   private fields: readonly FieldDef[] = [];
   private rows: SqlValue[][] = [];
 
@@ -86,21 +95,30 @@ class Pipeline implements Submittable {
 
   submit(connection: Connection): void {
     const { plans } = this;
+    // A text that comes several times in a row is parsed once: the transaction has locked its tables by then.
+    let previous = "";
     connection.stream.cork();
     for (const { text, values, isReused } of this.statements) {
-      if (plans.size >= MOST_PLANS) plans.clear();
       const name = plans.get(text) ?? (isReused ? `nemcon_${plans.size}` : "");
-      if (!plans.has(text)) {
+      if (!plans.has(text) && text !== previous) {
         if (isReused) connection.close({ type: "S", name }, true);
         connection.parse({ name, text, types: [] }, true);
         if (isReused) plans.set(text, name);
       }
+      previous = text;
       connection.bind({ statement: name, values: values.map(textOf) }, true);
       if (!isReused) connection.describe({ type: "P" }, true);
       connection.execute(null, true);
     }
     connection.sync();
     connection.stream.uncork();
+  }
+
+  countBytes(bytes: number): void {
+    this.wireBytes += bytes;
+    if (this.wireBytes <= mostWireBytes(this.most)) return;
+    this.done.reject(resultsTooLarge(this.most.bytes));
+    this.close();
   }
 
   handleRowDescription({ fields }: { readonly fields: readonly FieldDef[] }): void {

@@ -17,6 +17,11 @@ const TABLES = [
   "CREATE TABLE IF NOT EXISTS nemcon.nodes (owner text PRIMARY KEY, participant text NOT NULL, generation bigint NOT NULL)",
 ];
 const MARK = "INSERT INTO nemcon.marks VALUES ($1, $2)";
+/**
+ * Undoes what a caller's statements may have done. Only the role that has prepared a transaction may end it; a commit has
+ * to be durable; and a temporary table would hide a table of the same name from the session's later branches.
+ */
+const AFTER_WORK = ["RESET ROLE", "RESET synchronous_commit", "DISCARD TEMP"].map((text) => reused(text));
 const NO_PREPARE =
   "PostgreSQL has max_prepared_transactions = 0: a transaction can include one such database under 2pc, and none under 3pc or paxos-commit. To lift the limit, run ALTER SYSTEM SET max_prepared_transactions = 1024, and restart the server (docs/databases.md).";
 /** A prepared holder has no session: it is found by its transaction's number. */
@@ -78,8 +83,7 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
     cancel: (session) => statement(`SELECT pg_cancel_backend(${session})`),
     terminate: (session) => statement(`SELECT pg_terminate_backend(${session})`),
     begin: () => begin,
-    // Only the role that has prepared a transaction may end it.
-    mark: (_, transaction) => [reused("RESET ROLE"), reused(MARK, owner, transaction)],
+    mark: (_, transaction) => [...AFTER_WORK, reused(MARK, owner, transaction)],
     prepare: (name) => statement(`PREPARE TRANSACTION ${literal(name)}`),
     commitOnePhase: () => reused("COMMIT"),
     rollBack: async (run) => void (await run(statement("ROLLBACK"))),

@@ -54,7 +54,7 @@ export function translate(operation: Pick<SqlOperation, "statement" | "parameter
   if (REFUSED.test(`${verb} ${second}`))
     throw new Refusal(
       "STATEMENT_REFUSED",
-      `${verb} is not allowed in a branch: nemcon begins and ends the transaction, and other transactions use the same session.${verb === "SET" ? " Use SET LOCAL." : ""}`,
+      `${verb} is not allowed in a branch: the participant begins and ends the transaction, and other transactions use the same session.${verb === "SET" ? " Use SET LOCAL." : ""}`,
     );
   // Beside $1, or without values, a question mark is an operator of jsonb.
   const isNative = isList(parameters) && (parameters.length === 0 || pieces.some(({ text }) => text.startsWith("$")));
@@ -63,5 +63,6 @@ export function translate(operation: Pick<SqlOperation, "statement" | "parameter
     : withPlaceholders(operation, pieces, (number) => ` $${number} `);
   if (bound.values.length > MOST_VALUES)
     throw new Refusal("LIMIT_EXCEEDED", `A statement has at most ${MOST_VALUES} parameters.`);
-  return { ...bound, verb, isReused: ["INSERT", "UPDATE", "DELETE"].includes(verb) && !words.includes("RETURNING") };
+  // A plan that is kept converts its parameters to the old type of a column after ALTER TABLE, and so stores wrong values.
+  return { ...bound, verb, isReused: false, changesSession: /advisory_lock/i.test(statement) };
 }

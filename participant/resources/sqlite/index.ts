@@ -2,7 +2,7 @@
 
 export { skipWhatWasUsed, SqliteTables } from "./own-tables.ts";
 export { unmetBy } from "./prepare/attempt.ts";
-export { countRow } from "./prepare/run.ts";
+export { countRow, resultsTooLarge } from "./prepare/run.ts";
 export { removeGuards } from "./rows/guard-triggers.ts";
 export { QueryProcesses } from "./query-processes.ts";
 export { Refusal } from "./statements/failure.ts";

@@ -104,3 +104,13 @@ test("messages are in the order of the database's commits, also if the first ans
   await Promise.all([first, client.submit({ branches: [withMessage(2)] })]);
   expect(await cluster.messages("app", "seats")).toEqual([1, 2]);
 });
+
+test("an application that has aborted a branch by itself says so, and the transaction is heuristic", async () => {
+  const { cluster, client, application } = await start();
+  const { id, decide } = await cluster.inDoubt([branch]);
+  application.ended.set(id, { transaction: id, branch: "", operations: [], did: "abort" });
+  application.prepared.clear();
+  await decide("yes");
+  await until("the coordinator knows", async () => (await client.transaction(id)).state === "heuristic");
+  expect(cluster.said).toContain("the database no longer has it");
+});

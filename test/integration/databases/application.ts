@@ -30,7 +30,8 @@ export class Application {
     const path = incoming.url?.slice("/nemcon/".length) ?? "";
     const request = path === "branches" ? null : ((await json(incoming)) as BranchRequest);
     const body = request === null ? [...this.prepared.values()] : await this.handle(path, request);
-    return this.loses(path, request) ? [503, null] : [200, body];
+    const isConflict = path === "commit" && this.ended.get(request?.transaction ?? "")?.did === "abort";
+    return this.loses(path, request) ? [503, null] : [isConflict ? 409 : 200, body];
   }
 
   private async handle(path: string, request: BranchRequest): Promise<unknown> {

@@ -1,6 +1,6 @@
 /** What can go wrong between a journal and a database server that commits outside of it (protocols §A.15). */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { add, ExternalCluster, until } from "./cluster.ts";
 
@@ -63,7 +63,7 @@ for (const kind of serverKinds)
       await byHand("ROLLBACK");
       await cluster.serve("a");
       await decide("yes");
-      await cluster.logs("the database no longer has it");
+      await cluster.logs("Also not stored: its messages for paid");
       await until("the coordinator knows", async () => (await cluster.client.transaction(id)).state === "heuristic");
       expect(await cluster.messages("a", "paid")).toEqual([]);
     });
@@ -120,6 +120,39 @@ for (const kind of serverKinds)
       await cluster.logs("available again");
       expect(await submit()).toMatchObject({ kind: "committed" });
     });
+
+    if (kind === "postgres")
+      test("neither a vote nor a commit counts before the synchronous standby has it", async () => {
+        const cluster = await ExternalCluster.start();
+        const bank = await cluster.bank(server, "a");
+        await cluster.application("app");
+        const standbys = (names: string) =>
+          bank.sql(`ALTER SYSTEM SET synchronous_standby_names = '${names}'`, "SELECT pg_reload_conf()", "CHECKPOINT");
+        const waits = (query: string, act = "pid") =>
+          until(
+            `${query} waits`,
+            async () =>
+              (
+                await bank.sql(
+                  `SELECT ${act} FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query LIKE '${query}%'`,
+                )
+              ).length > 0,
+          );
+        await standbys("gone");
+        onTestFinished(async () => void (await standbys("")));
+        const voted = cluster.client.submit({
+          branches: [add("a", 1, 2), { participant: "app", operations: [{ call: "nothing" }] }],
+        });
+        await waits("PREPARE", "pg_cancel_backend(pid)");
+        expect(await voted).toMatchObject({ reason: "RESOURCE_FAILED" });
+        const alone = cluster.client.submit({ branches: [add("a", 1)] });
+        await waits("COMMIT", "pg_cancel_backend(pid)");
+        await waits("UPDATE nemcon.nodes");
+        expect(cluster.running.get("a")?.participant.branches()).toMatchObject([{ state: "committing" }]);
+        await standbys("");
+        expect(await alone).toMatchObject({ kind: "committed" });
+        expect(await bank.balances()).toEqual([101, 100]);
+      });
 
     test("a wrong database ends the participant with the server's reason", async () => {
       const cluster = await ExternalCluster.start();

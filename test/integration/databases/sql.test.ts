@@ -239,6 +239,35 @@ for (const kind of serverKinds)
       ]);
     });
 
+    test("no branch inherits a lock, a variable, a temporary table or a column's old type", async () => {
+      const { client, a } = await twoBanks({ connections: "1" });
+      const run = async (sql: string, ...parameters: string[]) => {
+        const outcome = await client.submit({ branches: [{ participant: "a", operations: [{ sql, parameters }] }] });
+        return outcome.kind === "committed" ? outcome.results["a"]?.[0]?.rows : outcome;
+      };
+      await run(isPostgres ? "SELECT pg_advisory_lock(7)" : "SELECT GET_LOCK('x', 0)");
+      await a.sql(isPostgres ? "SELECT pg_advisory_lock(7)" : "SELECT GET_LOCK('x', 60)");
+      await run(isPostgres ? "CREATE TEMP TABLE account AS SELECT 1" : "SELECT 1 INTO @x");
+      expect(await run(`SELECT ${isPostgres ? "NULL" : "@x"} FROM account`)).toEqual([[null], [null]]);
+      await a.sql("CREATE TABLE price (value FLOAT4)");
+      await run("INSERT INTO price VALUES (?)", "1");
+      await a.sql(`ALTER TABLE price ${isPostgres ? "ALTER value TYPE" : "MODIFY value"} DECIMAL(20, 2)`);
+      await run("INSERT INTO price VALUES (?)", "1234567.89");
+      expect(await a.sql("SELECT max(value) FROM price")).toEqual([["1234567.89"]]);
+    });
+
+    if (isPostgres)
+      test("an answer is not read past its limit, and a caller can't make a commit asynchronous", async () => {
+        const { client, a } = await twoBanks();
+        const submit = (...all: string[]) =>
+          client.submit({ branches: [{ participant: "a", operations: all.map((sql) => ({ sql })) }] });
+        expect(await submit("DO $$ BEGIN RAISE NOTICE '%', repeat('x', 9000000); END $$")).toMatchObject({
+          reason: "LIMIT_EXCEEDED",
+        });
+        await a.sql("ALTER TABLE nemcon.marks ADD CHECK (current_setting('synchronous_commit') = 'on')");
+        expect(await submit("SET LOCAL synchronous_commit = off")).toMatchObject({ kind: "committed" });
+      });
+
     if (isPostgres)
       test("a deferred constraint fails the transaction, and a setting ends with its branch", async () => {
         const { client, a } = await twoBanks({ connections: "1" });

@@ -65,11 +65,14 @@ export function countRow(row: readonly SqlValue[], number: number, budget: Resul
       `The statement returns more than ${most.rows} rows. Ask for fewer, with LIMIT or a narrower WHERE.`,
     );
   for (const value of row) budget.bytes += sizeOf(value);
-  if (budget.bytes > most.bytes)
-    throw new Refusal(
-      "LIMIT_EXCEEDED",
-      `The results are larger than ${most.bytes} bytes. Ask for fewer rows or columns.`,
-    );
+  if (budget.bytes > most.bytes) throw resultsTooLarge(most.bytes);
+}
+
+export function resultsTooLarge(mostBytes: number): Refusal {
+  return new Refusal(
+    "LIMIT_EXCEEDED",
+    `The results are larger than ${mostBytes} bytes. Ask for fewer rows or columns.`,
+  );
 }
 
 /** Bytes that a value takes in a result, about. */
