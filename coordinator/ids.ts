@@ -8,7 +8,6 @@ import {
   LAST_GROUP,
   parseTransactionId,
   SEQUENCE_WIDTH,
-  sequenceAt,
   transactionId,
   type NodeId,
   type TransactionId,
@@ -140,11 +139,6 @@ export class Ids {
   }
 
   private mine(id: TransactionId): number | null {
-    // The usual form of an id, without a group. To parse one takes longer, and each submit looks up its id several times.
-    if (id.length === this.prefix.length + SEQUENCE_WIDTH && id.startsWith(this.prefix)) {
-      const sequence = sequenceAt(id, this.prefix.length);
-      if (sequence >= 0) return sequence;
-    }
     const parts = parseTransactionId(id);
     return parts !== null && parts.coordinator === this.self && parts.incarnation === this.incarnation
       ? parts.sequence

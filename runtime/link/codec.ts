@@ -43,7 +43,7 @@ import {
 } from "../engine/index.ts";
 import { numbered, UnreadableBytes } from "../packing/index.ts";
 import { packTraceparent, unpackTraceparent } from "../spans/index.ts";
-import { FrameReader, FrameWriter } from "./frame.ts";
+import { FrameReader, FrameWriter, type LastRead } from "./frame.ts";
 import type { CallMethod, ControlMessage } from "./items.ts";
 
 /** The layouts that this version reads and writes, best first. */
@@ -477,22 +477,9 @@ function readBody(from: MessageReader, tag: number): Message {
         words: from.list(() => from.word()),
       };
     case tags["phase-2a"]:
-      return {
-        kind: "phase-2a",
-        ballot: from.ballot(),
-        membership: from.maybe(() => from.membership()),
-        proposals: from.list(() => from.proposal()),
-        words: from.list(() => from.word()),
-        begins: from.flag(),
-      };
+      return from.phase2a();
     case tags["phase-2b"]:
-      return {
-        kind: "phase-2b",
-        ballot: from.ballot(),
-        membership: from.maybe(() => from.membership()),
-        accepted: from.list(() => from.proposal()),
-        words: from.list(() => from.word()),
-      };
+      return from.phase2b();
     case tags.nack:
       return { kind: "nack", ballot: from.ballot() };
     case tags["outcome-request"]:
@@ -522,6 +509,35 @@ function readBody(from: MessageReader, tag: number): Message {
     default:
       throw new UnreadableBytes(`no message has the tag ${tag}`);
   }
+}
+
+function readPhase2a(from: MessageReader): Message {
+  return {
+    kind: "phase-2a",
+    ballot: from.ballot(),
+    membership: from.maybe(() => from.membership()),
+    proposals: from.list(() => from.proposal()),
+    words: from.list(() => from.word()),
+    begins: from.flag(),
+  };
+}
+
+function readPhase2b(from: MessageReader): Message {
+  return {
+    kind: "phase-2b",
+    ballot: from.ballot(),
+    membership: from.maybe(() => from.membership()),
+    accepted: from.list(() => from.proposal()),
+    words: from.list(() => from.word()),
+  };
+}
+
+function readMembership(from: MessageReader): Membership {
+  return {
+    coordinator: from.nodeName(),
+    participants: from.names(),
+    group: { version: from.varint(), acceptors: from.list(() => from.nodeName()) },
+  };
 }
 
 function writeSide(item: ControlMessage): void {
@@ -663,6 +679,9 @@ let recentVote: Message & { kind: "vote"; vote: "yes" | "read-only" | "last" } =
 /** Reads the parts that several kinds of messages have. */
 class MessageReader extends FrameReader {
   private lastBegan = 0;
+  private readonly lastMembership: LastRead<Membership> = { value: null, from: 0, to: 0 };
+  private readonly lastPhase2a: LastRead<Message> = { value: null, from: 0, to: 0 };
+  private readonly lastPhase2b: LastRead<Message> = { value: null, from: 0, to: 0 };
 
   /** Returns the object of the previous vote if this vote is equal to it, as most are. */
   vote(vote: "yes" | "read-only" | "last"): Message {
@@ -700,11 +719,15 @@ class MessageReader extends FrameReader {
   }
 
   membership(): Membership {
-    return {
-      coordinator: this.nodeName(),
-      participants: this.names(),
-      group: { version: this.varint(), acceptors: this.names() },
-    };
+    return this.repeated(this.lastMembership, readMembership);
+  }
+
+  phase2a(): Message {
+    return this.repeated(this.lastPhase2a, readPhase2a);
+  }
+
+  phase2b(): Message {
+    return this.repeated(this.lastPhase2b, readPhase2b);
   }
 
   proposal(): Proposal {
@@ -714,7 +737,7 @@ class MessageReader extends FrameReader {
   word(): VoteDetail {
     return {
       participant: this.nodeName(),
-      result: this.bytes(),
+      result: this.usualBytes(),
       reason: this.maybe(() => reasonNumbers.name(this.byte())),
       detail: this.text(),
     };

@@ -25,8 +25,16 @@ export interface IdForm {
 
 /** Builds an id of a block for a transaction under `protocol`; "": the coordinator's default protocol. */
 export function idInBlock({ prefix, group, groupProtocols }: IdForm, sequence: number, protocol: string): string {
-  const id = prefix + sequence.toString(36).padStart(SEQUENCE_WIDTH, "0");
+  const high = Math.floor(sequence / HALF);
+  const id = prefix + digitsOf(high) + digitsOf(sequence - high * HALF);
   return groupProtocols.includes(protocol) ? `${id}-${group}` : id;
+}
+
+/** A sequence is formatted in two halves: V8 formats a number of more than 31 bits by slow divisions. */
+const HALF = 36 ** (SEQUENCE_WIDTH / 2);
+
+function digitsOf(half: number): string {
+  return half.toString(36).padStart(SEQUENCE_WIDTH / 2, "0");
 }
 
 const INT64_MIN = -(2n ** 63n);

@@ -18,8 +18,6 @@ import { Reader, recentIdsOf, type RecentIds, UnreadableBytes, Writer } from "..
 const idForm = { text: 0, fresh: 1, known: 2 } as const;
 
 const SEQUENCE_LIMIT = 36 ** SEQUENCE_WIDTH;
-/** All pairs of base-36 digits, to format the last two digits of a sequence quickly. */
-const digitGroup = Array.from({ length: 36 ** 2 }, (_, value) => value.toString(36).padStart(2, "0"));
 
 /** A writer for one message after the other: `take` and `clear` forget its names and prefixes. */
 export class FrameWriter extends Writer {
@@ -92,7 +90,7 @@ export class FrameWriter extends Writer {
     this.lastTail = tailOf(parts.group);
     this.lastPrefix = id.slice(0, id.length - this.lastTail.length - SEQUENCE_WIDTH);
     const around = this.lastPrefix + this.lastTail;
-    this.lastRecent = recentIdsOf(around);
+    this.lastRecent = recentIdsOf(this.lastPrefix, this.lastTail);
     this.lastRecent.keep(parts.sequence, id);
     const known = this.seenPrefixes.get(around);
     this.lastForm = idForm.known + (known ?? this.seenPrefixes.size);
@@ -128,22 +126,18 @@ function tailOf(group: string): string {
   return group === "" ? "" : `-${group}`;
 }
 
-/** The text before and after the sequence, shared by several ids. */
-interface SeenPrefix {
-  readonly text: string;
-  readonly tail: string;
-  readonly recent: RecentIds;
+/** A value of a message, and how many bytes were left before and after it. */
+export interface LastRead<Value> {
+  value: Value | null;
+  from: number;
+  to: number;
 }
 
 /** Reads a message, and collects the names and prefixes that later items refer to. */
 export class FrameReader extends Reader {
   private readonly seenNames: NodeId[] = [];
   private lastNames = recentNames;
-  private readonly seenPrefixes: SeenPrefix[] = [];
-  /** The last id without its last two digits, which the ids of a turn mostly share. */
-  private lastText = "";
-  private lastPrefix = "";
-  private lastHigh = -1;
+  private readonly seenPrefixes: RecentIds[] = [];
 
   flag(): boolean {
     const value = this.byte();
@@ -173,6 +167,22 @@ export class FrameReader extends Reader {
     return this.lastNames;
   }
 
+  /**
+   * Reads a value that is often equal to the last one of its sort: then that object is returned again.
+   *
+   * @param read reads no id, and nothing else that depends on earlier items, except names
+   */
+  protected repeated<Value>(last: LastRead<Value>, read: (from: this) => Value): Value {
+    if (last.value !== null && this.skipRepeated(last.from, last.to)) return last.value;
+    const namesBefore = this.seenNames.length;
+    last.from = this.left;
+    const value = read(this);
+    last.to = this.left;
+    // The bytes that bring a new name mean something else when they come again.
+    last.value = this.seenNames.length === namesBefore ? value : null;
+    return value;
+  }
+
   nodeName(): NodeId {
     const number = this.varint();
     if (number === this.seenNames.length) this.seenNames.push(sharedName(this.text()));
@@ -191,7 +201,7 @@ export class FrameReader extends Reader {
       // Each id gets a copy of its prefix: those of a long one would take thousands of times the bytes of their message.
       if (parseTransactionId(first + tail) === null) throw new UnreadableBytes("a prefix that no id has");
       const text = first.slice(0, -SEQUENCE_WIDTH);
-      const fresh = { text, tail, recent: recentIdsOf(text + tail) };
+      const fresh = recentIdsOf(text, tail);
       this.seenPrefixes.push(fresh);
       return this.sequenced(fresh);
     }
@@ -200,23 +210,9 @@ export class FrameReader extends Reader {
     return this.sequenced(prefix);
   }
 
-  private sequenced({ text, tail, recent }: SeenPrefix): TransactionId {
+  private sequenced(recent: RecentIds): TransactionId {
     const sequence = this.varint();
     if (sequence >= SEQUENCE_LIMIT) throw new UnreadableBytes(`a sequence of ${sequence}`);
-    const known = recent.get(sequence);
-    if (known !== undefined) return known;
-    const id = this.textOf(text, sequence) + tail;
-    recent.keep(sequence, id);
-    return id;
-  }
-
-  private textOf(prefix: string, sequence: number): string {
-    const high = Math.floor(sequence / digitGroup.length);
-    if (high !== this.lastHigh || prefix !== this.lastPrefix) {
-      this.lastHigh = high;
-      this.lastPrefix = prefix;
-      this.lastText = prefix + high.toString(36).padStart(SEQUENCE_WIDTH - 2, "0");
-    }
-    return this.lastText + (digitGroup[sequence % digitGroup.length] ?? "");
+    return recent.idOf(sequence);
   }
 }

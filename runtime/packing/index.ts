@@ -4,11 +4,12 @@
  * `UnreadableBytes`, never to a wrong value.
  */
 
-import { recentIdsOf, type RecentIds } from "./recent-ids.ts";
+import { recentIdsOf, type RecentIds, SEQUENCE_DIGITS } from "./recent-ids.ts";
+import { GROUP_TAIL, HYPHEN, SequenceMap } from "./sequence-map.ts";
 import { UnreadableBytes } from "./unreadable.ts";
 
 export { numbered, type Numbered } from "./numbered.ts";
-export { recentIdsOf, type RecentIds, UnreadableBytes };
+export { recentIdsOf, type RecentIds, SequenceMap, UnreadableBytes };
 
 /** A writer with a larger buffer than this, after one large message, replaces it by a small one. */
 const KEPT_BYTES = 8 * 1024 * 1024;
@@ -17,16 +18,13 @@ const KEPT_BYTES = 8 * 1024 * 1024;
 const eightBytes = new Uint8Array(8);
 const eight = new DataView(eightBytes.buffer);
 
-/** The end of a transaction id: the digits of its sequence, and perhaps a hyphen with the name of an acceptor group. */
-const SEQUENCE_DIGITS = 8;
-const GROUP_TAIL = 9;
-const HYPHEN = 45;
-
 const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 const INT32_MAX = 2 ** 31 - 1;
 
 /** Up to this length, texts are written character by character, which is faster than a call into native code. */
 const TINY = 48;
+/** Up to this length, bytes are copied one by one, for the same reason. */
+const FEW_BYTES = 8;
 
 /** A buffer that grows as needed. One writer is reused for a whole turn. */
 export class Writer {
@@ -88,36 +86,47 @@ export class Writer {
   int64(value: bigint): this {
     if (BigInt.asIntN(64, value) !== value) throw new RangeError(`${value} has more than 64 bits`);
     eight.setBigInt64(0, value, true);
-    return this.eight();
+    return this.raw(eightBytes);
   }
 
   float64(value: number): this {
     eight.setFloat64(0, value, true);
-    return this.eight();
-  }
-
-  private eight(): this {
-    this.reserve(8);
-    this.buffer.set(eightBytes, this.length);
-    this.length += 8;
-    return this;
+    return this.raw(eightBytes);
   }
 
   bytes(value: Uint8Array): this {
-    this.varint(value.length);
-    this.reserve(value.length);
-    this.buffer.set(value, this.length);
-    this.length += value.length;
+    return this.varint(value.length).raw(value);
+  }
+
+  /** Writes bytes without their length. */
+  raw(value: Uint8Array): this {
+    const size = value.length;
+    this.reserve(size);
+    const { buffer, length } = this;
+    if (size > FEW_BYTES) buffer.set(value, length);
+    else for (let at = 0; at < size; at += 1) buffer[length + at] = value[at] ?? 0;
+    this.length = length + size;
     return this;
   }
 
   text(value: string): this {
+    if (value === "") return this.byte(0);
     if (value.length < 0x80 && this.shortText(value)) return this;
     const size = Buffer.byteLength(value, "utf8");
     this.varint(size);
     this.reserve(size);
     this.length += this.buffer.write(value, this.length, size, "utf8");
     return this;
+  }
+
+  /** Writes a text that comes again and again, such as a statement: then its bytes are copied. */
+  usualText(value: string): this {
+    if (value.length > USUAL_BYTES) return this.text(value);
+    const slot = value.length % writtenTexts.length;
+    const known = writtenTexts[slot];
+    if (known?.text === value) return this.bytes((known.bytes ??= Buffer.from(value)));
+    writtenTexts[slot] = { text: value, bytes: null };
+    return this.text(value);
   }
 
   /** Writes a text before its size. @returns false if that takes more than one byte; nothing is written then */
@@ -134,10 +143,11 @@ export class Writer {
 
   /** @returns whether the text is plain ASCII */
   private ascii(value: string, start: number): boolean {
+    const { buffer } = this;
     for (let at = 0; at < value.length; at += 1) {
       const code = value.charCodeAt(at);
       if (code > 0x7f) return false;
-      this.buffer[start + at] = code;
+      buffer[start + at] = code;
     }
     return true;
   }
@@ -159,6 +169,8 @@ export class Writer {
   }
 }
 
+/** Recently written texts by their length, with their bytes from the second time on. */
+const writtenTexts: ({ readonly text: string; bytes: Uint8Array | null } | undefined)[] = Array(64);
 /** Recent short values by their length. */
 const usualBytes: (Uint8Array | undefined)[] = Array(16);
 /** Recent texts by their length, each with its bytes. */
@@ -180,7 +192,7 @@ export class Reader {
   } | null = null;
 
   constructor(bytes: Uint8Array) {
-    this.buffer = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.buffer = bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.end = bytes.length;
   }
 
@@ -240,6 +252,22 @@ export class Reader {
     this.offset += 8;
   }
 
+  skip(bytes: number): void {
+    this.need(bytes);
+    this.offset += bytes;
+  }
+
+  /** Skips the next bytes if they are equal to earlier ones. `from` and `to` are what `left` was before and after those. */
+  protected skipRepeated(from: number, to: number): boolean {
+    const { buffer, offset } = this;
+    const start = this.end - from;
+    const size = from - to;
+    if (size > this.left) return false;
+    for (let at = 0; at < size; at += 1) if (buffer[start + at] !== buffer[offset + at]) return false;
+    this.offset += size;
+    return true;
+  }
+
   /** Returns a view into the given bytes, not a copy. */
   bytes(): Uint8Array {
     const size = this.varint();
@@ -249,8 +277,20 @@ export class Reader {
     return value;
   }
 
+  /** Returns a copy. For a few bytes that takes less time than to make a view and to copy the view. */
+  copiedBytes(): Buffer {
+    const size = this.varint();
+    this.need(size);
+    const { buffer, offset } = this;
+    const copy = Buffer.allocUnsafe(size);
+    for (let at = 0; at < size; at += 1) copy[at] = buffer[offset + at] ?? 0;
+    this.offset += size;
+    return copy;
+  }
+
   text(): string {
     const size = this.varint();
+    if (size === 0) return "";
     this.need(size);
     const value = this.buffer.toString("utf8", this.offset, this.offset + size);
     this.offset += size;
@@ -343,7 +383,7 @@ export class Reader {
       if (at === size) return lastId.recent;
     }
     const before = buffer.toString("utf8", start, start + number);
-    const recent = recentIdsOf(before + buffer.toString("utf8", start + size - tail, start + size));
+    const recent = recentIdsOf(before, buffer.toString("utf8", start + size - tail, start + size));
     this.lastId = { start, size, tail, recent };
     return recent;
   }

@@ -3,6 +3,8 @@
  * as the key under which its transaction is stored: it need not be built, hashed and compared again.
  */
 
+/** The base-36 digits of a transaction id's sequence. */
+export const SEQUENCE_DIGITS = 8;
 /** A power of two. */
 const SLOTS = 16_384;
 /** The largest number of prefixes, one for each incarnation of a coordinator. When it is reached all are dropped. */
@@ -11,7 +13,34 @@ const PREFIXES = 32;
 /** Recent ids that differ only in their sequence. A newer id may replace an older one with the same slot. */
 export class RecentIds {
   private readonly sequences = new Float64Array(SLOTS).fill(-1);
-  private readonly ids: string[] = [];
+  private readonly ids: string[] = Array<string>(SLOTS).fill("");
+  /** The character codes of an id, and where its digits begin. */
+  private readonly codes: number[];
+  private readonly digitsAt: number;
+
+  constructor(prefix: string, tail: string) {
+    const first = prefix + "0".repeat(SEQUENCE_DIGITS) + tail;
+    this.codes = first.split("").map((character) => character.charCodeAt(0));
+    this.digitsAt = prefix.length;
+  }
+
+  /** @param sequence less than 36^8 */
+  idOf(sequence: number): string {
+    const known = this.get(sequence);
+    if (known !== undefined) return known;
+    const { codes, digitsAt } = this;
+    let rest = sequence;
+    for (let at = digitsAt + SEQUENCE_DIGITS - 1; at >= digitsAt; at -= 1) {
+      const higher = Math.floor(rest / 36);
+      const digit = (rest - higher * 36) | 0;
+      codes[at] = digit + (digit < 10 ? 48 : 87);
+      rest = higher;
+    }
+    // In one piece: V8 keeps a sum of texts as a tree, whose characters take longer to read.
+    const id = String.fromCharCode(...codes);
+    this.keep(sequence, id);
+    return id;
+  }
 
   get(sequence: number): string | undefined {
     const slot = slotOf(sequence);
@@ -32,12 +61,13 @@ function slotOf(sequence: number): number {
 
 const byPrefix = new Map<string, RecentIds>();
 
-/** @param prefix the text before the sequence of an id, followed by the text after it */
-export function recentIdsOf(prefix: string): RecentIds {
-  const known = byPrefix.get(prefix);
+/** @param prefix the text before the sequence of an id @param tail the text after the sequence */
+export function recentIdsOf(prefix: string, tail = ""): RecentIds {
+  const name = `${prefix.length} ${prefix}${tail}`;
+  const known = byPrefix.get(name);
   if (known !== undefined) return known;
   if (byPrefix.size === PREFIXES) byPrefix.clear();
-  const fresh = new RecentIds();
-  byPrefix.set(prefix, fresh);
+  const fresh = new RecentIds(prefix, tail);
+  byPrefix.set(name, fresh);
   return fresh;
 }
