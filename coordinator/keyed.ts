@@ -13,7 +13,15 @@ import { hash } from "node:crypto";
 import { unreachable, type AbortReason, type Answer, type NodeId, type TransactionId } from "../protocols/index.ts";
 import type { Clock, Scheduler } from "../runtime/engine/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import { inNameOrder, unpackResults, withHeading, type TransactionKey } from "../runtime/values/index.ts";
+import {
+  inNameOrder,
+  packHeading,
+  unpackResults,
+  withHeading,
+  withPackedHeading,
+  type TransactionKey,
+} from "../runtime/values/index.ts";
+import { SequenceMap, Writer } from "../runtime/packing/index.ts";
 import type { TellOutcome } from "./enlistment.ts";
 import type { SubmitCall, TransactionRunner } from "./runner.ts";
 
@@ -73,7 +81,7 @@ const NO_PAYLOAD = new Uint8Array(0);
 export class KeyedSubmits {
   private readonly options: KeyedOptions;
   /** By key: the request under way. */
-  private readonly running = new Map<string, SharedRequest>();
+  private readonly running = new SequenceMap<string, SharedRequest>();
 
   constructor(options: KeyedOptions) {
     this.options = options;
@@ -82,11 +90,15 @@ export class KeyedSubmits {
   /** @throws NemconError if the request is refused */
   submit(call: KeyedCall, tell: TellOutcome): KeyedSubmission {
     const works = call.branches.map(({ participant, work }) => ({ participant, work: work() }));
+    const { caller, key } = call.key;
     const payload = hashOf(works);
-    const heading = { kind: "key", ...call.key, payload } as const;
-    const branches = works.map(({ participant, work }) => ({ participant, work: () => withHeading(heading, work) }));
+    const heading = packHeading({ kind: "key", caller, key, payload });
+    const branches = works.map(({ participant, work }) => ({
+      participant,
+      work: () => withPackedHeading(heading, work),
+    }));
     const whole = { ...call, branches };
-    const name = `${call.key.caller}\0${call.key.key}`;
+    const name = `${caller}\0${key}`;
     const same = this.running.get(name);
     if (same !== undefined && Buffer.compare(same.payload, payload) === 0) {
       same.join(whole, tell);
@@ -150,7 +162,8 @@ class SharedRequest implements KeyedSubmission {
   join(call: KeyedCall, tell: TellOutcome): void {
     const { clock, voteMs } = this.options;
     const untilMs = clock.nowMs() + Math.min(call.patienceMs, call.timeoutMs || voteMs);
-    this.callers = [...this.callers, { call, tell, untilMs }].toSorted((a, b) => b.untilMs - a.untilMs);
+    const caller = { call, tell, untilMs };
+    this.callers = this.isOver ? [caller] : [...this.callers, caller].toSorted((a, b) => b.untilMs - a.untilMs);
   }
 
   /** Carries the request out for the caller that has the most time. @throws NemconError if it is refused */
@@ -223,7 +236,7 @@ class KeyedRequest implements KeyedSubmission {
     switch (answer.outcome) {
       case "committed":
         // A transaction that is asked for again has no results, and neither has one that acceptors decided late.
-        if (this.participants.every((each) => answer.results.has(each))) this.tell(answer, id);
+        if (this.call.branches.every(({ participant }) => answer.results.has(participant))) this.tell(answer, id);
         else
           this.recall(({ used, missing }) => {
             const known = used === null ? answer : committedWith(used, answer);
@@ -389,12 +402,18 @@ function notKnown({ key }: TransactionKey, { participant, why, isDown }: Missing
 
 /** Equal requests have the same hash, whatever the order of their branches and names. */
 function hashOf(works: readonly { readonly participant: NodeId; readonly work: Uint8Array }[]): Uint8Array {
-  const parts = works
-    .map(({ participant, work }) => ({ participant, work: inNameOrder(work) }))
-    .toSorted((a, b) => (a.participant < b.participant ? -1 : 1))
-    .flatMap(({ participant, work }) => [Buffer.from(`${participant} ${work.length} `), work]);
-  // As text, which is several times faster than as bytes.
-  return Buffer.from(hash("sha256", Buffer.concat(parts), "hex").slice(0, HASH_BYTES * 2), "hex");
+  const isSorted = works.every((each, at) => at === 0 || (works[at - 1]?.participant ?? "") < each.participant);
+  hashed.clear();
+  for (const { participant, work } of isSorted
+    ? works
+    : works.toSorted((a, b) => (a.participant < b.participant ? -1 : 1)))
+    hashed.text(participant).bytes(inNameOrder(work));
+  // As text with a character for each byte, which is several times faster than as a buffer.
+  const digest = hash("sha256", hashed.take(), "binary");
+  const payload = new Uint8Array(HASH_BYTES);
+  for (let at = 0; at < HASH_BYTES; at += 1) payload[at] = digest.charCodeAt(at);
+  return payload;
 }
 
+const hashed = new Writer();
 const HASH_BYTES = 16;

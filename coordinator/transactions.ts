@@ -35,7 +35,6 @@ import {
 import { outcomeOf, resultsOf, unpacked, UNDECIDED } from "./outcome.ts";
 import type { TellOutcome } from "./enlistment.ts";
 import type { KeyedSubmission, UsedKey } from "./keyed.ts";
-import type { SubmitCall } from "./runner.ts";
 import { Watchers } from "./watchers.ts";
 import type { Coordinator } from "./coordinator.ts";
 
@@ -115,8 +114,21 @@ export class LocalTransactions implements TransactionService {
     }));
     const { runner, keyed } = this.coordinator;
     const caller = identity ?? "";
-    const call: SubmitCall = { id, protocol, timeoutMs, ageMs, caller, patienceMs, branches, traceparent };
-    return key === "" ? runner.submit(call, tell) : keyed.submit({ ...call, key: keyOf({ caller }, key) }, tell);
+    if (key === "")
+      return runner.submit({ id, protocol, timeoutMs, ageMs, caller, patienceMs, branches, traceparent }, tell);
+    // Written out, since V8 copies an object slowly if the copy gets another field.
+    const call = {
+      id,
+      protocol,
+      timeoutMs,
+      ageMs,
+      caller,
+      patienceMs,
+      branches,
+      traceparent,
+      key: keyOf({ caller }, key),
+    };
+    return keyed.submit(call, tell);
   }
 
   async begin(caller: Caller, { protocol, openTimeoutMs, key, ...request }: BeginRequest): Promise<Begun> {

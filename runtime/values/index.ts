@@ -10,6 +10,7 @@ export * from "./values.ts";
 export {
   countOperations,
   PACKING,
+  packHeading,
   packResults,
   packWork,
   readValue,
@@ -18,5 +19,6 @@ export {
   hasHeading,
   withCaller,
   withHeading,
+  withPackedHeading,
   writeValue,
 } from "./packed.ts";

@@ -17,6 +17,6 @@ export function newKey(): string {
 
 /** When a key was made, in milliseconds since 1970; null: it does not say. */
 export function timeOfKey(key: string): number | null {
-  const [, high = "", low = ""] = FORM.exec(key) ?? [];
-  return high === "" ? null : Number.parseInt(high + low, 16);
+  const parts = FORM.exec(key);
+  return parts === null ? null : Number.parseInt(`${parts[1]}${parts[2]}`, 16);
 }

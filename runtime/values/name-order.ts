@@ -4,7 +4,7 @@
  */
 
 import { UnreadableBytes } from "../packing/index.ts";
-import { packWork, unpackWork } from "./packed.ts";
+import { isPositional, packWork, unpackWork } from "./packed.ts";
 import type { BranchOperation, SqlValue } from "./values.ts";
 
 /** Of ECMAScript 2026, which the compiler's library does not have yet. */
@@ -13,6 +13,7 @@ const { rawJSON: rawJson } = JSON as typeof JSON & { readonly rawJSON: (text: st
 /** Packed work without a heading, the same for any order of its names. Work that can't be read stays as it is. */
 export function inNameOrder(work: Uint8Array): Uint8Array {
   try {
+    if (isPositional(work)) return work;
     const { operations } = unpackWork(work);
     return operations.some(hasNames) ? packWork(operations.map(operationInOrder)) : work;
   } catch (thrown) {

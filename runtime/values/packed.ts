@@ -67,6 +67,21 @@ export function packWork(work: readonly BranchOperation[]): Buffer {
 
 /** Puts a heading in front of packed work that has none. */
 export function withHeading(heading: WorkHeading, work: Uint8Array | null = null): Buffer {
+  return withPackedHeading(packHeading(heading), work ?? NO_WORK);
+}
+
+const NO_WORK = Uint8Array.of(headings.none, 0);
+
+/** As `withHeading`, for a heading that several branches get. */
+export function withPackedHeading(heading: Uint8Array, work: Uint8Array): Buffer {
+  const whole = Buffer.allocUnsafe(heading.length - 1 + work.length);
+  whole.set(work, heading.length - 1);
+  // Overwrites the work's first byte, which said that there is no heading.
+  whole.set(heading);
+  return whole;
+}
+
+export function packHeading(heading: WorkHeading): Buffer {
   out.clear();
   out.byte(headings[heading.kind]);
   switch (heading.kind) {
@@ -84,8 +99,7 @@ export function withHeading(heading: WorkHeading, work: Uint8Array | null = null
     default:
       return heading satisfies never;
   }
-  const head = out.take();
-  return Buffer.concat([head, work === null ? Buffer.from([0]) : work.subarray(1)]);
+  return out.take();
 }
 
 /** Says who asked for packed work. @param caller empty: nobody is known, and the work stays as it is */
@@ -145,7 +159,7 @@ function writeLane({ topic, consumer, lane, lanes }: ConsumerLane): void {
 }
 
 function writeStatement({ statement, parameters, expectRows, forUpdate = false }: SqlOperation): void {
-  out.text(statement);
+  out.usualText(statement);
   out.varint((expectRows === null ? 0 : expectRows + 1) * 2 + (forUpdate ? 1 : 0));
   if (Array.isArray(parameters)) {
     out.byte(0).varint(parameters.length);
@@ -176,6 +190,24 @@ export function countOperations(bytes: Uint8Array): number {
   }
 }
 
+/** Whether packed work has only statements with lists of parameters, and no heading. @throws UnreadableBytes */
+export function isPositional(bytes: Uint8Array): boolean {
+  const from = new Reader(bytes);
+  if (from.byte() !== headings.none) return false;
+  for (let left = from.varint(); left > 0; left -= 1) {
+    if (from.byte() !== operations.sql) return false;
+    // As `readStatement` reads them: the text, the demands, whether parameters have names.
+    from.skip(from.varint());
+    from.varint();
+    if (from.byte() === 1) return false;
+    for (let values = from.varint(); values > 0; values -= 1) {
+      const kind = from.byte();
+      if (kind !== tag.null) from.skip(kind === tag.integer || kind === tag.real ? 8 : from.varint());
+    }
+  }
+  return true;
+}
+
 /** @throws UnreadableBytes */
 export function unpackWork(bytes: Uint8Array): BranchWork {
   const from = new Reader(bytes);
@@ -194,7 +226,7 @@ function readHeading(from: Reader): WorkHeading {
       return NO_HEADING;
     case headings.key:
       // Kept until the commit, and the work's bytes are only lent.
-      return { kind: "key", caller: from.text(), key: from.text(), payload: Buffer.from(from.bytes()) };
+      return { kind: "key", caller: from.text(), key: from.text(), payload: from.copiedBytes() };
     case headings.value:
       return { kind: "value", value: from.text() };
     case headings.recall:
