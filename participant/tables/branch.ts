@@ -137,7 +137,7 @@ function keyOf(
 }
 
 /** An older transaction may have used the key, and its row may be deleted. */
-function isExpired(key: string, deletedTo: number): boolean {
+export function isExpired(key: string, deletedTo: number): boolean {
   const madeMs = timeOfKey(key);
   return madeMs !== null && madeMs <= deletedTo;
 }
@@ -148,11 +148,6 @@ function isExpired(key: string, deletedTo: number): boolean {
  */
 export function isAlwaysKept(key: BranchKey | null): boolean {
   return key !== null && key.payload.length > 0;
-}
-
-/** Whether no transaction that committed here has used the key. One that is under way holds its lock (`lockOfKey`). */
-export function isUnused(stored: StoredTables, { caller, key }: TransactionKey): boolean {
-  return !isExpired(key, stored.keysDeletedTo) && stored.get("keys", { caller, key }) === null;
 }
 
 const NOTHING = new Uint8Array(0);

@@ -4,7 +4,7 @@ export { readTableChanges, writeTableChanges } from "./packed.ts";
 export {
   inOrder,
   isAlwaysKept,
-  isUnused,
+  isExpired,
   workOnTables,
   type BranchKey,
   type DatabaseOperation,

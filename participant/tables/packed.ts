@@ -25,7 +25,8 @@ export function writeTableChanges(out: Writer, changes: readonly TableChange[]):
 }
 
 function writeRow(out: Writer, columns: Columns, row: Readonly<Record<string, unknown>>): void {
-  for (const [name, type] of Object.entries(columns)) {
+  for (const name in columns) {
+    const type = columns[name];
     const value = row[name];
     if (type === "text" && typeof value === "string") out.text(value);
     else if ((type === "integer" || type === "age") && typeof value === "number") out.varint(value);

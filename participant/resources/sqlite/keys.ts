@@ -1,7 +1,7 @@
 /** Idempotency keys in the SQLite file: how many bytes they take, and what becomes of old ones. */
 
 import type Database from "better-sqlite3";
-import { timeOfKey } from "../../../runtime/values/index.ts";
+import { timeOfKey, type TransactionKey } from "../../../runtime/values/index.ts";
 import type { KeyOf, ValuesOf } from "../../tables/index.ts";
 
 /** What a key takes besides its texts and bytes. */
@@ -21,7 +21,10 @@ const LATER_MS = 3_600_000;
 /** So many keys are written by one statement, which costs half as much as one by one. */
 const BATCHES = [128, 32, 8, 1] as const;
 
-type KeyRow = readonly [KeyOf<"keys">, ValuesOf<"keys">];
+export interface KeyRow {
+  readonly key: KeyOf<"keys">;
+  readonly values: ValuesOf<"keys">;
+}
 
 interface Totals {
   /** The bytes of all keys, with what is stored with them. */
@@ -39,7 +42,7 @@ interface OldKey {
 export class SqliteKeys {
   private readonly database: Database.Database;
   private prepared: ReturnType<typeof prepareAll> | null = null;
-  private readonly inserts = new Map<number, Database.Statement>();
+  private readonly inserts = new Map<string, Database.Statement>();
   private known: Totals | null = null;
 
   constructor(database: Database.Database) {
@@ -73,32 +76,45 @@ export class SqliteKeys {
     return this.totals.deletedTo;
   }
 
-  /** Inside the journal's transaction. */
-  add(rows: readonly KeyRow[], ageMs: number): void {
-    const age = Math.floor(ageMs);
-    let { bytes } = this.totals;
-    let from = 0;
-    for (const size of BATCHES)
-      for (; rows.length - from >= size; from += size) {
-        const parameters: unknown[] = [];
-        for (const [{ caller, key }, { transaction, payload, results, value }] of rows.slice(from, from + size)) {
-          parameters.push(caller, key, transaction, payload, results, value, age);
-          for (const text of [caller, key, transaction, value]) bytes += Buffer.byteLength(text);
-          bytes += payload.length + results.length + KEY_BYTES;
-        }
-        this.insertOf(size).run(parameters);
-      }
-    this.save({ ...this.totals, bytes });
+  /** Whether one of these keys is stored. One statement for each caller costs a fraction of one for each key. */
+  hasAny(keys: readonly TransactionKey[]): boolean {
+    for (const [caller, own] of Map.groupBy(keys, (each) => each.caller))
+      if (this.statements.any.get(JSON.stringify(own.map(({ key }) => key)), caller) !== undefined) return true;
+    return false;
   }
 
-  private insertOf(size: number): Database.Statement {
-    const known = this.inserts.get(size);
+  /** Inside the journal's transaction. */
+  add(rows: readonly KeyRow[], ageMs: number): void {
+    let from = 0;
+    for (const size of BATCHES)
+      for (; rows.length - from >= size; from += size) this.insert(rows.slice(from, from + size), Math.floor(ageMs));
+    this.save({ ...this.totals, bytes: this.totals.bytes + sizeOf(rows) });
+  }
+
+  /** To pass a parameter costs more than to store it, so what all rows have in common is passed once. */
+  private insert(rows: readonly KeyRow[], age: number): void {
+    const [first] = rows;
+    if (first === undefined) return;
+    const areAlike = rows.every((row) => isAlike(row, first));
+    const parameters: unknown[] = [age];
+    if (areAlike) parameters.push(first.key.caller, first.values.results, first.values.value);
+    for (const { key, values } of rows) {
+      parameters.push(key.key, values.transaction, values.payload);
+      if (!areAlike) parameters.push(key.caller, values.results, values.value);
+    }
+    this.insertOf(rows.length, areAlike).run(...parameters);
+  }
+
+  private insertOf(size: number, areAlike: boolean): Database.Statement {
+    const which = `${size} ${areAlike}`;
+    const known = this.inserts.get(which);
     if (known !== undefined) return known;
-    const rows = Array.from({ length: size }, () => "(?, ?, ?, ?, ?, ?, ?)").join();
+    const rows = Array.from({ length: size }, () => (areAlike ? "(?, ?, ?)" : "(?, ?, ?, ?, ?, ?)")).join();
     const insert = this.database.prepare(
-      `INSERT OR REPLACE INTO main.nemcon_keys (caller, key, "transaction", payload, results, value, age) VALUES ${rows}`,
+      `INSERT OR REPLACE INTO main.nemcon_keys (age, caller, results, value, key, "transaction", payload)
+      SELECT ?, ${areAlike ? "?, ?, ?" : "column4, column5, column6"}, column1, column2, column3 FROM (VALUES ${rows})`,
     );
-    this.inserts.set(size, insert);
+    this.inserts.set(which, insert);
     return insert;
   }
 
@@ -125,6 +141,21 @@ export class SqliteKeys {
   }
 }
 
+function isAlike(a: KeyRow, b: KeyRow): boolean {
+  return a.key.caller === b.key.caller && a.values.results === b.values.results && a.values.value === b.values.value;
+}
+
+/** The sum of `SIZE`. Texts are measured all at once, since each measurement is a call into native code. */
+function sizeOf(rows: readonly KeyRow[]): number {
+  let texts = "";
+  let bytes = 0;
+  for (const { key, values } of rows) {
+    texts += key.caller + key.key + values.transaction + values.value;
+    bytes += values.payload.length + values.results.length + KEY_BYTES;
+  }
+  return bytes + Buffer.byteLength(texts);
+}
+
 function prepareAll(database: Database.Database) {
   const one = <Row>(sql: string) => database.prepare<unknown[], Row>(sql).pluck();
   return {
@@ -132,6 +163,10 @@ function prepareAll(database: Database.Database) {
       'SELECT key_bytes AS bytes, keys_deleted_to AS "deletedTo" FROM main.nemcon_state',
     ),
     save: database.prepare("UPDATE main.nemcon_state SET key_bytes = ?, keys_deleted_to = ?"),
+    // With a bare parameter SQLite would plan the statement anew at each call, for the value of the parameter.
+    any: one<number>(
+      "SELECT 1 FROM json_each(?) AS wanted CROSS JOIN main.nemcon_keys AS k ON k.caller = ? || '' AND k.key = wanted.value",
+    ),
     oldest: one<number | null>("SELECT min(age) FROM main.nemcon_keys"),
     old: database.prepare<unknown[], OldKey>(
       `SELECT caller, key, ${SIZE} AS bytes FROM main.nemcon_keys WHERE age <= ? ORDER BY age LIMIT ${MOST_AT_ONCE}`,

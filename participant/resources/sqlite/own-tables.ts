@@ -14,7 +14,7 @@ import {
   type TableChange,
   type ValuesOf,
 } from "../../tables/index.ts";
-import { SqliteKeys } from "./keys.ts";
+import { type KeyRow, SqliteKeys } from "./keys.ts";
 import { quoteName } from "./statements/tokens.ts";
 import { SqliteTopics, TOPIC_TABLES } from "./topics.ts";
 
@@ -168,12 +168,13 @@ export class SqliteTables implements StoredTables {
   /** Inside the journal's transaction, in the order of the commits. */
   apply(commits: readonly { readonly transaction: TransactionId; readonly changes: readonly TableChange[] }[]): void {
     const { ageMs, topics } = this;
-    const used: (readonly [KeyOf<"keys">, ValuesOf<"keys">])[] = [];
+    const used: KeyRow[] = [];
     topics.begin();
     for (const { transaction, changes } of commits)
       for (const change of changes)
         if (change.table === "messages") topics.append(change.message, transaction, ageMs);
-        else if (change.table === "keys" && change.values !== null) used.push([change.key, change.values]);
+        else if (change.table === "keys" && change.values !== null)
+          used.push({ key: change.key, values: change.values });
         else this.write(change);
     topics.finish();
     if (used.length > 0) this.keys.add(used, ageMs);

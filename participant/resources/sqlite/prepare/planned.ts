@@ -60,7 +60,7 @@ export class Planner {
   readonly rows: Rows;
   readonly schema: Schema;
   private readonly known = new Map<string, Known>();
-  private readonly ahead = new Map<Table, ReadonlyMap<unknown, FullRow>>();
+  private ahead = new Map<Table, ReadonlyMap<unknown, FullRow>>();
 
   /** @param rows of the journal's connection: committed data, inside a read transaction that `work`'s schema holds in */
   constructor(work: WorkConnection, rows: Rows) {
@@ -108,7 +108,8 @@ export class Planner {
   }
 
   forgetAhead(): void {
-    this.ahead.clear();
+    // A map that is cleared keeps its rows from the garbage collector (runtime/packing/sequence-map.ts).
+    this.ahead = new Map();
   }
 
   /** For a branch that is one update of one row by its rowid (rows/updates.ts). @returns null: it is more than that */

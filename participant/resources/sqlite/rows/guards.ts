@@ -65,9 +65,9 @@ export class Guards {
   }
 
   /** After a start, and after `install`: the file may be a copy, or have been served without guards. */
-  restore(branches: ReadonlyMap<TransactionId, SqliteBranch>, schemaNow: () => Schema): void {
+  restore(branches: Iterable<readonly [TransactionId, SqliteBranch]>, schemaNow: () => Schema): void {
     const schema = schemaNow();
-    for (const branch of branches.values())
+    for (const [, branch] of branches)
       if (branch.phase === "prepared" && branch.outsideWrite === null) this.hold(branch, schema);
     this.journal.transaction(() => this.write()).immediate();
   }

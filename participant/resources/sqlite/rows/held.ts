@@ -5,7 +5,7 @@
 
 import type Database from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
-import { isSame } from "./keys.ts";
+import { isSame, textOf } from "./keys.ts";
 import type { Changes, RowChange } from "./redo.ts";
 import type { Image, RowKey } from "./rows.ts";
 import { columnAt, type ForeignKey, type Schema, type Table, type UniqueIndex } from "../statements/schema.ts";
@@ -44,7 +44,7 @@ const EVERYTHING = "true";
 const [INT64_MIN, INT64_MAX] = [-(2 ** 63), 2 ** 63];
 
 function jsonOf(value: SqlValue): string {
-  if (typeof value === "bigint") return value.toString();
+  if (typeof value === "bigint") return textOf(value);
   if (typeof value === "string") return value.includes("\0") ? EVERYTHING : JSON.stringify(value);
   if (value instanceof Uint8Array)
     return `"x${Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("hex").toUpperCase()}"`;
@@ -53,8 +53,7 @@ function jsonOf(value: SqlValue): string {
 }
 
 function keyOf(values: readonly SqlValue[]): string {
-  const [first = null, second] = values;
-  if (second === undefined) return jsonOf(first);
+  if (values.length < 2) return jsonOf(values[0] ?? null);
   const parts = values.map(jsonOf);
   return parts.includes(EVERYTHING) ? EVERYTHING : `[${parts.join(",")}]`;
 }

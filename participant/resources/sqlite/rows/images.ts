@@ -47,7 +47,7 @@ export function writeImages(
 function grouped(updates: readonly RowUpdate[]): RowUpdate[][] {
   const groups: RowUpdate[][] = [];
   for (const update of updates) {
-    const group = groups.find(([first]) => first !== undefined && isAlike(first, update));
+    const group = groups.find((each) => each[0] !== undefined && isAlike(each[0], update));
     if (group === undefined) groups.push([update]);
     else group.push(update);
   }

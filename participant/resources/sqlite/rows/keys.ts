@@ -15,14 +15,13 @@ export function keyOf(value: SqlValue, collation: Collation): string {
 }
 
 /** A rowid as a key of a map: as a number where that is exact, since a bigint takes several times longer to find. */
-export function rowidKey(rowid: SqlValue): unknown {
-  if (typeof rowid !== "bigint") return rowid;
+export function rowidKey(rowid: bigint): number | bigint {
   const number = Number(rowid);
   return Number.isSafeInteger(number) ? number : rowid;
 }
 
 /** Most keys are small, and a number becomes text in a third of the time. */
-function textOf(value: bigint): string {
+export function textOf(value: bigint): string {
   const number = Number(value);
   return Number.isSafeInteger(number) ? number.toString() : value.toString();
 }

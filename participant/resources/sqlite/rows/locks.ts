@@ -1,5 +1,6 @@
 /** The lock table: in memory, rebuilt from the journal's redo after a restart. */
 
+import { SequenceMap } from "../../../../runtime/packing/index.ts";
 import type { TransactionId } from "../../../../protocols/index.ts";
 import type { RowLock } from "../../../tables/index.ts";
 
@@ -124,7 +125,7 @@ export class LockTable {
   /** Who else holds locks in the way of this one (updates.ts). */
   private readonly elsewhere: (lock: Lock) => readonly TransactionId[];
   private readonly holds = new Map<string, Hold>();
-  private readonly held = new Map<TransactionId, Held>();
+  private readonly held = new SequenceMap<TransactionId, Held>();
   private released = false;
 
   constructor(elsewhere: LockTable["elsewhere"] = () => NONE) {

@@ -1,10 +1,10 @@
 /** What a branch would change, as bytes: final images, locks and high marks. The journal keeps them in the prepare record. */
 
 import { Reader, UnreadableBytes, Writer } from "../../../../runtime/packing/index.ts";
-import { readTableChanges, type TableChange, writeTableChanges } from "../../../tables/index.ts";
-import { readValue, type SqlValue, writeValue } from "../../../../runtime/values/index.ts";
+import { lockOfKey, readTableChanges, type TableChange, writeTableChanges } from "../../../tables/index.ts";
+import { readValue, type SqlValue, type TransactionKey, writeValue } from "../../../../runtime/values/index.ts";
 import { isSame, keyOf } from "./keys.ts";
-import { type Lock, type Mode, modes, rowLock, tableLock } from "./locks.ts";
+import { type Lock, type Mode, modes, ownTableLock, rowLock, tableLock } from "./locks.ts";
 import type { Image, RowKey, RowUpdate } from "./rows.ts";
 
 export interface RowChange {
@@ -38,17 +38,17 @@ export interface Redo extends Changes, VoteTurn {
   readonly own: readonly TableChange[];
 }
 
-/** The idempotency key that a branch uses up: the row that it leaves, and the lock until then. */
+/** The idempotency key that a branch uses up, and the row that the branch leaves for the key. */
 export interface KeyMark {
   readonly change: TableChange;
-  readonly lock: Lock;
+  readonly key: TransactionKey;
 }
 
 export const noChanges: Changes = { signatures: new Map(), rows: [], marks: new Map() };
 
-const VERSION = 6;
+const VERSION = 7;
 
-/** The flags of a redo. ofUpdate: beside the locks that are listed, those of its only row (`locksOfUpdate`). */
+/** The flags of a redo. ofUpdate: no locks are listed; it has those of its only row, and of its idempotency key. */
 const flags = { votedAtOnce: 1, ofUpdate: 2 } as const;
 
 /** How a row is packed: of an update, the columns that differ. */
@@ -160,7 +160,7 @@ export function packRedo(
 }
 
 function writeSignature(signature: string, table: string): void {
-  out.text(table).text(signature);
+  out.text(table).usualText(signature);
 }
 
 function writeMark(mark: bigint, table: string): void {
@@ -184,13 +184,11 @@ export function packUpdate(
     .byte(VERSION)
     .varint(began)
     .byte(flags.votedAtOnce + flags.ofUpdate);
-  out.varint(1).text(table.id).text(table.signature);
+  out.varint(1).text(table.id).usualText(table.signature);
   out.varint(1).varint(0);
   writeValues(out, key);
   writeUpdate(before, after, columns);
-  out.varint(0);
-  out.varint(used === null ? 0 : 1);
-  if (used !== null) writeLock(used.lock);
+  out.varint(0).varint(0);
   writeTableChanges(out, used === null ? [] : [used.change]);
   return out.take();
 }
@@ -213,11 +211,16 @@ export function unpackRedo(bytes: Uint8Array): Redo {
     const mode = modeAt(from.byte());
     return { resource: from.text(), mode };
   });
+  const own = readTableChanges(from);
   const [row] = rows;
   const isUpdate = (flagged & flags.ofUpdate) !== 0 && row !== undefined;
-  const locks = isUpdate ? [...locksOfUpdate(row.table, row.key), ...listed] : listed;
+  const locks = isUpdate ? [...locksOfUpdate(row.table, row.key), ...own.flatMap(locksOfKey)] : listed;
   const votedAtOnce = (flagged & flags.votedAtOnce) !== 0;
-  return { began, votedAtOnce, signatures, rows, marks, locks, own: readTableChanges(from) };
+  return { began, votedAtOnce, signatures, rows, marks, locks, own };
+}
+
+function locksOfKey(change: TableChange): Lock[] {
+  return change.table === "keys" ? [ownTableLock(lockOfKey(change.key))] : [];
 }
 
 function modeAt(index: number): Mode {

@@ -38,7 +38,8 @@ export interface RowUpdate {
 
 const STATEMENTS_KEPT = 512;
 /** So many rows are read or written by one statement: that costs half as much as one by one. */
-const BATCHES = [8, 32, 128] as const;
+const BATCHES = [8, 32, 64, 128] as const;
+/** Parameters are passed as arguments, which the driver reads faster than a list. */
 const MOST_PARAMETERS = 32_766;
 
 /** @param values of each row @returns 1: one by one */
@@ -119,7 +120,7 @@ export class Rows {
       const size = batchSize(table, 1, rowids.length - from);
       const wanted: SqlValue[] = rowids.slice(from, from + size);
       while (wanted.length < size) wanted.push(null);
-      for (const row of this.readOf(table, size).all(wanted)) {
+      for (const row of this.readOf(table, size).all(...wanted)) {
         const rowid = row[table.rowidColumn ?? table.columns.length];
         if (typeof rowid === "bigint") found.set(rowidKey(rowid), row);
       }
@@ -134,8 +135,9 @@ export class Rows {
     if (known !== undefined) return known;
     const columns = table.columns.map((column) => column.name);
     const all = isNamedApart(table) ? [...columns, table.rowid ?? ""] : columns;
+    // A join, since for `IN` SQLite would first build an index of the rowids.
     const read = this.prepare(
-      `SELECT ${all.map(quoteName).join()} FROM main.${quoteName(table.name)} WHERE ${quoteName(table.rowid ?? "")} IN (${Array.from({ length: size }, () => "?").join()})`,
+      `SELECT ${all.map((name) => `t.${quoteName(name)}`).join()} FROM (VALUES ${Array.from({ length: size }, () => "(?)").join()}) AS v CROSS JOIN main.${quoteName(table.name)} AS t ON t.${quoteName(table.rowid ?? "")} = v.column1`,
     );
     reads.set(size, read);
     return read;
@@ -176,7 +178,7 @@ export class Rows {
       }
       // A batch may have places left: no row has the rowid NULL.
       while (values.length < size * (stored.length + 1)) values.push(null);
-      this.updateOf(table, stored, size).run(values);
+      this.updateOf(table, stored, size).run(...values);
       from += size;
     }
   }

@@ -8,6 +8,7 @@
 
 import type { TransactionId } from "../../../../protocols/index.ts";
 import type { Table } from "../statements/schema.ts";
+import { SequenceMap } from "../../../../runtime/packing/index.ts";
 import { rowidKey } from "./keys.ts";
 import type { HeldKey } from "./held.ts";
 import type { Lock } from "./locks.ts";
@@ -26,11 +27,11 @@ export interface UpdateBranch extends RowUpdate {
 }
 
 export class UpdateBranches {
-  private readonly byTransaction = new Map<TransactionId, UpdateBranch>();
+  private readonly byTransaction = new SequenceMap<TransactionId, UpdateBranch>();
   /** By table and `rowidKey`. */
-  private readonly byRow = new Map<string, Map<unknown, UpdateBranch>>();
-  /** By the lock on its idempotency key. */
-  private readonly byKey = new Map<string, UpdateBranch>();
+  private readonly byRow = new Map<string, SequenceMap<number | bigint, UpdateBranch>>();
+  /** By its idempotency key. A branch of another caller with the same text as key becomes an ordinary branch. */
+  private readonly byKey = new SequenceMap<string, UpdateBranch>();
 
   get(transaction: TransactionId): UpdateBranch | undefined {
     return this.byTransaction.get(transaction);
@@ -40,16 +41,14 @@ export class UpdateBranches {
     return this.byTransaction.values();
   }
 
-  has(table: Table, [rowid = null]: RowKey, used: KeyMark | null): boolean {
-    return (
-      this.byRow.get(table.id)?.has(rowidKey(rowid)) === true || (used !== null && this.byKey.has(used.lock.resource))
-    );
+  has(table: Table, key: RowKey, used: KeyMark | null): boolean {
+    return this.byRow.get(table.id)?.has(rowidOf(key)) === true || (used !== null && this.byKey.has(used.key.key));
   }
 
   add(branch: UpdateBranch): void {
     this.byTransaction.set(branch.transaction, branch);
-    this.rowsOf(branch.table).set(rowidKey(branch.key[0] ?? null), branch);
-    if (branch.used !== null) this.byKey.set(branch.used.lock.resource, branch);
+    this.rowsOf(branch.table).set(rowidOf(branch.key), branch);
+    if (branch.used !== null) this.byKey.set(branch.used.key.key, branch);
   }
 
   /** Leaves none here. */
@@ -61,10 +60,10 @@ export class UpdateBranches {
     return all;
   }
 
-  private rowsOf({ id }: Table): Map<unknown, UpdateBranch> {
-    const known = this.byRow.get(id) ?? new Map<unknown, UpdateBranch>();
-    this.byRow.set(id, known);
-    return known;
+  private rowsOf({ id }: Table): SequenceMap<number | bigint, UpdateBranch> {
+    let rows = this.byRow.get(id);
+    if (rows === undefined) this.byRow.set(id, (rows = new SequenceMap()));
+    return rows;
   }
 
   /** @returns whether it was one of these */
@@ -72,23 +71,31 @@ export class UpdateBranches {
     const branch = this.byTransaction.get(transaction);
     if (branch === undefined) return false;
     this.byTransaction.delete(transaction);
-    this.rowsOf(branch.table).delete(rowidKey(branch.key[0] ?? null));
-    if (branch.used !== null) this.byKey.delete(branch.used.lock.resource);
+    this.rowsOf(branch.table).delete(rowidOf(branch.key));
+    if (branch.used !== null) this.byKey.delete(branch.used.key.key);
     return true;
   }
 
   /** Those in the way of a lock that another branch wants: each holds its row alone, and changes its table. */
   holdersOf({ resource, mode }: Lock): readonly TransactionId[] {
     if (this.byTransaction.size === 0 || mode === "change") return NONE;
-    const user = this.byKey.get(resource);
-    if (user !== undefined) return [user.transaction];
-    const [kind, table = "", key = ""] = resource.split("\0");
+    const [kind, table = "", key = "", ...rest] = resource.split("\0");
+    if (kind === "own" && table === "keys") return this.usersOf(key, rest.join("\0"));
     const rows = this.byRow.get(table);
     if (rows === undefined || (kind !== "table" && kind !== "row")) return NONE;
     if (kind === "table") return Array.from(rows.values(), ({ transaction }) => transaction);
     const holder = key.startsWith("i") ? rows.get(rowidKey(BigInt(key.slice(1)))) : undefined;
     return holder === undefined ? NONE : [holder.transaction];
   }
+
+  private usersOf(caller: string, key: string): readonly TransactionId[] {
+    const user = this.byKey.get(key);
+    return user?.used?.key.caller === caller ? [user.transaction] : NONE;
+  }
+}
+
+function rowidOf(key: RowKey): number | bigint {
+  return rowidKey(key[0] as bigint);
 }
 
 const NONE: readonly never[] = [];
