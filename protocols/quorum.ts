@@ -11,6 +11,7 @@ import {
   type Proposal,
   type BallotValue,
 } from "./ballot.ts";
+import { withOne } from "./shared.ts";
 import type { AcceptorGroup, Decision, NodeId } from "./transaction.ts";
 
 /** The members of a transaction (§C.2, descriptor). They never change; answers for other members do not count. */
@@ -76,30 +77,38 @@ export function tallied(
   ballot: Ballot,
   accepted: readonly Proposal[] | "*",
 ): readonly Acceptance[] {
-  const said: readonly Omit<Acceptance, "acceptor" | "ballot">[] =
-    accepted === "*" ? [{ participant: null, value: "aborted" }] : accepted;
-  const fresh = said.filter(
-    ({ participant, value }) =>
-      !tally.some(
-        (each) =>
-          each.acceptor === acceptor &&
-          each.participant === participant &&
-          each.value === value &&
-          isSameBallot(each.ballot, ballot),
-      ),
-  );
-  return [...tally, ...fresh.map(({ participant, value }) => ({ acceptor, ballot, participant, value }))];
+  const longer = [...tally];
+  for (const { participant, value } of accepted === "*" ? STAR : accepted) {
+    const isKnown = tally.some(
+      (each) =>
+        each.acceptor === acceptor &&
+        each.participant === participant &&
+        each.value === value &&
+        isSameBallot(each.ballot, ballot),
+    );
+    if (!isKnown) longer.push({ acceptor, ballot, participant, value });
+  }
+  return longer;
 }
+
+const STAR = [{ participant: null, value: "aborted" }] as const;
 
 /** The value that F+1 acceptors accepted for a branch in one ballot; null: none is known to be chosen. */
 export function chosenOf(tally: readonly Acceptance[], group: AcceptorGroup, participant: NodeId): BallotValue | null {
-  const said = tally.filter(
-    (each) =>
-      (each.participant === participant || each.participant === null) && group.acceptors.includes(each.acceptor),
-  );
-  for (const { ballot, value } of said) {
-    const alike = said.filter((each) => each.value === value && isSameBallot(each.ballot, ballot));
-    if (new Set(alike.map(({ acceptor }) => acceptor)).size >= quorumOf(group)) return value;
+  const counts = (each: Acceptance): boolean =>
+    (each.participant === participant || each.participant === null) && group.acceptors.includes(each.acceptor);
+  for (const said of tally) {
+    if (!counts(said)) continue;
+    let alike: readonly NodeId[] = [];
+    for (const each of tally)
+      if (
+        counts(each) &&
+        each.value === said.value &&
+        isSameBallot(each.ballot, said.ballot) &&
+        !alike.includes(each.acceptor)
+      )
+        alike = withOne(alike, each.acceptor);
+    if (alike.length >= quorumOf(group)) return said.value;
   }
   return null;
 }
