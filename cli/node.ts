@@ -4,5 +4,13 @@
  * Node with a larger young generation for V8's garbage collector. The objects of a transaction live as long as the
  * transaction does. With a thousand transactions under way, the default of 16 MiB fills up earlier, and the collector
  * copies live objects again and again. With 64 MiB most of them are garbage by then.
+ *
+ * Without pretenuring: when many objects from one place in the code survive a collection, V8 makes all later ones in the old
+ * generation. There the objects of finished transactions stay, and keep the young objects alive that they refer to.
  */
-export const serverNode = [process.execPath, "--min-semi-space-size=64", "--max-semi-space-size=64"] as const;
+export const serverNode = [
+  process.execPath,
+  "--min-semi-space-size=64",
+  "--max-semi-space-size=64",
+  "--no-allocation-site-pretenuring",
+] as const;
