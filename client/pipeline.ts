@@ -8,6 +8,7 @@ import { NemconError, reasons } from "../runtime/errors/index.ts";
 import { limits } from "../runtime/values/index.ts";
 import { timeForServer, type TaggedAnswer } from "../service/grpc/index.ts";
 import type { KnownOutcome } from "../service/index.ts";
+import { SequenceMap } from "../runtime/packing/index.ts";
 import type { Deadline } from "./deadline.ts";
 import { closedError, type Endpoint } from "./endpoint.ts";
 import { pauseMs } from "./pace.ts";
@@ -38,9 +39,9 @@ export class Pipeline {
   private head = 0;
   /** Submissions that were sent before, and are to be sent again with their ids. */
   private again: Submission[] = [];
-  private readonly sent = new Map<number, Submission>();
-  /** Submissions without an answer that their callers still wait for. */
-  private readonly open = new Set<Submission>();
+  private readonly sent = new SequenceMap<number, Submission>();
+  /** Submissions without an answer that their callers still wait for, by tag. */
+  private readonly open = new SequenceMap<number, Submission>();
   private stream: SubmitStream | null = null;
   private opening = false;
   private failures = 0;
@@ -57,7 +58,7 @@ export class Pipeline {
       passed: () => this.pump(),
       cancelled: (transaction) => options.cancel(transaction),
       settled: (submission) => {
-        this.open.delete(submission);
+        this.open.delete(submission.tag);
         this.sent.delete(submission.tag);
         if (this.open.size === 0) this.lastUseMs = options.time.nowMs();
       },
@@ -77,7 +78,7 @@ export class Pipeline {
     this.nextTag = (tag + 1) >>> 0 || 1;
     return new Promise((resolve, reject) => {
       const submission = new Submission({ tag, work, deadline, sinceMs }, this.events, { resolve, reject });
-      this.open.add(submission);
+      this.open.set(tag, submission);
       this.waiting.push(submission);
       this.pump();
     });
@@ -88,7 +89,7 @@ export class Pipeline {
     this.closed = true;
     this.idleTimer?.cancel();
     for (const timer of this.timers) timer.cancel();
-    for (const submission of this.open) {
+    for (const submission of this.open.values()) {
       if (submission.id === null) submission.settle({ kind: "refused", error: closedError() });
       else submission.settle(submission.unknown(why));
     }

@@ -6,6 +6,7 @@
 
 import type { NodeId, TransactionId } from "../protocols/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
+import { SequenceMap } from "../runtime/packing/index.ts";
 import { ConcurrencyLimit, type Slot } from "./concurrency-limit.ts";
 import { Shares } from "./shares.ts";
 
@@ -52,7 +53,7 @@ export class Admission {
   private readonly nowMs: () => number;
   private readonly most: { readonly all: number; readonly participant: number; readonly interactive: number };
   private readonly limits = new Map<NodeId, ConcurrencyLimit>();
-  private readonly tickets = new Map<TransactionId, Ticket>();
+  private readonly tickets = new SequenceMap<TransactionId, Ticket>();
   /** By caller: transactions under way, and the bytes of their work. */
   private readonly transactions = new Shares();
   private readonly work = new Shares();

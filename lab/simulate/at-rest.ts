@@ -5,6 +5,7 @@
  */
 
 import type { TransactionId } from "../../protocols/index.ts";
+import { SequenceMap } from "../../runtime/packing/index.ts";
 import type { Host } from "./host.ts";
 import type { World } from "./world.ts";
 
@@ -115,7 +116,7 @@ function leftIn(core: object): string[] {
     if (typeof value === "number" || typeof value === "boolean") count(path, Number(value));
     if (typeof value !== "object" || value === null || kept.has(path) || seen.has(value)) return;
     seen.add(value);
-    if (value instanceof Map || value instanceof Set || Array.isArray(value)) {
+    if (value instanceof Map || value instanceof SequenceMap || value instanceof Set || Array.isArray(value)) {
       count(`${path}.size`, Array.isArray(value) ? value.length : value.size);
       for (const part of value.values()) look(part, `${path}[]`);
     } else

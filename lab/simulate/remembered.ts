@@ -6,6 +6,7 @@
 
 import { parseTransactionId } from "../../protocols/index.ts";
 import { Engine, otherIdKnowledge, type Entry, type StoredOutcome } from "../../runtime/engine/index.ts";
+import { SequenceMap } from "../../runtime/packing/index.ts";
 import { Disk, type DiskRow } from "./disk.ts";
 import { FakeJournal } from "./journal.ts";
 import { steady } from "../random.ts";
@@ -116,6 +117,8 @@ const asWritten = {
 /** @param isOver whether an entry of a map is no longer needed, so that it may be missing on one side */
 function difference(field: string, known: unknown, written: unknown, path: string, isOver: IsOver): string | null {
   if (Object.is(known, written)) return null;
+  if (known instanceof SequenceMap && written instanceof SequenceMap)
+    return difference(field, new Map(known), new Map(written), path, isOver);
   if (known instanceof Map && written instanceof Map) {
     for (const key of new Set<unknown>([...known.keys(), ...written.keys()])) {
       if (isOver(known.get(key), key)) continue;
