@@ -20,9 +20,10 @@ export function libraryWay(
 let keys = 0;
 
 /** Each participant stores the key. */
-export function withKey(request: SubmitOptions): SubmitOptions {
+export function withKey({ branches }: SubmitOptions): SubmitOptions {
   keys += 1;
-  return { ...request, key: `bench-${process.pid}-${keys.toString().padStart(9, "0")}` };
+  // A literal, like the request without a key: V8 copies an object slowly if the copy gets another field.
+  return { branches, timeoutMs: TIMEOUT_MS, key: `bench-${process.pid}-${keys.toString().padStart(9, "0")}` };
 }
 
 /** The first participant stores a message. */
