@@ -1,6 +1,7 @@
 /** Ends the command: prints its error, chooses the exit code, and flushes the output first. */
 
 import { CommanderError } from "commander";
+import type { TransactionAborted } from "../client/index.ts";
 import { exit, NemconError, type ExitCode } from "../runtime/errors/index.ts";
 import type { Output } from "./output.ts";
 
@@ -13,7 +14,7 @@ export function wantsJson(args: readonly string[]): boolean {
 /** Prints an error and returns its exit code. */
 export function report(thrown: unknown, output: Output): ExitCode {
   if (thrown instanceof CommanderError && thrown.exitCode === 0) return exit.done;
-  const error = NemconError.from(thrown);
+  const error = isAbort(thrown) ? errorOfAbort(thrown) : NemconError.from(thrown);
   if (output.json) {
     const { reason, message, retryAfterMs, details } = error;
     const more = { ...(retryAfterMs === null ? {} : { retryAfterMs }), ...details };
@@ -23,6 +24,15 @@ export function report(thrown: unknown, output: Output): ExitCode {
     if (error.reason === "INTERNAL" && error.cause instanceof Error) output.note(error.cause.stack ?? "");
   }
   return error.exitCode;
+}
+
+/** By its name: most commands do not load the client library. */
+function isAbort(thrown: unknown): thrown is TransactionAborted {
+  return thrown instanceof Error && thrown.name === "TransactionAborted";
+}
+
+function errorOfAbort({ message, outcome }: TransactionAborted): NemconError {
+  return new NemconError("OPERATION_FAILED", message, { details: { abortReason: outcome.reason } });
 }
 
 function drained(stream: NodeJS.WriteStream): Promise<void> {

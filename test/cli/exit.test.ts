@@ -1,6 +1,10 @@
 /** Exit codes and error messages, as scripts see them. */
 
 import { describe, expect, test } from "vitest";
+import { report } from "../../cli/exit.ts";
+import { Output } from "../../cli/output.ts";
+import { TransactionAborted } from "../../client/index.ts";
+import { aborted } from "../../service/index.ts";
 import { nemcon, nemconAlone } from "./nemcon.ts";
 
 type Row = readonly [args: readonly string[], code: number, reason: string, message: RegExp];
@@ -121,4 +125,13 @@ test("the environment names the coordinator", async () => {
   const { code, stderr } = await nemcon(["tx", "list"], { environment: { NEMCON_COORDINATOR: "127.0.0.1:2" } });
   expect(code).toBe(75);
   expect(stderr).toContain("127.0.0.1:2");
+});
+
+test("an abort that the library throws, as for a forbidden lock, is told as a failure and not as a defect", () => {
+  let text = "";
+  const stderr = { write: (more: string) => (text += more) };
+  const output = new Output({ json: false, stdout: stderr, stderr, environment: {} });
+  const thrown = new TransactionAborted(aborted("c.0001.00000001", "OPERATION_FORBIDDEN", "web may not use locks"));
+  expect(report(thrown, output)).toBe(1);
+  expect(text).toBe("nemcon: OPERATION_FAILED: c.0001.00000001 aborted: OPERATION_FORBIDDEN (web may not use locks)\n");
 });
