@@ -63,12 +63,15 @@ export interface CallersOptions {
 /** What a right allows, for messages. */
 const allowed: Readonly<Record<Right, string>> = {
   submit: "run transactions or handle messages",
-  read: "look at transactions and metrics",
+  read: "list transactions, topics and locks, or read metrics",
   operate: "end transactions by hand or change the cluster",
 };
 
 /** How often it is looked whether the file has changed, in milliseconds. */
 const LOOK_MS = 5_000;
+/** So many different refusals are logged in so many milliseconds. */
+const MOST_REFUSALS = 100;
+const REFUSALS_MS = 60_000;
 
 /** The callers of a server. Their file is read again when it changes. */
 export class Callers {
@@ -79,6 +82,7 @@ export class Callers {
   /** By the common name of a certificate: the nodes that it names. That of a machine names all nodes there. */
   private readonly nodes = new Map<string, readonly string[]>();
   private readonly look: () => void;
+  private refusals = { sinceMs: 0, texts: new Set<string>() };
   /** Called when the file has changed, and is in force. */
   onChange: () => void = () => undefined;
 
@@ -117,6 +121,25 @@ export class Callers {
    * @throws NemconError CALLER_REFUSED
    */
   authorize(credentials: Credentials, needed: readonly Right[]): string | null {
+    try {
+      return this.identify(credentials, needed);
+    } catch (thrown) {
+      if (NemconError.is(thrown)) this.logRefusal(thrown.message);
+      throw thrown;
+    }
+  }
+
+  /** Logs each text once a minute, so that a stranger can't fill the log. */
+  private logRefusal(text: string): void {
+    const nowMs = performance.now();
+    if (nowMs - this.refusals.sinceMs > REFUSALS_MS) this.refusals = { sinceMs: nowMs, texts: new Set() };
+    const { texts } = this.refusals;
+    if (texts.has(text) || texts.size >= MOST_REFUSALS) return;
+    texts.add(text);
+    this.options.log.warn(`A caller was refused: ${text}`);
+  }
+
+  private identify(credentials: Credentials, needed: readonly Right[]): string | null {
     const name = this.nameOf(credentials);
     // Where tokens are taken, those who have none, and no certificate, get as far as this.
     const isStranger = this.options.hasTls && name === null && Object.keys(credentials.certificate ?? {}).length === 0;

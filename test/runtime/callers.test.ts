@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, expect, test } from "vitest";
+import { afterAll, afterEach, expect, test, vi } from "vitest";
 import { Callers } from "../../runtime/callers.ts";
 import type { Credentials } from "../../runtime/link/index.ts";
 import { silentLog } from "../../runtime/index.ts";
@@ -24,13 +24,13 @@ const callerNamed = (name: string): Credentials => ({
 });
 const bearer = (token: string): Credentials => ({ certificate: undefined, authorization: `Bearer ${token}` });
 
-function callersOf(content: unknown, { hasTls = true, linked = ["payments"] } = {}): Callers {
+function callersOf(content: unknown, { hasTls = true, linked = ["payments"], log = silentLog() } = {}): Callers {
   const file = join(directory, "callers.yaml");
   writeFileSync(file, JSON.stringify(content));
   const callers = new Callers({
     own: ["c1", "m1"],
     file,
-    log: silentLog(),
+    log,
     hasTls,
     passesOn: (name) => linked.includes(name),
   });
@@ -78,6 +78,18 @@ test("a refusal says in words what the caller may not do, and which right that n
     "reporting may not run transactions or handle messages: that needs the right submit.",
   );
   expect(() => callers.authorize(callerNamed("shop"), ["submit", "read"])).toThrow(
-    "shop may not run transactions or handle messages, nor look at transactions and metrics: that needs the right submit or read.",
+    "shop may not run transactions or handle messages, nor list transactions, topics and locks, or read metrics: that needs the right submit or read.",
   );
+});
+
+test("a refusal is logged, once however often it happens, and without the token", () => {
+  const log = silentLog();
+  const warn = vi.spyOn(log, "warn");
+  const callers = callersOf({ web: { token: `sha256:${hash("sha256", "t")}`, rights: ["submit"] } }, { log });
+  for (const shown of [bearer("t"), bearer("guess-1"), bearer("guess-2"), callerNamed("shop"), callerNamed("shop")])
+    judged(callers, shown);
+  expect(warn.mock.calls).toEqual([
+    ["A caller was refused: The caller's token is not known here."],
+    ["A caller was refused: shop may not run transactions or handle messages: that needs the right submit."],
+  ]);
 });
