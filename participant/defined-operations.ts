@@ -15,6 +15,7 @@ import {
   type BranchOperation,
   type BranchWork,
   type CallOperation,
+  type ForgetOperation,
   type SqlValue,
 } from "../runtime/values/index.ts";
 import { isMistake, runFunction, type OperationFunction } from "./operation-functions.ts";
@@ -101,14 +102,17 @@ export interface DefinedOperationsOptions {
   readonly sql: "allowed" | "refused";
   /** Finds the names of a statement's parameters. Default: by the rules of SQLite. */
   readonly parameterNames?: ((sql: string) => string[]) | undefined;
-  /** Whether a caller may run an operation, or one of these groups of them. Default: each may run all. */
-  readonly mayRun?: (caller: string, operation: string) => boolean;
+  /** Whether a caller with this right may run an operation, or one of these groups of them. Default: each may run all. */
+  readonly mayRun?: (caller: string, operation: string, right: "submit" | "operate") => boolean;
+  /** Told of each admitted request to delete a consumer, which is an operator's act. Default: nobody is. */
+  readonly onForget?: (caller: string, operation: ForgetOperation) => void;
 }
 
 export class DefinedOperations {
   private readonly participant: string;
   private readonly known: ReadonlyMap<string, Definition>;
   private readonly mayRun: Required<DefinedOperationsOptions>["mayRun"];
+  private readonly onForget: Required<DefinedOperationsOptions>["onForget"];
   /** Whether callers may send statements of their own. */
   readonly allowsSql: boolean;
   readonly hasFunctions: boolean;
@@ -122,9 +126,11 @@ export class DefinedOperations {
     sql,
     parameterNames = parametersOf,
     mayRun = () => true,
+    onForget = () => undefined,
   }: DefinedOperationsOptions) {
     this.participant = participant;
     this.mayRun = mayRun;
+    this.onForget = onForget;
     const known = file === "" ? new Map<string, Definition>() : readDefinitions(file, parameterNames);
     for (const [name, defined] of definitionsOf(given, onMistake)) {
       if (known.has(name)) throw invalid("operations", `${file} has ${name}, too`);
@@ -141,7 +147,7 @@ export class DefinedOperations {
   /** The work with statements and functions in place of calls; or why it can't be done. */
   resolve(work: BranchWork): ResolvedWork | RefusedOperation {
     const { operations } = work;
-    const forbidden = this.forbidden(work);
+    const forbidden = this.admit(work);
     if (forbidden !== null) return forbidden;
     if (this.allowsSql && !operations.some(isCall)) return work;
     const resolved: ResolvedWork["operations"][number][] = [];
@@ -174,27 +180,36 @@ export class DefinedOperations {
     for (const [argument, type] of defined.arguments) {
       const value = Object.hasOwn(given, argument) ? given[argument] : undefined;
       const converted = value === undefined ? null : valueAs(type, value);
-      if (converted === null)
-        return refusal(
-          `${place}: ${argument}: expected ${type}, got ${value === undefined ? "nothing" : shown(value)}.`,
-        );
+      if (converted === null) return refusal(`${place}: ${argument}: expected ${type}, got ${kindOf(value)}.`);
       values[argument] = converted;
     }
     return defined.operations(place, values);
   }
 
+  /** As `forbidden`, for work that is about to run. */
+  admit(work: BranchWork): RefusedOperation | null {
+    const forbidden = this.forbidden(work);
+    if (forbidden !== null) return forbidden;
+    for (const operation of work.operations) if (operation.kind === "forget") this.onForget(work.caller, operation);
+    return null;
+  }
+
   /** Why the caller may not run one of the operations; null: it may run all. */
   forbidden({ caller, operations }: Pick<BranchWork, "caller" | "operations">): RefusedOperation | null {
-    const operation = operations.find(
-      (each) => !this.mayRun(caller, each.kind === "call" ? each.name : groupOf[each.kind]),
-    );
+    const operation = operations.find((each) => {
+      const name = each.kind === "call" ? each.name : groupOf[each.kind];
+      return !this.mayRun(caller, name, each.kind === "forget" ? "operate" : "submit");
+    });
     if (operation === undefined) return null;
     const who = caller === "" ? "Callers without a certificate or token" : caller;
-    const what =
-      operation.kind === "call"
-        ? `call ${this.participant}.${operation.name}`
-        : `use ${operation.kind === "sql" ? "SQL" : groupOf[operation.kind]} at ${this.participant}`;
-    return { reason: "OPERATION_FORBIDDEN", detail: `${who} may not ${what}.` };
+    return { reason: "OPERATION_FORBIDDEN", detail: `${who} may not ${this.inWords(operation)}.` };
+  }
+
+  private inWords(operation: BranchOperation): string {
+    const { participant } = this;
+    if (operation.kind === "call") return `call ${participant}.${operation.name}`;
+    if (operation.kind === "forget") return `delete a consumer at ${participant}: that needs the right operate`;
+    return `use ${operation.kind === "sql" ? "SQL" : groupOf[operation.kind]} at ${participant}`;
   }
 
   private refused(what: string): RefusedOperation {
@@ -227,9 +242,13 @@ function valueAs(type: ArgumentType, value: SqlValue): SqlValue {
   }
 }
 
-function shown(value: SqlValue): string {
+/** Never the value itself: the reason for an abort is stored, and other callers can read it. */
+function kindOf(value: SqlValue | undefined): string {
+  if (value === undefined) return "nothing";
+  if (value === null) return "null";
   if (value instanceof Uint8Array) return "a blob";
-  return typeof value === "string" ? JSON.stringify(value) : value === null ? "null" : String(value);
+  if (typeof value === "string") return "a text";
+  return typeof value === "bigint" ? "an integer" : "a floating-point number";
 }
 
 /** @throws NemconError CONFIG_INVALID */

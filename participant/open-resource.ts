@@ -73,7 +73,7 @@ export function openResource(
       "CONFIG_INVALID",
       "An application defines its operations itself: leave operations out (docs/databases.md).",
     );
-  return openExternal(host, config, { ...hooks, resolve: (work) => defined.forbidden(work) ?? work });
+  return openExternal(host, config, { ...hooks, resolve: (work) => defined.admit(work) ?? work });
 }
 
 function hooksOf({ node, journal, log }: NodeHost, defined: DefinedOperations, messaging: Messaging) {

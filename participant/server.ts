@@ -74,7 +74,12 @@ export function prepareParticipant(
       onMistake: (error, operation) => host.log.error({ err: error }, `${operation} threw a ${error.name}`),
       sql,
       parameterNames: parameterNamesFor(config),
-      mayRun: (caller, operation) => host.callers.mayRun(caller, operation),
+      mayRun: (caller, operation, right) => host.callers.mayRun(caller, operation, [right]),
+      onForget: (caller, { topic, consumer }) =>
+        host.log.warn(
+          { ...(caller !== "" && { caller }), topic, consumer },
+          `An operator asked ${name} to delete the consumer ${consumer} of ${topic}`,
+        ),
     });
     const { resource, queries } = openResource(host, config, defined, messaging);
     messaging.begin(resource, host.journal);

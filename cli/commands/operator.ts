@@ -180,7 +180,7 @@ export function define(command: Command, shell: Shell): void {
   subcommand(
     command,
     "forget-consumer <participant> <topic> <consumer>",
-    "Deletes a consumer that never comes back, with what it has parked: messages are no longer kept for it. Stop its workers first.",
+    "Deletes a consumer that never comes back, with what it has parked: messages are no longer kept for it. Stop its workers first. It is a transaction: where callers have rights, it needs submit, read and operate.",
     [
       ["nemcon operator forget-consumer shop orders shipping", "of the topic orders, whose messages are at shop"],
       ["nemcon operator forget-consumer shop orders shipping --at 127.0.0.1:7411 --json", "from a script"],

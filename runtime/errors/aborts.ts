@@ -38,8 +38,9 @@ export const aborts: Readonly<Record<string, AbortEntry>> = {
     retryable: false,
   },
   STATEMENT_REFUSED: {
-    meaning: "A statement is of a kind that a branch may not run: it would commit, change the schema or attach files.",
-    remedy: "Leave it out; change schemas outside transactions.",
+    meaning:
+      "The participant does not run an operation as it was sent, such as a call with a wrong argument, or a statement that would commit or change the schema.",
+    remedy: "Correct the operation as the detail says; change schemas outside transactions.",
     retryable: false,
   },
   LIMIT_EXCEEDED: {

@@ -65,7 +65,7 @@ test.each<[what: string, BranchOperation, RegExp]>([
   [
     "text for a number",
     call("charge", { customer: "7", amount: 1 }),
-    /payments\.charge: customer: expected integer, got "7"/,
+    /payments\.charge: customer: expected integer, got a text\.$/,
   ],
   [
     "an unknown argument",

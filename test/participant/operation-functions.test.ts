@@ -341,7 +341,7 @@ test("arguments have the types that the operation names", () => {
   at.prepare(id(1), call("typed", { whole: 2n ** 60n, any: 0.5, words: "", bytes: new Uint8Array(0) }));
   expect(seen).toEqual([7, 7, "x", new Uint8Array([1]), 2n ** 60n, 0.5, "", new Uint8Array(0)]);
   expect(describeAnswer(at.prepare(id(1), call("typed", { whole: 0.5 })))).toBe(
-    "STATEMENT_REFUSED: shop.typed: whole: expected integer, got 0.5.",
+    "STATEMENT_REFUSED: shop.typed: whole: expected integer, got a floating-point number.",
   );
 });
 

@@ -47,7 +47,7 @@ beforeAll(async () => {
     auditor: ["read"],
     worker: ["submit"],
     stranger: ["submit"],
-    anna: ["operate"],
+    anna: ["submit", "operate"],
     web,
     batch: { token: `sha256:${hash("sha256", ofBatch)}`, rights: ["submit"], rate: 0.1 },
     // A mistake: a node needs its certificate.
@@ -59,6 +59,7 @@ beforeAll(async () => {
     auditor: { rights: ["read"], operations: ["sql"] },
     worker: { rights: ["submit"], operations: ["messages", "locks"] },
     web: ["submit"],
+    anna: ["submit", "operate"],
   });
   const change = { arguments: { by: "integer" }, statements: ["UPDATE account SET n = n + :by"] };
   write("operations.yaml", { charge: change, refund: change });
@@ -75,7 +76,14 @@ beforeAll(async () => {
   ));
   const dial = ["--coordinators", coordinator];
   const own = ["--database=payments.db", "--operations=operations.yaml", "--callers=payments-callers.yaml"];
-  ({ address: payments } = await nodes.start("participant", "payments", "127.0.0.3", [...own, ...dial]));
+  ({ address: payments } = await nodes.start(
+    "participant",
+    "payments",
+    "127.0.0.3",
+    [...own, ...dial],
+    undefined,
+    onLog,
+  ));
   await nodes.start("participant", "orders", "127.0.0.4", ["--database=orders.db", ...dial]);
 }, 60_000);
 afterAll(() => nodes.close());
@@ -286,6 +294,21 @@ test("what an operator does is in the log, with who and why", async () => {
   await eventually("the line is written", () => Promise.resolve(log.some((line) => line.includes("scrapped"))));
   const act = { caller: "anna", participant: "gone", reason: "scrapped" };
   expect(log.map((line) => JSON.parse(line) as unknown)).toContainEqual(expect.objectContaining(act));
+});
+
+test("to delete a consumer is an operator's act: it needs that right, and is in the log", async () => {
+  const forget = { forget: { topic: "changes", consumer: "billing" } };
+  expect(await submit("worker", forget)).toMatchObject({
+    reason: "OPERATION_FORBIDDEN",
+    detail: expect.stringContaining("needs the right operate"),
+  });
+  const client = connect(coordinator, { tls: nodes.tlsOf("anna") });
+  const outcome = await client.submit({ branches: [{ participant: "payments", operations: [forget] }] });
+  client.close();
+  expect(outcome).toMatchObject({ kind: "committed" });
+  const lines = () => log.filter((line) => line.includes("billing")).map((line) => JSON.parse(line) as unknown);
+  await eventually("the line is written", () => Promise.resolve(lines().length > 0));
+  expect(lines()).toEqual([expect.objectContaining({ caller: "anna", topic: "changes", consumer: "billing" })]);
 });
 
 test("without tokens in its file a server hears nobody without a certificate", async () => {
