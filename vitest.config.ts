@@ -59,6 +59,7 @@ export default defineConfig({
           name: "system",
           include: isWhole ? [system] : quick,
           exclude: rates,
+          globalSetup: "./tools/bundle-for-tests.ts",
           testTimeout: 120_000,
           hookTimeout: 120_000,
           // Whole clusters, which mostly wait for disks and for each other: more than two at once do not on a small machine.

@@ -2,13 +2,11 @@
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect, type Client } from "../../client/index.ts";
-import { Cluster, eventually } from "./processes.ts";
+import { Cluster, eventually, main } from "./processes.ts";
 
-const main = fileURLToPath(new URL("../../cli/main.ts", import.meta.url));
 const update = "UPDATE checking SET balance = balance + 1 WHERE customer = ?";
 
 let cluster: Cluster;

@@ -15,7 +15,8 @@ import { Caller, type OpenBranch } from "./caller.ts";
 
 export { inCi } from "../support/counts.ts";
 
-const main = fileURLToPath(new URL("../../cli/main.ts", import.meta.url));
+/** The command `nemcon`: in the form that starts fastest, if tools/bundle-for-tests.ts has made it. */
+export const main = process.env["JOINED_COMMAND"] ?? fileURLToPath(new URL("../../cli/main.ts", import.meta.url));
 /** The failure bound of every recovery. */
 export const RECOVERY_MS = 10_000;
 

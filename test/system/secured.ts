@@ -10,7 +10,7 @@ import { createInterface } from "node:readline";
 import SqliteDatabase from "better-sqlite3";
 import { makeCertificates } from "../../cli/certificates/make.ts";
 import type { TlsFiles } from "../../runtime/link/index.ts";
-import { main } from "./dev.ts";
+import { main } from "./processes.ts";
 
 export interface Started {
   readonly address: string;
