@@ -69,7 +69,8 @@ export function accept(host: LinkHost, link: LinkSocket): void {
       const session = host.open(wire, peer, version);
       // A callback in `open` may have ended the session already.
       if (!session.over) state = { at: "open", session };
-    } else if (goodbye) {
+    } else if (goodbye && state.at !== "hello") {
+      // A refusal can stop this node, so it counts only from a peer whose hello and certificate were accepted.
       const peer = peerOf(state);
       const { reason, message } = goodbye;
       gone(refusal("LINK_BROKEN", `The peer said goodbye: ${message}`));

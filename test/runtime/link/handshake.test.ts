@@ -152,6 +152,12 @@ describe("a stranger on the wire", () => {
     expect(await stranger.refused()).toBe("LINK_BROKEN");
   });
 
+  test("that begins with a goodbye has refused nobody: a refusal can stop a node", async () => {
+    const { c, stranger } = await connect();
+    stranger.write({ goodbye: { reason: "JOURNAL_RESTORED", message: "Stop." } });
+    expect((await c.next("refused")).refused).toMatchObject({ byPeer: false, reason: "LINK_BROKEN" });
+  });
+
   test("that turns into another node between its hellos is sent away", async () => {
     const { stranger } = await connect();
     stranger.greet();
