@@ -5,15 +5,18 @@
 
 /** The base-36 digits of a transaction id's sequence. */
 export const SEQUENCE_DIGITS = 8;
-/** A power of two. */
-const SLOTS = 16_384;
+/** Powers of two. A table begins small and grows with its use, since a client can name a new prefix in a few bytes. */
+const SLOTS = { least: 2, most: 16_384 } as const;
 /** The largest number of prefixes, one for each incarnation of a coordinator. When it is reached all are dropped. */
 const PREFIXES = 32;
 
 /** Recent ids that differ only in their sequence. A newer id may replace an older one with the same slot. */
 export class RecentIds {
-  private readonly sequences = new Float64Array(SLOTS).fill(-1);
-  private readonly ids: string[] = Array<string>(SLOTS).fill("");
+  private sequences = new Float64Array(SLOTS.least).fill(-1);
+  private ids: string[] = Array<string>(SLOTS.least).fill("");
+  private slots: number = SLOTS.least;
+  /** How many ids were kept while the table could still grow. */
+  private kept = 0;
   /** The character codes of an id, and where its digits begin. */
   private readonly codes: number[];
   private readonly digitsAt: number;
@@ -43,20 +46,31 @@ export class RecentIds {
   }
 
   get(sequence: number): string | undefined {
-    const slot = slotOf(sequence);
+    const slot = this.slotOf(sequence);
     return this.sequences[slot] === sequence ? this.ids[slot] : undefined;
   }
 
   keep(sequence: number, id: string): void {
-    const slot = slotOf(sequence);
+    if (this.slots < SLOTS.most && (this.kept += 1) > this.slots) this.grow();
+    const slot = this.slotOf(sequence);
     this.sequences[slot] = sequence;
     this.ids[slot] = id;
   }
-}
 
-/** Sequences may be larger than an int32; the remainder of such a number takes long. */
-function slotOf(sequence: number): number {
-  return sequence & (SLOTS - 1);
+  /** Each id goes into both slots that its own one becomes: in the wrong one it is never asked for. */
+  private grow(): void {
+    const { sequences, ids, slots } = this;
+    this.slots = 2 * slots;
+    this.sequences = new Float64Array(this.slots);
+    this.sequences.set(sequences);
+    this.sequences.set(sequences, slots);
+    this.ids = ids.concat(ids);
+  }
+
+  /** A sequence may have more than 32 bits, and `&` takes the low ones. */
+  private slotOf(sequence: number): number {
+    return sequence & (this.slots - 1);
+  }
 }
 
 const byPrefix = new Map<string, RecentIds>();

@@ -6,6 +6,7 @@ import { describe, expect, test } from "vitest";
 import { transactionId } from "../../../protocols/index.ts";
 import type { Envelope } from "../../../runtime/engine/index.ts";
 import { decodeFrame, encodeEnvelopes, encodeControl, frameBytes, frameItems } from "../../../runtime/link/codec.ts";
+import { FrameReader, FrameWriter } from "../../../runtime/link/frame.ts";
 import { recentIdsOf, UnreadableBytes } from "../../../runtime/packing/index.ts";
 import { anyEnvelope, anySideItem } from "./arbitrary.ts";
 import { goldenFrames, type GoldenFrame } from "./golden.ts";
@@ -77,6 +78,17 @@ test("ids of two coordinators by turns come back as they went to a process that 
   // The ids that were written are kept for reading, too, until there are too many other prefixes.
   for (let other = 0; other <= 32; other += 1) recentIdsOf(`other ${other}`);
   expect(decodeAll(frames)).toEqual(envelopes);
+});
+
+test("ids under ever new prefixes take memory in proportion to their bytes", () => {
+  const out = new FrameWriter();
+  // A fresh prefix, its node, incarnation and group, and the sequence.
+  for (let incarnation = 0; incarnation < 1_000; incarnation += 1)
+    out.varint(1).nodeName("c").varint(incarnation).text("").varint(1);
+  const from = new FrameReader(out.take());
+  const before = process.memoryUsage().arrayBuffers;
+  while (!from.done) from.id();
+  expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(1024 * 1024);
 });
 
 test("every side item comes back as it went", () => {
