@@ -151,8 +151,9 @@ class Attempt {
     const admitted = this.host.admit(peer);
     if (!admitted.ok) return this.refuse(admitted, peer.node);
     clearTimeout(this.timer);
-    this.link?.admit();
+    // In this order, since the server takes no ping before this hello.
     this.link?.write({ hello: helloOf(identity) });
+    this.link?.admit();
     this.opened(peer, version);
   }
 

@@ -29,7 +29,7 @@ export class LinkSocket {
   readonly closed: Promise<void>;
   private readonly socket: Socket;
   private readonly keepalive: Keepalive;
-  private limitBytes = HANDSHAKE_BYTES;
+  private isAdmitted = false;
   /** The length of the packet that comes next; null: a length comes next. */
   private length: number | null = null;
   /** The length or packet of which only the first bytes have arrived. */
@@ -60,7 +60,7 @@ export class LinkSocket {
 
   /** To be called after the handshake, which has a time limit of its own: takes large packets, and starts the pings. */
   admit(): void {
-    this.limitBytes = linkMessageBytes;
+    this.isAdmitted = true;
     this.watch();
   }
 
@@ -123,8 +123,9 @@ export class LinkSocket {
   }
 
   private expect(length: number): void {
-    if (length > 0 && length <= this.limitBytes) this.length = length;
-    else this.fail(refusal("LINK_BROKEN", `A packet on this link has 1 to ${this.limitBytes} bytes, not ${length}.`));
+    const limitBytes = this.isAdmitted ? linkMessageBytes : HANDSHAKE_BYTES;
+    if (length > 0 && length <= limitBytes) this.length = length;
+    else this.fail(refusal("LINK_BROKEN", `A packet on this link has 1 to ${limitBytes} bytes, not ${length}.`));
   }
 
   /** Handles a whole length, or a whole packet. */
@@ -134,6 +135,8 @@ export class LinkSocket {
     const packet = readPacket(bytes);
     if (packet === null) this.fail(refusal("LINK_BROKEN", "A packet on the link can't be read."));
     else if ("rows" in packet) this.listener?.onFrame(packet);
+    // A stranger's ping is a message out of order. To answer a flood of them would keep this process from all else.
+    else if (!this.isAdmitted) this.listener?.onMessage(packet);
     else if (packet.kind === "ping") {
       // Bytes that wait to be sent are an answer, too. So a peer that pings and never reads fills no memory.
       if (this.socket.writableLength === 0) this.write({ pong: true });

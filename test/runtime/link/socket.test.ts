@@ -104,6 +104,12 @@ test("a peer that pings and never reads gets one answer", () => {
   expect(socket.writableLength).toBe(pong.length);
 });
 
+test("pings and their answers are no part of a handshake, whose listener sends a stranger away at the first one", () => {
+  const { events, written, arrive } = open({ isAdmitted: false });
+  arrive(Buffer.concat([ping, pong]));
+  expect([events, written]).toEqual([["ping", "pong"], []]);
+});
+
 test("a connection that the peer leaves open after the end is closed", () => {
   const { link, socket } = open();
   link.end();
