@@ -31,6 +31,8 @@ export type HelloCheck =
   | HandshakeRefusal;
 
 const NODE = /^[A-Za-z][A-Za-z0-9_-]{0,62}$/;
+/** How the id of a journal begins. With any text in its place, `bank` could call itself a copy named `bank-a`. */
+const JOURNAL_ID = /^[0-9a-f]{8}/;
 const TEXT_LIMIT = 256;
 /** More starts than a journal keeps. */
 const STARTS_LIMIT = 1_000;
@@ -60,7 +62,7 @@ export function checkHello(
   const who = `${peer.role} ${peer.node}`;
   // A restored copy has a new name, and serves under the old one with the old one's certificate.
   const service = peer.succession?.service;
-  const isOwn = service === undefined || peer.node === copyName(service, peer.log);
+  const isOwn = service === undefined || (JOURNAL_ID.test(peer.log) && peer.node === copyName(service, peer.log));
   const names = certificate === undefined ? null : nodesIn(certificate);
   if (names !== null && !(isOwn && names.includes(service ?? peer.node)))
     return refusal(

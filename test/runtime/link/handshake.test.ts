@@ -96,7 +96,7 @@ test.each([
 });
 
 test("a restored copy has the certificate of the participant that it replaces", () => {
-  const copy = { ...hello, node: "p1-log-of-p", service: "p1", serviceSinceMs: "1" };
+  const copy = { ...hello, node: "p1-0a1b2c3d", log: "0a1b2c3d-0000", service: "p1", serviceSinceMs: "1" };
   expect(checkHello(self, ["participant"], copy, { subject: { CN: "p1" } })).toMatchObject({ ok: true });
   expect(checkHello(self, ["participant"], copy, { subject: { CN: copy.node } })).toMatchObject({ ok: false });
   // Any other name would be that of another node.
@@ -105,6 +105,12 @@ test("a restored copy has the certificate of the participant that it replaces", 
       ok: false,
       reason: "CERTIFICATE_MISMATCH",
     });
+});
+
+test.each(["a", "eu-north"])("p1 can't pass for the node p1-%s as a copy of itself with such a journal", (log) => {
+  const copy = { ...hello, node: `p1-${log}`, log, service: "p1", serviceSinceMs: "1" };
+  const judged = checkHello(self, ["participant"], copy, { subject: { CN: "p1" } });
+  expect(judged).toMatchObject({ ok: false, reason: "CERTIFICATE_MISMATCH" });
 });
 
 test("the back-off doubles to its cap, and the jitter takes all of it", () => {
