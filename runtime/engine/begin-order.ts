@@ -15,6 +15,9 @@ export interface BeginRecord {
   readonly began: number;
 }
 
+/** In the year 2096. Frames can't carry a begin past 2^52, and there has to be room to count on from one that was heard. */
+const LATEST_HEARD = 4e15;
+
 export class BeginClock {
   private readonly clock: Clock;
   private latest = 0;
@@ -30,7 +33,7 @@ export class BeginClock {
   }
 
   heard(began: number): void {
-    if (began > this.latest && Number.isSafeInteger(began)) this.latest = began;
+    if (began > this.latest && began <= LATEST_HEARD && Number.isSafeInteger(began)) this.latest = began;
   }
 
   get latestHeard(): number {

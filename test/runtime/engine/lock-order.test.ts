@@ -53,3 +53,9 @@ test("begins only grow, follow the latest that was heard of, and the calendar wh
   calendarMs = 9_000;
   expect(clock.next()).toBe(9_000_000);
 });
+
+test("a begin that is too late for frames to carry those after it is not followed", () => {
+  const clock = new BeginClock({ nowMs: () => 0, calendarMs: () => 1_000 });
+  clock.heard(2 ** 52);
+  expect(clock.next()).toBe(1_000_000);
+});
