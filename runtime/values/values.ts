@@ -151,6 +151,8 @@ export interface OperationResult {
 /** Limits of requests and results. docs/reference/limits.md says what happens above each. */
 export const limits = {
   messageBytes: 4 * 1024 * 1024,
+  /** In one message of a stream. They are all begun or refused before the coordinator does anything else. */
+  submitsPerMessage: 1_000,
   operationsPerBranch: 1_000,
   participantsPerTransaction: 64,
   rowsPerResult: 10_000,

@@ -8,7 +8,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { FrameReader, FrameWriter } from "../../runtime/link/index.ts";
 import { numbered, UnreadableBytes } from "../../runtime/packing/index.ts";
 import { packTraceparent, unpackTraceparent } from "../../runtime/spans/index.ts";
-import { unpackResults, type OperationResult } from "../../runtime/values/index.ts";
+import { limits, unpackResults, type OperationResult } from "../../runtime/values/index.ts";
 import { aborted, unknown, type SubmitRequest, type TransactionOutcome } from "../index.ts";
 
 export interface TaggedSubmit {
@@ -58,11 +58,11 @@ export function packSubmits(submits: readonly TaggedSubmit[]): Buffer {
   return out.take();
 }
 
-/** The operations are views into the bytes. @throws UnreadableBytes */
+/** Stops at the first submit past the limit. The operations are views into the bytes. @throws UnreadableBytes */
 export function unpackSubmits(bytes: Uint8Array): TaggedSubmit[] {
   const from = new FrameReader(bytes);
   const submits: TaggedSubmit[] = [];
-  while (!from.done) {
+  while (!from.done && submits.length <= limits.submitsPerMessage) {
     const first = from.varint();
     const traceparent = first === TRACEPARENT ? unpackTraceparent(from.bytes()) : undefined;
     const tag = first === TRACEPARENT ? from.varint() : first;

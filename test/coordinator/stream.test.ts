@@ -5,6 +5,7 @@ import { Ids } from "../../coordinator/ids.ts";
 import { RefusalPace } from "../../coordinator/pace.ts";
 import { serveStream } from "../../coordinator/stream.ts";
 import { transactionId } from "../../protocols/index.ts";
+import { packSubmits } from "../../service/grpc/index.ts";
 
 type Given = Parameters<typeof serveStream>;
 type Start = Given[1]["transactions"]["start"];
@@ -81,4 +82,17 @@ test("a client that sends no more is still told what it has sent", async () => {
     await Promise.resolve();
   }
   expect(written).toEqual(["answers", "answers", "end"]);
+});
+
+test.each(["plain", "packed"])("a message of too many %s submits ends the stream, and begins none of them", (form) => {
+  const { wire, told } = stream();
+  const errors: unknown[] = [];
+  wire.on("error", (error) => errors.push(error));
+  const request = { transaction: "", protocol: "", timeoutMs: 0, ageMs: 0, key: "", branches: [] };
+  for (const length of [1_000, 1_001]) {
+    const submits = Array.from({ length }, (_, at) => ({ tag: at + 1, submit: request, request }));
+    const packedSubmits = packSubmits(form === "packed" ? submits : []);
+    wire.emit("data", { submits: form === "packed" ? [] : submits, packedSubmits });
+  }
+  expect([told.length, errors.length]).toEqual([1_000, 1]);
 });

@@ -1,6 +1,7 @@
 /** Sends transactions over SubmitStream with generated stubs, as a client in any language would. */
 
 import type { SubmitStreamRead } from "../../../runtime/link/index.ts";
+import { limits } from "../../../runtime/values/index.ts";
 import { branchMessages, coordinatorStub } from "./messages.ts";
 import { tellOutcome, type Tell, type Way } from "./way.ts";
 
@@ -9,10 +10,9 @@ export function stubsWay(address: string): Way {
   const call = client.SubmitStream();
   const open = new Map<number, Tell>();
   let lastTag = 0;
-  let waiting: { tag: number; submit: { branches: ReturnType<typeof branchMessages> } }[] = [];
+  const waiting: { tag: number; submit: { branches: ReturnType<typeof branchMessages> } }[] = [];
   const flush = (): void => {
-    call.write({ submits: waiting });
-    waiting = [];
+    while (waiting.length > 0) call.write({ submits: waiting.splice(0, limits.submitsPerMessage) });
   };
   call.on("data", ({ answers }: SubmitStreamRead) => {
     for (const { tag, outcome, refusal } of answers) {
