@@ -4,7 +4,8 @@ import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { parseTransactionId, transactionId, type TransactionIdParts } from "../../protocols/index.ts";
 
-const ID = /^([A-Za-z][A-Za-z0-9_-]{0,62})\.([0-9a-z]{4,8})\.([0-9a-z]{8,11})(?:-([0-9a-z]{8}))?$/;
+const ID =
+  /^([A-Za-z][A-Za-z0-9_-]{0,62})\.([0-9a-z]{4}|[1-9a-z][0-9a-z]{4,7})\.([0-9a-z]{8}|[1-9a-z][0-9a-z]{8,10})(?:-([0-9a-z]{8}))?$/;
 
 function byPattern(id: string): TransactionIdParts | null {
   const [, coordinator, incarnation, sequence, group = ""] = ID.exec(id) ?? [];
@@ -63,3 +64,7 @@ test.each(["", ".", "..", "c", "c.0001", "c..00000001", "c.0001.", "c.0001.00000
   '"%s" is no id',
   (text) => expect(parseTransactionId(text)).toBeNull(),
 );
+
+test.each(["c.0001.000000001", "c.00001.00000001"])("%s is no id: a transaction has one spelling", (text) => {
+  expect(parseTransactionId(text)).toBeNull();
+});
