@@ -193,5 +193,7 @@ export class OnePort {
 function isTrusted(socket: TLSSocket): boolean {
   const certificate = socket.getPeerCertificate();
   Object.assign(socket, { getPeerCertificate: () => certificate });
-  return socket.authorized || Object.keys(certificate).length === 0;
+  if (Object.keys(certificate).length === 0) return true;
+  // A resumed session is `authorized` as its first connection was, though the certificate may have expired since.
+  return socket.authorized && Date.now() <= Date.parse(certificate.valid_to);
 }

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
-import { afterEach, expect, onTestFinished, test } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { makeCertificates } from "../../../cli/certificates/make.ts";
 import { OnePort, type HttpHost, type LoadHttp, type OnePortOptions } from "../../../runtime/link/one-port.ts";
 import { LINK_PREFACE } from "../../../runtime/link/socket.ts";
@@ -141,6 +141,20 @@ test("a connection that does not finish its TLS handshake is closed, whatever it
     client.write(said);
     expect(await once(client, "close")).toEqual([false]);
   }
+});
+
+test("a certificate that has expired is refused also where TLS does not look at it, as in a resumed session", async () => {
+  const identity = await makeIdentity();
+  const { port } = await start(hello, { identity });
+  // OpenSSL has its own clock, by which the certificate is still valid.
+  vi.setSystemTime(identity.validToMs + 1_000);
+  onTestFinished(() => void vi.useRealTimers());
+  const client = connectTls({ port, host: "127.0.0.1", ...identity.clientOptions });
+  let answer = "";
+  client.on("data", (part) => (answer += String(part))).on("error", () => undefined);
+  client.write("GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+  await new Promise((resolve) => client.once("close", resolve));
+  expect(answer).toBe("");
 });
 
 test("a stop answers a client that had begun its TLS handshake", async () => {
