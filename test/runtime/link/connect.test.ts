@@ -1,4 +1,4 @@
-/** A link with TLS is made only to a server whose certificate names the host, also through a proxy. */
+/** A link with TLS is made only to a server whose certificate names the host and the node, also through a proxy. */
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -7,7 +7,7 @@ import { connect, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { makeCertificates } from "../../../cli/certificates/make.ts";
 import {
   connectLink,
@@ -18,6 +18,7 @@ import {
   type RunningServer,
   type Security,
 } from "../../../runtime/link/index.ts";
+import { TestNode } from "./node.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-connect-"));
 const accepted = Promise.withResolvers<LinkSocket>();
@@ -67,3 +68,20 @@ test.each(["c2.example:7410", "192.0.2.1:7410"])(
     await expect(dial(address)).rejects.toMatchObject({ code: "ERR_TLS_CERT_ALTNAME_INVALID" });
   },
 );
+
+test("a dialer refuses a server that has the certificate of another node", async () => {
+  const admitted = Promise.withResolvers<string>();
+  const impostor = new TestNode("c2", "coordinator", { security: securityFor("c1") });
+  const dialer = new TestNode("p1", "participant", {
+    security: securityFor("p1"),
+    admit: ({ node }) => {
+      admitted.resolve(`${node} was admitted`);
+      return { ok: true };
+    },
+  });
+  onTestFinished(async () => void (await Promise.all([dialer.close(), impostor.close()])));
+  dialer.links.dial(await impostor.listen());
+  expect(await Promise.race([dialer.next("refused"), admitted.promise])).toMatchObject({
+    refused: { node: "c2", byPeer: false, reason: "CERTIFICATE_MISMATCH" },
+  });
+});

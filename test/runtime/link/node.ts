@@ -6,6 +6,7 @@ import type { Envelope, JournalPosition } from "../../../runtime/engine/index.ts
 import {
   defaultKeepalive,
   Links,
+  ownMachine,
   serve,
   type PeerAdmission,
   type PeerIdentity,
@@ -15,6 +16,7 @@ import {
   type Peer,
   type RefusedPeer,
   type RunningServer,
+  type Security,
   type ControlMessage,
 } from "../../../runtime/link/index.ts";
 
@@ -30,6 +32,7 @@ export type Happening =
 export interface NodeOptions extends Partial<PeerIdentity> {
   readonly accepts?: readonly PeerRole[];
   readonly admit?: (peer: PeerIdentity) => PeerAdmission;
+  readonly security?: Security;
   readonly tuning?: Partial<LinkTuning>;
   readonly lastSequence?: () => number;
   readonly heard?: () => readonly JournalPosition[];
@@ -38,6 +41,7 @@ export interface NodeOptions extends Partial<PeerIdentity> {
 
 export class TestNode {
   private readonly name: string;
+  private readonly security: Security;
   readonly links: Links;
   readonly happened: Happening[] = [];
   readonly logged: string[] = [];
@@ -53,6 +57,7 @@ export class TestNode {
       accepts,
       admit,
       tuning,
+      security = ownMachine,
       lastSequence = () => 0,
       heard = () => [],
       latestBegin = () => 0,
@@ -76,6 +81,7 @@ export class TestNode {
     };
     const base: LinkOptions = {
       identity,
+      security,
       accepts: accepts ?? [role === "coordinator" ? "participant" : "coordinator"],
       sequence: lastSequence,
       heard,
@@ -92,6 +98,7 @@ export class TestNode {
       },
     };
     this.name = base.identity.node;
+    this.security = security;
     this.links = new Links(tuning === undefined ? base : { ...base, tuning });
   }
 
@@ -101,6 +108,7 @@ export class TestNode {
       keepalive,
       address: `127.0.0.1:${port}`,
       services: [],
+      security: this.security,
       linked: [{ names: [this.name, `service-of-${this.name}`], links: this.links }],
     });
     return this.server.address;
