@@ -74,6 +74,12 @@ test.each([
   expect(told).toEqual([[], ["LINK_BROKEN"]]);
 });
 
+test("a length above the limit is refused also if it arrives byte by byte", () => {
+  const { events, arrive } = open({ isAdmitted: false });
+  for (const byte of Buffer.from("00010001", "hex")) arrive(Buffer.of(byte));
+  expect(events).toEqual(["LINK_BROKEN"]);
+});
+
 test.each([
   ["no bytes", "00000000"],
   ["an unknown form", "000000020700"],
