@@ -76,6 +76,15 @@ test("another request with the same key does not get the first one's answer", as
   expect(answer).toMatchObject({ outcome: "aborted", reason: "KEY_REUSED" });
 });
 
+test("the same work for other participants is another request", async () => {
+  world = new World({ participants: 3, coordinators: 2 });
+  world.startAll();
+  await world.run(50);
+  committed(await answered(send(C, null, { P1: ["add x -1"], P2: ["add x 1"] })));
+  const { answer } = await answered(send("C2", null, { P1: ["add x -1"], P3: ["add x 1"] }));
+  expect(answer).toMatchObject({ outcome: "aborted", reason: "KEY_REUSED" });
+});
+
 test("sent again with its own id, also after a restart, it has the first one's results", async () => {
   const block = world.coordinator.coordinator.openBlock(1);
   const id = `${C}.0001.${block.first.toString(36).padStart(8, "0")}`;
