@@ -228,6 +228,17 @@ test("work is bounded by its bytes too, and one request of any size is always ta
   admission.checkSize(half);
 });
 
+test("a caller's share of the bytes counts its work under way, and none that has ended", () => {
+  const admission = new Admission({ nowMs: () => 0, limit: LIMIT });
+  const half = 40 * 1024 * 1024;
+  admission.begin("1", ["p"], half, 1_000, "shop");
+  admission.begin("2", ["p"], half, 1_000, "import");
+  expect(() => admission.checkSize(1, "shop")).toThrow(/bytes/);
+  admission.end("1");
+  expect(() => admission.checkSize(half, "shop")).not.toThrow();
+  expect(() => admission.checkSize(half, "import")).toThrow(/bytes/);
+});
+
 test("interactive transactions: a part of all may be open, and none begins while most participants take no more", () => {
   const clock = { ms: 0 };
   const admission = new Admission({ nowMs: () => clock.ms, limit: 10 });
