@@ -29,6 +29,8 @@ interface Connection {
 }
 
 export class HttpConnections {
+  /** When the last request of any connection was answered, in milliseconds. */
+  answeredMs = Number.NEGATIVE_INFINITY;
   private readonly load: () => Promise<RequestListener>;
   private readonly open = new Map<Socket, Connection>();
   private server: Promise<HttpServer> | null = null;
@@ -68,7 +70,7 @@ export class HttpConnections {
     responses.add(response);
     response.shouldKeepAlive &&= !this.isLeaving;
     response.once("close", () => responses.delete(response));
-    response.once("finish", () => (connection.usedMs = performance.now()));
+    response.once("finish", () => (this.answeredMs = connection.usedMs = performance.now()));
     return true;
   }
 

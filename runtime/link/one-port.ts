@@ -42,6 +42,8 @@ const HTTP2 = "PRI ";
 const SILENT_MS = 10_000;
 /** How often it is looked whether a handshake has ended, in milliseconds. */
 const LOOK_MS = 5;
+/** A client whose last answer has closed its connection opens the next one within this time, in milliseconds. */
+const RECONNECT_MS = 100;
 
 export class OnePort {
   private readonly options: OnePortOptions;
@@ -143,15 +145,24 @@ export class OnePort {
     this.http.leave();
   }
 
-  /** Closing would cut the connections that wait to be accepted. Each turn of the event loop accepts one, if there is any. */
+  /**
+   * Closing would reset the connections that wait to be accepted. Each turn of the event loop accepts one, if there is
+   * any. Clients that were just answered are about to connect again, so they are waited for.
+   */
   private async acceptWaiting(): Promise<void> {
     const endMs = performance.now() + NEXT_REQUEST_MS;
     let turns = 0;
     const accepted = (): void => void (turns = 0);
     this.server.on("connection", accepted);
     // The first turn may be the one that runs, which has accepted already.
-    for (; (turns < 2 || this.handshakes > 0) && performance.now() < endMs; turns += 1)
-      await (turns < 2 ? setImmediate() : pause(LOOK_MS));
+    while (turns < 2 && performance.now() < endMs)
+      if (this.handshakes > 0 || performance.now() < this.http.answeredMs + RECONNECT_MS) {
+        turns = 0;
+        await pause(LOOK_MS);
+      } else {
+        turns += 1;
+        await setImmediate();
+      }
     this.server.off("connection", accepted);
   }
 

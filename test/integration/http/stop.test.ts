@@ -124,21 +124,26 @@ test("a coordinator that stops answers who waits for an earlier transaction with
 
 /** Sends one transaction after the other over 32 connections that it keeps open, until it is told to go elsewhere. */
 const callers = `
+  import { once } from "node:events";
+  import { Agent, request } from "node:http";
+  import { json } from "node:stream/consumers";
   const [url, body] = process.argv.slice(1);
+  const agent = new Agent({ keepAlive: true });
   const headers = { "Content-Type": "application/json" };
   const seen = {};
   let isTold = false;
   const count = (what) => (seen[what] = (seen[what] ?? 0) + 1);
   const call = async () => {
     for (;;) {
+      const sent = request(url, { method: "POST", headers, agent }).end(body);
       try {
-        const response = await fetch(url, { method: "POST", headers, body });
-        const { outcome, reason } = await response.json();
+        const [response] = await once(sent, "response");
+        const { outcome, reason } = await json(response);
         count(outcome ?? reason);
         if (reason === "SHUTTING_DOWN") return;
         if (seen.committed > 100 && !isTold) isTold = console.log("under load") === undefined;
-      } catch ({ cause }) {
-        count(cause.code);
+      } catch ({ code }) {
+        count(sent.reusedSocket || sent.res !== null ? code : "no new connection");
         return;
       }
     }
@@ -161,8 +166,8 @@ test("callers that keep their connections open get an answer to each request tha
   await cluster.coordinator.close();
   await ended;
   const seen = JSON.parse(said.slice(said.indexOf("{"))) as Record<string, number>;
-  // Nothing was sent where nothing listened any more.
-  const told = ["committed", "unknown", "SHUTTING_DOWN", "ECONNREFUSED"];
+  // The system refuses a connection that comes too late, and resets one that comes while the port is being closed.
+  const told = ["committed", "unknown", "SHUTTING_DOWN", "no new connection"];
   expect(Object.keys(seen).filter((answer) => !told.includes(answer))).toEqual([]);
   expect(seen["SHUTTING_DOWN"]).toBeGreaterThan(0);
 });

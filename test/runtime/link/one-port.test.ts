@@ -6,6 +6,7 @@ import { connect } from "node:net";
 import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { makeCertificates } from "../../../cli/certificates/make.ts";
@@ -155,6 +156,17 @@ test("a certificate that has expired is refused also where TLS does not look at 
   client.write("GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
   await new Promise((resolve) => client.once("close", resolve));
   expect(answer).toBe("");
+});
+
+test("a stop answers the connections that wait to be accepted", async () => {
+  const { port } = await start(hello);
+  const sockets = Array.from({ length: 20 }, () => connect({ port, host: "127.0.0.1" }));
+  for (const socket of sockets) socket.write("GET / HTTP/1.1\r\nHost: x\r\n\r\n");
+  // The system has made the connections by then, and the event loop has had no turn to accept one.
+  await new Promise((resolve) => process.nextTick(resolve));
+  const closed = open.pop()?.close(10_000);
+  for (const answer of await Promise.all(sockets.map((socket) => text(socket)))) expect(answer).toMatch(/hello$/);
+  await closed;
 });
 
 test("a stop answers a client that had begun its TLS handshake", async () => {
