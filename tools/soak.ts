@@ -14,7 +14,12 @@ if (!(minutes > 0)) {
   process.exit(64);
 }
 
-const suites = ["test/conformance", "test/participant/differential.test.ts", "test/system/kill-at-random.test.ts"];
+const suites = [
+  "test/conformance",
+  "test/participant/differential.test.ts",
+  "test/system/kill-at-random.test.ts",
+  "test/system/kill-at-write",
+];
 const KILLS = 20;
 const SCHEDULES = 2_000;
 

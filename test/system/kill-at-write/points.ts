@@ -1,7 +1,8 @@
 /**
  * Each process killed right before and right after each of its forced writes in turn, alone or with all others
  * at that moment, in a short scenario that has every kind of transaction: a fault point in the journal. All of
- * them with CI=true, else a seeded sample. The traces of every run are judged, too.
+ * them with CI=true WRITES=all, which takes half an hour. CI alone takes every write of a process that dies alone under
+ * the two default protocols, and every fourth of the others. Otherwise a seeded sample. The traces are judged, too.
  */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -18,6 +19,8 @@ const RUN_MS = 40_000;
 const SAMPLE = 2;
 /** Writes of every process that are met with CI=true, on each side. */
 const LEAST_WRITES = 3;
+const STRIDE = 4;
+const takesAll = process.env["WRITES"] === "all";
 
 interface Point {
   readonly protocol: ProtocolName;
@@ -100,7 +103,7 @@ function again(point: Point, write: number): Promise<number> {
   const { protocol, process: name, company, when } = point;
   const file = `npx vitest run test/system/kill-at-write/${protocol}.test.ts`;
   const command = inCi
-    ? `CI=true ${file} -t "${protocol}: ${name} killed ${company} ${when} each"`
+    ? `CI=true WRITES=all ${file} -t "${protocol}: ${name} killed ${company} ${when} its"`
     : `SEED=${seed} ${file}`;
   return replayable(cluster, `${command} # its write ${write}`, () => dies(point, write));
 }
@@ -115,21 +118,25 @@ export function killAtWrites(protocol: ProtocolName): void {
   afterAll(() => cluster.close());
   if (inCi) {
     test.each(points)(
-      "$protocol: $process killed $company $when each of its forced writes in turn",
+      "$protocol: $process killed $company $when its forced writes in turn",
       { timeout: RUN_MS * 10 },
       async (point) => {
-        let [write, met, kills, missed] = [1, 0, 0, 0];
+        const stride = takesAll || (point.company === "alone" && together.includes(protocol)) ? 1 : STRIDE;
+        let [met, kills, missed] = [0, 0, 0];
         // One write more or less from run to run: what was written together may come apart.
-        while (missed < 2) {
+        for (
+          let write = 1 + ((seed + points.indexOf(point)) % Math.min(stride, LEAST_WRITES));
+          missed < 2;
+          write += stride
+        ) {
           const killed = await again(point, write);
-          [met, missed] = killed > 0 ? [met + 1, 0] : [met, missed + 1];
+          [met, missed] = killed > 0 ? [met + 1, 0] : [met, missed + stride];
           kills += killed;
-          write += 1;
         }
         process.stdout.write(
-          `${kills} kills: ${point.protocol}, ${point.process} ${point.company}, ${point.when} each of ${met} writes\n`,
+          `${kills} kills: ${point.protocol}, ${point.process} ${point.company}, ${point.when} ${met} writes\n`,
         );
-        expect(met).toBeGreaterThanOrEqual(LEAST_WRITES);
+        expect(met).toBeGreaterThanOrEqual(Math.ceil(LEAST_WRITES / stride));
         expectTraces();
       },
     );
