@@ -12,6 +12,7 @@ export class BreakableCluster {
   private readonly cut = new Set<string>();
   private readonly names: readonly string[];
   private delay = 0;
+  private late: { readonly to: string; readonly delayMs: number } | null = null;
 
   constructor(layout: DevLayout, supervisor: Supervisor, proxies: LinkProxies) {
     this.layout = layout;
@@ -89,13 +90,21 @@ export class BreakableCluster {
 
   set delayMs(ms: number) {
     this.delay = ms;
+    this.late = null;
+    this.applyLinks();
+  }
+
+  /** Gives the messages to one server a delay of their own, until `delayMs` is set again. */
+  delayTo(to: string, delayMs: number): void {
+    this.late = { to, delayMs };
     this.applyLinks();
   }
 
   private applyLinks(): void {
-    for (const from of this.names)
-      for (const to of this.names)
-        if (from !== to)
-          this.proxies.set(from, to, { isCut: this.cut.has(from) || this.cut.has(to), delayMs: this.delay });
+    for (const to of this.names) {
+      const delayMs = this.late?.to === to ? this.late.delayMs : this.delay;
+      for (const from of this.names)
+        if (from !== to) this.proxies.set(from, to, { isCut: this.cut.has(from) || this.cut.has(to), delayMs });
+    }
   }
 }

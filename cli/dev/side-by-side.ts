@@ -25,6 +25,8 @@ const SLOW_MS = 450;
  * slower messages would make them try again and again.
  */
 const SLOW_RECOVERY_MS = 80;
+/** How long a vote takes to a coordinator that is to be killed before it decides, in milliseconds. Pings allow 3 s. */
+const HELD_VOTE_MS = 2_500;
 /** A message that has not arrived after this time is lost, in milliseconds. */
 const LOST_MS = 2_000;
 const LOOK_MS = 25;
@@ -158,6 +160,7 @@ export class SideBySide {
       throw new NemconError("NOT_ACTIVE", `The transaction could not do its work. ${thrown.message}. Run it again.`);
     }
     this.cluster.delayMs = slow ? SLOW_MS : 0;
+    if (stopCoordinator) this.cluster.delayTo(coordinator.name, HELD_VOTE_MS);
     const beganMs = Date.now();
     const ended = this.followed.map(async (each) => {
       each.beganMs = beganMs;
@@ -245,6 +248,8 @@ export class SideBySide {
       if (mayStop && this.followed.every(({ states }) => [...states.values()].every((state) => state === "prepared"))) {
         mayStop = false;
         await this.cluster.act(this.coordinator, "stop");
+        // Also ends the delay of the votes.
+        if (!signal.aborted) this.cluster.delayMs = Math.min(this.cluster.delayMs, SLOW_RECOVERY_MS);
       }
       if (isOver || [...this.earlier, ...this.followed].some(({ endedMs }) => endedMs === null)) continue;
       isOver = true;

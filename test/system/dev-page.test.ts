@@ -200,6 +200,8 @@ test("a transaction that can't do its work is refused with the reason, and an op
   await press("Start");
   await server("bank-b").getByText("running").waitFor();
 
+  // At full speed, too, the coordinator is killed before it decides.
+  await page.getByLabel("slow motion").uncheck();
   await press("Run it, and kill the coordinator after the votes");
   await card("2pc").getByText("Nobody else may decide").waitFor();
   const id = (await card("2pc").locator("code").textContent()) ?? "";
