@@ -4,7 +4,8 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 const system = "test/system/**/*.test.ts";
 const integration = "test/integration/**/*.test.ts";
-const kills = "test/system/kill-at-write/";
+/** Files that take minutes in CI. */
+const long = /kill-at-|conformance\/|differential|simulate\/(run|databases)|lab\/bugs/;
 /** Tests that measure rates. */
 const rates = ["test/system/overload.test.ts", "test/system/shares.test.ts"];
 
@@ -20,7 +21,7 @@ const isWhole = process.env["CI"] === "true" || process.argv.some((argument) => 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
-    const isLong = ({ moduleId }: TestSpecification): boolean => moduleId.includes(kills);
+    const isLong = ({ moduleId }: TestSpecification): boolean => long.test(moduleId);
     return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))];
   }
 }

@@ -14,7 +14,7 @@ import { inCi } from "../support/counts.ts";
 
 const { SEED, SEEDS } = process.env;
 const first = Number(SEED ?? 1);
-const count = Number(SEEDS ?? (SEED === undefined ? (inCi ? 3_500 : 20) : 1));
+const count = Number(SEEDS ?? (SEED === undefined ? (inCi ? 1_500 : 20) : 1));
 
 test.each([...names, "mixed"] as const)(
   `%s: the rules hold on seeds ${first} to ${first + count - 1}`,

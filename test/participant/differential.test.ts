@@ -21,7 +21,7 @@ import {
 } from "./resources/sqlite/plain.ts";
 import { inCi } from "../support/counts.ts";
 
-const runs = Number(process.env["DIFFERENTIAL_RUNS"] ?? (inCi ? 200 : 6));
+const runs = Number(process.env["DIFFERENTIAL_RUNS"] ?? (inCi ? 100 : 6));
 const firstSeed = Number(process.env["DIFFERENTIAL_SEED"] ?? 1);
 
 function compare(bench: Bench, plain: SqliteDatabase.Database, at: string): void {

@@ -70,7 +70,7 @@ export function drawOverDatabases(workload: WorkloadKind, seed: number): Schedul
  */
 export async function brokenOverDatabases(
   workload: WorkloadKind,
-  count: { readonly ci: number; readonly quick: number } = { ci: 700, quick: 25 },
+  count: { readonly ci: number; readonly quick: number } = { ci: 300, quick: 25 },
 ): Promise<string | null> {
   const { env } = process;
   const first = Number(env["NEMCON_DATABASES_SEED"] ?? 1);

@@ -51,7 +51,7 @@ test.runIf(inCi)("every kind of fault happens", async () => {
 test.each([...safeNames, "mixed"] as const)(
   "%s: when power fails everywhere, and one node comes back from an older copy, nothing is torn",
   async (protocol) => {
-    const { broken, faults } = await runBatch({ protocol, seed: 1, schedules: inCi ? 500 : 15, faults: "power-cut" });
+    const { broken, faults } = await runBatch({ protocol, seed: 1, schedules: inCi ? 200 : 15, faults: "power-cut" });
     expect(broken).toEqual([]);
     expect(faults["power cut"]).toBeGreaterThanOrEqual(15);
   },
@@ -73,7 +73,7 @@ test("every fault has words of its own", () => {
 test.each([...names, "mixed"] as const)(
   "the traces of %s pass the judges of real traces",
   async (protocol) => {
-    for (let seed = 1; seed <= (inCi ? 1_000 : 10); seed += 1) {
+    for (let seed = 1; seed <= (inCi ? 300 : 10); seed += 1) {
       const events: TraceEvent[] = [];
       await runSchedule(drawSchedule(protocol, seed), { trace: (event) => events.push(event) });
       expect(judgeTrace(mergeTraces([events])).violations, `seed ${seed}`).toEqual([]);

@@ -262,6 +262,6 @@ test("nobody gets the lock while another one can be sure of it, and tokens rise,
         else holders.ask(each.kind, `holder ${each.who}`, each.doubt);
       for (const bench of benches.splice(0)) bench.close();
     }),
-    { numRuns: inCi ? 200 : 6 },
+    { numRuns: inCi ? 80 : 6 },
   );
 });

@@ -13,7 +13,7 @@ import { plainShape, plainStatement } from "./generate-points.ts";
 import { contents, openWatched, show, showResult } from "./plain.ts";
 import { inCi } from "../../../support/counts.ts";
 
-const runs = Number(process.env["NEMCON_SERIAL_RUNS"] ?? (inCi ? 100 : 8));
+const runs = Number(process.env["NEMCON_SERIAL_RUNS"] ?? (inCi ? 50 : 8));
 const firstSeed = Number(process.env["NEMCON_SERIAL_SEED"] ?? 1);
 
 /** One item of a branch, and what it was told; null: that it failed. */

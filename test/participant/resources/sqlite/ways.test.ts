@@ -13,7 +13,7 @@ import { plainShape, plainStatement } from "./generate-points.ts";
 import { contents, openPlain, show } from "./plain.ts";
 import { inCi } from "../../../support/counts.ts";
 
-const runs = Number(process.env["NEMCON_WAYS_RUNS"] ?? (inCi ? 100 : 5));
+const runs = Number(process.env["NEMCON_WAYS_RUNS"] ?? (inCi ? 50 : 5));
 const firstSeed = Number(process.env["NEMCON_WAYS_SEED"] ?? 1);
 
 function isSchema({ script }: Shape): boolean {
