@@ -9,7 +9,7 @@ import { rolldown, type RolldownBuild } from "rolldown";
 
 /**
  * @param folder where the joined files will be
- * @param packages those that are joined, too; all others are imported when the command runs
+ * @param packages the packages to join, too; all other packages are imported when the command runs
  */
 export function joinModules(entry: string, folder: string, packages: readonly string[] = []): Promise<RolldownBuild> {
   return rolldown({
