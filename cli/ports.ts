@@ -1,5 +1,6 @@
 /** Checks whether ports are free, and finds some that are. */
 
+import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { Address } from "../runtime/index.ts";
@@ -22,12 +23,37 @@ const [FIRST_PORT, PORTS] = [20_000, 12_000];
 const STEP = 61;
 let next = process.pid * STEP;
 
-/** Finds free ports on an address, all different, and others at each call. */
+/** How many of the ports that it found last a process keeps reserved. */
+const MOST_RESERVED = 512;
+const reserved: { close(): void }[] = [];
+
+/**
+ * Keeps other processes of nemcon from finding a port while its server is down: the server's peers would link with a
+ * server of another cluster. The reservation is the UDP port of the same number, which ends with this process.
+ *
+ * @returns false: another process has reserved it
+ */
+function reserve(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = createSocket("udp4").unref();
+    socket.once("error", ({ code }: NodeJS.ErrnoException) => {
+      socket.close();
+      // Where UDP is not allowed, nothing is reserved.
+      resolve(code !== "EADDRINUSE");
+    });
+    socket.bind({ address: "127.0.0.1", port, exclusive: true }, () => {
+      if (reserved.push(socket) > MOST_RESERVED) reserved.shift()?.close();
+      resolve(true);
+    });
+  });
+}
+
+/** Finds free ports on an address: all different, and others at each call and in each process. */
 export async function freePorts(count: number, host = "127.0.0.1"): Promise<number[]> {
   const found: number[] = [];
   for (let tried = 0; tried < PORTS && found.length < count; tried++) {
     const port = FIRST_PORT + (next++ % PORTS);
-    if ((await whyTaken({ host, port })) === null) found.push(port);
+    if ((await reserve(port)) && (await whyTaken({ host, port })) === null) found.push(port);
   }
   if (found.length === count) return found;
   throw new NemconError("PORT_TAKEN", `${host} has no ${count} free ports from ${FIRST_PORT} on.`);

@@ -1,3 +1,4 @@
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { expect, test } from "vitest";
@@ -18,4 +19,25 @@ test("a taken port is passed over", async () => {
   expect(await whyTaken({ host, port: port + 1 })).toBe("EADDRINUSE");
   expect(await freePorts(3)).not.toContain(port + 1);
   holder.close();
+});
+
+test("a port that another process has found is passed over, though nothing listens there", async () => {
+  const [last = 0] = await freePorts(1);
+  // With this process id the other process begins its search at the port that this one would find next.
+  const script = `
+    let pid = 0;
+    while (20_000 + ((pid * 61) % 12_000) !== ${last === 31_999 ? 20_000 : last + 1}) pid += 1;
+    Object.defineProperty(process, "pid", { value: pid });
+    const { freePorts } = await import("${new URL("../../cli/ports.ts", import.meta.url).href}");
+    console.log(JSON.stringify(await freePorts(3)));
+    process.stdin.resume();`;
+  const other = spawn(process.execPath, ["--input-type=module", "--eval", script]);
+  try {
+    const [line] = (await once(other.stdout, "data")) as [Buffer];
+    const ports = [...(JSON.parse(line.toString()) as number[]), ...(await freePorts(3))];
+    expect(new Set(ports).size).toBe(6);
+  } finally {
+    other.stdin.end();
+    await once(other, "close");
+  }
 });
