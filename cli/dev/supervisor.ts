@@ -38,6 +38,8 @@ interface Supervised {
   order: Promise<unknown>;
   /** Whether the process has said that it serves. */
   serves: boolean;
+  /** Whether any of its processes has. A first start that fails is reported, and not repeated. */
+  hasServed: boolean;
   deaths: number;
   retry: NodeJS.Timeout | null;
 }
@@ -86,6 +88,7 @@ export class Supervisor {
       goOn: null,
       order: Promise.resolve(),
       serves: false,
+      hasServed: false,
       deaths: 0,
       retry: null,
     };
@@ -209,6 +212,7 @@ export class Supervisor {
         }
         serves = true;
         server.serves = true;
+        server.hasServed = true;
         resolve(child.pid ?? 0);
       });
       child.once("error", reject);
@@ -218,12 +222,13 @@ export class Supervisor {
         server.goOn = null;
         if (!serves)
           reject(
-            new NemconError(
-              "INTERNAL",
-              `${spec.name} ended before it served (${how(code, signal)}): ${lastWords.join(" ")}. Its log: ${spec.logFile}`,
-            ),
+            fatalIn(lastWords, spec.name) ??
+              new NemconError(
+                "INTERNAL",
+                `${spec.name} ended before it served (${how(code, signal)}): ${lastWords.join(" ")}. Its log: ${spec.logFile}`,
+              ),
           );
-        if (this.stopping || server.held) return;
+        if (this.stopping || server.held || !server.hasServed) return;
         this.events.died(spec.name, how(code, signal));
         server.deaths = performance.now() - startedMs > LIVED_MS ? 1 : server.deaths + 1;
         server.retry = setTimeout(
@@ -270,4 +275,13 @@ function ended(child: Child): Promise<void> {
 
 function how(code: number | null, signal: NodeJS.Signals | null): string {
   return signal === null ? `exit ${code}` : signal;
+}
+
+/** The error with which a server has ended by itself, from its output; null: there is none. */
+function fatalIn(lines: readonly string[], name: string): NemconError | null {
+  const line = lines.findLast((each) => /^\{("level":"fatal"|"error":).*\}$/.test(each));
+  if (line === undefined) return null;
+  const said = JSON.parse(line) as { reason?: string; msg?: string; error?: { reason: string; message: string } };
+  const { reason, message } = said.error ?? { reason: said.reason, message: said.msg };
+  return reason === undefined ? null : NemconError.fromWire(reason, `${name}: ${message}`);
 }

@@ -57,6 +57,15 @@ test("orders that come at once are carried out one after the other, and leave on
   expect(events).toEqual([]);
 });
 
+test("a first start that fails is reported, and nobody is told that it is repeated", async () => {
+  const events: string[] = [];
+  const supervisor = new Supervisor({ died: (who) => void events.push(who), back: (who) => void events.push(who) });
+  onTestFinished(() => supervisor.stop());
+  const spec = { name, args: ["coordinator", "--listen", "nowhere"], logFile: join(freshDirectory(), "log") };
+  await expect(supervisor.start(spec)).rejects.toThrow(/nowhere/);
+  expect(events).toEqual([]);
+});
+
 test("a server that is killed by others comes back", async () => {
   const { pid, events, back } = await supervised();
   process.kill(pid, "SIGKILL");
@@ -97,4 +106,23 @@ test("a paused server can be killed, started again and stopped", async () => {
   await supervisor.stop();
   // Otherwise it is killed after ten seconds.
   expect(performance.now() - beganMs).toBeLessThan(9_000);
+});
+
+test("a server that can't start is reported with its own reason", async () => {
+  const directory = freshDirectory();
+  const supervisor = new Supervisor({ died: () => undefined, back: () => undefined });
+  onTestFinished(() => supervisor.stop());
+  const args = [
+    "participant",
+    "--node",
+    "p",
+    "--coordinators",
+    "127.0.0.1:9",
+    "--database",
+    join(directory, "none.db"),
+  ];
+  await expect(supervisor.start({ name: "p", args, logFile: join(directory, "log") })).rejects.toMatchObject({
+    reason: "DATABASE_UNUSABLE",
+    message: expect.stringMatching(/^p: There is no database/),
+  });
 });
