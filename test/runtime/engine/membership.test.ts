@@ -72,6 +72,17 @@ describe("a node", () => {
     expect(why).toMatch(/If this is a new node, give it a name that was never used/);
   });
 
+  test.each([
+    [6, "JOURNAL_RESTORED"],
+    [7, "taken up"],
+  ])("that is refused at row %i is advised to accept its journal only if that helps", (sequence, afterwards) => {
+    const copy = { ...known, incarnation: 2, boot: 900, sequence: 7 };
+    const refused = admit(copy, { sequence });
+    const accepted = admit(copy, { sequence, starts: [{ incarnation: 1_002, boot: 7, sequence }] });
+    expect([refused.verdict, accepted.verdict]).toEqual(["JOURNAL_RESTORED", afterwards]);
+    expect(refused.why.includes("--accept")).toBe(afterwards === "taken up");
+  });
+
   test("that is new, or begins again, is written down before it links", () => {
     const seen = { role: "participant", log: "log", incarnation: 2, boot: 101, sequence: 7 };
     expect(admit(null, {})).toMatchObject({ verdict: "taken up", noted: [{ seen, force: true }] });
