@@ -20,6 +20,8 @@ const MARGIN_MS = 50;
 const MOMENT_BOUND_MS = 5_000;
 /** By how much slow links and slow disks are slower, in milliseconds. */
 const SLOW_MS = 100;
+/** The messages that ask for a vote. */
+const PREPARES: ReadonlySet<unknown> = new Set(["prepare", "paxos-prepare"]);
 
 export interface Struck {
   /** When, in calendar milliseconds. */
@@ -161,17 +163,18 @@ async function untilUnderway({ cluster, struck, slow, voters, protocols }: Aim, 
  * slow, so that acknowledgements come late and much is repeated.
  */
 export class FirstSends {
-  /** Transactions of which the sender has heard something since it is watched: what it then sends is an answer to that. */
-  private readonly heard = new Set<string>();
+  /** Transactions whose PREPARE is in the watched part of the trace. For any other, the first send may lie before that part. */
+  private readonly watched = new Set<string>();
   private readonly sent = new Set<string>();
 
   note(event: TraceEvent): void {
-    if (event.kind === "receive" && event.message.kind !== "ack") this.heard.add(`${event.node} ${event.transaction}`);
+    if ((event.kind === "send" || event.kind === "receive") && PREPARES.has(event.message.kind))
+      this.watched.add(`${event.node} ${event.transaction}`);
   }
 
   isFirst({ node, transaction, to }: TraceEvent & { readonly kind: "send" }): boolean {
     const way = `${node} ${transaction} ${to}`;
-    if (this.sent.has(way) || !this.heard.has(`${node} ${transaction}`)) return false;
+    if (this.sent.has(way) || !this.watched.has(`${node} ${transaction}`)) return false;
     this.sent.add(way);
     return true;
   }

@@ -77,7 +77,8 @@ test.each<[moment: Moment, protocol: ProtocolName, from: string, to: string, mes
     // Its time is in the future, so that the message is still under way on a busy machine.
     const header = { lamport: 1, node: from, host: from, incarnation: 1, atMs: Date.now() + 60_000 };
     const sent = { ...header, kind: "send", transaction: "c.0001.00000001", protocol, to, message };
-    const heard = { ...sent, kind: "receive", from: to, sent: 1, message: { kind: "prepare" } };
+    const prepare = { kind: protocol === "paxos-commit" ? "paxos-prepare" : "prepare" };
+    const heard = { ...sent, kind: "receive", from: to, sent: 1, message: prepare };
     appendFileSync(traceOf(from), `${JSON.stringify(heard)}\n${JSON.stringify(sent)}\n`);
     await struck;
     expect(performance.now() - beganMs).toBeLessThan(AT_ONCE_MS);
@@ -92,9 +93,12 @@ test("a repeated message is none that is under way: its receiver may have had it
   const hear = (transaction: string, kind: string): void =>
     sends.note({ ...step, kind: "receive", transaction, from: "P", sent: 1, message: { kind } });
   expect(sends.isFirst(decision("before it was watched"))).toBe(false);
-  hear("before it was watched", "ack");
-  expect(sends.isFirst(decision("before it was watched"))).toBe(false);
-  hear("new", "vote");
+  // Three-phase commit decides when a majority has acknowledged, so the last acknowledgement follows the first decision.
+  for (const late of ["attempt-ack", "ack"]) {
+    hear("before it was watched", late);
+    expect(sends.isFirst(decision("before it was watched"))).toBe(false);
+  }
+  sends.note({ ...decision("new"), message: { kind: "prepare" } });
   expect(sends.isFirst(decision("new"))).toBe(true);
   expect(sends.isFirst(decision("new"))).toBe(false);
 });
