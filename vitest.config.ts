@@ -6,15 +6,38 @@ const system = "test/system/**/*.test.ts";
 const integration = "test/integration/**/*.test.ts";
 /** Files that take minutes in CI. */
 const long = /kill-at-|conformance\/|differential|simulate\/(run|databases)|lab\/bugs/;
-/** Tests that measure rates. */
-const rates = ["test/system/overload.test.ts", "test/system/shares.test.ts"];
+const systemFiles = (...names: string[]): string[] => names.map((name) => `test/system/${name}.test.ts`);
+/**
+ * System tests that run with nothing beside them. Beside another cluster under load, a transaction can take seven times
+ * as long on two processors. So these are the tests that measure rates or bound latencies, and the benchmark, whose many
+ * processes would slow any other test.
+ */
+const alone = systemFiles(
+  "bench",
+  "compare",
+  "deployment",
+  "one-failure",
+  "overload",
+  "popular-rows",
+  "queries",
+  "shares",
+);
 
 /**
- * System tests that `npm test` runs, so that it ends within minutes. CI runs all, and whoever names a file runs that.
+ * System tests that `npm test` runs, so that it ends within minutes. CI runs all, and a file that is named is run.
  */
-const quick = ["callers", "clients", "locks", "messages", "protocols", "queries", "transactions"].map(
-  (name) => `test/system/${name}.test.ts`,
-);
+const quick = systemFiles("locks", "messages", "protocols", "transactions");
+/** Other tests that `npm test` leaves out, since they start many processes, wait for database servers, or search long. */
+const slow = [
+  "test/cli/{child,compare,compile-cache,lock,messages,serve,simulate,tx}.test.ts",
+  "test/conformance/crash-points.test.ts",
+  "test/lab/bugs.test.ts",
+  "test/lab/simulate/{any-coordinator,databases-messages,databases-money,mistakes,replacement}.test.ts",
+  "test/participant/resources/sqlite/planned.test.ts",
+  "test/tools/spec.test.ts",
+  "test/runtime/{journal/crash,link/processes}.test.ts",
+  "test/integration/databases/{application,convoys,last-resource,recovery}.test.ts",
+];
 const isWhole = process.env["CI"] === "true" || process.argv.some((argument) => argument.includes("test/"));
 
 /** Begins the files that take minutes first, so that no worker is idle while another one runs the last of them. */
@@ -39,7 +62,7 @@ export default defineConfig({
         test: {
           name: "unit",
           include: ["test/**/*.test.ts"],
-          exclude: [integration, system],
+          exclude: [integration, system, ...(isWhole ? [] : slow)],
           // Simulations take the processor and not time: on a busy machine a slow one is no failure.
           testTimeout: 300_000,
           hookTimeout: 300_000,
@@ -49,8 +72,7 @@ export default defineConfig({
         test: {
           name: "integration",
           include: [integration],
-          // Tests of recovery on database servers wait much.
-          exclude: isWhole ? [] : ["test/integration/databases/recovery.test.ts"],
+          exclude: isWhole ? [] : slow,
           testTimeout: 30_000,
           hookTimeout: 30_000,
         },
@@ -59,7 +81,7 @@ export default defineConfig({
         test: {
           name: "system",
           include: isWhole ? [system] : quick,
-          exclude: rates,
+          exclude: alone,
           globalSetup: "./tools/bundle-for-tests.ts",
           testTimeout: 120_000,
           hookTimeout: 120_000,
@@ -70,8 +92,9 @@ export default defineConfig({
       },
       {
         test: {
-          name: "rates",
-          include: isWhole ? rates : [],
+          name: "alone",
+          include: isWhole ? alone : [],
+          globalSetup: "./tools/bundle-for-tests.ts",
           testTimeout: 120_000,
           hookTimeout: 120_000,
           // Each alone on the machine, after all others.

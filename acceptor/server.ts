@@ -28,7 +28,7 @@ export interface RunningAcceptor extends RunningNode {
 const UNUSED = { voteMs: 0, acknowledgementMs: 0, decisionMs: 0, retryCapMs: 0, idleMs: 0 };
 const SWEEP_MS = 60_000;
 /** Rows are deleted when the coordinators report their ids closed. Until then the journal keeps them. */
-const JOURNAL_BYTES = 32 * 1024 * 1024;
+const JOURNAL_BYTES = 8 * 1024 * 1024;
 const DAY_MS = 86_400_000;
 
 /** @throws NemconError if the configuration, the journal or the address is not usable */

@@ -7,10 +7,14 @@
  *
  * Without pretenuring: when many objects from one place in the code survive a collection, V8 makes all later ones in the old
  * generation. There the objects of finished transactions stay, and keep the young objects alive that they refer to.
+ *
+ * Without the memory reducer: it gives the young generation back to the system after some idle seconds, and the next load
+ * pays a page fault for each page.
  */
 export const serverNode = [
   process.execPath,
   "--min-semi-space-size=64",
   "--max-semi-space-size=64",
   "--no-allocation-site-pretenuring",
+  "--no-memory-reducer",
 ] as const;

@@ -59,8 +59,8 @@ export class AnyCoordinator implements TransactionService {
   }
 
   async submit(caller: Caller, request: SubmitRequest): Promise<TransactionOutcome> {
-    const { protocol, branches, timeoutMs, transaction, key } = request;
-    const work = workOf(protocol, branches, { transaction, key, timeoutMs: timeoutMs || null });
+    const { protocol, branches, timeoutMs, transaction, key, answerWhen } = request;
+    const work = workOf(protocol, branches, { transaction, key, answerWhen, timeoutMs: timeoutMs || null });
     const deadline = deadlineOf(caller);
     return this.anywhere(deadline, async (at) => {
       const answer = await at.pipeline.run(work, deadline);

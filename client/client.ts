@@ -5,7 +5,7 @@ import { resultFrom, toSqlOperation, type Parameters, type Result } from "../run
 import type { TlsFiles } from "../runtime/link/index.ts";
 import { hasTelemetry } from "../runtime/spans/index.ts";
 import { timeForServer } from "../service/grpc/index.ts";
-import { unknown, type AbortReason, type TransactionStatus } from "../service/index.ts";
+import { answerWhenOf, unknown, type AbortReason, type AnswerWhen, type TransactionStatus } from "../service/index.ts";
 import { defaultBudget, RetryBudget, type BudgetOptions } from "./budget.ts";
 import { Consumer, type ConsumeOptions, type ConsumerPorts, type Handler } from "./consume.ts";
 import { Coordinators } from "./coordinators.ts";
@@ -68,6 +68,11 @@ export interface SubmitOptions extends CallOptions {
    * returned, and nothing is done. Send a repeated request unchanged. A key is kept for 24 hours.
    */
   readonly key?: string;
+  /**
+   * When a commit is answered. `decided`: as soon as it can't be lost. `applied`: when every participant has committed
+   * its branch, so that any later read sees it. Default: `applied` if a participant has an external database.
+   */
+  readonly answerWhen?: AnswerWhen;
 }
 
 export interface BeginOptions extends CallOptions {
@@ -148,7 +153,7 @@ export class Client {
       checkName(participant, "The participant of a branch");
       return { participant, operations: operations.map(toBranchOperation) };
     });
-    const work = workOf(protocol, branches, { key });
+    const work = workOf(protocol, branches, { key, answerWhen: answerWhenOf(request.answerWhen) });
     this.budget.deposit();
     const firstMs = this.time.nowMs();
     let [failures, conflicts, moves] = [0, 0, 0];

@@ -109,10 +109,10 @@ export class Pipeline {
       if (submission.begun) this.again.shift();
       else this.head += 1;
       this.sent.set(submission.tag, submission);
-      const { protocol, branches, sizeBytes, key, timeoutMs: votesMs } = submission.work;
+      const { protocol, branches, sizeBytes, key, answerWhen, timeoutMs: votesMs } = submission.work;
       const timeoutMs = votesMs ?? timeForServer(submission.deadline.leftMs);
       const { tag, id: transaction, ageMs } = submission;
-      const request = { transaction, protocol, timeoutMs, ageMs, key, branches };
+      const request = { transaction, protocol, timeoutMs, ageMs, key, answerWhen, branches };
       stream.send({ tag, request, traceparent: submission.deadline.traceparent }, sizeBytes);
     }
   }

@@ -1,7 +1,7 @@
 /** The content of a submit, packed once in the form that participants read. */
 
 import { packWork } from "../runtime/values/index.ts";
-import type { BranchRequest } from "../service/index.ts";
+import type { AnswerWhen, BranchRequest } from "../service/index.ts";
 
 export interface Work {
   readonly protocol: string;
@@ -12,6 +12,7 @@ export interface Work {
   readonly transaction: string | null;
   /** The idempotency key; empty: none. */
   readonly key: string;
+  readonly answerWhen: AnswerWhen | undefined;
   /** An upper bound for the size of the request in a message. */
   readonly sizeBytes: number;
 }
@@ -25,7 +26,12 @@ const CHARACTER_BYTES = 3;
 export function workOf(
   protocol: string,
   branches: readonly BranchRequest[],
-  { timeoutMs = null, transaction = null, key = "" }: Partial<Pick<Work, "timeoutMs" | "transaction" | "key">> = {},
+  {
+    timeoutMs = null,
+    transaction = null,
+    key = "",
+    answerWhen,
+  }: Partial<Pick<Work, "timeoutMs" | "transaction" | "key" | "answerWhen">> = {},
 ): Work {
   let sizeBytes = REQUEST_BYTES + (protocol.length + key.length) * CHARACTER_BYTES;
   const packed = branches.map(({ participant, operations }) => {
@@ -33,5 +39,5 @@ export function workOf(
     sizeBytes += BRANCH_BYTES + participant.length * CHARACTER_BYTES + work.length;
     return { participant, operations: work };
   });
-  return { protocol, branches: packed, sizeBytes, timeoutMs, transaction, key };
+  return { protocol, branches: packed, sizeBytes, timeoutMs, transaction, key, answerWhen };
 }

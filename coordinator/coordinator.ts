@@ -38,6 +38,8 @@ import { NemconError } from "../runtime/errors/index.ts";
 import type { Metric } from "../runtime/metrics/index.ts";
 import { DownNodes, DOWN_AFTER_MS, RETURN_MS } from "./down-nodes.ts";
 import { Admission, type Refusals } from "./admission.ts";
+import { AppliedAnswers } from "./applied-answers.ts";
+import { ResourceKinds } from "./resource-kinds.ts";
 import { RequestChecks } from "./checks.ts";
 import { ProtocolSelector } from "./protocol-selector.ts";
 import { FullDisks } from "./full-disks.ts";
@@ -81,6 +83,8 @@ export interface CoordinatorOptions {
   readonly limits: { readonly queue: number; readonly participants: number; readonly peers: number };
   /** How many transactions a caller may begin in a second; null: as many as can be answered. Default: null for all. */
   readonly rateOf?: (caller: string) => number | null;
+  /** How many transactions over the same SQL servers are under way before later ones form a convoy. Default 0: never. */
+  readonly convoyAfter?: number;
   /** The acceptors of new transactions; empty: none. */
   readonly acceptors: readonly AcceptorAddress[];
   readonly clock: Clock;
@@ -111,6 +115,8 @@ export class Coordinator {
   private readonly closed: ClosedIds;
   private readonly options: CoordinatorOptions;
   private readonly up = new Set<NodeId>();
+  readonly resources = new ResourceKinds();
+  readonly applied: AppliedAnswers;
   readonly runner: TransactionRunner;
   readonly keyed: KeyedSubmits;
   readonly clients: ClientPresence;
@@ -141,7 +147,13 @@ export class Coordinator {
       journal,
       network,
       resource: null,
-      observer: { ...observer, changed: (ids) => this.queries.changed(ids) },
+      observer: {
+        ...observer,
+        changed: (ids) => {
+          this.queries.changed(ids);
+          this.applied.changed(ids);
+        },
+      },
       retention,
       lockWaitMs: 0,
       flushMs: 100,
@@ -187,8 +199,16 @@ export class Coordinator {
     const { engine, ids, groups, sessions, protocolSelector } = this;
     const mostBranches = options.limits.participants;
     this.checks = new RequestChecks({ node, incarnation, mostBranches, engine, ids, groups, sessions });
-    this.queries = new Queries({ engine, sessions, checks: this.checks, protocolSelector, isUp });
-    const { queries, checks, admission, downNodes, disks } = this;
+    this.queries = new Queries({
+      engine,
+      sessions,
+      checks: this.checks,
+      protocolSelector,
+      isUp,
+      membersOf: (id) => this.runner.convoys.describe(id),
+    });
+    const { queries, checks, admission, downNodes, disks, resources } = this;
+    this.applied = new AppliedAnswers({ engine, scheduler, resources });
     const parts = {
       engine,
       sessions,
@@ -200,9 +220,11 @@ export class Coordinator {
       admission,
       downNodes,
       disks,
+      applied: this.applied,
+      convoys: { after: options.convoyAfter ?? 0, resources, scheduler },
     };
     this.runner = new TransactionRunner({ node, times, clock, spans: options.spans ?? null, ...parts });
-    this.draining = new Drain(scheduler, () => this.runner.underway > 0);
+    this.draining = new Drain(scheduler, () => this.runner.underway + this.applied.size > 0);
     this.clients = new ClientPresence({ scheduler, onGone: (client) => this.clientGone(client) });
     this.keyed = new KeyedSubmits({ runner: this.runner, clock, scheduler, voteMs: times.voteMs });
   }
@@ -310,6 +332,7 @@ export class Coordinator {
 
   onUp(node: NodeId): void {
     this.up.add(node);
+    this.resources.noteLinked(node);
     this.downNodes.end(node);
     this.closed.tell(node);
     this.engine.suspect(node, false);
@@ -384,8 +407,21 @@ export class Coordinator {
 
   /** What it has decided, and what it refused. */
   metrics(): readonly Metric[] {
+    const { committed, aborted, members } = this.runner.convoys.counts;
     return [
       ...this.runner.counts.metrics(),
+      {
+        name: "nemcon_convoys_total",
+        type: "counter",
+        help: "Convoys: transactions over the same SQL servers that ran as one. The members of an aborted one run again.",
+        samples: Object.entries({ committed, aborted }).map(([outcome, value]) => ({ labels: { outcome }, value })),
+      },
+      {
+        name: "nemcon_convoy_members_total",
+        type: "counter",
+        help: "Transactions that committed in a convoy.",
+        samples: [{ value: members }],
+      },
       {
         name: "nemcon_refused_requests_total",
         type: "counter",
@@ -408,6 +444,8 @@ export class Coordinator {
 
   close(): void {
     this.runner.stop();
+    this.runner.convoys.close();
+    this.applied.releaseAll();
     this.draining.close();
     this.closed.end();
     this.downNodes.close();

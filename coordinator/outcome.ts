@@ -25,9 +25,10 @@ export function outcomeOf(
     case "committed": {
       const { heuristic } = answer;
       const { results, sizeBytes } = returnedBy(answer.results);
-      const detail = answer.results.size < branches ? LOST : excessOf(sizeBytes);
-      if (detail !== null) return { kind: "committed", transaction, results: {}, heuristic, detail };
-      return { kind: "committed", transaction, results, heuristic };
+      const missing = answer.results.size < branches ? LOST : excessOf(sizeBytes);
+      const outcome = { kind: "committed", transaction, results: missing === null ? results : {}, heuristic } as const;
+      if (missing === null && answer.detail === undefined) return outcome;
+      return { ...outcome, detail: [missing, answer.detail].filter(Boolean).join("; ") };
     }
     case "aborted":
       return aborted(transaction, answer.reason, answer.detail, answer.participant);

@@ -4,6 +4,7 @@ import type { NodeId, TransactionId } from "../protocols/index.ts";
 import { missingFor, type Engine } from "../runtime/engine/index.ts";
 import type { Page, TransactionStatus } from "../service/index.ts";
 import type { RequestChecks } from "./checks.ts";
+import { convoyIn, isEndedConvoy } from "./convoys.ts";
 import { pageOf, type Listing } from "./pages.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
 import type { Sessions } from "./sessions.ts";
@@ -15,6 +16,8 @@ export interface QueriesOptions {
   readonly checks: RequestChecks;
   readonly protocolSelector: ProtocolSelector;
   readonly isUp: (node: NodeId) => boolean;
+  /** The members of a convoy, as text; "": the id is of none. */
+  readonly membersOf: (id: TransactionId) => string;
 }
 
 export class Queries {
@@ -53,8 +56,8 @@ export class Queries {
   }
 
   /**
-   * Lists the transactions that clients have begun. What a coordinator did beside them is left out: reads in a branch, and
-   * tries that found their idempotency key used.
+   * Lists the transactions that clients have begun. What a coordinator did beside them is left out: reads in a branch,
+   * tries that found their idempotency key used, and convoys that have ended.
    *
    * @param token `next` of the previous page; "" for the first page. @throws NemconError INVALID_REQUEST
    */
@@ -64,7 +67,8 @@ export class Queries {
       finished: (last) => this.engine.outcomes.newest(last),
       statusOf: (id) => {
         const status = this.statusNow(id);
-        return status?.reason === "KEY_USED" || status?.detail === READ.detail ? null : status;
+        if (status === null || status.reason === "KEY_USED" || status.detail === READ.detail) return null;
+        return isEndedConvoy(status) ? null : status;
       },
     };
     return pageOf(listing, state, count, token);
@@ -128,7 +132,7 @@ export class Queries {
         protocol,
         state: view.state,
         reason: "",
-        detail: this.missing(id),
+        detail: [this.missing(id), this.options.membersOf(id)].filter((text) => text !== "").join("; "),
         participants: view.participants,
         startedAt: dateOf(sinceMs),
         endedAt: null,
@@ -136,6 +140,17 @@ export class Queries {
       };
     }
     const kept = this.engine.outcomes.get(id);
-    return kept === undefined ? null : statusOfClosed(id, kept.protocol, kept.closed, kept.atMs);
+    if (kept === undefined) return null;
+    const { protocol, closed, atMs } = kept;
+    // What has happened to a convoy's branches has happened to each member's.
+    const convoy = convoyIn(closed);
+    const shared = convoy === null ? undefined : this.engine.outcomes.get(convoy)?.closed;
+    const isDamaged = shared?.outcome === "heuristic";
+    return statusOfClosed(
+      id,
+      protocol,
+      isDamaged ? { ...shared, detail: `${closed.detail}: ${shared.detail}` } : closed,
+      atMs,
+    );
   }
 }

@@ -13,9 +13,12 @@ import {
   type ProtocolName,
   type TransactionId,
 } from "../protocols/index.ts";
-import { missingFor, type Clock, type Engine } from "../runtime/engine/index.ts";
+import { missingFor, type Clock, type Engine, type WriteHooks } from "../runtime/engine/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import { withCaller, type TransactionKey } from "../runtime/values/index.ts";
+import type { AnswerWhen } from "../service/index.ts";
+import type { AppliedAnswers } from "./applied-answers.ts";
+import { CONVOY_PROTOCOL, Convoys, type ConvoysOptions, type StartedConvoy } from "./convoys.ts";
 import { DecisionCounts } from "./decision-counts.ts";
 import type { DownNodes } from "./down-nodes.ts";
 import type { Admission } from "./admission.ts";
@@ -41,6 +44,7 @@ export interface SubmitCall {
   readonly patienceMs: number;
   /** For a retry: milliseconds since the first attempt at the same work was submitted; 0: this is the first. */
   readonly ageMs?: number;
+  readonly answerWhen?: AnswerWhen | undefined;
   /** `work` is called only after the request was admitted. @throws what is wrong with the work */
   readonly branches: readonly { readonly participant: NodeId; readonly work: () => Uint8Array }[];
   /** The caller's trace context; absent: none. */
@@ -68,14 +72,20 @@ export interface BeginCall {
 
 /** Shows transactions as spans of OpenTelemetry (runtime/node-spans.ts). */
 export interface TransactionSpans {
-  /** Called before anything of the transaction is sent. */
-  begun(transaction: TransactionId, protocol: ProtocolName, traceparent: string | undefined): void;
+  /** Called before anything of the transaction is sent. @returns whether it has spans, and was not left out by sampling */
+  begun(transaction: TransactionId, protocol: ProtocolName, traceparent: string | undefined): boolean;
   /** The transaction is decided. */
   decided(transaction: TransactionId, answer: Pick<Answer, "outcome"> & { readonly reason?: AbortReason }): void;
 }
 
 type Started = Pick<Descriptor, "transaction" | "protocol" | "branches" | "timeoutMs"> &
-  Partial<Pick<Descriptor, "initiator">> & { readonly began?: number };
+  Partial<Pick<Descriptor, "initiator">> &
+  Pick<SubmitCall, "answerWhen"> & { readonly began?: number };
+
+interface WholeSubmit extends Started {
+  readonly branches: readonly (BranchPlan & { readonly work: Uint8Array })[];
+  readonly began: number;
+}
 
 const COMMITTING = { reason: "CANCELLED", detail: "the transaction is being committed", participant: null } as const;
 
@@ -101,6 +111,8 @@ export interface RunnerOptions {
   readonly admission: Admission;
   readonly downNodes: DownNodes;
   readonly disks: FullDisks;
+  readonly applied: AppliedAnswers;
+  readonly convoys: Pick<ConvoysOptions, "after" | "resources" | "scheduler">;
   /** null: they cost nothing. */
   readonly spans: TransactionSpans | null;
 }
@@ -110,6 +122,7 @@ const RETRY_MS = 1_000;
 
 export class TransactionRunner {
   readonly counts = new DecisionCounts();
+  readonly convoys: Convoys;
   private readonly options: RunnerOptions;
   private readonly engine: Engine;
   private readonly sessions: Sessions;
@@ -129,6 +142,8 @@ export class TransactionRunner {
     this.protocolSelector = options.protocolSelector;
     this.checks = options.checks;
     this.admission = options.admission;
+    const { engine, clock } = options;
+    this.convoys = new Convoys({ ...options.convoys, engine, clock, start: (convoy) => this.startConvoy(convoy) });
   }
 
   /** Refuses new transactions from now on. */
@@ -142,7 +157,7 @@ export class TransactionRunner {
     const { services } = this.engine;
     const participants = request.branches.map(({ participant }) => services.nodeOf(participant));
     this.checks.branches(participants);
-    const { id, timeoutMs, caller = "" } = request;
+    const { id, timeoutMs, caller = "", ageMs = 0, answerWhen } = request;
     const holder = id === null ? null : this.ids.holderOf(id);
     const owner = id === null ? null : (holder ?? this.callerOf(id));
     // The owner would take the outcome for that of its own work.
@@ -151,7 +166,7 @@ export class TransactionRunner {
     if (id !== null && holder === null) {
       // A retry, even if its work differs: votes are never collected twice.
       this.checks.here(id);
-      this.answerRetry(id, protocol, timeoutMs, tell);
+      this.answerRetry(id, protocol, timeoutMs, tell, answerWhen);
       return id;
     }
     if (id !== null) this.protocolSelector.checkId(protocol, id);
@@ -177,11 +192,46 @@ export class TransactionRunner {
     const sizeBytes = sizeOf(branches);
     this.admission.checkSize(sizeBytes, caller);
     const transaction = this.idFor(id, protocol);
-    this.options.spans?.begun(transaction, protocol, request.traceparent);
+    const isTraced = this.options.spans?.begun(transaction, protocol, request.traceparent) === true;
     this.admission.begin(transaction, participants, sizeBytes, timeMs, caller);
-    const began = this.engine.begins.next() - (request.ageMs ?? 0) * 1_000;
-    if (protocols[protocol].oneShot) this.start({ transaction, protocol, branches, timeoutMs: timeMs, began }, tell);
-    else this.enlist(transaction, protocol, branches, { timeoutMs: timeMs, began }, tell);
+    const began = this.engine.begins.next() - ageMs * 1_000;
+    const started = { transaction, protocol, branches, timeoutMs: timeMs, began, answerWhen };
+    if (!protocols[protocol].oneShot) this.enlist(started, tell);
+    // Participants have no spans of a member. A submit that has had a conflict needs its own age.
+    else if (protocol === CONVOY_PROTOCOL && !isTraced && ageMs === 0 && this.convoys.serves(participants))
+      this.offerToConvoy(started, caller, tell);
+    else this.start(started, tell);
+    return transaction;
+  }
+
+  private offerToConvoy(request: Started, caller: string, tell: TellOutcome): void {
+    const { transaction, branches, timeoutMs } = request;
+    this.convoys.submit({
+      transaction,
+      caller,
+      branches,
+      timeoutMs,
+      // It begins now: only a younger transaction may wait for the rows of its convoy, which is being rolled back.
+      runAlone: (leftMs, decided) =>
+        this.start({ ...request, timeoutMs: leftMs, began: this.engine.begins.next() }, tell, decided),
+      committed: (answer, convoy) => {
+        const nowMs = this.options.clock.nowMs();
+        for (const { participant } of branches) this.admission.answered(transaction, participant, nowMs);
+        this.decided(request, answer, tell, convoy);
+      },
+    });
+  }
+
+  private startConvoy({ caller, branches, timeoutMs, hooks, decided }: StartedConvoy): TransactionId {
+    const transaction = this.ids.next();
+    const participants = branches.map(({ participant }) => participant);
+    this.admission.begin(transaction, participants, 0, timeoutMs, caller);
+    const told = (answer: Answer): void => {
+      this.admission.end(transaction);
+      decided(answer, transaction);
+    };
+    const request = { transaction, protocol: CONVOY_PROTOCOL, branches, timeoutMs } as const;
+    this.startInEngine(request, told, hooks(transaction));
     return transaction;
   }
 
@@ -314,6 +364,7 @@ export class TransactionRunner {
     }
     this.checks.confirmed(id);
     this.checks.retry(id);
+    this.convoys.separate(id);
     this.engine.operate(id, this.protocolSelector.forLookup(id), "cancel", "", this.named(id, tell));
   }
 
@@ -349,7 +400,13 @@ export class TransactionRunner {
   }
 
   /** Handles a retry: it waits for the same outcome as the first request, or gets it at once. */
-  private answerRetry(id: TransactionId, asked: ProtocolName | "", timeoutMs: number, tell: TellOutcome): void {
+  private answerRetry(
+    id: TransactionId,
+    asked: ProtocolName | "",
+    timeoutMs: number,
+    tell: TellOutcome,
+    when?: AnswerWhen,
+  ): void {
     const enlistment = this.enlistments.get(id);
     if (enlistment !== undefined) {
       enlistment.join(tell);
@@ -359,19 +416,15 @@ export class TransactionRunner {
     this.checks.retry(id);
     const protocol = this.protocolSelector.forLookup(id, asked);
     const request = { transaction: id, protocol, branches: [], timeoutMs: this.timeOf(timeoutMs) };
-    this.engine.start(this.descriptor(request), false, null, this.named(id, tell));
+    this.engine.start(this.descriptor(request), false, null, (answer) =>
+      this.options.applied.passAgain(id, answer, when, request.timeoutMs, this.named(id, tell)),
+    );
   }
 
   /** Runs a submit under a protocol without one-shot mode: first its work, under branch tokens, then the commit. */
-  private enlist(
-    id: TransactionId,
-    protocol: ProtocolName,
-    branches: readonly { readonly participant: NodeId; readonly work: Uint8Array }[],
-    times: Pick<Session, "timeoutMs" | "began">,
-    tell: TellOutcome,
-  ): void {
-    const session = this.sessions.begin(id, protocol, times);
-    const { timeoutMs: timeMs } = times;
+  private enlist(request: WholeSubmit, tell: TellOutcome): void {
+    const { transaction: id, protocol, branches, timeoutMs: timeMs, began, answerWhen } = request;
+    const session = this.sessions.begin(id, protocol, { timeoutMs: timeMs, began });
     const { clock } = this.options;
     const enlistment = new WorkFirstSubmit(session, branches.length, clock.nowMs() + timeMs, tell);
     this.enlistments.set(id, enlistment);
@@ -383,7 +436,7 @@ export class TransactionRunner {
             if (!enlistment.worked(participant, worked.result)) return;
             const leftMs = Math.max(1, Math.round(enlistment.deadlineMs - clock.nowMs()));
             this.enlistments.delete(id);
-            this.startSession(session, leftMs, enlistment.committed);
+            this.startSession(session, leftMs, enlistment.committed, answerWhen);
             return;
           }
           case "failed": {
@@ -408,11 +461,11 @@ export class TransactionRunner {
   }
 
   /** Commits a session whose work was done under tokens. */
-  private startSession(session: Session, timeoutMs: number, tell: TellOutcome): void {
+  private startSession(session: Session, timeoutMs: number, tell: TellOutcome, answerWhen?: AnswerWhen): void {
     const branches = this.sessions.plans(session);
     this.sessions.end(session, COMMITTING);
     const { id: transaction, protocol, began } = session;
-    this.start({ transaction, protocol, branches, timeoutMs, began }, tell);
+    this.start({ transaction, protocol, branches, timeoutMs, began, answerWhen }, tell);
   }
 
   /** The id of a new transaction: the one that its client chose, or a new one. */
@@ -421,17 +474,28 @@ export class TransactionRunner {
     return chosen ?? this.ids.next(this.protocolSelector.groupNameFor(protocol));
   }
 
+  /** @param onDecided called at the decision, also where `tell` waits for the participants */
+  private start(request: Started, tell: TellOutcome, onDecided?: () => void): void {
+    this.startInEngine(request, (answer) => {
+      this.decided(request, answer, tell, request.transaction);
+      onDecided?.();
+    });
+  }
+
+  /** @param knownAs the id under which the participants know the transaction */
+  private decided(request: Started, answer: Answer, tell: TellOutcome, knownAs: TransactionId): void {
+    const { transaction, protocol, answerWhen, timeoutMs } = request;
+    // A decided transaction no longer counts as under way, even if a participant has not acknowledged it yet.
+    const tookMs = this.admission.end(transaction);
+    if (answer.outcome === "committed") this.counts.committed(protocol, tookMs);
+    else if (answer.outcome === "aborted") this.counts.aborted(protocol, answer.reason);
+    this.options.spans?.decided(transaction, answer);
+    this.options.applied.pass(knownAs, answer, answerWhen, timeoutMs - tookMs, this.named(transaction, tell));
+  }
+
   /** Starts the commit. If a participant is down, the transaction aborts at once and nobody is asked to vote. */
-  private start(request: Started, tell: TellOutcome): void {
-    const { transaction, branches } = request;
-    const told = (answer: Answer): void => {
-      // A decided transaction no longer counts as under way, even if a participant has not acknowledged it yet.
-      const tookMs = this.admission.end(transaction);
-      if (answer.outcome === "committed") this.counts.committed(request.protocol, tookMs);
-      else if (answer.outcome === "aborted") this.counts.aborted(request.protocol, answer.reason);
-      this.options.spans?.decided(transaction, answer);
-      tell(this.engine.services.named(answer), transaction);
-    };
+  private startInEngine(request: Started, told: (answer: Answer) => void, hooks?: WriteHooks): void {
+    const { branches } = request;
     const isDown = ({ participant }: BranchPlan): boolean => this.options.downNodes.isDown(participant);
     const cause =
       this.options.downNodes.areAnyAbsent && branches.some(isDown)
@@ -439,7 +503,7 @@ export class TransactionRunner {
         : null;
     // Only branches with a token have begun.
     const begun = cause === null ? branches : branches.filter(({ token }) => token !== null);
-    this.engine.start(this.descriptor(request, begun), true, cause, told, request.began);
+    this.engine.start(this.descriptor(request, begun), true, cause, told, request.began, hooks);
   }
 
   private checkLast(session: Session, participant: NodeId): void {

@@ -79,6 +79,7 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
       defaultProtocol: defaultProtocol(config),
       retention: { ...outcomes, sweepMs: SWEEP_MS },
       limits,
+      convoyAfter: config.convoyAfter,
       rateOf: (caller) => host.callers.rateOf(caller),
       network: host.network<Omit<CoordinatorNetwork, "send">>({
         sendBranchesRequest: (to, request) => void host.links.sendControl(to, { kind: "branches-request", ...request }),
@@ -152,6 +153,7 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
     onControl: (from, item) => {
       if (item.kind === "branches-report") coordinator.onBranchesReport(from, item);
       else if (item.kind === "disk-space") coordinator.onDiskSpace(from, item.shortage);
+      else if (item.kind === "external-database") coordinator.resources.report(from, item.takesConvoys);
     },
     onLinked: (peer, isUp) => {
       linked.changed(peer.node, isUp);
@@ -177,7 +179,10 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
     active: () => coordinator.sessions.all(),
     serving: () => reconfiguration.follow(),
     drain: () => coordinator.drain(),
-    answerWaiting: () => served.transactions.answerWaiting(),
+    answerWaiting: () => {
+      coordinator.applied.releaseAll();
+      served.transactions.answerWaiting();
+    },
   };
 }
 

@@ -107,7 +107,7 @@ export class LocalTransactions implements TransactionService {
     tell: TellOutcome,
     traceparent: string | undefined,
   ): TransactionId | KeyedSubmission {
-    const { transaction: id, protocol, timeoutMs, ageMs, key } = request;
+    const { transaction: id, protocol, timeoutMs, ageMs, key, answerWhen } = request;
     const branches = request.branches.map((branch) => ({
       participant: branch.participant,
       work: () => this.workOf(branch),
@@ -115,13 +115,17 @@ export class LocalTransactions implements TransactionService {
     const { runner, keyed } = this.coordinator;
     const caller = identity ?? "";
     if (key === "")
-      return runner.submit({ id, protocol, timeoutMs, ageMs, caller, patienceMs, branches, traceparent }, tell);
+      return runner.submit(
+        { id, protocol, timeoutMs, ageMs, answerWhen, caller, patienceMs, branches, traceparent },
+        tell,
+      );
     // Written out, since V8 copies an object slowly if the copy gets another field.
     const call = {
       id,
       protocol,
       timeoutMs,
       ageMs,
+      answerWhen,
       caller,
       patienceMs,
       branches,

@@ -22,9 +22,9 @@ const BODY = "the body";
 export function transactionRoutes(service: TransactionService): Hono {
   const routes = new Hono();
   routes.post("/", async (context) => {
-    const { key: ownKey, protocol, timeoutMs, branches } = readTransaction(await context.req.text(), BODY);
+    const { key: ownKey, protocol, timeoutMs, ...rest } = readTransaction(await context.req.text(), BODY);
     const key = keyOf(context, ownKey);
-    const request = { transaction: null, protocol: protocol ?? "", timeoutMs: timeoutMs ?? 0, ageMs: 0, key, branches };
+    const request = { transaction: null, protocol: protocol ?? "", timeoutMs: timeoutMs ?? 0, ageMs: 0, key, ...rest };
     return told(context, await service.submit(callerOf(context, request.timeoutMs), request));
   });
   routes.get("/", async (context) => {

@@ -53,3 +53,4 @@ export type {
   Workload,
 } from "./workloads/workload.ts";
 export { storageKinds, type StorageKind } from "./simulate/setting.ts";
+export { oneShot } from "./workloads/one-shot.ts";

@@ -21,8 +21,10 @@ import * as postgres from "./resources/postgres/index.ts";
 import { openSqliteResource, QueryProcesses, StatementWatch, type SqliteResource } from "./resources/sqlite/index.ts";
 
 export interface OpenResource {
-  readonly resource: Resource & Pick<SqliteResource, "locks" | "tables">;
+  readonly resource: Resource & Pick<SqliteResource, "locks" | "tables"> & Partial<Pick<WithOwnTables, "isConvoy">>;
   readonly queries: ReadOptions["queries"];
+  /** null: the database is embedded. */
+  readonly external: { readonly takesConvoys: boolean } | null;
 }
 
 type Hooks = ReturnType<typeof hooksOf>;
@@ -108,7 +110,7 @@ function openEmbedded({ journal, log, closing }: NodeHost, config: ParticipantCo
         resource.close();
       },
     });
-    return { resource, queries: closing(new QueryProcesses(file, BUSY_MS)) };
+    return { resource, queries: closing(new QueryProcesses(file, BUSY_MS)), external: null };
   } catch (cause) {
     const what = cause instanceof Error ? cause.message : String(cause);
     throw new NemconError("DATABASE_UNUSABLE", `${file} can't be a participant's database: ${what}.`, { cause });
@@ -134,6 +136,7 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
   return {
     resource,
     queries: { query: ({ operation, limits, timeoutMs }) => database.query(operation, limits, timeoutMs) },
+    external: database,
   };
 }
 

@@ -22,6 +22,7 @@ import {
   type Retirement,
   type Scheduler,
 } from "../runtime/engine/index.ts";
+import { UnsentRefusals } from "./unsent-refusals.ts";
 
 export interface ParticipantOptions extends EngineHostOptions {
   readonly lockWaitMs: number;
@@ -56,6 +57,7 @@ export const UNLINKED_MS = 3_000;
 
 export class Participant extends EngineHost {
   private readonly scheduler: Scheduler;
+  private readonly refusals: UnsentRefusals;
   /** From its begin on no new branch begins. Messages that arrived earlier may still prepare one. */
   private readonly draining: Drain;
   /** For each coordinator without a link, the timer that aborts its unprepared branches. */
@@ -63,7 +65,12 @@ export class Participant extends EngineHost {
 
   constructor(options: ParticipantOptions) {
     const { lockWaitMs, resource, scheduler } = options;
-    super(options, { machines: (protocol) => protocols[protocol].participant, resource, lockWaitMs });
+    const refusals: UnsentRefusals = new UnsentRefusals(options.network, (node) => this.up.has(node));
+    super(
+      { ...options, network: refusals },
+      { machines: (protocol) => protocols[protocol].participant, resource, lockWaitMs },
+    );
+    this.refusals = refusals;
     this.scheduler = scheduler;
     this.draining = new Drain(scheduler, () => this.prepared > 0 || this.engine.queuedCount > 0);
   }
@@ -111,6 +118,7 @@ export class Participant extends EngineHost {
     const peer = this.engine.peer(node);
     if (peer?.role === "coordinator") this.engine.abortUnpreparedBefore(node, peer.incarnation, opening);
     super.onUp(node);
+    this.refusals.onUp(node);
   }
 
   /**

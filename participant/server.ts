@@ -81,7 +81,8 @@ export function prepareParticipant(
           `An operator asked ${name} to delete the consumer ${consumer} of ${topic}`,
         ),
     });
-    const { resource, queries } = openResource(host, config, defined, messaging);
+    const opened = openResource(host, config, defined, messaging);
+    const { resource } = opened;
     messaging.begin(resource, host.journal);
     host.closing(messaging);
     const participant = host.closing(
@@ -107,7 +108,7 @@ export function prepareParticipant(
       // Who connects as a coordinator is none, whatever its certificate says: participants connect to coordinators.
       accepts: ["participant"],
       dials: ["coordinator", "participant", "acceptor"],
-      ...partsOf(host, config, { participant, defined, resource, queries, messaging, http: options.http ?? null }),
+      ...partsOf(host, config, { participant, defined, ...opened, messaging, http: options.http ?? null }),
     };
   });
 }
@@ -121,6 +122,7 @@ function partsOf(
     defined,
     resource,
     queries,
+    external,
     messaging,
     http: clientServices,
   }: OpenResource & {
@@ -162,6 +164,7 @@ function partsOf(
     past: () => host.journal.entries(),
     hasDroppedRows: () => host.journal.size.firstSequence > 1,
     locks: (transaction) => resource.locks(transaction),
+    isConvoy: (transaction) => resource.isConvoy?.(transaction) === true,
     missing: (transaction) => {
       const { state, others = [] } = participant.engine.live(transaction)?.view ?? {};
       if (state !== "in-doubt" || others.length === 0) return "";
@@ -176,11 +179,18 @@ function partsOf(
     groups: null,
     retire: null,
   };
+  const reportDatabase = (to: string): void => {
+    if (external !== null && participant.engine.peer(to)?.role === "coordinator")
+      host.links.sendControl(to, { kind: "external-database", takesConvoys: external.takesConvoys });
+  };
   return {
     open: (replayed) => participant.open(replayed),
     onControl: (from, item) => {
-      if (item.kind === "watermark") participant.onWatermark(from, item.below, item.except);
-      else if (item.kind === "roster" && participant.engine.peer(from)?.role === "coordinator")
+      if (item.kind === "watermark") {
+        participant.onWatermark(from, item.below, item.except);
+        // Again, since the server's settings are known only after a connection to it.
+        reportDatabase(from);
+      } else if (item.kind === "roster" && participant.engine.peer(from)?.role === "coordinator")
         neighbours.take(from, item.members);
       else if (item.kind === "retirement") neighbours.drop(participant.onRetirement(from, item));
       else if (item.kind === "branches-request")
@@ -191,7 +201,8 @@ function partsOf(
     },
     onLinked: (peer, isUp) => {
       neighbours.linked(peer.node, isUp);
-      if (!isUp) messaging.deliveries.disconnected(peer.node);
+      if (isUp) reportDatabase(peer.node);
+      else messaging.deliveries.disconnected(peer.node);
     },
     services: () => [
       { definition: services.participant, implementation: { ...handlers(node, defined, reads, forward) } },
@@ -211,7 +222,7 @@ function partsOf(
   };
 }
 
-/** Whoever stops a server may do so to change its tables. */
+/** An operator may stop a server in order to change its tables. */
 function warnOfPrepared(log: Log, prepared: number): void {
   if (prepared === 0) return;
   log.warn(

@@ -74,6 +74,15 @@ export function heuristicRow(
   };
 }
 
+/** The outcome row with a remark at the end of its detail, or before the reports of a heuristic one. */
+export function withRemark(closed: OutcomeRow, remark: string): OutcomeRow {
+  const head = closed.outcome === "heuristic" ? headOf(closed) : closed.detail;
+  return {
+    ...closed,
+    detail: `${head}${head === "" ? "" : " "}(${oneLine(remark)})${closed.detail.slice(head.length)}`,
+  };
+}
+
 /** The outcome row with one more report; null if it already has one of that branch. */
 export function withReport(closed: OutcomeRow, decision: Decision, report: HeuristicReport): OutcomeRow | null {
   const { reason, detail, participants } = closed;

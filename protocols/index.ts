@@ -7,5 +7,5 @@ export * from "./quorum.ts";
 export * from "./record.ts";
 export * from "./transaction.ts";
 export * from "./registry.ts";
-export { decisionOfRow, isForced, reportersOf, reportText } from "./heuristic.ts";
+export { decisionOfRow, isForced, reportersOf, reportText, withRemark } from "./heuristic.ts";
 export { sharedFor } from "./shared.ts";

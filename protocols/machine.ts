@@ -162,7 +162,13 @@ export type Alarm =
 
 /** The answer to a client. `pending` and `unknown` say nothing about the outcome. */
 export type Answer =
-  | { readonly outcome: "committed"; readonly results: ReadonlyMap<NodeId, Uint8Array>; readonly heuristic: boolean }
+  | {
+      readonly outcome: "committed";
+      readonly results: ReadonlyMap<NodeId, Uint8Array>;
+      readonly heuristic: boolean;
+      /** What the caller should know besides, as text for people; absent: nothing. */
+      readonly detail?: string;
+    }
   | {
       readonly outcome: "aborted";
       readonly reason: AbortReason;

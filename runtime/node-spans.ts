@@ -84,12 +84,13 @@ export class NodeSpans {
     this.options = options;
   }
 
-  /** A coordinator begins a transaction, for a caller with this trace context. */
-  begun(transaction: TransactionId, protocol: ProtocolName, traceparent: string | undefined): void {
+  /** A coordinator begins a transaction, for a caller with this trace context. @returns whether it is recorded */
+  begun(transaction: TransactionId, protocol: ProtocolName, traceparent: string | undefined): boolean {
     const span = this.start("transaction", "server", transaction, protocol, traceparent ?? null);
-    if (!span.isRecorded || span.traceparent === undefined) return;
+    if (!span.isRecorded || span.traceparent === undefined) return false;
     const open = [{ name: "transaction", from: "", span }];
     this.follow(transaction, { protocol, parent: span.traceparent, open, isWritten: false, answered: null });
+    return true;
   }
 
   decided(

@@ -34,6 +34,8 @@ export interface OperatedNode extends AskedNode {
    * knows.
    */
   readonly missing: (transaction: TransactionId) => string;
+  /** Whether a branch here is that of a convoy. Default: none is. */
+  readonly isConvoy?: (transaction: TransactionId) => boolean;
   readonly groups: OperatedGroups | null;
   /**
    * Retires a participant, by the name that clients use, that never comes back (retirement.ts). null: this node is not a
@@ -147,6 +149,7 @@ async function resolve(
   const act = decision === "DECISION_COMMIT" ? "force-commit" : "force-abort";
   const before = stateOf(operated, transaction);
   const isStuck = operated.role === "coordinator" ? operated.engine.isLive(transaction) : before === "in-doubt";
+  if (isStuck && act === "force-commit") checkConvoy(operated, transaction);
   const after = isStuck ? await operate(operated, transaction, act, reason) : before;
   if (after === before)
     throw new NemconError(
@@ -154,6 +157,16 @@ async function resolve(
       `${transaction} is ${before} at ${operated.node}: no decision can be forced.`,
     );
   return { state: after };
+}
+
+/** The members of an aborted convoy run again, so a forced commit could apply them twice. @throws NemconError */
+function checkConvoy({ engine, isConvoy }: OperatedNode, transaction: TransactionId): void {
+  const coordinator = engine.live(transaction)?.view.coordinator ?? "";
+  if (isConvoy?.(transaction) !== true || engine.services.isRetired(coordinator)) return;
+  throw new NemconError(
+    "INVALID_REQUEST",
+    `${transaction} is a convoy. If ${coordinator} aborts it, its members run again, and a forced commit would apply them twice. Wait for ${coordinator}, or force an abort. If it is lost, replace it first (docs/reference/recovery.md): then a commit can be forced.`,
+  );
 }
 
 async function forget(

@@ -1,7 +1,7 @@
 /** The outcome of a transaction: a union on `kind`, so that the compiler checks that a `switch` handles every case. */
 
 import type { AbortReason } from "../protocols/index.ts";
-import { aborts } from "../runtime/errors/index.ts";
+import { aborts, NemconError, shorten } from "../runtime/errors/index.ts";
 import type { OperationResult } from "../runtime/values/index.ts";
 
 /** Every participant committed its branch. */
@@ -16,7 +16,7 @@ export interface CommittedOutcome<R = readonly OperationResult[]> {
   readonly results: Readonly<Record<string, R>>;
   /** A branch contradicts the decision: see docs/reference/recovery.md. */
   readonly heuristic: boolean;
-  /** Why results are missing, as text for people. */
+  /** Why results are missing, or that a participant has not committed yet, as text for people. */
   readonly detail?: string;
   /** For an idempotency key that was used before: the `CommitRequest.value` of that transaction. */
   readonly returned?: string;
@@ -99,4 +99,17 @@ export function withResults<A, B>(
     for (const [participant, own] of Object.entries(given))
       if (!Object.hasOwn(results, participant)) results[participant] = change(own);
   return { ...outcome, results };
+}
+
+/**
+ * When a commit is answered. `decided`: as soon as it can't be lost. `applied`: when every participant has committed its
+ * branch, so that any later read sees it.
+ */
+export type AnswerWhen = "decided" | "applied";
+
+/** Checks the option of a submit. @param text empty, or absent: the default @throws NemconError INVALID_REQUEST */
+export function answerWhenOf(text: string | undefined): AnswerWhen | undefined {
+  if (text === undefined || text === "") return undefined;
+  if (text === "decided" || text === "applied") return text;
+  throw new NemconError("INVALID_REQUEST", `answerWhen is "decided" or "applied", not "${shorten(text)}".`);
 }

@@ -4,7 +4,7 @@
  */
 
 import type { BranchOperation, OperationResult, SqlOperation } from "../runtime/values/index.ts";
-import type { TransactionOutcome } from "./outcome.ts";
+import type { AnswerWhen, TransactionOutcome } from "./outcome.ts";
 import type { AbortReason, PublicState } from "../protocols/index.ts";
 
 /** The caller of a method, who waits for an answer. */
@@ -44,6 +44,8 @@ export interface SubmitRequest<Operations = readonly BranchOperation[]> {
    * Empty: none.
    */
   readonly key: string;
+  /** Default: `applied` if a participant has an external database. */
+  readonly answerWhen?: AnswerWhen | undefined;
   readonly branches: readonly BranchRequest<Operations>[];
 }
 

@@ -6,6 +6,7 @@ import { accessSync, constants, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { InvalidArgumentError, Option, type Command } from "commander";
+import { freePorts } from "../ports.ts";
 import { serverNode } from "../node.ts";
 import { exit } from "../../runtime/errors/index.ts";
 import { count, positive, usage } from "../arguments.ts";
@@ -22,6 +23,7 @@ interface Options {
   readonly directory?: string;
   readonly write?: string;
   readonly only?: string;
+  readonly databases: "sqlite" | "postgres";
   readonly quick?: true;
   readonly profile?: true;
   readonly plant?: "slow-baseline" | "lost-write";
@@ -38,29 +40,45 @@ export function define(command: Command, shell: Shell): void {
       "Measures two-phase commit and Paxos Commit on this machine, and compares them with the measured limits of the machine. " +
         "It runs real processes with forced writes, and compares every answer with the databases. docs/reference/benchmarks.md explains the figures.",
     )
+    .addOption(
+      new Option("--databases <kind>", "postgres: start two PostgreSQL servers, and compare with commits by hand")
+        .choices(["sqlite", "postgres"])
+        .default("sqlite"),
+    )
     .option("--rounds <number>", "how often each measurement is repeated", positive, 5)
-    .option("--seconds <number>", "length of each measurement, without its warm-up", seconds, 2)
+    .option(
+      "--seconds <number>",
+      "length of each measurement; before the first round each part runs up to 100,000 transactions to warm up",
+      seconds,
+      2,
+    )
     .option("--rows <number>", "rows at each participant", positive, 100_000)
     .option("--seed <number>", "seed of the random keys", count, 1)
     .option("--directory <directory>", "where to keep data while it runs, in a new subdirectory: this chooses the disk")
     .option("--write <file>", "also write the report to this file, as Markdown")
     .option(
       "--only <parts>",
-      "measure only these parts, such as streamed,fan-out (any other word lists them); figures that need other parts are invalid",
+      "measure only these parts: streamed is plain 2PC, to compare with paxos, tls, keyed, messages; any unknown word lists all",
     )
     .option("--profile", "at the end, run one more measurement under V8's profiler and show where the time goes")
-    .option("--quick", "one short round, to see that it works; the figures are not reliable")
+    .addOption(
+      new Option(
+        "--quick",
+        "one short round without a warm-up, to see that it works; the figures are not reliable",
+      ).conflicts(["rounds", "seconds"]),
+    )
     .addOption(new Option("--plant <what>").choices(["slow-baseline", "lost-write"]).hideHelp())
     .action(() => run(command.opts<Options>(), shell));
   withExamples(command, [
-    ["nemcon bench", "five rounds, then the tables; about four minutes"],
+    ["nemcon bench", "five rounds, then the tables; ten to twenty minutes"],
     ["nemcon bench --quick", "see that it works on this machine"],
-    ["nemcon bench --only streamed,random --rounds 2", "what a transaction costs, in half a minute"],
-    ["nemcon bench --only streamed,paxos --rounds 3", "what Paxos Commit costs more than two-phase commit"],
+    ["nemcon bench --only streamed,random --rounds 2", "what a transaction costs, in a minute"],
+    ["nemcon bench --only streamed,paxos,tls --rounds 3", "what Paxos Commit and TLS add to two-phase commit"],
+    ["nemcon bench --databases postgres", "over two PostgreSQL servers, with and without nemcon; four minutes"],
     ["nemcon bench --json --directory /data > bench.json", "on another disk, as JSON"],
     ["nemcon bench --only streamed --rounds 1 --profile", "where the time goes"],
     [
-      "nemcon bench --rounds 9 --profile --write docs/reference/benchmarks.md",
+      "nemcon bench --profile --write docs/reference/benchmarks.md",
       "write the page docs/reference/benchmarks.md of the repository",
     ],
   ]);
@@ -77,31 +95,39 @@ async function run(options: Options, shell: Shell): Promise<void> {
   const { rounds, rows, seed, directory = null, quick = false, profile = false, write, plant = null } = options;
   if (write !== undefined) checkWritable(write);
   // Loaded here, so that --help and usage errors don't wait for it.
-  const { bench, pageOf, parts } = await import("../../lab/bench/index.ts");
-  const only = partsOf(options.only, parts);
-  const { reportText } = await import("../bench/tell.ts");
+  const lab = await import("../../lab/bench/index.ts");
+  const { reportText, postgresText } = await import("../bench/tell.ts");
+  const isPostgres = options.databases === "postgres";
+  if (isPostgres) checkPostgres(options);
+  const only = partsOf(options.only, lab.parts);
   const main = fileURLToPath(new URL(import.meta.url.endsWith(".ts") ? "../main.ts" : "../main.js", import.meta.url));
-  try {
-    const report = await bench({
-      nemcon: [...serverNode, main],
-      serverNode,
-      directory,
-      rounds: quick ? 1 : rounds,
-      seconds: quick ? QUICK_SECONDS : options.seconds,
-      warmUpSeconds: quick ? 0 : options.seconds * WARM_UP_PART,
-      workload: { seed, records: rows, valueBytes: VALUE_BYTES },
-      only,
-      profile,
-      plant,
-      signal,
-      progress: (step, steps, what) => output.status(`${step} of ${steps}  ${what}`),
-    });
+  const common = {
+    nemcon: [...serverNode, main],
+    serverNode,
+    directory,
+    rounds: quick ? 1 : rounds,
+    seconds: quick ? QUICK_SECONDS : options.seconds,
+    warmUpSeconds: quick ? 0 : options.seconds * WARM_UP_PART,
+    workload: { seed, records: rows, valueBytes: VALUE_BYTES },
+    signal,
+    progress: (step: number, steps: number, what: string) => output.status(`${step} of ${steps}  ${what}`),
+  };
+  const tell = <Report extends { readonly verdict: string }>(
+    report: Report,
+    pageOf: (document: Report & { readonly nemcon: string }, command: string) => string,
+    textOf: (to: typeof output, document: Report) => string,
+  ): void => {
     output.status("");
     const document = { nemcon: version(), ...report };
     if (write !== undefined) writeFileSync(write, pageOf(document, commandLine(options)));
     if (output.json) output.document(JSON.parse(JSON.stringify(document)) as Json);
-    output.answer(reportText(output, document));
+    output.answer(textOf(output, document));
     shell.exitCode = report.verdict === "valid" ? exit.done : exit.failed;
+  };
+  try {
+    if (isPostgres)
+      tell(await lab.benchPostgres({ ...common, ports: await freePorts(2) }), lab.postgresPageOf, postgresText);
+    else tell(await lab.bench({ ...common, only, profile, plant }), lab.pageOf, reportText);
   } catch (thrown) {
     output.status("");
     if (!signal.aborted) throw thrown;
@@ -111,12 +137,25 @@ async function run(options: Options, shell: Shell): Promise<void> {
 }
 
 /** @throws NemconError USAGE */
-function partsOf(text: string | undefined, parts: readonly string[]): ReadonlySet<string> {
+function checkPostgres({ only, profile }: Options): void {
+  if (only !== undefined || profile === true) throw usage("--only and --profile are for --databases sqlite.");
+  try {
+    import.meta.resolve("pg");
+  } catch {
+    throw usage("--databases postgres needs the driver: npm install pg");
+  }
+}
+
+/** @throws NemconError USAGE */
+function partsOf(text: string | undefined, parts: ReadonlyMap<string, string>): ReadonlySet<string> {
   const canTrace = hasTracing();
-  if (text === undefined) return new Set(parts.filter((part) => part !== "traced" || canTrace));
+  if (text === undefined) return new Set(parts.keys().filter((part) => part !== "traced" || canTrace));
   const only = new Set(text.split(","));
-  const strange = [...only].find((part) => !parts.includes(part));
-  if (strange !== undefined) throw usage(`There is no measurement "${strange}". Choose from ${parts.join(", ")}.`);
+  const strange = [...only].find((part) => !parts.has(part));
+  if (strange !== undefined) {
+    const known = Array.from(parts, ([part, what]) => `${part} (${what})`);
+    throw usage(`There is no measurement "${strange}". Choose from: ${known.join("; ")}.`);
+  }
   if (only.has("traced") && !canTrace)
     throw usage("The part traced needs a package: npm install @opentelemetry/sdk-node");
   if (only.has("storage") && !only.has("streamed"))
@@ -134,8 +173,20 @@ function checkWritable(file: string): void {
 }
 
 /** Returns the command line that repeats this run. */
-function commandLine({ rounds, seconds, rows, seed, directory, write, only, quick, profile }: Options): string {
+function commandLine({
+  databases,
+  rounds,
+  seconds,
+  rows,
+  seed,
+  directory,
+  write,
+  only,
+  quick,
+  profile,
+}: Options): string {
   const flags = [
+    ...(databases === "sqlite" ? [] : [`--databases ${databases}`]),
     quick === true ? "--quick" : `--rounds ${rounds} --seconds ${seconds}`,
     `--rows ${rows} --seed ${seed}`,
     ...(only === undefined ? [] : [`--only ${only}`]),

@@ -1,7 +1,7 @@
 /** `nemcon tx`: runs and inspects transactions. */
 
 import { readFileSync } from "node:fs";
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { coordinatorOption, positive, requestName, timeoutMs, usage } from "../arguments.ts";
 import type { TransactionDocument } from "../../service/document/index.ts";
 import type { FenceOperation } from "../../runtime/values/index.ts";
@@ -19,6 +19,7 @@ interface Timed extends Common {
 interface Starting extends Timed {
   readonly protocol?: string;
   readonly key?: string;
+  readonly answerWhen?: TransactionDocument["answerWhen"];
 }
 
 interface SubmitOptions extends Starting {
@@ -62,11 +63,12 @@ async function documentOf(
     throw usage(
       "There is nothing to run. Give a file, - for stdin, --on PARTICIPANT SQL, or --send PARTICIPANT TOPIC JSON.",
     );
-  const none = { key: "", protocol: null, timeoutMs: null };
+  const none = { key: "", protocol: null, timeoutMs: null, answerWhen: undefined };
   const document = file === undefined ? { ...none, branches: given } : await readDocument(file);
   return {
     key: options.key ?? document.key,
     branches: document.branches,
+    answerWhen: options.answerWhen ?? document.answerWhen,
     protocol: options.protocol ?? document.protocol,
     timeoutMs: options.timeoutMs === 0 ? document.timeoutMs : options.timeoutMs,
   };
@@ -117,6 +119,12 @@ function defineSubmit(parent: Command, shell: Shell): void {
       "--key <key>",
       "an idempotency key: the same command again gets the first one's answer, and changes nothing",
       requestName,
+    )
+    .addOption(
+      new Option(
+        "--answer-when <moment>",
+        "answer a commit when it can't be lost, or when any read sees it (default: applied with an external database)",
+      ).choices(["decided", "applied"]),
     )
     .option(
       "--fence",

@@ -68,6 +68,7 @@ export function submit(
     timeoutMs: timeoutMs ?? 0,
     ageMs: 0,
     key,
+    answerWhen: document.answerWhen,
     branches,
   };
   return using(shell, address, request.timeoutMs, async (coordinator, caller) => {

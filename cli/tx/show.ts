@@ -77,6 +77,7 @@ export function printOutcome(outcome: TransactionOutcome, address: string, outpu
       output.answer(
         "  A branch did not follow the decision, and its data may need repair: see docs/reference/recovery.md.",
       );
+    if (kind === "committed" && outcome.detail !== undefined) output.answer(`  ${outcome.detail}`);
     if (kind === "committed")
       for (const [participant, results] of Object.entries(outcome.results)) printResults(participant, results, output);
   }

@@ -35,13 +35,16 @@ export interface Driven {
 
 const BOUND_MS = 60_000;
 
-/** @throws Error if answers are missing for too long */
+/**
+ * @param samples the latencies of earlier turns of the same measurement
+ * @throws Error if answers are missing for too long
+ */
 export function drive(
   way: Way,
   { concurrency, warmUpMs, measureMs, first }: Loop,
   events: LoopEvents,
+  samples = new Samples(),
 ): Promise<Driven> {
-  const samples = new Samples();
   const counts: Record<WayAnswer, number> = { committed: 0, aborted: 0, unknown: 0 };
   let state: "warming" | "measuring" | "draining" = "warming";
   let open = 0;

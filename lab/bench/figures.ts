@@ -177,14 +177,14 @@ export function figuresOf(measured: Measured): Figure[] {
       "ratio",
       "CPU of 2PC with an idempotency key, which all three participants store / without",
       atMost(1.35, null),
-      each((round) => ratio(cpu(round, { ...streamed, way: "keyed" }), cpu(round, streamed))),
+      each((round) => ratio(cpu(round, { system: "2pc-keyed" }), cpu(round, streamed))),
     ),
     build(
       "message",
       "ratio",
       "CPU of 2PC with a message at one participant / without",
       atMost(1.35, null),
-      each((round) => ratio(cpu(round, { ...streamed, way: "messages" }), cpu(round, streamed))),
+      each((round) => ratio(cpu(round, { system: "2pc-messages" }), cpu(round, streamed))),
     ),
     build(
       "unary",

@@ -4,3 +4,5 @@ export { pageOf } from "./page.ts";
 export { parts } from "./rounds.ts";
 export { bench, type BenchReport } from "./run.ts";
 export { said } from "./tables.ts";
+export { postgresPageOf, postgresTables } from "./postgres/page.ts";
+export { benchPostgres, type PostgresReport } from "./postgres/run.ts";

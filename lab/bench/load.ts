@@ -5,14 +5,14 @@ import { setTimeout as pause } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { connect, type ConnectOptions, type Outcome } from "../../client/index.ts";
 import { ownMachine, ParticipantStub, securityOf } from "../../runtime/link/index.ts";
-import type { Bank, KeyValue, OneShot } from "../index.ts";
+import { latencyOf, Samples, type Bank, type KeyValue } from "../index.ts";
 import { machineCpuMs, processCpuMs } from "./cpu.ts";
-import { drive, type Driven, type Loop } from "./drive.ts";
+import { drive, type Driven, type Loop, type LoopEvents } from "./drive.ts";
 import type { Keys, Plant, WayName } from "./measurement.ts";
 import type { Target } from "./targets.ts";
 import { keyValue, type WorkloadOptions } from "./workload.ts";
 import { fanOutWay } from "./ways/fan-out.ts";
-import { libraryWay, withKey, withMessage } from "./ways/library.ts";
+import { libraryWay, untilCommitted, withKey, withMessage } from "./ways/library.ts";
 import { stubsWay } from "./ways/stubs.ts";
 import { unaryWay } from "./ways/unary.ts";
 import type { WayAnswer, Way } from "./ways/way.ts";
@@ -23,6 +23,11 @@ export interface LoadRequest extends Loop {
   readonly keys: Keys;
   readonly workload: WorkloadOptions;
   readonly plant: Plant | null;
+}
+
+export interface LoadTurns {
+  readonly requests: readonly LoadRequest[];
+  readonly turns: number;
 }
 
 export interface LoadResult extends Driven {
@@ -36,13 +41,9 @@ export interface LoadResult extends Driven {
   readonly violations: readonly string[];
 }
 
-interface Edge {
-  readonly cpuMs: ReadonlyMap<string, number>;
-  readonly machineMs: number;
-}
-
-const REACHED_WITHIN_MS = 10_000;
 const LOOK_EVERY_MS = 20;
+/** The warm-up of each turn after the first, as a share of the turn. */
+const LATER_WARM_UP_PART = 0.5;
 /** How long the planted bug `slow-baseline` delays each call, in milliseconds. */
 const SLOW_MS = 20;
 
@@ -95,62 +96,84 @@ export const methods = {
     const { servers, banks } = target;
     assert(typeof servers === "string");
     const branches = banks.map(({ name }) => ({ participant: name, operations: [{ sql: "SELECT 1" }] }));
-    const client = connect(servers, optionsOf(target));
-    try {
-      for (const endMs = performance.now() + REACHED_WITHIN_MS; ;) {
-        const outcome = await client.submit({ branches });
-        if (outcome.kind === "committed") return;
-        if (performance.now() > endMs) throw new Error(`no transaction commits: ${JSON.stringify(outcome)}`);
-        await pause(LOOK_EVERY_MS);
-      }
-    } finally {
-      client.close();
-    }
+    await untilCommitted(connect(servers, optionsOf(target)), branches);
   },
 
-  run: async (request: LoadRequest): Promise<LoadResult> => {
+  /** Measures each request `turns` times, one after the other. No two of them may have the same target. */
+  run: async ({ requests, turns }: LoadTurns): Promise<LoadResult[]> => {
+    const measurements = await mapWithPauses(requests, (request) => new LoadMeasurement(request));
+    for (let turn = 0; turn < turns; turn += 1) for (const each of measurements) await each.takeTurn(turn);
+    return mapWithPauses(measurements, (each) => each.finish());
+  },
+};
+
+/** To read a database takes seconds. In between, this process has to answer pings, or servers end its connections. */
+async function mapWithPauses<Item, Result>(items: readonly Item[], map: (item: Item) => Result): Promise<Result[]> {
+  const results: Result[] = [];
+  for (const item of items) {
+    results.push(map(item));
+    await pause(LOOK_EVERY_MS);
+  }
+  return results;
+}
+
+/** Adds up the turns of one request. */
+class LoadMeasurement {
+  private readonly request: LoadRequest;
+  private readonly workload: KeyValue;
+  private readonly judge: ReturnType<KeyValue["begin"]>;
+  private readonly samples = new Samples();
+  private readonly sums = { windowMs: 0, committed: 0, aborted: 0, unknown: 0, machineCpuMs: 0 };
+  private readonly cpuMs: Record<string, number> = {};
+  private readonly reasons: Record<string, number> = {};
+
+  constructor(request: LoadRequest) {
     const { target, keys } = request;
-    const { servers, banks } = target;
-    const place = JSON.stringify(servers);
-    const way = once(ways, `${request.way} ${place}`, () => wayTo(request));
-    const workload = once(workloads, `${keys} ${place}`, () => keyValue(banks, keys, request.workload));
-    const judge = workload.begin(banks);
+    const place = JSON.stringify(target.servers);
+    this.request = request;
+    this.workload = once(workloads, `${keys} ${place}`, () => keyValue(target.banks, keys, request.workload));
+    this.judge = this.workload.begin(target.banks);
+  }
+
+  async takeTurn(turn: number): Promise<void> {
+    const { request, workload, judge, sums, cpuMs, reasons } = this;
+    const { target } = request;
     const pids = Object.entries({ ...target.pids, client: process.pid });
-    const edges: Edge[] = [];
-    const reasons: Record<string, number> = {};
-    const driven = await drive(way, request, {
+    // What was used before the first edge is subtracted, and what was used before the second is added.
+    let sign = -1;
+    const events: LoopEvents = {
       next: () => {
         const job = workload.next();
         assert(job.branches !== null);
         return job;
       },
-      hear: (job: OneShot, told, why) => {
+      hear: (job, told, why) => {
         if (told !== "committed") reasons[why] = (reasons[why] ?? 0) + 1;
         judge.hear(job.answered(outcomeOf(told)));
       },
       edge: () => {
-        const cpuMs = new Map(pids.map(([name, pid]) => [name, processCpuMs(pid)]));
-        edges.push({ cpuMs, machineMs: machineCpuMs() });
+        for (const [name, pid] of pids) cpuMs[name] = (cpuMs[name] ?? 0) + sign * processCpuMs(pid);
+        sums.machineCpuMs += sign * machineCpuMs();
+        sign = 1;
       },
-    });
-    if (typeof servers === "string") await settled(servers, target);
-    if (request.plant === "lost-write") loseAWrite(banks[0]);
-    const { compared, violations } = judge.verdict();
-    const [begin, end] = edges;
-    assert(begin !== undefined && end !== undefined);
-    const cpuMs = pids.map(
-      ([name]) => [name, (end.cpuMs.get(name) ?? Number.NaN) - (begin.cpuMs.get(name) ?? 0)] as const,
-    );
-    return {
-      ...driven,
-      cpuMs: Object.fromEntries(cpuMs),
-      machineCpuMs: end.machineMs - begin.machineMs,
-      compared,
-      reasons,
-      violations,
     };
-  },
-};
+    const name = `${request.way} ${JSON.stringify(target.servers)}`;
+    if (ways.get(name)?.isLost?.() === true) ways.delete(name);
+    const way = once(ways, name, () => wayTo(request));
+    const loop = turn === 0 ? request : { ...request, warmUpMs: request.measureMs * LATER_WARM_UP_PART };
+    const driven = await drive(way, loop, events, this.samples);
+    for (const sum of ["windowMs", "committed", "aborted", "unknown"] as const) sums[sum] += driven[sum];
+    if (typeof target.servers === "string") await settled(target.servers, target);
+  }
+
+  /** Compares the answers of all turns with the databases. */
+  finish(): LoadResult {
+    const { request, sums, cpuMs, reasons } = this;
+    if (request.plant === "lost-write") loseAWrite(request.target.banks[0]);
+    const { compared, violations } = this.judge.verdict();
+    return { ...sums, latencyMs: latencyOf(this.samples), cpuMs, compared, reasons, violations };
+  }
+}
 
 /** Plants the bug `lost-write`: undoes what the last transaction wrote at one participant. */
 function loseAWrite(bank: Bank | undefined): void {

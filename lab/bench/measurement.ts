@@ -14,7 +14,8 @@ export type Keys = "ascending" | "random";
  * `2pc-unguarded`: participants only detect writes from outside, and do not prevent them. `paxos-commit`: Paxos Commit
  * with three acceptors. `fan-out`: the same statements, sent directly to three servers without coordination. `2pc-traced`:
  * servers that send each transaction's spans to a collector. `2pc-tls`: with TLS on every connection.
- * `2pc-fresh`: servers and a client that were started for this measurement.
+ * `2pc-fresh`: servers and a client that were started for this measurement. `2pc-keyed`, `2pc-messages`: as `2pc`, for the
+ * transactions with a key and with a message.
  */
 export type MeasuredSystem =
   | "2pc"
@@ -23,6 +24,8 @@ export type MeasuredSystem =
   | "2pc-traced"
   | "2pc-tls"
   | "2pc-fresh"
+  | "2pc-keyed"
+  | "2pc-messages"
   | "paxos-commit"
   | "fan-out";
 

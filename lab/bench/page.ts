@@ -3,7 +3,7 @@
 import type { Figure, FigureName } from "./figures.ts";
 import type { BenchReport } from "./run.ts";
 import { spreadOf } from "../index.ts";
-import { said, type PrintedTable } from "./tables.ts";
+import { measuredFigures, said, type PrintedTable } from "./tables.ts";
 
 const BAR_CELLS = 48;
 const GIB = 1024 ** 3;
@@ -27,19 +27,7 @@ const lessons: Readonly<Record<FigureName, string>> = {
 
 /** @param command the command that repeats the run */
 export function pageOf(report: BenchReport & { readonly nemcon: string }, command: string): string {
-  const {
-    machine,
-    startedAt,
-    elapsedSeconds,
-    measurements,
-    workload,
-    rounds,
-    seconds,
-    figures,
-    limits,
-    profiles,
-    nemcon,
-  } = report;
+  const { machine, measurements, workload, seconds, limits, profiles } = report;
   const compared = measurements.reduce((sum, each) => sum + each.compared, 0);
   const wrong = measurements.flatMap(({ name, violations }) => violations.map((text) => `${name}: ${text}`));
   const tables = said(report);
@@ -54,20 +42,15 @@ export function pageOf(report: BenchReport & { readonly nemcon: string }, comman
         ]),
     "This page is written by the benchmark itself. It is what one machine did on one day; run it on yours:",
     fenced(command, "sh"),
-    bullets([
-      `nemcon ${nemcon}, ${startedAt.slice(0, 10)}, ${Math.round(elapsedSeconds)} s`,
-      `${machine.cpu}, ${machine.cores} cores, ${(machine.memoryBytes / GIB).toFixed(0)} GiB, ${machine.system}`,
-      `data on ${machine.fileSystem ?? "a file system that the system does not name"}`,
-      `Node ${machine.node}, SQLite ${machine.sqlite}, grpc-js ${machine.grpc}`,
-    ]),
+    bullets(machineLines(report)),
     ...(disturbed === null ? [] : [disturbed]),
     "## Figures",
-    `Each is computed within a round, from what was measured seconds apart; then the median, the smallest and the largest of ${rounds} rounds.`,
+    "Each is computed within a round, from what was measured seconds apart; then the median, the smallest and the largest of all rounds. So a figure may differ from the ratio of two medians below. A goal after _then_ is the next one, once the first is reached.",
     aligned(tables.figures),
     ...(invalid.length === 0 ? [] : ["Figures that say nothing, and why:", bullets(invalid)]),
-    bullets(figures.map(explained)),
+    bullets(measuredFigures(report).map(explained)),
     "## What a transaction costs",
-    `µs of CPU a transaction, over all processes, ${BAR_CELLS} cells for the dearest:`,
+    "µs of CPU a transaction, over all processes:",
     fenced(bars(report), "text"),
     aligned(tables.cpu),
     "## Throughput and latency",
@@ -86,7 +69,7 @@ export function pageOf(report: BenchReport & { readonly nemcon: string }, comman
     "## How it is measured",
     bullets([
       `A transaction is one \`UPDATE\` of one row by its key at each of three participants, of ${workload.records.toLocaleString("en-US")} rows each, with a value of ${workload.valueBytes} bytes. Ascending keys go through the table in order; random ones are drawn, seed ${workload.seed}.`,
-      "Every server is a process with default settings, and so is the client, which keeps so many transactions under way as the line says: an answer starts the next. All of them share this machine.",
+      "Every server is a process with the default configuration, and with the flags of Node that docs/operations.md recommends. The client is a process too, and keeps so many transactions under way as the line says: an answer starts the next. All of them share this machine.",
       "_Paxos Commit_ has a coordinator, three participants and three acceptors of its own. With F = 1 an acceptor may be gone for good, and so may the coordinator: two acceptors force every vote, and the coordinator forces nothing.",
       "_library_ is `submit` of the client library; _stubs_ the same stream over the generated stubs; _unary calls_ one gRPC call a transaction.",
       "_fan-out_ sends the same statements straight to three servers that know nothing of each other. They run what has arrived in one SQLite transaction with one forced write, under the same pragmas, and speak the packed frames of peer links. There is no journal, no vote, no lock, no decision.",
@@ -96,13 +79,29 @@ export function pageOf(report: BenchReport & { readonly nemcon: string }, comman
       "_2PC with TLS_ has certificates by `nemcon certificates` for servers and client, and TLS on all connections.",
       "_2PC in fresh processes_ starts servers and a client in each round, and measures their first 1,000 transactions without a warm-up. The start itself is not counted.",
       "_2PC never forced_ is the product with `synchronous = OFF`, which no configuration can ask for.",
-      `A measurement lasts ${seconds} s after a warm-up of a quarter of that, which is thrown away, and so is a whole round before the first. Everything is measured once a round, in turn, so that a slow minute of the machine meets all of it.`,
+      `A measurement lasts ${seconds} s after a warm-up of the same length, which is thrown away, and so is a whole round before the first, with up to 100,000 transactions for each line with 1,024 under way. Everything is measured once a round.`,
+      "_2PC, library, 1,024_ and the four lines that figures compare with it take turns of 0.4 s, each on servers of its own, so that a slow second of the machine meets all of them. So do _2PC, library, 1_ and _2PC never forced_. The client is one process for all lines.",
       "_a step of an empty loop_ says how fast a core is: on a machine that is shared below the operating system it moves, and every figure of CPU with it.",
       "CPU is user and system time of each process, as the kernel accounts it, between the edges of the measurement.",
       `After each measurement, when no branch is open any more, every answer is compared with the databases: ${compared.toLocaleString("en-US")} in this run${wrong.length === 0 ? ", and all agree" : ""}. A run with an answer that does not agree is invalid and counts for nothing.`,
     ]),
     ...(wrong.length === 0 ? [] : ["**Invalid:**", bullets(wrong)]),
   ].join("\n\n")}\n`;
+}
+
+/** When and where a report was measured. */
+export function machineLines({
+  nemcon,
+  startedAt,
+  elapsedSeconds,
+  machine,
+}: Pick<BenchReport, "startedAt" | "elapsedSeconds" | "machine"> & { readonly nemcon: string }): string[] {
+  return [
+    `nemcon ${nemcon}, ${startedAt.slice(0, 10)}, ${Math.round(elapsedSeconds)} s`,
+    `${machine.cpu}, ${machine.cores} cores, ${(machine.memoryBytes / GIB).toFixed(0)} GiB, ${machine.system}`,
+    `data on ${machine.fileSystem ?? "a file system that the system does not name"}`,
+    `Node ${machine.node}, SQLite ${machine.sqlite}, grpc-js ${machine.grpc}`,
+  ];
 }
 
 function explained({ name, meaning }: Figure): string {
@@ -127,15 +126,15 @@ function bars(report: BenchReport): string {
     .join("\n");
 }
 
-function bullets(lines: readonly string[]): string {
+export function bullets(lines: readonly string[]): string {
   return lines.map((line) => `- ${line}`).join("\n");
 }
 
-function fenced(text: string, language: string): string {
+export function fenced(text: string, language: string): string {
   return `\`\`\`${language}\n${text}\n\`\`\``;
 }
 
-function aligned({ head, rows }: PrintedTable): string {
+export function aligned({ head, rows }: PrintedTable): string {
   const widths = head.map((_, column) => Math.max(3, ...[head, ...rows].map((row) => (row[column] ?? "").length)));
   const line = (cells: readonly string[]): string =>
     `| ${cells.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join(" | ")} |`;

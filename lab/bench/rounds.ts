@@ -1,6 +1,6 @@
-/** Runs one round: all measurements one after the other, so that those that are compared are only seconds apart. */
+/** Runs one round: each measurement once, and as near in time as possible to what it is compared with. */
 
-import type { LoadRequest, LoadResult } from "./load.ts";
+import type { LoadRequest, LoadResult, LoadTurns } from "./load.ts";
 import {
   STREAMED,
   UNARY,
@@ -17,14 +17,16 @@ import type { Cluster, Target } from "./targets.ts";
 import { lastRow, rowsAfter } from "./turns.ts";
 import type { WorkloadOptions } from "./workload.ts";
 
+/** Absent, or null: nothing is measured there. */
+type Targets = Readonly<Partial<Record<MeasuredSystem, Target | null>>>;
+
 /** The processes of a run. */
 export interface Stage {
   readonly load: StartedWorker;
   readonly cluster: Cluster;
-  /** null: nothing is measured there. */
-  readonly targets: Readonly<Record<Exclude<MeasuredSystem, "2pc-fresh">, Target | null>>;
+  readonly targets: Targets;
   /** Starts a cluster and a client for one measurement, and stops them after it. */
-  withFresh(measure: (load: StartedWorker, target: Target) => Promise<Measurement>): Promise<Measurement>;
+  withFresh(measure: (load: StartedWorker, target: Target) => Promise<Measurement[]>): Promise<Measurement[]>;
   /** The processes that repeat writes, by the name of the nemcon process whose writes they repeat. */
   readonly storage: Readonly<Record<string, StartedWorker>>;
   readonly limits: { readonly worker: StartedWorker; readonly echoAddress: string } | null;
@@ -61,8 +63,8 @@ const subjects: Readonly<Record<string, Subject>> = {
   unguarded: { ...streamed, name: "2PC without guards, 1,024", system: "2pc-unguarded" },
   traced: { ...streamed, name: "2PC, traced, 1,024", system: "2pc-traced" },
   tls: { ...streamed, name: "2PC with TLS, 1,024", system: "2pc-tls" },
-  keyed: { ...streamed, name: "2PC with an idempotency key, 1,024", way: "keyed" },
-  messages: { ...streamed, name: "2PC with a message, 1,024", way: "messages" },
+  keyed: { ...streamed, name: "2PC with an idempotency key, 1,024", system: "2pc-keyed", way: "keyed" },
+  messages: { ...streamed, name: "2PC with a message, 1,024", system: "2pc-messages", way: "messages" },
   "fan-out": { ...streamed, name: "fan-out, streams, 1,024", system: "fan-out", way: "fan-out" },
   paxos: { ...streamed, name: "Paxos Commit, library, 1,024", system: "paxos-commit" },
   random: { ...streamed, name: "2PC, library, 1,024, random keys", keys: "random" },
@@ -76,34 +78,48 @@ const subjects: Readonly<Record<string, Subject>> = {
 };
 
 /**
- * The parts of a round in their order. Parts that are compared are next to each other: so `limits` begins with unary
- * calls and ends with forced commits. The names can be used to run single parts. `storage` repeats the writes of
- * `streamed`.
+ * The parts of a round in their order. The parts of a group take turns, since the speed of a shared machine changes within
+ * seconds; each has servers of its own. Groups that are compared are next to each other: so `limits` begins with unary
+ * calls and ends with forced commits. `storage` repeats the writes of `streamed`.
  */
-export const parts: readonly string[] = [
-  "streamed",
-  "storage",
-  "unguarded",
-  "traced",
-  "tls",
-  "keyed",
-  "messages",
-  "fan-out",
-  "paxos",
-  "random",
-  "stubs",
-  "some",
-  "library",
-  "unary",
-  "limits",
-  "alone",
-  "unsynced",
-  "fresh",
+const groups: readonly (readonly string[])[] = [
+  ["fan-out", "keyed", "streamed", "paxos", "messages"],
+  ["storage"],
+  ["unguarded"],
+  ["tls"],
+  ["traced"],
+  ["random"],
+  ["stubs"],
+  ["some"],
+  ["library"],
+  ["unary"],
+  ["limits"],
+  ["alone", "unsynced"],
+  ["fresh"],
 ];
 
+/** What each part measures, by the name that `--only` takes. */
+export const parts: ReadonlyMap<string, string> = new Map([
+  ...Object.entries(subjects).map(([part, { name }]) => [part, name] as const),
+  ["storage", "the same writes without messages"],
+  ["limits", "the machine's limits"],
+]);
+
+/** The groups of a round that measures only these parts. In round 0, the warm-up, each part runs alone. */
+export function groupsOf(round: number, only: ReadonlySet<string>): string[][] {
+  const chosen = groups.map((group) => group.filter((part) => only.has(part))).filter(({ length }) => length > 0);
+  return round === 0 ? chosen.flat().map((part) => [part]) : chosen;
+}
+
+/** How long a part of a group is measured before it is the next one's turn. */
+const TURN_SECONDS = 0.4;
 /** How many transactions of fresh processes are measured. */
 const FIRST = 1_000;
-const WARM_UP_PART = 0.25;
+/**
+ * After so many transactions V8 has compiled what they run. A warm-up by time would be too short on a slow machine, and
+ * shorter for a dear protocol than for a cheap one. Runs with short measurements take their share of it.
+ */
+const WARM = 100_000;
 /** How long one limit is measured, as a share of the time for a measurement of transactions. */
 const LIMIT_PART = 0.125;
 const FRAME_MESSAGES = [1, 8, 32, 128];
@@ -111,7 +127,7 @@ const COMMIT_BYTES = 256;
 /** How many times longer a limit is measured that a figure depends on. */
 const FIGURE_TIMES = 4;
 
-/** @param step called with the name of each part before it begins */
+/** @param step called with the name of each group before it begins */
 export async function runRound(
   round: number,
   stage: Stage,
@@ -121,50 +137,63 @@ export async function runRound(
   const measurements: Measurement[] = [];
   let storage: StorageMeasurement | null = null;
   let limits: MachineLimits | null = null;
-  let before: Readonly<Record<string, number>> = {};
-  for (const part of parts) {
-    if (!options.only.has(part)) continue;
-    const subject = subjects[part];
-    if (subject !== undefined) {
-      before = mapValues(stage.cluster.journals, lastRow);
-      step(subject.name);
-      const { system } = subject;
-      const measure = (load: StartedWorker, target: Target | null) => measured(round, subject, load, target, options);
-      // Fresh processes gain nothing from the round for warming up.
-      if (system !== "2pc-fresh") measurements.push(await measure(stage.load, stage.targets[system]));
-      else if (round > 0) measurements.push(await stage.withFresh(measure));
-    } else if (part === "storage") {
-      step("the same writes without messages");
-      storage = await replayed(round, stage, options, before, measurements.at(-1)?.compared ?? 0);
-    } else {
-      step("the machine's limits");
+  const before = mapValues(stage.cluster.journals, lastRow);
+  for (const group of groupsOf(round, options.only)) {
+    step(group.length > 1 ? `in turns: ${group.join(", ")}` : (parts.get(group[0] ?? "") ?? ""));
+    if (group.includes("storage")) {
+      const transactions = measurements.find(({ name }) => name === streamed.name)?.compared ?? 0;
+      storage = await replayed(round, stage, options, before, transactions);
+    } else if (group.includes("limits")) {
       limits = await limitsOf(round, stage, options.seconds * 1_000 * LIMIT_PART);
+    } else {
+      const chosen = group.flatMap((part) => subjects[part] ?? []);
+      const measure = (load: StartedWorker, targets: Targets) => measured(round, chosen, load, targets, options);
+      if (!group.includes("fresh")) measurements.push(...(await measure(stage.load, stage.targets)));
+      // Fresh processes gain nothing from the round for warming up.
+      else if (round > 0)
+        measurements.push(...(await stage.withFresh((load, target) => measure(load, { "2pc-fresh": target }))));
     }
   }
+  const order = Object.values(subjects).map(({ name }) => name);
+  measurements.sort((a, b) => order.indexOf(a.name) - order.indexOf(b.name));
   return { measurements, storage, limits };
 }
 
 async function measured(
   round: number,
-  subject: Subject,
+  chosen: readonly Subject[],
   load: StartedWorker,
-  target: Target | null,
+  targets: Targets,
   { workload, seconds, plant }: RoundOptions,
-): Promise<Measurement> {
-  const { system, way, keys, concurrency } = subject;
-  if (target === null) throw new Error(`nobody runs ${system}`);
-  const request: LoadRequest = {
-    target,
-    way,
-    keys,
-    concurrency,
-    workload,
-    plant,
-    warmUpMs: seconds * 1_000 * WARM_UP_PART,
-    measureMs: seconds * 1_000,
-    ...(system === "2pc-fresh" ? { first: FIRST } : {}),
-  };
-  const { windowMs, cpuMs, machineCpuMs, ...result } = await load.call<LoadResult>("run", request);
+): Promise<Measurement[]> {
+  const turns = chosen.length === 1 ? 1 : Math.max(1, Math.round(seconds / TURN_SECONDS));
+  const measureMs = (seconds * 1_000) / turns;
+  const requests = chosen.map(({ system, way, keys, concurrency }): LoadRequest => {
+    const target = targets[system] ?? null;
+    if (target === null) throw new Error(`nobody runs ${system}`);
+    return {
+      target,
+      way,
+      keys,
+      concurrency,
+      workload,
+      plant,
+      // Servers that were idle during other parts need seconds to reach their speed again.
+      warmUpMs: seconds * 1_000,
+      measureMs,
+      ...(system === "2pc-fresh" ? { first: FIRST } : {}),
+      ...(round === 0 && concurrency === STREAMED ? { first: Math.ceil(WARM * Math.min(1, seconds)) } : {}),
+    };
+  });
+  const results = await load.call<LoadResult[]>("run", { requests, turns } satisfies LoadTurns);
+  return chosen.flatMap((subject, at) => {
+    const result = results[at];
+    return result === undefined ? [] : measurementOf(round, subject, result);
+  });
+}
+
+function measurementOf(round: number, subject: Subject, loaded: LoadResult): Measurement {
+  const { windowMs, cpuMs, machineCpuMs, ...result } = loaded;
   const allMs = Object.values(cpuMs).reduce((sum, ms) => sum + ms, 0);
   const micros = (ms: number): number => (ms * 1_000) / result.committed;
   const isKnown = Number.isFinite(allMs) && result.committed > 0;

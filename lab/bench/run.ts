@@ -8,8 +8,8 @@ import { isInMemory, thisMachine, type MachineFacts } from "./machine.ts";
 import type { MachineLimits, Measurement, Plant, StorageMeasurement } from "./measurement.ts";
 import { Processes } from "./processes.ts";
 import { readProfile, type Profile } from "./profile.ts";
-import { runRound, type RoundResult, type Stage } from "./rounds.ts";
-import { copyBanks, makeBanks, makeCertificates, startCluster, startFanOut } from "./targets.ts";
+import { groupsOf, runRound, type RoundResult, type Stage } from "./rounds.ts";
+import { copyBanks, makeBanks, makeCertificates, startCluster, startFanOut, type TargetOptions } from "./targets.ts";
 import type { WorkloadOptions } from "./workload.ts";
 
 export interface BenchOptions {
@@ -92,8 +92,8 @@ export async function bench(options: BenchOptions): Promise<BenchReport> {
 }
 
 /** Runs `work` and then always stops the processes. */
-async function within<T>(
-  { signal }: BenchOptions,
+export async function within<T>(
+  { signal }: Pick<BenchOptions, "signal">,
   processes: Processes,
   work: (processes: Processes) => Promise<T>,
 ): Promise<T> {
@@ -124,7 +124,7 @@ async function profiles(
 
 async function allRounds(options: BenchOptions, processes: Processes, directory: string): Promise<RoundResult[]> {
   const { rounds, warmUpSeconds, only } = options;
-  const steps = (rounds + (warmUpSeconds > 0 ? 1 : 0)) * only.size + 1;
+  const steps = 1 + (warmUpSeconds > 0 ? groupsOf(0, only).length : 0) + rounds * groupsOf(1, only).length;
   let step = 0;
   const tell = (what: string): void => options.progress((step += 1), steps, what);
   tell("starting");
@@ -145,6 +145,9 @@ async function allRounds(options: BenchOptions, processes: Processes, directory:
 const PROFILED_TIMES = 4;
 const profiledProcesses = ["load", "coordinator", "bank-a", "bank-b", "bank-c"];
 
+/** The parts with a cluster of their own, in which V8 compiles the code for one kind of transaction only. */
+const ownServers = ["unsynced", "unguarded", "traced", "tls", "keyed", "messages", "paxos"] as const;
+
 /** Starts only the processes that the chosen parts need. */
 async function setUp(
   { workload, only, nemcon }: BenchOptions,
@@ -153,34 +156,32 @@ async function setUp(
 ): Promise<Stage> {
   const place = (name: string): string => join(directory, name);
   const banks = makeBanks(place("forced"), workload);
-  const copies = (name: string) => copyBanks(banks, place(name));
-  const [bare, others, alone, accepted] = [copies("unsynced"), copies("fan-out"), copies("storage"), copies("paxos")];
-  const [open, traced, secured] = [copies("unguarded"), copies("traced"), copies("tls")];
+  // Before any server has opened the files.
+  const copies = new Map(
+    [...ownServers, "fan-out", "storage"].map((part) => [part, copyBanks(banks, place(part))] as const),
+  );
+  const copyFor = (part: string) => copies.get(part) ?? [];
   const collector = only.has("traced")
     ? await processes.worker("collector", "collector").call<string>("serve", null)
     : "";
-  // Each system has its own processes, so that V8 compiles the code for one protocol only.
-  const [cluster, unsynced, unguarded, tracing, tls, paxos, fanOut] = await Promise.all([
-    startCluster(processes, place("forced"), banks),
-    only.has("unsynced") ? startCluster(processes, place("unsynced"), bare, { flags: ["--fault-no-sync"] }) : null,
-    only.has("unguarded")
-      ? startCluster(processes, place("unguarded"), open, {
-          participantFlags: ["--outside-writes", "detected"],
-        })
-      : null,
-    only.has("traced")
-      ? startCluster(processes, place("traced"), traced, { environment: { OTEL_EXPORTER_OTLP_ENDPOINT: collector } })
-      : null,
-    only.has("tls")
-      ? startCluster(processes, place("tls"), secured, {
-          certificates: await makeCertificates(nemcon, place("certificates")),
-        })
-      : null,
-    only.has("paxos") ? startCluster(processes, place("paxos"), accepted, { protocol: "paxos-commit" }) : null,
-    only.has("fan-out") ? startFanOut(processes, others) : null,
-  ]);
+  const certificates = only.has("tls") ? { certificates: await makeCertificates(nemcon, place("certificates")) } : {};
+  const clusterFor = async (part: (typeof ownServers)[number], settings?: TargetOptions) =>
+    only.has(part) ? startCluster(processes, place(part), copyFor(part), settings) : null;
+  // One after the other: dozens of processes that start at once stop everything else on a small machine.
+  const cluster = await startCluster(processes, place("forced"), banks);
+  const clusters = {
+    "2pc": cluster,
+    "2pc-unsynced": await clusterFor("unsynced", { flags: ["--fault-no-sync"] }),
+    "2pc-unguarded": await clusterFor("unguarded", { participantFlags: ["--outside-writes", "detected"] }),
+    "2pc-traced": await clusterFor("traced", { environment: { OTEL_EXPORTER_OTLP_ENDPOINT: collector } }),
+    "2pc-tls": await clusterFor("tls", certificates),
+    "2pc-keyed": await clusterFor("keyed"),
+    "2pc-messages": await clusterFor("messages"),
+    "paxos-commit": await clusterFor("paxos", { protocol: "paxos-commit" }),
+  };
+  const fanOut = only.has("fan-out") ? await startFanOut(processes, copyFor("fan-out")) : null;
   const writers = only.has("storage") || only.has("limits");
-  const files = writers ? [...alone, { name: "coordinator", file: place("storage/coordinator.db") }] : [];
+  const files = writers ? [...copyFor("storage"), { name: "coordinator", file: place("storage/coordinator.db") }] : [];
   const storage = files.map(({ name, file }) => ({
     name,
     file,
@@ -188,28 +189,19 @@ async function setUp(
   }));
   await Promise.all(storage.map(({ file, worker }) => worker.call("open", { file })));
   const load = processes.worker("load", "load");
-  for (const target of [cluster, unsynced, unguarded, tracing, tls, paxos])
-    if (target !== null) await load.call("reach", target);
+  for (const target of Object.values(clusters)) if (target !== null) await load.call("reach", target);
   return {
     load,
     withFresh: async (measure) => {
       const target = await startCluster(processes, place("fresh"), makeBanks(place("fresh"), workload));
       const client = processes.worker("fresh-load", "load");
-      const measurement = await measure(client, target);
+      const measurements = await measure(client, target);
       await processes.dismiss([client.pid, ...Object.values(target.pids)]);
       rmSync(place("fresh"), { recursive: true });
-      return measurement;
+      return measurements;
     },
     cluster,
-    targets: {
-      "2pc": cluster,
-      "2pc-unsynced": unsynced,
-      "2pc-unguarded": unguarded,
-      "2pc-traced": tracing,
-      "2pc-tls": tls,
-      "paxos-commit": paxos,
-      "fan-out": fanOut,
-    },
+    targets: { ...clusters, "fan-out": fanOut },
     storage: Object.fromEntries(storage.map(({ name, worker }) => [name, worker])),
     limits: only.has("limits") ? await startLimits(processes) : null,
     directory,

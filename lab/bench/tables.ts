@@ -32,7 +32,7 @@ export function said(report: BenchReport): Said {
     rates: rateTable(report),
     cpu: cpuTable(report),
     limits: limitTable(report),
-    figures: figureTable(report),
+    figures: figureTable({ figures: measuredFigures(report) }),
     profile: profileTable(report),
     functions: functionTable(report),
     batches: batching(report),
@@ -43,13 +43,18 @@ export function said(report: BenchReport): Said {
 
 const NONE = "–";
 const WRITES = "the writes of 2PC, without messages";
+const ONE_ROUND = "The figures of one round are not reliable: they may be wrong by a factor of two.";
 const BANKS = 3;
 const PART_SHOWN = 0.01;
 /** The share of all cores that other processes use on a quiet machine. */
 const QUIET_PART = 0.05;
 const US_PER_MS = 1_000;
 
-function figureTable({ figures }: BenchReport): PrintedTable {
+export function figureTable({
+  figures,
+}: {
+  readonly figures: readonly (Omit<Figure, "name"> & { readonly name: string })[];
+}): PrintedTable {
   return {
     head: ["figure", "median", "min – max", "goal", "reached"],
     rows: figures.map(({ name, unit, spread, direction, target, later, reached }) => {
@@ -64,9 +69,16 @@ function figureTable({ figures }: BenchReport): PrintedTable {
   };
 }
 
+/** Without those whose parts were not run. */
+export function measuredFigures({ figures }: BenchReport): Figure[] {
+  return figures.filter(({ spread }) => spread !== null);
+}
+
 /** @returns why some figures mean nothing: one line for each */
-function invalidFigures({ figures }: BenchReport): string[] {
-  return figures.flatMap(({ name, invalid }: Figure) => (invalid === null ? [] : [`${name}: ${invalid}`]));
+function invalidFigures(report: BenchReport): string[] {
+  return measuredFigures(report).flatMap(({ name, invalid }: Figure) =>
+    invalid === null ? [] : [`${name}: ${invalid}`],
+  );
 }
 
 /** Where each process spends its time: each folder and package with at least a hundredth of the time of any process. */
@@ -165,11 +177,11 @@ function cpuTable(report: BenchReport): PrintedTable {
   return { head, rows: [...rows, padded(head, [WRITES, all, NONE, coordinator, banks])] };
 }
 
-/** @returns a sentence that says how busy the machine was with other things; null: it was not */
-function disturbance({ machine, measurements }: BenchReport): string | null {
+/** @returns a sentence that says why the figures are less reliable than they could be; null: they are not */
+function disturbance({ machine, measurements, rounds }: BenchReport): string | null {
   const others = spreadOf(measurements.flatMap(({ cores }) => cores?.others ?? []))?.median ?? 0;
-  if (others <= machine.cores * QUIET_PART) return null;
-  return `Something else kept ${others.toFixed(2)} of ${machine.cores} cores busy meanwhile: rates and latencies are worse than those of a quiet machine, CPU a transaction somewhat. Ratios are less disturbed.`;
+  if (others <= machine.cores * QUIET_PART) return rounds === 1 ? ONE_ROUND : null;
+  return `Something else kept ${others.toFixed(2)} of ${machine.cores} cores busy meanwhile: rates and latencies are worse than those of a quiet machine, CPU a transaction somewhat.${rounds === 1 ? ` ${ONE_ROUND}` : ""}`;
 }
 
 /** @returns a sentence about the size of nemcon's batches; null: it was not measured */
@@ -257,7 +269,7 @@ function padded(head: readonly string[], cells: readonly string[]): string[] {
 }
 
 /** @returns the median, and the range */
-function ranged(values: readonly number[], unit = "", digits = 0): string[] {
+export function ranged(values: readonly number[], unit = "", digits = 0): string[] {
   const spread = spreadOf(values);
   if (spread === null) return [NONE, NONE];
   const text = (value: number): string =>
@@ -265,7 +277,7 @@ function ranged(values: readonly number[], unit = "", digits = 0): string[] {
   return [`${text(spread.median)} ${unit}`.trim(), `${text(spread.min)} – ${text(spread.max)}`];
 }
 
-function median<T>(all: readonly T[], digits: number, of: (each: T) => number | undefined): string {
+export function median<T>(all: readonly T[], digits: number, of: (each: T) => number | undefined): string {
   const spread = spreadOf(all.map(of).filter((value) => value !== undefined));
   return spread === null ? NONE : spread.median.toFixed(digits);
 }

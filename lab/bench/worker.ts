@@ -4,6 +4,7 @@ import { answerCalls, type Methods, type WorkerRole } from "./calls.ts";
 
 const roles = {
   load: () => import("./load.ts"),
+  postgres: () => import("./postgres/load.ts"),
   "fan-out": () => import("./fan-out-server.ts"),
   storage: () => import("./storage.ts"),
   echo: () => import("./echo.ts"),

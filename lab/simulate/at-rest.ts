@@ -65,6 +65,8 @@ const kept: ReadonlySet<string> = new Set([
   "closed.age",
   "closed.earlier.settled",
   "up",
+  // One entry for each node that has linked.
+  "resources",
   // Participants that are down or unreachable, some of them for good.
   "downNodes.absent",
   // Ticks whose timers were cancelled stay until their time has come; `armedCount` counts the armed timers.

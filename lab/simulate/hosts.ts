@@ -55,6 +55,7 @@ export class CoordinatorHost extends Host {
       retention: world.options.retention,
       limits: { queue: world.options.queue, participants: world.options.branches, peers: ANY_NUMBER },
       allowUnsafe: true,
+      convoyAfter: 4,
       acceptors: (world.groups[0]?.acceptors ?? []).map((each) => ({ node: each, address: `${each}:1` })),
       network: {
         ...ports.network,

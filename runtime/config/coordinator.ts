@@ -48,7 +48,7 @@ const outcomes = z
       .default(86_400_000)
       .describe("Outcomes are kept for at least so long while the coordinator runs, so that a client may still ask."),
     maxBytes: bytes(MiB, 1024 * 1024 * MiB)
-      .default(8 * MiB)
+      .default(4 * MiB)
       .describe(
         "The journal's size from which on the oldest outcomes move into an archive in the same database. A start reads the journal, and its outcomes are in memory.",
       ),
@@ -102,6 +102,11 @@ export const coordinatorSchema = z
         "The acceptors of Paxos Commit, name@host:port each: 1, 3 or 5, of which none, one or two may be lost. Other names make a new group for new transactions. What an operator has named since (nemcon operator reconfigure) stays in force until this names the same.",
       ),
     protocol,
+    convoyAfter: count(0, 1024)
+      .default(4)
+      .describe(
+        "When a caller has more transactions under way over the same SQL servers, they are prepared and committed together (docs/databases.md); 0: never.",
+      ),
     times,
     outcomes,
     limits: admissionLimits,

@@ -25,6 +25,11 @@ const times = z
       .describe(
         "How long a statement of a branch may run. On a database server its branch fails then. In SQLite it holds up everything else, so the participant ends, and must be started again.",
       ),
+    convoyMs: milliseconds()
+      .default(100)
+      .describe(
+        "How long a convoy may run on a database server, beside 2 ms for each member; then its members run one by one. All of them wait for a member that is slow.",
+      ),
     stopMs,
   })
   .prefault({})

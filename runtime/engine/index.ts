@@ -3,7 +3,7 @@
 export { beganBefore, type BeginRecord } from "./begin-order.ts";
 export { Drain } from "./drain.ts";
 export { reportBranches, type BranchesReport, type BranchesRequest } from "./earlier-branches.ts";
-export { Engine, type AnyMachine, type EngineOptions } from "./engine.ts";
+export { Engine, type AnyMachine, type WriteHooks, type EngineOptions } from "./engine.ts";
 export { EngineHost, type EngineHostOptions } from "./engine-host.ts";
 export { otherIdKnowledge, type IdKnowledge } from "./id-knowledge.ts";
 export type * from "./entry.ts";

@@ -12,7 +12,7 @@ export interface AbortEntry {
 
 export const aborts: Readonly<Record<string, AbortEntry>> = {
   VOTED_NO: {
-    meaning: "A participant voted no and gave no closer reason.",
+    meaning: "A participant, or the application behind it, voted no.",
     remedy: "See the detail, and the participant's log.",
     retryable: false,
   },

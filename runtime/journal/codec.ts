@@ -7,7 +7,7 @@
  *   varint   sequence, incarnation, chain (the checksum of the row before, or the log's origin)
  *   entries, one after the other, until the end
  *
- * Names of nodes are written once a row and referred to by number afterwards: a row repeats few of them often.
+ * Names of nodes and the prefixes of ids are written once a row, as in frames (runtime/packing/names-and-ids.ts).
  */
 
 import { crc32 } from "node:zlib";
@@ -20,7 +20,6 @@ import {
   type Election,
   type LogRecord,
   type Membership,
-  type NodeId,
   type Proposal,
 } from "../../protocols/index.ts";
 import {
@@ -31,9 +30,9 @@ import {
   roleNumbers,
   type Entry,
 } from "../engine/index.ts";
-import { numbered, Reader, UnreadableBytes, Writer } from "../packing/index.ts";
+import { FrameReader, FrameWriter, numbered, Reader, UnreadableBytes } from "../packing/index.ts";
 
-export const ROW_FORMAT = 1;
+export const ROW_FORMAT = 2;
 const CHECKSUM_AT = 1;
 const HEADER_BYTES = 5;
 
@@ -82,12 +81,10 @@ const untils = numbered<OutcomeRow["until"]>({ retention: 1, closed: 2, acknowle
 
 /** Packs rows, one after the other, in one buffer that is reused. */
 export class RowWriter {
-  private readonly out = new Writer(64 * 1024);
-  private readonly nodes = new Map<NodeId, number>();
+  private readonly out = new FrameWriter(64 * 1024);
 
   /** Begins a row. `header.chain` is the checksum of the row before it. */
   begin(header: RowHeader): void {
-    this.nodes.clear();
     this.out.byte(ROW_FORMAT).byte(0).byte(0).byte(0).byte(0);
     this.out.varint(header.sequence).varint(header.incarnation).varint(header.chain);
   }
@@ -101,16 +98,16 @@ export class RowWriter {
     out.byte(entryTags[entry.kind]);
     switch (entry.kind) {
       case "record":
-        out.text(entry.transaction).byte(protocolNumbers.code[entry.protocol]);
+        out.id(entry.transaction).byte(protocolNumbers.code[entry.protocol]);
         return this.record(entry.record);
       case "closed":
-        out.text(entry.transaction).byte(protocolNumbers.code[entry.protocol]).varint(entry.atMs);
+        out.id(entry.transaction).byte(protocolNumbers.code[entry.protocol]).varint(entry.atMs);
         return this.closed(entry.outcome);
       case "dropped":
-        out.text(entry.transaction);
+        out.id(entry.transaction);
         return;
       case "watermark":
-        this.node(entry.coordinator);
+        out.nodeName(entry.coordinator);
         out.text(entry.below).varint(entry.except.length);
         for (const id of entry.except) out.text(id);
         return;
@@ -118,7 +115,7 @@ export class RowWriter {
         out.text(entry.through).byte(entry.byAcceptors ? 1 : 0);
         return;
       case "peer":
-        this.node(entry.node);
+        out.nodeName(entry.node);
         out
           .byte(roleNumbers.code[entry.role])
           .text(entry.log)
@@ -127,13 +124,13 @@ export class RowWriter {
           .varint(entry.sequence);
         return;
       case "heard":
-        this.node(entry.node);
+        out.nodeName(entry.node);
         out.varint(entry.sequence);
         return;
       case "group":
         out.varint(entry.version).text(entry.from).varint(entry.acceptors.length);
         for (const { node, address } of entry.acceptors) {
-          this.node(node);
+          out.nodeName(node);
           out.text(address);
         }
         out
@@ -142,8 +139,8 @@ export class RowWriter {
           .varint(entry.atMs);
         return;
       case "service":
-        this.node(entry.node);
-        this.nodeList(entry.retired);
+        out.nodeName(entry.node);
+        out.names(entry.retired);
         out.text(entry.service).varint(entry.sinceMs).text(entry.reason);
         return;
       default:
@@ -165,19 +162,22 @@ export class RowWriter {
     switch (record.kind) {
       case "commit":
       case "collecting":
-        return this.nodeList(record.participants);
+        out.names(record.participants);
+        return;
       case "abort":
-        this.nodeList(record.participants);
+        out.names(record.participants);
         out.byte(reasonNumbers.code[record.reason]).text(record.detail);
         return;
       case "last-resource":
-        this.node(record.participant);
-        return this.nodeList(record.participants);
+        out.nodeName(record.participant);
+        out.names(record.participants);
+        return;
       case "one-phase":
-        return this.node(record.participant);
+        out.nodeName(record.participant);
+        return;
       case "prepare":
-        this.node(record.coordinator);
-        this.nodeList(record.participants);
+        out.nodeName(record.coordinator);
+        out.names(record.participants);
         this.token(record.token);
         out.bytes(record.redo).bytes(record.result);
         return;
@@ -210,7 +210,8 @@ export class RowWriter {
       case "precommit":
       case "preabort":
         this.election(record.election);
-        return this.nodeList(record.participants);
+        out.names(record.participants);
+        return;
       case "elected":
         return this.election(record.election);
       case "decided":
@@ -218,7 +219,8 @@ export class RowWriter {
           .byte(decisionNumbers.code[record.decision])
           .byte(record.reason === null ? 0 : reasonNumbers.code[record.reason]);
         out.text(record.detail);
-        return this.nodeList(record.participants);
+        out.names(record.participants);
+        return;
       default:
         record satisfies never;
     }
@@ -229,13 +231,13 @@ export class RowWriter {
     out.byte(outcomes.code[closed.outcome]).byte(closed.reason === null ? 0 : reasonNumbers.code[closed.reason]);
     out.text(closed.detail).byte(closed.result === null ? 0 : 1);
     if (closed.result !== null) out.bytes(closed.result);
-    this.nodeList(closed.participants);
+    out.names(closed.participants);
     out.byte(untils.code[closed.until]);
   }
 
   private election({ round, node }: Election): void {
     this.out.varint(round);
-    this.node(node);
+    this.out.nodeName(node);
   }
 
   private token(token: BranchToken | null): void {
@@ -246,39 +248,23 @@ export class RowWriter {
   private ballot({ counter, node, incarnation }: Ballot): void {
     this.out.varint(counter);
     if (counter === 0) return;
-    this.node(node);
+    this.out.nodeName(node);
     this.out.varint(incarnation);
   }
 
   private membership({ coordinator, participants, group }: Membership): void {
-    this.node(coordinator);
-    this.nodeList(participants);
+    this.out.nodeName(coordinator);
+    this.out.names(participants);
     this.out.varint(group.version);
-    this.nodeList(group.acceptors);
+    this.out.names(group.acceptors);
   }
 
   private proposals(proposals: readonly Proposal[]): void {
     this.out.varint(proposals.length);
     for (const { participant, value } of proposals) {
-      this.node(participant);
+      this.out.nodeName(participant);
       this.out.byte(ballotValueNumbers.code[value]);
     }
-  }
-
-  /** Writes a node's name: at its first use in a row 0 and the text, afterwards its number, counted from 1. */
-  private node(node: NodeId): void {
-    const known = this.nodes.get(node);
-    if (known !== undefined) {
-      this.out.varint(known);
-      return;
-    }
-    this.nodes.set(node, this.nodes.size + 1);
-    this.out.varint(0).text(node);
-  }
-
-  private nodeList(nodes: readonly NodeId[]): void {
-    this.out.varint(nodes.length);
-    for (const node of nodes) this.node(node);
   }
 }
 
@@ -303,11 +289,11 @@ export function readHeader(body: Uint8Array): RowHeader {
 }
 
 /**
- * Unpacks the entries of an undamaged row in this format. Their bytes are copies.
+ * Unpacks the entries of an undamaged row in this format. Their bytes are views into the row.
  * @throws UnreadableBytes if the row has a tag that this version does not know
  */
 export function readEntries(body: Uint8Array): Entry[] {
-  const from = new Reader(body.subarray(HEADER_BYTES));
+  const from = new FrameReader(body.subarray(HEADER_BYTES));
   headerFrom(from);
   const reader = new EntryReader(from);
   const entries: Entry[] = [];
@@ -320,10 +306,9 @@ function headerFrom(from: Reader): RowHeader {
 }
 
 class EntryReader {
-  private readonly from: Reader;
-  private readonly nodes: NodeId[] = [];
+  private readonly from: FrameReader;
 
-  constructor(from: Reader) {
+  constructor(from: FrameReader) {
     this.from = from;
   }
 
@@ -334,41 +319,41 @@ class EntryReader {
       case entryTags.record:
         return {
           kind: "record",
-          transaction: from.idText(),
-          protocol: protocolNumbers.name(this.from.byte()),
+          transaction: from.id(),
+          protocol: protocolNumbers.name(from.byte()),
           record: this.record(),
         };
       case entryTags.closed:
         return this.closed();
       case entryTags.dropped:
-        return { kind: "dropped", transaction: from.idText() };
+        return { kind: "dropped", transaction: from.id() };
       case entryTags.watermark:
         return {
           kind: "watermark",
-          coordinator: this.node(),
+          coordinator: from.nodeName(),
           below: from.text(),
-          except: this.from.list(() => from.text()),
+          except: from.list(() => from.text()),
         };
       case entryTags.forgotten:
         return { kind: "forgotten", through: from.text(), byAcceptors: from.byte() === 1 };
       case entryTags.peer:
         return {
           kind: "peer",
-          node: this.node(),
-          role: roleNumbers.name(this.from.byte()),
+          node: from.nodeName(),
+          role: roleNumbers.name(from.byte()),
           log: from.text(),
           incarnation: from.varint(),
           boot: from.varint(),
           sequence: from.varint(),
         };
       case entryTags.heard:
-        return { kind: "heard", node: this.node(), sequence: from.varint() };
+        return { kind: "heard", node: from.nodeName(), sequence: from.varint() };
       case entryTags.group:
         return {
           kind: "group",
           version: from.varint(),
           from: from.text(),
-          acceptors: this.from.list(() => ({ node: this.node(), address: from.text() })),
+          acceptors: from.list(() => ({ node: from.nodeName(), address: from.text() })),
           isOver: from.byte() === 1,
           reason: from.text(),
           atMs: from.varint(),
@@ -376,8 +361,8 @@ class EntryReader {
       case entryTags.service:
         return {
           kind: "service",
-          node: this.node(),
-          retired: this.nodeList(),
+          node: from.nodeName(),
+          retired: from.names(),
           service: from.text(),
           sinceMs: from.varint(),
           reason: from.text(),
@@ -392,16 +377,16 @@ class EntryReader {
     const tag = from.byte();
     switch (tag) {
       case recordTags.commit:
-        return { kind: "commit", participants: this.nodeList() };
+        return { kind: "commit", participants: from.names() };
       case recordTags["one-phase"]:
-        return { kind: "one-phase", participant: this.node() };
+        return { kind: "one-phase", participant: from.nodeName() };
       case recordTags["last-resource"]:
-        return { kind: "last-resource", participant: this.node(), participants: this.nodeList() };
+        return { kind: "last-resource", participant: from.nodeName(), participants: from.names() };
       case recordTags.prepare:
         return {
           kind: "prepare",
-          coordinator: this.node(),
-          participants: this.nodeList(),
+          coordinator: from.nodeName(),
+          participants: from.names(),
           token: this.token(),
           redo: this.bytes(),
           result: this.bytes(),
@@ -424,35 +409,35 @@ class EntryReader {
         return { kind: "accept", ballot, membership: this.membership(), proposals: this.proposals() };
       }
       case recordTags.collecting:
-        return { kind: "collecting", participants: this.nodeList() };
+        return { kind: "collecting", participants: from.names() };
       case recordTags.abort:
         return {
           kind: "abort",
-          participants: this.nodeList(),
-          reason: reasonNumbers.name(this.from.byte()),
+          participants: from.names(),
+          reason: reasonNumbers.name(from.byte()),
           detail: from.text(),
         };
       case recordTags.heuristic:
-        return { kind: "heuristic", did: decisionNumbers.name(this.from.byte()), reason: from.text() };
+        return { kind: "heuristic", did: decisionNumbers.name(from.byte()), reason: from.text() };
       case recordTags.told:
-        return { kind: "told", decision: decisionNumbers.name(this.from.byte()) };
+        return { kind: "told", decision: decisionNumbers.name(from.byte()) };
       case recordTags["prepared-after-restart"]:
         return { kind: "prepared-after-restart" };
       case recordTags.precommit:
-        return { kind: "precommit", election: this.election(), participants: this.nodeList() };
+        return { kind: "precommit", election: this.election(), participants: from.names() };
       case recordTags.preabort:
-        return { kind: "preabort", election: this.election(), participants: this.nodeList() };
+        return { kind: "preabort", election: this.election(), participants: from.names() };
       case recordTags.elected:
         return { kind: "elected", election: this.election() };
       case recordTags.decided: {
-        const decision = decisionNumbers.name(this.from.byte());
+        const decision = decisionNumbers.name(from.byte());
         const reason = from.byte();
         return {
           kind: "decided",
           decision,
           reason: reason === 0 ? null : reasonNumbers.name(reason),
           detail: from.text(),
-          participants: this.nodeList(),
+          participants: from.names(),
         };
       }
       default:
@@ -462,10 +447,10 @@ class EntryReader {
 
   private closed(): Entry {
     const { from } = this;
-    const transaction = from.idText();
-    const protocol = protocolNumbers.name(this.from.byte());
+    const transaction = from.id();
+    const protocol = protocolNumbers.name(from.byte());
     const atMs = from.varint();
-    const outcome = outcomes.name(this.from.byte());
+    const outcome = outcomes.name(from.byte());
     const reason = from.byte();
     return {
       kind: "closed",
@@ -476,8 +461,8 @@ class EntryReader {
         reason: reason === 0 ? null : reasonNumbers.name(reason),
         detail: from.text(),
         result: from.byte() === 0 ? null : this.bytes(),
-        participants: this.nodeList(),
-        until: untils.name(this.from.byte()),
+        participants: from.names(),
+        until: untils.name(from.byte()),
       },
       atMs,
     };
@@ -498,43 +483,31 @@ class EntryReader {
   private ballot(): Ballot {
     const counter = this.from.varint();
     if (counter === 0) return BALLOT_ZERO;
-    return { counter, node: this.node(), incarnation: this.from.varint() };
+    return { counter, node: this.from.nodeName(), incarnation: this.from.varint() };
   }
 
   private membership(): Membership {
     return {
-      coordinator: this.node(),
-      participants: this.nodeList(),
-      group: { version: this.from.varint(), acceptors: this.nodeList() },
+      coordinator: this.from.nodeName(),
+      participants: this.from.names(),
+      group: { version: this.from.varint(), acceptors: this.from.names() },
     };
   }
 
   private proposals(): Proposal[] {
-    return this.from.list(() => ({ participant: this.node(), value: ballotValueNumbers.name(this.from.byte()) }));
+    return this.from.list(() => ({
+      participant: this.from.nodeName(),
+      value: ballotValueNumbers.name(this.from.byte()),
+    }));
   }
 
   private election(): Election {
-    return { round: this.from.varint(), node: this.node() };
+    return { round: this.from.varint(), node: this.from.nodeName() };
   }
 
-  private node(): NodeId {
-    const number = this.from.varint();
-    if (number === 0) {
-      const node = this.from.text();
-      this.nodes.push(node);
-      return node;
-    }
-    const node = this.nodes[number - 1];
-    if (node === undefined) throw new UnreadableBytes(`no node has the number ${number} in this row`);
-    return node;
-  }
-
-  private nodeList(): NodeId[] {
-    return this.from.list(() => this.node());
-  }
-
-  /** Copies bytes, since entries are kept for longer than the row that they were read from. */
+  /** A view: most entries of a replay are dropped a few rows later, and copies would take most of its time. */
   private bytes(): Uint8Array {
-    return new Uint8Array(this.from.bytes());
+    const { buffer, byteOffset, length } = this.from.bytes();
+    return new Uint8Array(buffer, byteOffset, length);
   }
 }

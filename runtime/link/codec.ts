@@ -41,9 +41,8 @@ import {
   roleNumbers,
   type Envelope,
 } from "../engine/index.ts";
-import { numbered, UnreadableBytes } from "../packing/index.ts";
+import { FrameReader, FrameWriter, type LastRead, numbered, UnreadableBytes } from "../packing/index.ts";
 import { packTraceparent, unpackTraceparent } from "../spans/index.ts";
-import { FrameReader, FrameWriter, type LastRead } from "./frame.ts";
 import type { CallMethod, ControlMessage } from "./items.ts";
 
 /** The layouts that this version reads and writes, best first. */
@@ -107,6 +106,7 @@ const tags = {
   "disk-space": 72,
   retirement: 73,
   span: 74,
+  "external-database": 75,
 } as const satisfies Record<MessageKind | ControlMessage["kind"] | "stamp" | "began" | "span", number>;
 
 /** Added to the tag of an envelope that carries a timeout. */
@@ -561,6 +561,9 @@ function writeSide(item: ControlMessage): void {
       if (item.ok) out.bytes(item.payload);
       else out.text(item.error.reason).text(item.error.message);
       return;
+    case "external-database":
+      out.flag(item.takesConvoys);
+      return;
     case "disk-space":
       out.flag(item.shortage !== null);
       if (item.shortage !== null) out.varint(item.shortage.freeBytes).varint(item.shortage.wantedBytes);
@@ -626,6 +629,8 @@ function readSide(from: MessageReader, tag: number): ControlMessage {
           address: from.text(),
         })),
       };
+    case tags["external-database"]:
+      return { kind: "external-database", takesConvoys: from.flag() };
     case tags["disk-space"]:
       return {
         kind: "disk-space",

@@ -5,7 +5,7 @@ import { isReason } from "../errors/index.ts";
 import type { LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
 import { backoffMs } from "./backoff.ts";
 import { connectLink } from "./connect.ts";
-import { helloOf, checkHello, refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
+import { helloOf, checkHello, mayBeNode, refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
 import type { LinkHost } from "./host.ts";
 import type { Frame } from "./packet.ts";
 import type { PeerSession, Wire } from "./session.ts";
@@ -59,6 +59,9 @@ export class Dialer {
 
 /** In messages of OpenSSL and Node.js. */
 const TLS_TROUBLE = /certificate|altnames|tls alert/i;
+
+const NO_NODE =
+  "does not answer like a server of nemcon. Check the address; a proxy between servers has to pass TCP on as it is (docs/security.md).";
 
 type State =
   | { readonly at: "hello" }
@@ -173,6 +176,8 @@ class Attempt {
   /** Handles an error of the network or of TLS, or bytes that are no packet. */
   private failed({ reason, message }: HandshakeRefusal): void {
     if (this.state.at === "over") return;
+    if (this.state.at === "hello" && reason === "LINK_BROKEN")
+      return this.over(refusal(reason, `${this.address} ${NO_NODE} (${message})`));
     if (!TLS_TROUBLE.test(message)) return this.over(refusal(reason, `${this.address}: ${message}`));
     const why = refusal("CERTIFICATE_REFUSED", `The certificate of ${this.address} is not accepted (${message}).`);
     this.over(why);
@@ -181,6 +186,12 @@ class Attempt {
 
   private onGoodbye({ reason, message }: { readonly reason: string; readonly message: string }): void {
     const node = this.state.at === "open" ? this.state.session.peer.node : this.expected;
+    const certificate = this.link?.certificate;
+    // A refusal can stop this node, so it counts only from the node that was dialled.
+    if (this.state.at === "hello" && node !== null && certificate !== undefined && !mayBeNode(certificate, node)) {
+      const other = `${node} was expected at ${this.address}, and the server there has another node's certificate.`;
+      return this.refuse(refusal("WRONG_NODE", `${other} It says: ${message}`), null);
+    }
     this.over(refusal(isReason(reason) ? reason : "LINK_BROKEN", `${this.address}: ${message}`));
     this.host.refused({ node, address: this.address, byPeer: true, isDialed: true, reason, message });
   }

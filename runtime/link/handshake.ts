@@ -36,6 +36,7 @@ const JOURNAL_ID = /^[0-9a-f]{8}/;
 const TEXT_LIMIT = 256;
 /** More starts than a journal keeps. */
 const STARTS_LIMIT = 1_000;
+const VERSIONS_LIMIT = 16;
 const roles: readonly PeerRole[] = ["coordinator", "participant", "acceptor"];
 
 /** The first message that a node sends on a link. */
@@ -92,6 +93,12 @@ export function checkHello(
   return { ok: true, peer, version };
 }
 
+/** Whether a server with this certificate may be the node of this name, or a restored copy with this name. */
+export function mayBeNode(certificate: PeerCertificate, node: string): boolean {
+  const log = node.slice(node.lastIndexOf("-") + 1);
+  return nodesIn(certificate).some((name) => name === node || (JOURNAL_ID.test(log) && copyName(name, log) === node));
+}
+
 export function refusal(reason: Reason, message: string): HandshakeRefusal {
   return { ok: false, reason, message };
 }
@@ -104,6 +111,7 @@ function readHello(hello: Hello__Output): PeerIdentity | null {
   const texts = [cluster, log, software, address];
   if (role === undefined || !NODE.test(node) || log === "" || starts === null) return null;
   if (!Number.isSafeInteger(sequence) || texts.some((text) => text.length > TEXT_LIMIT)) return null;
+  if (hello.versions.length > VERSIONS_LIMIT) return null;
   // This address is passed on to other nodes, which connect to it.
   if (address !== "" && !isAddress(address)) return null;
   const peer = { cluster, node, role, log, sequence, starts, software, address };

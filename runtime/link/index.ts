@@ -14,7 +14,6 @@ export {
 export type { Call, CallMethod, CallResult, RosterMember, ControlMessage, WatermarkItem } from "./items.ts";
 export { decodeFrame, encodeEnvelopes } from "./codec.ts";
 export { joinServices, splitPlace, type AddressedNode, type ServedService } from "./route.ts";
-export { FrameReader, FrameWriter } from "./frame.ts";
 export { describePortHolder } from "./port-holder.ts";
 export { backoffMs, type Backoff } from "./backoff.ts";
 export * from "./security.ts";

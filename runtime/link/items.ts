@@ -62,8 +62,15 @@ export interface DiskSpace {
   readonly shortage: Shortage | null;
 }
 
+/** A participant's report that its database is in another process. It is sent on each new link, and repeated. */
+export interface ExternalDatabaseReport {
+  readonly kind: "external-database";
+  readonly takesConvoys: boolean;
+}
+
 export type ControlMessage =
   | WatermarkItem
+  | ExternalDatabaseReport
   | DiskSpace
   | Call
   | CallResult

@@ -2,7 +2,7 @@
 
 import type { NodeId } from "../../protocols/index.ts";
 import { seenOf, type Envelope, type Network, type PeerRole } from "../engine/index.ts";
-import { NemconError } from "../errors/index.ts";
+import { NemconError, shorten } from "../errors/index.ts";
 import { accept } from "./accept.ts";
 import { Calls } from "./calls.ts";
 import type { DecodedFrame } from "./codec.ts";
@@ -41,8 +41,8 @@ interface Known {
 
 /** After how long the log repeats a refusal that lasts. */
 const REPEAT_MS = 60_000;
-/** Strangers may call themselves anything: no more refusals than this are remembered. */
-const REFUSALS = 1_000;
+/** Strangers may call themselves anything: no more refusals than this are logged in that time. */
+const REFUSALS = 100;
 
 export class Links implements Network {
   private readonly options: LinkOptions;
@@ -214,8 +214,8 @@ export class Links implements Network {
   private refused(refused: RefusedPeer): void {
     if (this.closed) return;
     const { node, address, byPeer, reason, message } = refused;
-    const text = `${byPeer ? "The peer refused this node" : "Refused a link"}: ${message}`;
-    if (this.isNews(text)) this.options.log.warn({ peer: node, address, reason }, text);
+    const text = `${byPeer ? "The peer refused this node" : "Refused a link"}: ${shorten(message)}`;
+    if (this.isNews(text)) this.options.log.warn({ peer: node && shorten(node), address, reason }, text);
     this.options.events.onRefused?.(refused);
   }
 
@@ -223,7 +223,8 @@ export class Links implements Network {
   private isNews(text: string): boolean {
     const nowMs = performance.now();
     if (nowMs - (this.refusals.get(text) ?? -Infinity) < REPEAT_MS) return false;
-    if (this.refusals.size >= REFUSALS) this.refusals.clear();
+    for (const [old, atMs] of this.refusals) if (nowMs - atMs >= REPEAT_MS) this.refusals.delete(old);
+    if (this.refusals.size >= REFUSALS) return false;
     this.refusals.set(text, nowMs);
     return true;
   }

@@ -23,6 +23,10 @@ export interface Frame {
 
 /** A packet begins with the number of bytes that follow, big endian. */
 export const LENGTH_BYTES = 4;
+/** The largest protobuf message. The largest valid hello has less than half of it. */
+export const MESSAGE_BYTES = 64 * 1024;
+/** No node knows more peers (`limits.peers`). */
+const MOST_HEARD = 100_000;
 const forms = { message: 0, frame: 1 } as const;
 
 const out = new Writer();
@@ -55,7 +59,7 @@ export function readPacket(bytes: Buffer): Frame | LinkMessage__Output | null {
   const from = new Reader(bytes);
   try {
     const form = from.byte();
-    if (form !== forms.frame && form !== forms.message) return null;
+    if (form !== forms.frame && (form !== forms.message || bytes.length > MESSAGE_BYTES)) return null;
     const read = form === forms.frame ? readFrame(from) : linkMessage.deserialize(Buffer.from(from.bytes()));
     return from.done ? read : null;
   } catch {
@@ -69,7 +73,7 @@ function readFrame(from: Reader): Frame {
     version: from.varint(),
     sequence: from.varint(),
     latestBegin: from.float64(),
-    heard: from.list(() => ({ node: from.text(), incarnation: from.varint(), sequence: from.varint() })),
+    heard: from.list(() => ({ node: from.text(), incarnation: from.varint(), sequence: from.varint() }), MOST_HEARD),
     rows: from.bytes(),
   };
 }

@@ -5,14 +5,12 @@ import { TLSSocket } from "node:tls";
 import type { LinkMessage, LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
 import { refusal, type HandshakeRefusal } from "./handshake.ts";
 import { linkMessageBytes, type Keepalive } from "./options.ts";
-import { framePacket, LENGTH_BYTES, messagePacket, readPacket, type Frame } from "./packet.ts";
+import { framePacket, LENGTH_BYTES, MESSAGE_BYTES, messagePacket, readPacket, type Frame } from "./packet.ts";
 import type { PeerCertificate } from "./tls.ts";
 
 /** The first bytes that a dialer sends. No HTTP request begins with them. */
 export const LINK_PREFACE = "\0LNK";
 
-/** The largest packet of a peer that was not admitted yet. The largest valid hello has less than half of it. */
-const HANDSHAKE_BYTES = 64 * 1024;
 /** How long the peer may take to read the last messages and close its side, in milliseconds. */
 const LINGER_MS = 1_000;
 
@@ -123,7 +121,7 @@ export class LinkSocket {
   }
 
   private expect(length: number): void {
-    const limitBytes = this.isAdmitted ? linkMessageBytes : HANDSHAKE_BYTES;
+    const limitBytes = this.isAdmitted ? linkMessageBytes : MESSAGE_BYTES;
     if (length > 0 && length <= limitBytes) this.length = length;
     else this.fail(refusal("LINK_BROKEN", `A packet on this link has 1 to ${limitBytes} bytes, not ${length}.`));
   }

@@ -4,7 +4,7 @@
  */
 
 /** The base-36 digits of a transaction id's sequence. */
-export const SEQUENCE_DIGITS = 8;
+const SEQUENCE_DIGITS = 8;
 /** Powers of two. A table begins small and grows with its use, since a client can name a new prefix in a few bytes. */
 const SLOTS = { least: 2, most: 16_384 } as const;
 /** The largest number of prefixes, one for each incarnation of a coordinator. When it is reached all are dropped. */

@@ -167,8 +167,8 @@ export class SequenceMap<Key extends string | number | bigint, Value extends obj
 }
 
 /** An id may end with a hyphen and the name of an acceptor group, which are so many characters. */
-export const GROUP_TAIL = 9;
-export const HYPHEN = 45;
+const GROUP_TAIL = 9;
+const HYPHEN = 45;
 /** Four base-36 digits tell 1.6 million consecutive ids apart. */
 const DIGITS = 4;
 

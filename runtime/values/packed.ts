@@ -13,7 +13,7 @@ import type {
 } from "./values.ts";
 
 /** The version of the encoding, named in messages of the public API. Links have it covered by their frame version. */
-export const PACKING = 3;
+export const PACKING = 4;
 
 const tag = { null: 0, integer: 1, real: 2, text: 3, blob: 4 } as const;
 
@@ -49,7 +49,7 @@ export function readValue(from: Reader): SqlValue {
 const out = new Writer(4096);
 
 /** The first byte of a branch's work. */
-const headings = { none: 0, key: 1, value: 2, recall: 3 } as const;
+const headings = { none: 0, key: 1, value: 2, recall: 3, convoy: 5 } as const;
 /** The first byte where the work's caller is known: its name follows, and then the work as it is without one. */
 const CALLER = 4;
 
@@ -95,6 +95,10 @@ export function packHeading(heading: WorkHeading): Buffer {
       break;
     case "recall":
       out.text(heading.caller).text(heading.key);
+      break;
+    case "convoy":
+      out.varint(heading.counts.length);
+      for (const count of heading.counts) out.varint(count);
       break;
     default:
       return heading satisfies never;
@@ -231,6 +235,8 @@ function readHeading(from: Reader): WorkHeading {
       return { kind: "value", value: from.text() };
     case headings.recall:
       return { kind: "recall", caller: from.text(), key: from.text() };
+    case headings.convoy:
+      return { kind: "convoy", counts: from.list(() => from.varint()) };
     default:
       throw new UnreadableBytes(`no work begins with ${kind}`);
   }

@@ -132,7 +132,9 @@ export type WorkHeading =
   /** To store, with the key, the value that a client's function returned. */
   | { readonly kind: "value"; readonly value: string }
   /** What the transaction with this key did here, if there was one. */
-  | ({ readonly kind: "recall" } & TransactionKey);
+  | ({ readonly kind: "recall" } & TransactionKey)
+  /** To run several transactions as one (coordinator/convoys.ts): `counts` says how many operations are each one's. */
+  | { readonly kind: "convoy"; readonly counts: readonly number[] };
 
 export interface BranchWork {
   /** The name of the caller who sent it to the coordinator; empty: none is known. */

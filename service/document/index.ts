@@ -16,6 +16,7 @@ export interface TransactionDocument {
   readonly protocol: string | null;
   /** How long votes may take, in milliseconds; null: the coordinator's default. */
   readonly timeoutMs: number | null;
+  readonly answerWhen?: "decided" | "applied" | undefined;
   readonly branches: readonly BranchDocument[];
 }
 
@@ -242,11 +243,18 @@ const transaction = fields({
   timeoutMs: whole(2 ** 32 - 1)
     .optional()
     .describe("How long votes may take, in milliseconds; default: the coordinator's."),
+  answerWhen: z
+    .enum(["decided", "applied"], expected('"decided" or "applied"'))
+    .optional()
+    .describe(
+      "When a commit is answered: when it can't be lost, or when any read sees it; default: applied if a participant has an external database.",
+    ),
   branches: z.array(branch, expected("a list of branches")).min(1, "expected at least one branch"),
-}).transform(({ key = "", protocol = null, timeoutMs = null, branches }) => ({
+}).transform(({ key = "", protocol = null, timeoutMs = null, answerWhen, branches }) => ({
   key,
   protocol,
   timeoutMs,
+  ...(answerWhen && { answerWhen }),
   branches,
 }));
 

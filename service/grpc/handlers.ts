@@ -16,7 +16,7 @@ import {
   type SubmitMessage,
 } from "../../runtime/link/index.ts";
 import { traceparentIn } from "../../runtime/spans/index.ts";
-import type { Caller, SubmitRequest, TransactionService } from "../index.ts";
+import { answerWhenOf, type Caller, type SubmitRequest, type TransactionService } from "../index.ts";
 import { outcomeMessage, transactionMessage } from "./messages.ts";
 
 type Call = Pick<ServerUnaryCall<unknown, unknown>, "getDeadline"> & Parameters<typeof identityOf>[0];
@@ -111,9 +111,12 @@ export function callersOf(calendarMs: () => number): (call: Call, signal?: Abort
 }
 
 /** Operations are decoded only when read, which may throw: refusing a request for overload is cheap. */
-export function submitRequest({ transaction, branches, ...message }: SubmitMessage): SubmitRequest {
+export function submitRequest({ transaction, branches, answerWhen, ...message }: SubmitMessage): SubmitRequest {
   return {
     ...message,
+    get answerWhen() {
+      return answerWhenOf(answerWhen);
+    },
     transaction: transaction === "" ? null : transaction,
     branches: branches.map(({ participant, operations }) => ({
       participant,

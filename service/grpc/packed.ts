@@ -5,11 +5,10 @@
 
 import type { AbortReason } from "../../protocols/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { FrameReader, FrameWriter } from "../../runtime/link/index.ts";
-import { numbered, UnreadableBytes } from "../../runtime/packing/index.ts";
+import { FrameReader, FrameWriter, numbered, UnreadableBytes } from "../../runtime/packing/index.ts";
 import { packTraceparent, unpackTraceparent } from "../../runtime/spans/index.ts";
 import { limits, unpackResults, type OperationResult } from "../../runtime/values/index.ts";
-import { aborted, unknown, type SubmitRequest, type TransactionOutcome } from "../index.ts";
+import { aborted, unknown, type AnswerWhen, type SubmitRequest, type TransactionOutcome } from "../index.ts";
 
 export interface TaggedSubmit {
   /** Chosen by the client, from 1; it comes back with the answer. */
@@ -33,6 +32,8 @@ const answerKinds = numbered<TransactionOutcome["kind"] | "refused">({
   unknown: 4,
 });
 
+const moments = numbered<AnswerWhen | "default">({ default: 0, decided: 1, applied: 2 });
+
 const NO_BYTES = new Uint8Array(0);
 /** In place of a tag: the trace context of the submit that follows. */
 const TRACEPARENT = 0;
@@ -43,7 +44,7 @@ const out = new FrameWriter(64 * 1024);
 export function packSubmits(submits: readonly TaggedSubmit[]): Buffer {
   out.clear();
   for (const { tag, request, traceparent } of submits) {
-    const { transaction, protocol, timeoutMs, ageMs, key, branches } = request;
+    const { transaction, protocol, timeoutMs, ageMs, key, answerWhen, branches } = request;
     if (traceparent !== undefined) out.varint(TRACEPARENT).bytes(packTraceparent(traceparent));
     out
       .varint(tag)
@@ -52,6 +53,7 @@ export function packSubmits(submits: readonly TaggedSubmit[]): Buffer {
       .varint(timeoutMs)
       .varint(ageMs)
       .text(key)
+      .byte(moments.code[answerWhen ?? "default"])
       .varint(branches.length);
     for (const { participant, operations } of branches) out.nodeName(participant).bytes(operations);
   }
@@ -68,8 +70,10 @@ export function unpackSubmits(bytes: Uint8Array): TaggedSubmit[] {
     const tag = first === TRACEPARENT ? from.varint() : first;
     const transaction = from.id() || null;
     const [protocol, timeoutMs, ageMs, key] = [from.text(), from.varint(), from.varint(), from.text()];
+    const moment = moments.name(from.byte());
+    const answerWhen = moment === "default" ? undefined : moment;
     const branches = from.list(() => ({ participant: from.nodeName(), operations: from.bytes() }));
-    submits.push({ tag, request: { transaction, protocol, timeoutMs, ageMs, key, branches }, traceparent });
+    submits.push({ tag, request: { transaction, protocol, timeoutMs, ageMs, key, answerWhen, branches }, traceparent });
   }
   return submits;
 }

@@ -51,7 +51,12 @@ export class RemoteTransactions implements TransactionService {
       participant: branch.participant,
       operations: branch.operations.map(operationToProto),
     }));
-    const message = { ...request, transaction: request.transaction ?? "", branches };
+    const message = {
+      ...request,
+      transaction: request.transaction ?? "",
+      answerWhen: request.answerWhen ?? "",
+      branches,
+    };
     return outcomeIn(await this.connection.call(coordinator.Submit, message, caller));
   }
 

@@ -19,7 +19,7 @@ const rows: readonly Row[] = [
   [["tx", "list", "--at", "127.0.0.1:1"], 64, "USAGE", /did you mean --coordinator\?/],
   [["dev", "--port", "70000"], 64, "USAGE", /whole number from 0 to 65535/],
   [["dev", "extra"], 64, "USAGE", /Too many arguments/],
-  [["bench", "--only", "zebra"], 64, "USAGE", /Choose from streamed, /],
+  [["bench", "--only", "zebra"], 64, "USAGE", /Choose from: streamed \(2PC/],
   [["bench", "--only", "storage"], 64, "USAGE", /--only streamed,storage/],
   [["bench", "--seconds", "0"], 64, "USAGE", /0\.1 to 600/],
   [["bench", "--write", "no-such-directory/page.md"], 64, "USAGE", /can't be written/],

@@ -1,4 +1,4 @@
-/** The door of a coordinator before simulated participants: what it takes is answered in time, whatever is offered. */
+/** Admission at a coordinator before simulated participants: what it takes is answered in time, whatever is offered. */
 
 import { describe, expect, test } from "vitest";
 import { Admission } from "../../coordinator/admission.ts";
@@ -33,8 +33,8 @@ const LIMIT = 100_000;
 const STEP_MS = 5;
 
 /**
- * A queue that answers in order and in batches. The capacity is spent on late ones too, which is what makes an
- * open door collapse. Arrivals are random (Poisson).
+ * A queue that answers in order and in batches. The capacity is spent on late ones too, which is what makes a
+ * coordinator without admission collapse. Arrivals are random (Poisson).
  */
 function simulate(setting: Setting, admission: Admission | null, clock: { ms: number }, seed = 1): Result {
   const { rate, offered, timeoutMs, seconds, warmUpMs = 5_000, stopped = [0, 0] } = setting;
@@ -92,7 +92,7 @@ describe("five times the load that saturates a participant", () => {
     for (const seed of [1, 2, 3]) expect(part(setting, withDoor(setting, seed))).toBeGreaterThan(0.9);
   });
 
-  test("without a door it would be in vain", () => {
+  test("without admission it would be in vain", () => {
     const setting = { rate: 200, offered: 1_000, timeoutMs: 1_000, seconds: 20 };
     expect(part(setting, simulate(setting, null, { ms: 0 }))).toBeLessThan(0.01);
   });
@@ -177,7 +177,7 @@ describe("one participant of two", () => {
     expect(taken).toBe(500);
   });
 
-  test("some that wait long, for a lock, do not close the door to the rest", () => {
+  test("some that wait long, for a lock, do not get the rest refused", () => {
     const { clock, admission, take } = setup();
     let refused = 0;
     const waiting: string[] = [];

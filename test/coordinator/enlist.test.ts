@@ -160,7 +160,7 @@ test("a participant that restarts between its work and its prepare votes no: its
     expect(world.isQuiet).toBe(true);
   }));
 
-test("nobody else works in it, and it counts once at the door", () =>
+test("nobody else works in it, and admission counts it once", () =>
   withMachines("2pc", underTokens, async () => {
     const { coordinator } = world.coordinator;
     world.network.rule = ({ to }) => (to === "P2" ? [] : [5]);

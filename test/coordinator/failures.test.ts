@@ -149,3 +149,34 @@ describe.each(["paxos-commit", "paxos-commit-fast"] satisfies ProtocolName[])("%
     expect(answers).toMatchObject([{ outcome: "committed" }]);
   });
 });
+
+test.each(["paxos-commit", "paxos-commit-fast"] as const)(
+  "%s: a no vote of a participant without links to acceptors arrives when it has them",
+  async (protocol) => {
+    const world = await open(protocol);
+    const acceptors = world.groups[0]?.acceptors ?? [];
+    for (const acceptor of acceptors) world.cut("P2", acceptor, true);
+    await world.run(SOON_MS);
+    const answers = submit(world, { P1: ["add x -5"], P2: ["fail"] });
+    await world.run(SOON_MS);
+    expect(answers).toEqual([]);
+    for (const acceptor of acceptors) world.cut("P2", acceptor, false);
+    await world.run(SOON_MS);
+    expect(answers).toMatchObject([{ outcome: "aborted", participant: "P2" }]);
+  },
+);
+
+test("all no votes of a participant without links to acceptors arrive, not only the last", async () => {
+  const world = await open("paxos-commit");
+  const acceptors = world.groups[0]?.acceptors ?? [];
+  for (const acceptor of acceptors) world.cut("P2", acceptor, true);
+  await world.run(SOON_MS);
+  const first = submit(world, { P1: ["add x -5"], P2: ["fail"] });
+  await world.run(SOON_MS);
+  const second = submit(world, { P3: ["add z -5"], P2: ["fail"] });
+  await world.run(SOON_MS);
+  expect([first, second]).toEqual([[], []]);
+  for (const acceptor of acceptors) world.cut("P2", acceptor, false);
+  await world.run(SOON_MS);
+  for (const answers of [first, second]) expect(answers).toMatchObject([{ outcome: "aborted", participant: "P2" }]);
+});

@@ -43,3 +43,10 @@ test("committed is committed: results that can't be read are missing, and their 
     detail: "what bank-b returned can't be read",
   });
 });
+
+test("an outcome says both that results are lost and that a participant has not committed yet", () => {
+  const answer = { outcome: "committed", results: new Map(), heuristic: false, detail: "not confirmed" } as const;
+  expect(outcomeOf("c.0001.00000001", answer, 2)).toMatchObject({
+    detail: expect.stringMatching(/no longer known.*; not confirmed$/),
+  });
+});

@@ -1,4 +1,4 @@
-/** What passes the door of a whole coordinator, over a fake network and clock, and what never has to. */
+/** What needs admission at a whole coordinator, over a fake network and clock, and what does not. */
 
 import { expect, test } from "vitest";
 import { LocalTransactions } from "../../coordinator/transactions.ts";
@@ -32,7 +32,7 @@ async function full() {
   return { world, coordinator, open, known, request };
 }
 
-test("a full door refuses what begins, before its work is looked at, with a time to come again", async () => {
+test("a full coordinator refuses what begins, before its work is looked at, with a time to come again", async () => {
   const { coordinator, request } = await full();
   const unread = request(null, () => expect.unreachable());
   expect(() => coordinator.runner.submit(unread, () => undefined)).toThrow(
@@ -41,7 +41,7 @@ test("a full door refuses what begins, before its work is looked at, with a time
   expect(() => coordinator.runner.begin("2pc")).toThrow(expect.objectContaining({ reason: "OVERLOADED" }));
 });
 
-test("a full door is none for retries, commits, aborts and status asks; a refused id may be used later", async () => {
+test("a full coordinator takes retries, commits, aborts and status asks; a refused id may be used later", async () => {
   const { world, coordinator, open, known, request } = await full();
   coordinator.runner.submit(request(known), () => undefined);
   expect((await coordinator.queries.status(open.id)).state).toBe("active");

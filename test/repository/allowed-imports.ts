@@ -18,7 +18,7 @@ const servers = ["protocols", "trace", "runtime", "leaf", "runtime/engine", "run
 export const allowed: Readonly<Record<string, Row>> = {
   protocols: { folders: [], packages: none },
   trace: { folders: [], packages: none },
-  leaf: { folders: ["leaf"], packages: /^(node:|@opentelemetry\/api$)/ },
+  leaf: { folders: ["protocols", "leaf"], packages: /^(node:|@opentelemetry\/api$)/ },
   "runtime/engine": { folders: ["protocols", "trace", "leaf"], packages: none },
   "runtime/journal": { folders: ["protocols", "leaf", "runtime/engine"], packages: /^(node:|better-sqlite3$)/ },
   "runtime/link": { folders: ["protocols", "leaf", "runtime/engine"], packages: /^(node:|@grpc\/|grpc-)/ },
@@ -41,7 +41,7 @@ export const allowed: Readonly<Record<string, Row>> = {
   // Starts servers as processes, and measures what they are compared with over the same stack.
   "lab/bench": {
     folders: ["protocols", "leaf", "runtime/engine", "runtime/journal", "runtime/link", "client", "lab"],
-    packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/,
+    packages: /^(node:|better-sqlite3$|pg$|@grpc\/grpc-js$)/,
   },
   // For users' tests: a cluster of the lab on the participant's own database, with the library's client and without a network.
   testing: {
@@ -67,7 +67,7 @@ export const allowed: Readonly<Record<string, Row>> = {
     packages: any,
   },
   // What an application may import.
-  examples: { folders: [], packages: /^(node:|nemcon$)/ },
+  examples: { folders: [], packages: /^(node:|nemcon$|pg$|mariadb$)/ },
   tools: { folders: [], packages: any },
   test: { folders: "any", packages: any },
 };

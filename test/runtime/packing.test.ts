@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { transactionId } from "../../protocols/index.ts";
-import { Reader, Writer } from "../../runtime/packing/index.ts";
+import { FrameReader, FrameWriter, Reader, Writer } from "../../runtime/packing/index.ts";
 
 /** Ids under few prefixes and sequences that share slots, texts that nearly are ids, and any text. */
 const texts = fc.oneof(
@@ -22,25 +22,34 @@ const texts = fc.oneof(
 test("an id that was read before and one that was not are the texts that were written, in any order", () => {
   fc.assert(
     fc.property(fc.array(texts, { maxLength: 30 }), (written) => {
-      const out = new Writer();
-      for (const text of written) out.text(text);
-      const bytes = out.take();
-      const [plain, known] = [new Reader(bytes), new Reader(bytes)];
-      for (const text of written) expect([plain.text(), known.idText()]).toEqual([text, text]);
-      expect(known.done).toBe(true);
+      const out = new FrameWriter();
+      for (const text of written) out.id(text);
+      const from = new FrameReader(out.take());
+      for (const text of written) expect(from.id()).toBe(text);
+      expect(from.done).toBe(true);
     }),
     { numRuns: 2_000 },
   );
 });
 
-test("an id that ends in the middle can't be read, whichever way", () => {
-  const out = new Writer();
-  out.text(transactionId("c1", 1, 7));
+test("an id that ends in the middle can't be read", () => {
+  const out = new FrameWriter();
+  out.id(transactionId("c1", 1, 7));
   const bytes = out.take();
-  for (let size = 0; size < bytes.length; size += 1) {
-    expect(() => new Reader(bytes.subarray(0, size)).idText()).toThrow("wanted");
-    expect(() => new Reader(bytes.subarray(0, size)).text()).toThrow("wanted");
+  for (let size = 0; size < bytes.length; size += 1)
+    expect(() => new FrameReader(bytes.subarray(0, size)).id()).toThrow("wanted");
+});
+
+test("bytes that brought a new name are not taken for the same value when they come again", () => {
+  class NameReader extends FrameReader {
+    private readonly lastName = { value: null as string | null, from: 0, to: 0 };
+    repeatedName(): string {
+      return this.repeated(this.lastName, (from) => from.nodeName());
+    }
   }
+  // A new name is its number and its text. So the second name and the text after it have the bytes of the first name.
+  const from = new NameReader(new FrameWriter().nodeName("a").nodeName("a").text("a").take());
+  expect([from.repeatedName(), from.repeatedName(), from.text()]).toEqual(["a", "a", "a"]);
 });
 
 test("a negative number is refused: its bytes would be read as something else", () => {

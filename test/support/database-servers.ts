@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { createConnection } from "mariadb";
 import { Client } from "pg";
 import { freePorts } from "../../cli/ports.ts";
-import { PostgresProcess, postgresPrograms } from "../../lab/bench/postgres-server.ts";
+import { PostgresProcess, postgresPrograms } from "../../lab/bench/postgres/server.ts";
 import { inCi } from "./counts.ts";
 
 export const serverKinds = ["postgres", "mariadb"] as const;

@@ -59,7 +59,7 @@ function packedBranch(operations: Uint8Array): Buffer {
   ]);
 }
 
-describe("refused at the door", () => {
+describe("refused before it begins", () => {
   const refused: readonly (readonly [what: string, reason: string, says: RegExp, branches: Branches])[] = [
     ["an unknown participant", "UNKNOWN_PARTICIPANT", /"bank-z".*bank-a, bank-b/, [add("bank-a", 1), add("bank-z", 1)]],
     ["no branches", "INVALID_REQUEST", /at least one branch/, []],

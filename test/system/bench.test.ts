@@ -56,6 +56,8 @@ test.runIf(inCi)(
         "2pc-traced",
         "2pc-tls",
         "2pc-fresh",
+        "2pc-keyed",
+        "2pc-messages",
         "paxos-commit",
         "fan-out",
       ]),
@@ -98,8 +100,8 @@ test.runIf(inCi)(
     expect(readFileSync(page, "utf8")).toContain("- unary: the plain client is too slow");
     expect(readdirSync(directory)).toEqual(["page.md"]);
   },
-  // Eight clusters start, on a machine that runs other tests, too.
-  300_000,
+  // Ten clusters start, on a machine that runs other tests, too.
+  600_000,
 );
 
 test("a committed write that is gone makes the run invalid, and no figure of it is reached", async () => {
@@ -122,11 +124,10 @@ test("a committed write that is gone makes the run invalid, and no figure of it 
   expect(figures.map(({ reached }) => reached)).toEqual(figures.map(() => null));
 });
 
-/**
- * A coordinator and three participants six times, three acceptors, three servers of the fan-out, four that write alone,
- * client, collector, echo, limits.
- */
-const PROCESSES = 38;
+/** A part for each kind of process. */
+const EACH_KIND = "streamed,storage,fan-out,limits";
+/** A coordinator, three participants, three servers of the fan-out, four that write alone, client, echo, limits. */
+const PROCESSES = 14;
 
 /** As Linux lists them. */
 function childrenOf(parent: number): number[] {
@@ -152,7 +153,7 @@ function isAlive(pid: number): boolean {
 }
 
 test.runIf(inCi)("Ctrl-C ends every process and leaves nothing behind", async () => {
-  const { child, finished } = start(["bench", ...small, "--rounds", "9"]);
+  const { child, finished } = start(["bench", ...small, "--only", EACH_KIND]);
   onTestFinished(() => void child.kill("SIGKILL"));
   let pids: number[] = [];
   while (pids.length < PROCESSES && child.exitCode === null) {
@@ -163,4 +164,16 @@ test.runIf(inCi)("Ctrl-C ends every process and leaves nothing behind", async ()
   expect(await finished).toMatchObject({ code: 2, stdout: "", stderr: expect.stringContaining("Stopped") });
   expect(pids.filter(isAlive)).toEqual([]);
   expect(readdirSync(directory).filter((name) => name.startsWith("nemcon-bench-"))).toEqual([]);
+});
+
+test.runIf(inCi)("with PostgreSQL it measures four ways, and compares their answers with the databases", async () => {
+  // Not in the test's own folder, which PostgreSQL's user can't enter.
+  const { code, stdout, stderr } = await nemconAlone(["bench", "--databases", "postgres", "--quick", "--json"]);
+  expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
+  const { verdict, figures, measurements } = JSON.parse(stdout) as Report;
+  expect(verdict).toBe("valid");
+  expect(figures.map(({ name }) => name)).toEqual(["raw-32", "raw-128", "local-128"]);
+  expect(measurements).toHaveLength(16);
+  for (const { committed, compared } of measurements)
+    expect([committed > 0, compared >= committed]).toEqual([true, true]);
 });

@@ -1,9 +1,12 @@
 /**
  * Transfers over SQLite, PostgreSQL and MariaDB at once, while each process and each database server is killed in turn.
- * MARIADB_KILLS=100 kills MariaDB more often.
+ * MARIADB_KILLS=100 kills MariaDB more often, and holds recovery to two seconds.
  */
 
+import { execFile } from "node:child_process";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../cli/ports.ts";
@@ -11,7 +14,7 @@ import { isMissing, serverKinds, startServer, type DatabaseServer } from "../sup
 import { Cluster, eventually, inCi, Server } from "./processes.ts";
 
 const MARIADB_KILLS = Number(process.env["MARIADB_KILLS"] ?? (inCi ? 10 : 2));
-const WORKERS = 8;
+const WORKERS = 12;
 const BOUND_MS = 60_000;
 const SCHEMA = [
   "CREATE TABLE pot (id INT PRIMARY KEY, coins INT NOT NULL)",
@@ -20,8 +23,12 @@ const SCHEMA = [
 ];
 const NAMES = ["bank-a", ...serverKinds];
 
-/** Every third transfer has one branch only, which two-phase commit commits in one phase. */
-const membersOf = (number: number): readonly string[] => (number % 3 === 0 ? [serverKinds[number % 2] ?? ""] : NAMES);
+/** How long a branch may stay prepared after all is back, in milliseconds. Beside other tests everything takes longer. */
+const IN_DOUBT_MS = process.env["MARIADB_KILLS"] === undefined ? 10_000 : 2_000;
+
+/** Two-phase commit commits transfers with one branch in one phase, and those over the two servers in convoys. */
+const membersOf = (number: number): readonly string[] =>
+  number % 4 === 0 ? [serverKinds[(number / 4) % 2] ?? ""] : number % 4 === 1 ? NAMES : serverKinds;
 
 describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
   let servers: readonly DatabaseServer[] = [];
@@ -35,7 +42,7 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
     "%s loses and invents nothing",
     { timeout: 300_000 + MARIADB_KILLS * 10_000 },
     async (protocol, acceptors, kills) => {
-      const cluster = await Cluster.open({ banks: 1, acceptors });
+      const cluster = await Cluster.open({ banks: 1, acceptors, coordinatorArgs: ["--convoy-after", "1"] });
       onTestFinished(() => cluster.close());
       const [database, ports] = [`with_${acceptors}`, await freePorts(2)];
       const sqlite = new Database(cluster.banks[0]?.file).exec(SCHEMA.join(";"));
@@ -71,18 +78,24 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
       const load = new Load(cluster, protocol);
       onTestFinished(() => void load.stop());
       const moreOfMariadb = Array.from({ length: kills - 1 }, () => servers.slice(1)).flat();
+      const prepared = async () => (await Promise.all(servers.map((server) => server.prepared()))).flat();
+      let longestMs = 0;
       for (const victim of [...external, ...servers, ...cluster.servers.slice(0, 3), ...moreOfMariadb]) {
         await load.commits();
         await victim.kill();
         await victim.start();
+        const [backMs, left] = [performance.now(), new Set(await prepared())];
+        await eventually(
+          () =>
+            `what was prepared at the start of ${"name" in victim ? victim.name : "a server"} has ended: ${[...left].join()}`,
+          async () => !(await prepared()).some((name) => left.has(name)),
+        );
+        longestMs = Math.max(longestMs, performance.now() - backMs);
       }
       await load.commits();
       await load.stop();
       await cluster.settled();
-      await eventually(
-        "nothing is prepared",
-        async () => (await Promise.all(servers.map((server) => server.prepared()))).flat().length === 0,
-      );
+      await eventually("nothing is prepared", async () => (await prepared()).length === 0);
 
       const read = async (at: number, sql: string): Promise<number[]> =>
         (at === 0 ? sqlite.prepare(sql).pluck().all() : ((await servers[at - 1]?.sql(database, sql)) ?? []).flat()).map(
@@ -93,14 +106,36 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
         expect(await read(at, "SELECT number FROM transfer ORDER BY number"), name).toEqual(expected);
         expect(await read(at, "SELECT sum(coins) FROM pot"), name).toEqual([expected.length]);
       }
+      const statuses = await Promise.all(load.ids.slice(0, 1_000).map((id) => cluster.client.transaction(id)));
+      const inConvoys = statuses.filter(({ detail }) => detail.includes("convoy")).length;
+      process.stdout.write(
+        `${protocol}: ${load.committed.length} commits, ${inConvoys} of the first ${statuses.length} in convoys, ${kills} kills of MariaDB, prepared for at most ${Math.round(longestMs)} ms after a start\n`,
+      );
+      expect(inConvoys > 0).toBe(protocol === "2pc");
+      expect(longestMs).toBeLessThan(IN_DOUBT_MS);
       expect(load.unknown).toEqual([]);
       expect(external.map(({ stderr }) => stderr).join()).not.toContain("alarm");
     },
   );
+
+  test("examples/databases ends with a valid verdict, and leaves no table", async () => {
+    await Promise.all(servers.map((server) => server.create("example")));
+    const example = fileURLToPath(new URL("../../examples/databases/run.mts", import.meta.url));
+    const { stdout } = await promisify(execFile)(
+      process.execPath,
+      [example, ...servers.map((server) => server.urlOf("example"))],
+      { env: { ...process.env, NODE_OPTIONS: "--conditions=nemcon-source" }, timeout: 100_000 },
+    );
+    expect(stdout.match(/was killed/g)).toHaveLength(4);
+    expect(stdout).toContain("VALID: each committed transfer");
+    for (const server of servers)
+      await expect(server.sql("example", "SELECT 1 FROM example_transfer")).rejects.toThrow(/exist/);
+  });
 });
 
 class Load {
   readonly committed: number[] = [];
+  readonly ids: string[] = [];
   readonly unknown: unknown[] = [];
   private next = 0;
   private isOver = false;
@@ -123,8 +158,10 @@ class Load {
       }));
       // `submit` throws only where nothing was begun.
       const outcome = await client.submit({ protocol, branches, timeoutMs: BOUND_MS }).catch(() => null);
-      if (outcome?.kind === "committed") this.committed.push(number);
-      else if (outcome !== null && outcome.kind !== "aborted") this.unknown.push(outcome);
+      if (outcome?.kind === "committed") {
+        this.committed.push(number);
+        this.ids.push(outcome.transaction);
+      } else if (outcome !== null && outcome.kind !== "aborted") this.unknown.push(outcome);
       return this.isOver;
     };
     this.workers = Array.from({ length: WORKERS }, (_, pot) =>
@@ -135,8 +172,8 @@ class Load {
   /** Waits for some new transfers over all three databases. */
   commits(): Promise<void> {
     const { next } = this;
-    const count = (): number => this.committed.filter((number) => number > next && membersOf(number).length > 1).length;
-    return eventually("transfers commit", async () => count() >= 2 * WORKERS, BOUND_MS);
+    const count = (): number => this.committed.filter((number) => number > next && membersOf(number) === NAMES).length;
+    return eventually("transfers commit", async () => count() >= WORKERS, BOUND_MS);
   }
 
   async stop(): Promise<void> {

@@ -22,7 +22,7 @@ const asked = process.env["TRANSACTIONS"];
 const transactions = Number(asked ?? 100_000);
 const MIB = 1024 * 1024;
 /** So that most outcomes leave the journal within the run. The smallest bound that the configuration takes is 1 MiB. */
-const outcomesMaxBytes = Math.max(MIB, transactions * 16);
+const outcomesMaxBytes = Math.max(MIB, transactions * 4);
 /** What a participant keeps of its journal. */
 const PARTICIPANT_MAX_BYTES = 32 * MIB;
 const WAL_BYTES = 8 * MIB;

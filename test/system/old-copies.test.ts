@@ -1,6 +1,7 @@
 /**
- * Nobody saw a node's last moments to their end, and it comes back from an older copy: refused, or harmless. Never is a
- * transfer at one bank alone, or another than its client was told. `SEED=… COUNT=…` runs other ones.
+ * Power fails everywhere, and one node comes back from an older copy. Either peers refuse it and nothing is lost, or no
+ * peer has seen more of it, and at most each client's last commits are lost. No transfer is ever at one bank alone.
+ * `SEED=… COUNT=…` runs other cases.
  */
 
 import { expect, test } from "vitest";

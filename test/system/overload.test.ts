@@ -1,6 +1,6 @@
 /**
  * Five times the load that saturates a cluster: what is committed in time stays above four fifths of saturation, the
- * rest is refused at the door with a hint, nothing stays behind. Load and saturation are measured in turns, since
+ * rest is refused before it begins with a hint, nothing stays behind. Load and saturation are measured in turns, since
  * other work on the machine changes both; few rounds are enough where it is quiet.
  */
 

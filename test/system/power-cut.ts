@@ -1,6 +1,6 @@
 /**
  * Power fails everywhere under load, and one node comes back from a copy of its files that was taken while it ran. What
- * must hold: it is refused, or what it lacks harms nobody.
+ * must hold: it is refused, or it lacks at most the last decisions, of which no other node had written anything down.
  */
 
 import { execFileSync } from "node:child_process";
@@ -8,7 +8,7 @@ import { copyFileSync, existsSync, readdirSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { SeededRandom } from "../../lab/index.ts";
 import type { ProtocolName } from "../../protocols/index.ts";
-import { acceptJournal, journalFile } from "../../runtime/journal/index.ts";
+import { acceptJournal, describeJournal } from "../../runtime/journal/index.ts";
 import { replayable } from "./checks.ts";
 import { contradictionsIn } from "./ledgers.ts";
 import { Cluster, eventually, progresses, type Server } from "./processes.ts";
@@ -26,8 +26,8 @@ const CUSTOMERS = 100;
 const CLIENTS = 32;
 /** So many transfers are committed before the copy is made, at least. */
 const BEFORE = 50;
-/** And so many after it, at most, before power fails. */
-const AFTER = 400;
+/** And so many after it, at most, before power fails. With `AFTER=12`, often only some peers have seen more than the copy. */
+const AFTER = Number(process.env["AFTER"] ?? 400);
 const LIMIT_MS = 30_000;
 /** A database, its log and its witness: the files of one moment. */
 const parts = ["", "-wal", "-witness"];
@@ -35,10 +35,10 @@ const parts = ["", "-wal", "-witness"];
 /** @returns what became of the copy: it was refused, or it served on; in words what is wrong then */
 export async function cutPower(
   cut: PowerCut,
-): Promise<{ readonly end: "refused" | "harmless"; readonly wrong: string[] }> {
+): Promise<{ readonly end: "refused" | "admitted"; readonly wrong: string[] }> {
   const cluster = await Cluster.open({ customers: CUSTOMERS, ...settingFor(cut.protocol) });
   try {
-    const again = `SEED=${cut.seed} COUNT=1 npx vitest run test/system/old-copies.test.ts`;
+    const again = `SEED=${cut.seed} COUNT=1 AFTER=${AFTER} npx vitest run test/system/old-copies.test.ts`;
     return await replayable(cluster, again, () => run(cluster, cut));
   } finally {
     await cluster.close();
@@ -48,8 +48,7 @@ export async function cutPower(
 async function run(cluster: Cluster, { victim: role, seed }: PowerCut): Promise<Awaited<ReturnType<typeof cutPower>>> {
   const random = new SeededRandom(seed);
   const victim = victimIn(cluster, role);
-  const file = cluster.banks.find(({ name }) => name === victim.name)?.file;
-  const database = file ?? journalFile(join(cluster.directory, victim.name));
+  const database = cluster.databaseOf(victim);
   await cluster.start();
   await cluster.meshed();
   const load = new Load(cluster, random);
@@ -58,7 +57,7 @@ async function run(cluster: Cluster, { victim: role, seed }: PowerCut): Promise<
   await load.committed(load.done.length + random.between(0, AFTER));
   load.stop();
   await Promise.all(cluster.servers.map((server) => server.kill()));
-  for (const part of parts) move(`${database}${part}`, `${database}${part}.latest`);
+  for (const server of cluster.servers) keep(cluster.databaseOf(server), "latest");
   putBack(database, "copy");
   const others = cluster.servers.filter((server) => server !== victim);
   const said = new Map(others.map((server) => [server, server.stderr.length]));
@@ -85,19 +84,36 @@ async function run(cluster: Cluster, { victim: role, seed }: PowerCut): Promise<
       const { code } = await server.ended;
       if (code !== 70) throw new Error(`${server.name} ended with ${code}`);
     }
-    await victim.kill();
-    putBack(database, "latest");
-    // Whoever linked with the copy before somebody refused it wants a person's word.
-    acceptJournal(file ?? dirname(database));
-    await cluster.start();
+    await bringLatestBack(cluster, victim);
   }
   await load.over();
   await cluster.settled();
-  const { done: committed, notDone } = load;
-  return {
-    end: stopped.length > 0 ? "refused" : "harmless",
-    wrong: contradictionsIn(cluster.banks, { committed, notDone }),
-  };
+  const end = stopped.length > 0 ? "refused" : "admitted";
+  // The limit in docs/reference/journal.md: no other node may have written down that a decision was made. A participant's
+  // vote is always written down by another node before a client is told.
+  const mayBeLost = end === "admitted" && role !== "participant" ? load.lastCommitted : [];
+  const committed = load.done.filter((number) => !mayBeLost.includes(number));
+  return { end, wrong: contradictionsIn(cluster.banks, { committed, notDone: load.notDone }) };
+}
+
+/**
+ * A peer that linked with the copy admits the latest files once an operator has accepted them, unless the copy wrote more
+ * rows than they have. That happens if power failed just after the copy was made, and needs `nemcon operator restore`
+ * (way-back.test.ts). Here all servers then go back to their files of the power failure. Either way the ledgers must
+ * agree with what clients were told while the copy ran.
+ */
+async function bringLatestBack(cluster: Cluster, victim: Server): Promise<void> {
+  const database = cluster.databaseOf(victim);
+  await victim.kill();
+  const lastRow = (): number => describeJournal(database).lastSequence ?? 0;
+  const lastOfCopy = lastRow();
+  putBack(database, "latest");
+  if (lastRow() >= lastOfCopy) acceptJournal(database);
+  else {
+    await Promise.all(cluster.servers.map((server) => server.kill()));
+    for (const server of cluster.servers) putBack(cluster.databaseOf(server), "latest");
+  }
+  await cluster.start();
 }
 
 function victimIn({ coordinator, participants, acceptors }: Cluster, role: Victim): Server {
@@ -110,12 +126,15 @@ function victimIn({ coordinator, participants, acceptors }: Cluster, role: Victi
 class Load {
   readonly done: number[] = [];
   readonly notDone: number[] = [];
+  /** Of each client, the last transfer that it was told before the stop, and the one that was under way. */
+  readonly lastCommitted: number[] = [];
   private readonly clients: readonly Promise<void>[];
   private next = 0;
   private stopped = false;
 
   constructor({ client, banks }: Cluster, random: SeededRandom) {
     const one = async (): Promise<void> => {
+      let last: number[] = [];
       while (!this.stopped) {
         const number = (this.next += 1);
         const customer = random.between(1, CUSTOMERS);
@@ -131,10 +150,13 @@ class Load {
           ],
         }));
         const outcome = await client.submit({ branches }).catch(() => null);
-        if (outcome?.kind === "committed") this.done.push(number);
         // Refused: nothing was begun.
-        else if (outcome === null || outcome.kind === "aborted") this.notDone.push(number);
+        if (outcome === null || outcome.kind === "aborted") this.notDone.push(number);
+        if (outcome?.kind !== "committed") continue;
+        this.done.push(number);
+        last = this.stopped ? [...last, number] : [number];
       }
+      this.lastCommitted.push(...last);
     };
     this.clients = Array.from({ length: CLIENTS }, one);
   }
@@ -158,9 +180,12 @@ async function copyOf(server: Server, database: string, name: string): Promise<v
   server.signal("SIGSTOP");
   const state = (): string => execFileSync("ps", ["-o", "stat=", "-p", String(server.pid)], { encoding: "utf8" });
   await eventually(`${server.name} stands still`, () => Promise.resolve(state().startsWith("T")));
-  for (const part of parts)
-    if (existsSync(`${database}${part}`)) copyFileSync(`${database}${part}`, `${database}${part}.${name}`);
+  keep(database, name);
   server.signal("SIGCONT");
+}
+
+function keep(database: string, name: string): void {
+  for (const part of parts) move(`${database}${part}`, `${database}${part}.${name}`);
 }
 
 function move(from: string, to: string): void {

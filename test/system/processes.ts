@@ -9,7 +9,7 @@ import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { freePorts } from "../../cli/ports.ts";
 import { connect, type Client } from "../../client/index.ts";
-import { describeJournal } from "../../runtime/journal/inspect.ts";
+import { describeJournal, journalFile } from "../../runtime/journal/index.ts";
 import { openBooks, type Bank } from "./books.ts";
 import { Caller, type OpenBranch } from "./caller.ts";
 
@@ -254,16 +254,21 @@ export class Cluster {
           ? [...banks, ...acceptors]
           : [...coordinators, ...banks, ...acceptors].filter((name) => name !== server.name);
       await eventually(
-        () => `${server.name} knows ${needed.join(", ")}, and it knows ${this.knownTo(server).join(", ")}`,
+        () =>
+          `${server.name} knows ${needed.join(", ")}, and it knows ${this.knownTo(server).join(", ")}\n${this.said()}`,
         () => Promise.resolve(needed.every((name) => this.knownTo(server).includes(name))),
       );
     }
   }
 
+  /** The file that holds a server's journal. */
+  databaseOf({ name }: Server): string {
+    return this.banks.find((bank) => bank.name === name)?.file ?? journalFile(join(this.directory, name));
+  }
+
   /** Whom a node has ever linked with. */
-  knownTo({ name }: Server): string[] {
-    const journal = this.banks.find((bank) => bank.name === name)?.file ?? join(this.directory, name);
-    const entries = describeJournal(journal).rows.flatMap((row) => row.entries);
+  knownTo(server: Server): string[] {
+    const entries = describeJournal(this.databaseOf(server)).rows.flatMap((row) => row.entries);
     return [...new Set(entries.flatMap((entry) => (entry.kind === "peer" ? [entry.node] : [])))].toSorted();
   }
 

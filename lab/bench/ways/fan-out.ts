@@ -21,6 +21,7 @@ export function fanOutWay(servers: ReadonlyMap<string, string>): Way {
   const lanes = new Map([...servers].map(([name, address]) => [name, new Lane(address, open)]));
   let last = 0;
   return {
+    isLost: () => lanes.values().some(({ isLost }) => isLost),
     submit: ({ branches }, tell) => {
       last += 1;
       const transaction = `fan.0001.${last.toString(36).padStart(8, "0")}`;
@@ -37,6 +38,7 @@ export function fanOutWay(servers: ReadonlyMap<string, string>): Way {
 
 /** The link to one server. */
 class Lane {
+  isLost = false;
   private readonly link: Promise<LinkSocket>;
   private readonly open: Map<string, Open>;
   private waiting: Envelope[] = [];
@@ -82,6 +84,7 @@ class Lane {
   }
 
   private lost(why: string): void {
+    this.isLost = true;
     const lost = [...this.open.values()];
     this.open.clear();
     for (const { tell } of lost) tell("unknown", why);

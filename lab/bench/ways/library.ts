@@ -1,5 +1,6 @@
 /** Sends each transaction by a `submit` call of the client library. */
 
+import { setTimeout as pause } from "node:timers/promises";
 import { connect, NemconError, type Client, type ConnectOptions, type SubmitOptions } from "../../../client/index.ts";
 import type { Tell, Way } from "./way.ts";
 
@@ -15,6 +16,23 @@ export function libraryWay(
   return {
     submit: ({ branches }, tell) => void submit(client, change({ branches, timeoutMs: TIMEOUT_MS }), tell),
   };
+}
+
+const REACHED_WITHIN_MS = 10_000;
+const TRY_EVERY_MS = 20;
+
+/** Waits until servers that have just started can commit these branches, and closes the client. */
+export async function untilCommitted(client: Client, branches: SubmitOptions["branches"]): Promise<void> {
+  try {
+    for (const endMs = performance.now() + REACHED_WITHIN_MS; ; await pause(TRY_EVERY_MS)) {
+      // A participant that has not linked yet is unknown.
+      const outcome = await client.submit({ branches }).catch((error: Error) => ({ kind: error.message }));
+      if (outcome.kind === "committed") return;
+      if (performance.now() > endMs) throw new Error(`no transaction commits: ${JSON.stringify(outcome)}`);
+    }
+  } finally {
+    client.close();
+  }
 }
 
 let keys = 0;

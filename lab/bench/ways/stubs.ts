@@ -10,6 +10,7 @@ export function stubsWay(address: string): Way {
   const call = client.SubmitStream();
   const open = new Map<number, Tell>();
   let lastTag = 0;
+  let isLost = false;
   const waiting: { tag: number; submit: { branches: ReturnType<typeof branchMessages> } }[] = [];
   const flush = (): void => {
     while (waiting.length > 0) call.write({ submits: waiting.splice(0, limits.submitsPerMessage) });
@@ -24,11 +25,13 @@ export function stubsWay(address: string): Way {
     }
   });
   call.on("error", (error) => {
+    isLost = true;
     const lost = [...open.values()];
     open.clear();
     for (const tell of lost) tell("unknown", error.message);
   });
   return {
+    isLost: () => isLost,
     submit: ({ branches }, tell) => {
       lastTag += 1;
       open.set(lastTag, tell);

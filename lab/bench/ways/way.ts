@@ -10,6 +10,8 @@ export type WayAnswer = "committed" | "aborted" | "unknown";
 export type Tell = (told: WayAnswer, why: string) => void;
 
 export interface Way {
+  /** Whether its connection has ended, and it does not make another one. Default: false. */
+  isLost?(): boolean;
   submit(job: OneShot, tell: Tell): void;
 }
 

@@ -20,6 +20,8 @@ export type ExternalOperation = DefinedStatement | CallOperation;
 /** A call with the operations that are meant for the database. */
 export interface DatabaseCall extends ResourceCall {
   readonly operations: readonly ExternalOperation[];
+  /** For a convoy: how many of the operations are each member's. */
+  readonly convoy?: readonly number[] | undefined;
 }
 
 export interface ExternalBranch extends BeginRecord {
@@ -30,8 +32,9 @@ export interface ExternalBranch extends BeginRecord {
   readonly locks: Map<string, RowLock["mode"]>;
   /** Whether the database has a part of it. */
   isInDatabase: boolean;
+  isConvoy: boolean;
   /** The call that the database is working on. */
-  running: { readonly done: TablesDone; readonly operations: readonly ExternalOperation[] } | null;
+  running: ({ readonly done: TablesDone } & Pick<DatabaseCall, "operations" | "convoy">) | null;
   /** The older transaction that has taken its locks. */
   readonly lostTo: TransactionId | null;
   /** Rises with each yes vote of this participant; 0: it has not voted. */
@@ -51,6 +54,7 @@ export function newBranch({ transaction, began }: BeginRecord): ExternalBranch {
     key: null,
     locks: new Map(),
     isInDatabase: false,
+    isConvoy: false,
     running: null,
     lostTo: null,
     vote: 0,
@@ -84,7 +88,7 @@ function messagesOf({ changes }: ExternalBranch): NewMessage[] {
 
 /** @param databaseRedo null: the database has no part of the branch */
 export function packBranch(
-  { began, phase, vote, locks, changes }: ExternalBranch,
+  { began, phase, vote, isConvoy, locks, changes }: ExternalBranch,
   databaseRedo: Uint8Array | null,
 ): Buffer {
   const out = new Writer(64).bytes(databaseRedo ?? new Uint8Array(0));
@@ -92,6 +96,7 @@ export function packBranch(
     .varint(began)
     .byte(phase === "voted" ? 0 : 1)
     .varint(vote)
+    .byte(isConvoy ? 1 : 0)
     .varint(locks.size);
   for (const [name, mode] of locks) out.text(name).byte(mode === "own" ? 1 : 0);
   writeTableChanges(out, changes);
@@ -109,6 +114,7 @@ export function unpackBranch(
   branch.isInDatabase = databaseRedo.length > 0;
   branch.phase = from.byte() === 0 ? "voted" : "voted-at-once";
   branch.vote = from.varint();
+  branch.isConvoy = from.byte() === 1;
   for (let left = from.varint(); left > 0; left -= 1)
     branch.locks.set(from.text(), from.byte() === 1 ? "own" : "share");
   branch.changes = readTableChanges(from);

@@ -105,10 +105,11 @@ export class WithOwnTables implements Resource {
     const { request } = call;
     const running = branch.running ?? this.begin(call, branch);
     if ("kind" in running) return running;
-    const { done, operations } = running;
+    const { done, operations, convoy } = running;
     const asks = operations.length > 0 || (request.act === "prepare" && branch.isInDatabase);
     branch.isInDatabase ||= asks;
-    const answer = asks ? (this.options.external.execute([{ ...call, operations }])[0] ?? null) : null;
+    branch.isConvoy = convoy !== undefined;
+    const answer = asks ? (this.options.external.execute([{ ...call, operations, convoy }])[0] ?? null) : null;
     branch.running = answer?.kind === "later" ? running : null;
     if (answer !== null && !("result" in answer)) return answer;
     const result = this.take(branch, done, answer?.result ?? NO_RESULTS);
@@ -144,19 +145,34 @@ export class WithOwnTables implements Resource {
     for (const { table, key, mode } of done.locks)
       if (branch.locks.get(`${table} ${key}`) !== "own") branch.locks.set(`${table} ${key}`, mode);
     if (request.act === "prepare") branch.phase = request.work === null ? "voted" : "voted-at-once";
-    return { done, operations: work.operations.filter((each) => each.kind === "sql" || each.kind === "call") };
+    const operations = work.operations.filter((each) => each.kind === "sql" || each.kind === "call");
+    return { done, operations, convoy: work.heading.kind === "convoy" ? work.heading.counts : undefined };
   }
 
   private read(bytes: Uint8Array): ResolvedWork | BranchFailure {
     try {
       // A copy: parameters are used after this turn, and the bytes of a request are only lent.
-      const work = this.options.resolve(unpackWork(Buffer.from(bytes)));
+      const work = this.resolve(unpackWork(Buffer.from(bytes)));
       if ("reason" in work || work.operations.length <= limits.operationsPerBranch) return work;
       return { reason: "LIMIT_EXCEEDED", detail: `A branch has at most ${limits.operationsPerBranch} operations.` };
     } catch (error) {
       if (!(error instanceof UnreadableBytes)) throw error;
       return { reason: "STATEMENT_FAILED", detail: "The work's bytes can't be read." };
     }
+  }
+
+  /** The members of a convoy are resolved one by one, since a call may become several statements. */
+  private resolve(work: BranchWork): ResolvedWork | BranchFailure {
+    const { resolve } = this.options;
+    if (work.heading.kind !== "convoy") return resolve(work);
+    const left = [...work.operations];
+    const members: ResolvedWork["operations"][] = [];
+    for (const count of work.heading.counts) {
+      const member = resolve({ ...work, operations: left.splice(0, count) });
+      if ("reason" in member) return member;
+      members.push(member.operations);
+    }
+    return { heading: { kind: "convoy", counts: members.map(({ length }) => length) }, operations: members.flat() };
   }
 
   /** @returns null: the holders have given way */
@@ -260,6 +276,10 @@ export class WithOwnTables implements Resource {
 
   send(): void {
     this.options.external.send();
+  }
+
+  isConvoy(transaction: TransactionId): boolean {
+    return this.branches.get(transaction)?.isConvoy === true;
   }
 
   /** What a branch has locked, in words. */

@@ -8,6 +8,7 @@ import type { DefinedStatement } from "../../tables/index.ts";
 import { Refusal, unmetBy } from "../sqlite/index.ts";
 import type { DatabaseCall } from "./branch.ts";
 import { OWN_STATEMENT_MS, type ConnectionPool, type ServerConnection } from "./connections.ts";
+import { convoyWork, MEMBER_MS, plainWork, SLOW_CONVOY } from "./convoy.ts";
 import type { Ownership } from "./ownership.ts";
 import { refusal, type BranchEnding, type BranchFailure } from "./resource.ts";
 import { statement, type CallerStatement, type ServerStatement, type SqlServer } from "./sql-server.ts";
@@ -18,6 +19,7 @@ export interface SqlBranchSetting {
   readonly ownership: Pick<Ownership, "run" | "cannotPrepare">;
   readonly lockWaitMs: number;
   readonly statementMs: number;
+  readonly convoyMs: number;
   /** A caller's statement in the server's form, with the clause that locks what it reads. @throws Refusal */
   readonly translate: (operation: DefinedStatement) => CallerStatement | Promise<CallerStatement>;
 }
@@ -94,18 +96,20 @@ export class SqlBranch implements LockHolder {
       }
   }
 
-  private async run({ request, operations: given }: DatabaseCall): Promise<OperationResult[]> {
+  private async run({ request, operations: given, convoy }: DatabaseCall): Promise<OperationResult[]> {
     const { server, statementMs, translate } = this.setting;
     const operations = given.filter((operation) => operation.kind === "sql");
     const statements: CallerStatement[] = [];
     for (const operation of operations) statements.push(await translate(operation));
+    const work = convoy === undefined ? plainWork(statements) : convoyWork(server, statements, convoy);
     this.checkStopped();
     const isWork = request.act === "work";
     const connection = (this.connection ??= await this.takeConnection(isWork));
     this.checkStopped();
     const votes = request.act === "prepare" && request.isOnePhase !== true;
     const { cannotPrepare } = this.setting.ownership;
-    if (votes && cannotPrepare !== null && request.mayBeLast !== true)
+    // A convoy is decided by its coordinator, in the row with its members' outcomes.
+    if (votes && cannotPrepare !== null && (request.mayBeLast !== true || convoy !== undefined))
       throw new Refusal("CANNOT_PREPARE", cannotPrepare);
     this.isLast = votes && cannotPrepare !== null;
     const prepares = votes && !this.isLast;
@@ -115,10 +119,15 @@ export class SqlBranch implements LockHolder {
       : [...server.mark(this.name, this.transaction), ...(prepares ? [server.prepare(this.name)] : [])];
     this.state = "open";
     this.running = { sinceMs: performance.now(), isAtOnce: !isWork };
+    const late = convoy && setTimeout(() => this.stop(SLOW_CONVOY), this.setting.convoyMs + MEMBER_MS * convoy.length);
     try {
-      const all = await connection.runAll([...before, ...statements, ...after], MOST, statementMs + OWN_STATEMENT_MS);
+      const all = await connection.runAll(
+        [...before, ...work.statements, ...after],
+        MOST,
+        statementMs + OWN_STATEMENT_MS,
+      );
       if (prepares) this.prepared();
-      return resultsOf(operations, statements, all.slice(before.length));
+      return resultsOf(operations, statements, work.results(all.slice(before.length)));
     } catch (error) {
       if (isWork)
         await connection
@@ -126,6 +135,7 @@ export class SqlBranch implements LockHolder {
           .catch(() => connection.close());
       throw error;
     } finally {
+      clearTimeout(late);
       this.running = null;
     }
   }

@@ -18,7 +18,7 @@ import {
   type SqlServerOptions,
 } from "./sql-server.ts";
 
-export interface SqlDatabaseOptions extends OwnershipOptions, SqlServerOptions {}
+export interface SqlDatabaseOptions extends OwnershipOptions, SqlServerOptions, Pick<SqlBranchSetting, "convoyMs"> {}
 
 const QUERY_CONNECTIONS = 4;
 /** How many marks one statement deletes. */
@@ -55,6 +55,10 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
       lockWaits: () => server.lockWaits(ownership.run),
       lookMs: server.lockLookMs,
     });
+  }
+
+  get takesConvoys(): boolean {
+    return this.ownership.cannotPrepare === null;
   }
 
   execute(call: DatabaseCall): Promise<ResourceResult> {

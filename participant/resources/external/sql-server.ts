@@ -8,6 +8,11 @@ export interface ServerStatement {
   readonly values: readonly SqlValue[];
   /** Whether the server may keep its plan: the text comes again, and no change of a table can change what it means. */
   readonly isReused: boolean;
+  /**
+   * The first statement of a member of a convoy. Only those may share a plan: literals and the types of parameters depend
+   * on settings, which any earlier statement of a member may have changed.
+   */
+  readonly isFirstOfMember?: boolean;
 }
 
 export interface CallerStatement extends ServerStatement {
@@ -98,6 +103,8 @@ export interface SqlServer {
   terminate(session: number): ServerStatement;
 
   begin(name: string): readonly ServerStatement[];
+  /** What keeps the members of a convoy apart. A row from a statement of `before` is the reason why nothing can. */
+  readonly convoy: { readonly before: readonly ServerStatement[]; readonly between: readonly ServerStatement[] };
   /** Ends the branch's work by inserting its mark. */
   mark(name: string, transaction: TransactionId): readonly ServerStatement[];
   prepare(name: string): ServerStatement;

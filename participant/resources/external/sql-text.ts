@@ -11,6 +11,19 @@ export interface SqlPiece {
 
 export const isSqlWord = ({ text }: SqlPiece): boolean => /^[A-Za-z_]/.test(text);
 
+const REMEMBERED = { texts: 256, length: 4_096 } as const;
+
+/** Splits a text once, since the same few come again and again. */
+export function remembered(split: (sql: string) => readonly SqlPiece[]): (sql: string) => readonly SqlPiece[] {
+  const known = new Map<string, readonly SqlPiece[]>();
+  return (sql) => {
+    const pieces = known.get(sql) ?? split(sql);
+    if (known.size > REMEMBERED.texts) known.clear();
+    if (sql.length <= REMEMBERED.length) known.set(sql, pieces);
+    return pieces;
+  };
+}
+
 /** The names of a statement's parameters, each once. */
 export function namesIn(pieces: readonly SqlPiece[]): string[] {
   return [...new Set(pieces.filter(({ text }) => /^:\w/.test(text)).map(({ text }) => text.slice(1)))];

@@ -2,7 +2,7 @@
 
 import type { SqlOperation } from "../../../runtime/values/index.ts";
 import type { CallerStatement } from "../external/sql-server.ts";
-import { isSqlWord, withPlaceholders, type SqlPiece } from "../external/sql-text.ts";
+import { isSqlWord, remembered, withPlaceholders, type SqlPiece } from "../external/sql-text.ts";
 import { Refusal } from "../sqlite/index.ts";
 
 const PIECE = new RegExp(
@@ -24,8 +24,10 @@ export function piecesOf(sql: string): SqlPiece[] {
 /** Other statements commit by themselves, could end the branch, or change the session. */
 const VERBS = ["SELECT", "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH", "VALUES", "CALL", "SHOW"];
 
+const recentPieces = remembered(piecesOf);
+
 export function translate(operation: Pick<SqlOperation, "statement" | "parameters">): CallerStatement {
-  const pieces = piecesOf(operation.statement);
+  const pieces = recentPieces(operation.statement);
   const [first] = pieces;
   const verb = first !== undefined && isSqlWord(first) ? first.text.toUpperCase() : "";
   if (!VERBS.includes(verb))

@@ -96,16 +96,18 @@ class Pipeline implements Submittable {
   submit(connection: Connection): void {
     const { plans } = this;
     // A text that comes several times in a row is parsed once: the transaction has locked its tables by then.
-    let previous = "";
+    let unnamed = "";
+    const shared = new Map<string, string>();
     connection.stream.cork();
-    for (const { text, values, isReused } of this.statements) {
-      const name = plans.get(text) ?? (isReused ? `nemcon_${plans.size}` : "");
-      if (!plans.has(text) && text !== previous) {
-        if (isReused) connection.close({ type: "S", name }, true);
+    for (const { text, values, isReused, isFirstOfMember = false } of this.statements) {
+      const named = isReused ? plans : isFirstOfMember ? shared : null;
+      const name = named === null ? "" : (named.get(text) ?? `nemcon_${isReused ? "" : "member_"}${named.size}`);
+      if (named === null ? text !== unnamed : !named.has(text)) {
+        if (named !== null) connection.close({ type: "S", name }, true);
         connection.parse({ name, text, types: [] }, true);
-        if (isReused) plans.set(text, name);
+        named?.set(text, name);
       }
-      previous = text;
+      unnamed = named === null ? text : "";
       connection.bind({ statement: name, values: values.map(textOf) }, true);
       if (!isReused) connection.describe({ type: "P" }, true);
       connection.execute(null, true);

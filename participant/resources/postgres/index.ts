@@ -1,4 +1,4 @@
 /** Public API: PostgreSQL as an external database. */
 
-export { postgresServer } from "./server.ts";
+export { postgresServer } from "./resource.ts";
 export { piecesOf } from "./statements.ts";

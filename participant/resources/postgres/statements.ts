@@ -2,7 +2,7 @@
 
 import type { SqlOperation } from "../../../runtime/values/index.ts";
 import type { CallerStatement } from "../external/sql-server.ts";
-import { isSqlWord, withPlaceholders, type SqlPiece } from "../external/sql-text.ts";
+import { isSqlWord, remembered, withPlaceholders, type SqlPiece } from "../external/sql-text.ts";
 import { isList, Refusal } from "../sqlite/index.ts";
 
 const PIECE = new RegExp(
@@ -44,11 +44,15 @@ const REFUSED =
 /** The protocol counts parameters in 16 bits. */
 const MOST_VALUES = 65_535;
 
+const recentPieces = remembered(piecesOf);
+
 export function translate(operation: Pick<SqlOperation, "statement" | "parameters">): CallerStatement {
   const { statement, parameters } = operation;
-  const pieces = piecesOf(statement);
-  const words = pieces.filter(isSqlWord).map(({ text }) => text.toUpperCase());
-  const [verb = "", second = ""] = words;
+  const pieces = recentPieces(statement);
+  const [verb = "", second = ""] = pieces
+    .values()
+    .filter(isSqlWord)
+    .map(({ text }) => text.toUpperCase());
   if (verb === "" || statement.includes("\0"))
     throw new Refusal("STATEMENT_FAILED", "The statement is empty, or has a NUL character.");
   if (REFUSED.test(`${verb} ${second}`))

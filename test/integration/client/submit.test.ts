@@ -116,7 +116,7 @@ describe("a submit", () => {
     expect(exact.rows).toEqual([[7n]]);
   });
 
-  test("that is refused at the door throws, and was not begun", async () => {
+  test("that is refused before it begins throws, and was not begun", async () => {
     const branches = [{ participant: "bank-z", operations: [{ sql: "SELECT 1" }] }];
     await expect(client.submit({ branches })).rejects.toMatchObject({ reason: "UNKNOWN_PARTICIPANT" });
     await expect(client.submit({ branches: [] })).rejects.toMatchObject({ reason: "INVALID_REQUEST" });

@@ -1,6 +1,9 @@
 /** An application as a resource; and what is the same for every external database, where an application shows it best. */
 
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
+import { nemcon } from "../../cli/nemcon.ts";
 import { ExternalCluster, until } from "./cluster.ts";
 
 const reserve = { call: "reserve", arguments: { seat: "12a", price: 2n ** 60n } };
@@ -32,7 +35,10 @@ test("the application's vote decides, and its results and reasons reach the call
     reason: "VOTED_NO",
     detail: "12a is taken",
   });
-  expect(await submit({ vote: "maybe" })).toMatchObject({ reason: "RESOURCE_FAILED" });
+  expect(await submit({ vote: "maybe" })).toMatchObject({
+    reason: "RESOURCE_FAILED",
+    detail: expect.stringContaining("app gave no valid vote"),
+  });
   expect(await client.submit({ branches: [{ participant: "app", operations: [{ sql: "SELECT 1" }] }] })).toMatchObject({
     reason: "STATEMENT_REFUSED",
   });
@@ -113,4 +119,58 @@ test("an application that has aborted a branch by itself says so, and the transa
   await decide("yes");
   await until("the coordinator knows", async () => (await client.transaction(id)).state === "heuristic");
   expect(cluster.said).toContain("the database no longer has it");
+});
+
+const atBoth = ["app", "other"].map((participant) => ({ participant, operations: [{ call: "reserve" }] }));
+
+test("applications are in no convoy: they are told of each transaction by its own id", async () => {
+  const { cluster, client, application } = await start();
+  await cluster.application("other");
+  await client.submit({ branches: atBoth });
+  application.ended.clear();
+  const outcomes = await Promise.all(Array.from({ length: 8 }, () => client.submit({ branches: atBoth })));
+  await cluster.settled();
+  expect(new Set(application.ended.keys())).toEqual(new Set(outcomes.map(({ transaction }) => transaction)));
+});
+
+/** Two applications, of which one never confirms a commit. An answer that has waited for it says so. */
+async function startUnconfirming() {
+  const { cluster, client, application } = await start();
+  await cluster.application("other");
+  application.loses = (path) => path === "commit";
+  return { cluster, client };
+}
+const UNCONFIRMED = "has not confirmed";
+
+test.each([
+  ["without a key", () => ({})],
+  ["with a key", (key: string) => ({ key })],
+])("a submit %s can ask for its answer at the decision", async (_, keyed) => {
+  const { client } = await startUnconfirming();
+  const usual = await client.submit({ branches: atBoth, ...keyed("usual") });
+  expect(usual).toMatchObject({ kind: "committed", detail: expect.stringContaining(UNCONFIRMED) });
+  const early = await client.submit({ branches: atBoth, answerWhen: "decided", ...keyed("early") });
+  expect(early.kind).toBe("committed");
+  expect(early).not.toMatchObject({ detail: expect.stringContaining(UNCONFIRMED) });
+});
+
+test.each([
+  ["its document", "decided", [], false],
+  ["--answer-when decided, whatever its document says", "applied", ["--answer-when", "decided"], false],
+  ["--answer-when applied, whatever its document says", "decided", ["--answer-when", "applied"], true],
+])("nemcon tx submit follows %s", async (_, answerWhen, flags, waits) => {
+  const { cluster } = await startUnconfirming();
+  const file = join(cluster.directory, "transaction.json");
+  writeFileSync(file, JSON.stringify({ answerWhen, branches: atBoth }));
+  const { code, stdout } = await nemcon([
+    "tx",
+    "submit",
+    file,
+    ...flags,
+    "--coordinator",
+    cluster.coordinator.address,
+    "--json",
+  ]);
+  expect(code).toBe(0);
+  expect(stdout.includes(UNCONFIRMED)).toBe(waits);
 });

@@ -42,7 +42,7 @@ const mistakes: readonly Mistake[] = [
     plant: () => vi.spyOn(Sessions.prototype, "isBusy").mockReturnValue(false),
   },
   {
-    what: "what has passed the door is never given back",
+    what: "what was admitted is never given back",
     rule: "at rest",
     protocol: "2pc",
     plant: () => vi.spyOn(Admission.prototype, "leave").mockImplementation(() => undefined),

@@ -169,6 +169,6 @@ function begin(world: World, alone = false, interactive = false): TransactionId 
     : interactive
       ? world.interact({ P1: ["add x 1", "add z 1"], P2: ["add y 1"] })
       : world.submit({ P1: ["add x 1"], P2: ["add y 1"] });
-  if (id === null) throw new Error("refused at the door");
+  if (id === null) throw new Error("refused before it begins");
   return id;
 }

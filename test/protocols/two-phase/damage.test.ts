@@ -12,7 +12,7 @@ test("a damaged branch is told as heuristic, stays listed through restarts, and 
   world.startAll();
   await world.run(20);
   const id = world.submit({ P1: ["add x 1"], P2: ["add y 1"] });
-  if (id === null) throw new Error("refused at the door");
+  if (id === null) throw new Error("refused before it begins");
   world.participant("P1").resource.damaged.add(id);
   await world.run(5_000);
 
@@ -42,7 +42,7 @@ test("in one phase nothing was promised: the branch aborts, and the client is to
   world.startAll();
   await world.run(20);
   const id = world.submit({ P1: ["add x 1"] });
-  if (id === null) throw new Error("refused at the door");
+  if (id === null) throw new Error("refused before it begins");
   world.participant("P1").resource.damaged.add(id);
   await world.run(5_000);
   expect(answers).toMatchObject([{ outcome: "aborted", reason: "CONFLICT" }]);

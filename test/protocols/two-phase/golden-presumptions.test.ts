@@ -17,7 +17,7 @@ const others = [PrN, PrC] as const;
 
 function begin(world: World, work: Record<string, readonly string[]> = transfer): TransactionId {
   const id = world.interact(work);
-  if (id === null) throw new Error("refused at the door");
+  if (id === null) throw new Error("refused before it begins");
   return id;
 }
 

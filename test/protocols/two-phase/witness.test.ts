@@ -29,7 +29,7 @@ async function play(
     world.startAll();
     await world.run(20);
     const id = world[begin](work, 20_000);
-    if (id === null) throw new Error("refused at the door");
+    if (id === null) throw new Error("refused before it begins");
     judges.excuse();
     await story(world);
     for (const host of world.all()) host.start();

@@ -24,12 +24,12 @@ function hexLines(body: Buffer): string {
   return `${(body.toString("hex").match(/.{1,64}/g) ?? []).join("\n")}\n`;
 }
 
-test("the bytes of a row are those of the golden file: a difference is a new format", () => {
-  expect(hexLines(pack(everyEntry))).toBe(readFileSync(golden("row-format-1.hex"), "utf8"));
+test("the bytes of a row are those of the golden file: a difference is a new format", async () => {
+  await expect(hexLines(pack(everyEntry))).toMatchFileSnapshot("../../golden/journal/row-format-2.hex");
 });
 
 test("the golden file of this format is still read", () => {
-  const body = Buffer.from(readFileSync(golden("row-format-1.hex"), "utf8").replaceAll("\n", ""), "hex");
+  const body = Buffer.from(readFileSync(golden("row-format-2.hex"), "utf8").replaceAll("\n", ""), "hex");
   expect(isWhole(body)).toBe(true);
   expect(readHeader(body)).toEqual(header);
   expect(readEntries(body)).toEqual(everyEntry);

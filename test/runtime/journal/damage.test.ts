@@ -60,10 +60,10 @@ function spoilSlots(file: string, slots: readonly number[]): void {
 }
 
 /** A row as a newer version would write it: whole, and of a format that is not known here. */
-function asFormat2(body: Buffer): Buffer {
+function asFormat3(body: Buffer): Buffer {
   const newer = Buffer.from(body);
-  newer[0] = 2;
-  newer.writeUInt32LE(crc32(newer.subarray(5), 2), 1);
+  newer[0] = 3;
+  newer.writeUInt32LE(crc32(newer.subarray(5), 3), 1);
   return newer;
 }
 
@@ -175,9 +175,9 @@ const damages: readonly {
   },
   {
     name: "a row of a newer format",
-    damage: (file) => replaceBody(file, ROWS, asFormat2(bodyOf(file, ROWS))),
+    damage: (file) => replaceBody(file, ROWS, asFormat3(bodyOf(file, ROWS))),
     reason: "JOURNAL_FORMAT",
-    says: /row 5 has format 2/,
+    says: /row 5 has format 3/,
   },
   {
     name: "a table dropped",

@@ -225,6 +225,7 @@ export const anySideItem: fc.Arbitrary<ControlMessage> = fc.oneof(
       { maxLength: 6 },
     ),
   }),
+  fc.record({ kind: fc.constant("external-database" as const), takesConvoys: fc.boolean() }),
   fc.record({
     kind: fc.constant("disk-space" as const),
     shortage: fc.option(fc.record({ freeBytes: count, wantedBytes: count })),

@@ -6,8 +6,7 @@ import { describe, expect, test } from "vitest";
 import { transactionId } from "../../../protocols/index.ts";
 import type { Envelope } from "../../../runtime/engine/index.ts";
 import { decodeFrame, encodeEnvelopes, encodeControl, frameBytes, frameItems } from "../../../runtime/link/codec.ts";
-import { FrameReader, FrameWriter } from "../../../runtime/link/frame.ts";
-import { recentIdsOf, UnreadableBytes } from "../../../runtime/packing/index.ts";
+import { FrameReader, FrameWriter, recentIdsOf, UnreadableBytes } from "../../../runtime/packing/index.ts";
 import { anyEnvelope, anySideItem } from "./arbitrary.ts";
 import { goldenFrames, type GoldenFrame } from "./golden.ts";
 

@@ -69,6 +69,16 @@ test.each(["c2.example:7410", "192.0.2.1:7410"])(
   },
 );
 
+test("where the proxy refuses the connection, the error has its status", async () => {
+  const refusing = createServer().on("connect", (_request, inner) => inner.end("HTTP/1.1 403 Forbidden\r\n\r\n"));
+  onTestFinished(() => void refusing.close());
+  await once(refusing.listen(0, "127.0.0.1"), "listening");
+  const { port } = refusing.address() as AddressInfo;
+  await expect(connectLink("c1.example:7410", { proxy: `127.0.0.1:${port}` })).rejects.toThrow(
+    "the proxy answered 403",
+  );
+});
+
 test("a dialer refuses a server that has the certificate of another node", async () => {
   const admitted = Promise.withResolvers<string>();
   const impostor = new TestNode("c2", "coordinator", { security: securityFor("c1") });
@@ -84,4 +94,19 @@ test("a dialer refuses a server that has the certificate of another node", async
   expect(await Promise.race([dialer.next("refused"), admitted.promise])).toMatchObject({
     refused: { node: "c2", byPeer: false, reason: "CERTIFICATE_MISMATCH" },
   });
+});
+
+test.each([
+  ["c1", { byPeer: true, reason: "JOURNAL_RESTORED" }],
+  ["c1-0123abcd", { byPeer: true, reason: "JOURNAL_RESTORED" }],
+  ["c1-b", { byPeer: false, reason: "WRONG_NODE" }],
+  ["c2", { byPeer: false, reason: "WRONG_NODE" }],
+])("a server with the certificate of c1 refuses a dialer that looks for %s: %j", async (node, refused) => {
+  const links = { accept: (link: LinkSocket) => link.end({ reason: "JOURNAL_RESTORED", message: "Stop." }) };
+  const linked = [{ names: [node], links }];
+  const refusing = await serve({ address: "127.0.0.1:0", services: [], linked, security: securityFor("c1") });
+  const dialer = new TestNode("p1", "participant", { security: securityFor("p1") });
+  onTestFinished(async () => void (await Promise.all([dialer.close(), refusing.shutdown(0)])));
+  dialer.links.dial(refusing.address, node);
+  expect(await dialer.next("refused")).toMatchObject({ refused });
 });

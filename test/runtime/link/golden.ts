@@ -171,6 +171,7 @@ const side: { readonly [K in ControlMessage["kind"]]: readonly Extract<ControlMe
       ],
     },
   ],
+  "external-database": [{ kind: "external-database", takesConvoys: true }],
   "disk-space": [
     { kind: "disk-space", shortage: { freeBytes: 4096, wantedBytes: 16 * 1024 * 1024 } },
     { kind: "disk-space", shortage: null },

@@ -78,6 +78,7 @@ test.each<[what: string, changed: Partial<Hello__Output>, reason: string]>([
   ["starts that go back", { starts: [start(1, 9), start(2, 8)] }, "LINK_BROKEN"],
   ["a start past 2^53", { starts: [{ incarnation: 1, boot: 0, sequence: "18446744073709551615" }] }, "LINK_BROKEN"],
   ["an address that is none, which others would dial", { address: "nowhere" }, "LINK_BROKEN"],
+  ["endless versions", { versions: Array.from({ length: 17 }, (_, at) => at) }, "LINK_BROKEN"],
   ["an endless text", { software: "x".repeat(1000) }, "LINK_BROKEN"],
 ])("refused: %s", (_what, changed, reason) => {
   expect(checkHello(self, ["participant"], { ...hello, ...changed })).toMatchObject({ ok: false, reason });

@@ -1,13 +1,18 @@
 /** What a server learns from the connection of a link, before a node gets it. */
 
 import { mkdtempSync, rmSync } from "node:fs";
+import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { Duplex } from "node:stream";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { makeCertificates } from "../../../cli/certificates/make.ts";
 import { Callers } from "../../../runtime/callers.ts";
 import { silentLog } from "../../../runtime/index.ts";
 import { connectLink, securityOf, serve, type LinkSocket, type Security } from "../../../runtime/link/index.ts";
+import { LinkConnections } from "../../../runtime/link/link-connections.ts";
+import { defaultKeepalive, defaultTuning } from "../../../runtime/link/options.ts";
+import { messagePacket } from "../../../runtime/link/packet.ts";
 
 test("once a machine has a link, no caller can have the machine's name", async () => {
   const directory = mkdtempSync(join(tmpdir(), "nemcon-link-connections-"));
@@ -41,4 +46,17 @@ test("once a machine has a link, no caller can have the machine's name", async (
 
   const certificate = { subject: { CN: "m1" }, ext_key_usage: ["1.3.6.1.5.5.7.3.2"] };
   expect(() => callers.authorize({ certificate, authorization: "" }, ["submit"])).toThrow("m1 is a node");
+});
+
+test("the time limit for naming a node ends a silent connection, and not one that has named its node", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const nodes = [{ names: ["c1"], links: { accept: () => undefined } }];
+  const connections = new LinkConnections(nodes, defaultKeepalive, undefined);
+  const open = (): Duplex => new Duplex({ read: () => undefined, write: (_bytes, _encoding, taken) => taken() });
+  const [silent, named] = [open(), open()];
+  for (const socket of [silent, named]) connections.add(socket as Socket);
+  named.emit("data", messagePacket({ to: "c1" }));
+  vi.advanceTimersByTime(defaultTuning.handshakeMs);
+  expect([silent.writableEnded, named.writableEnded]).toEqual([true, false]);
 });

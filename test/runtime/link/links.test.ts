@@ -1,8 +1,12 @@
 /** Links between nodes in one process: the handshake, frames both ways, calls, sessions that come and go. */
 
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Envelope } from "../../../runtime/engine/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
+import { connectLink } from "../../../runtime/link/index.ts";
 import { TestNode, type NodeOptions } from "./node.ts";
 
 const nodes: TestNode[] = [];
@@ -238,4 +242,25 @@ test("log lines repeat no field that every line has, and nothing of what grpc-js
   expect(lines.filter((line) => line.includes("Resolution note"))).toEqual([]);
   for (const node of [lonely, c, p])
     for (const name of ["role", "node", "pid", "level", "time", "msg"]) expect(node.loggedFields).not.toContain(name);
+});
+
+test("a dialer that reaches an HTTP server says what a proxy has to do", async () => {
+  const proxy = createServer();
+  onTestFinished(() => void proxy.close());
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const p = participant();
+  p.links.dial(`127.0.0.1:${(proxy.address() as AddressInfo).port}`);
+  await vi.waitFor(() => expect(p.logged[0]).toContain("has to pass TCP on as it is"), 10_000);
+});
+
+test("of many different refusals, a hundred a minute are logged", async () => {
+  const c = coordinator();
+  const address = await c.listen();
+  const starts = [{ incarnation: 1, boot: 1, sequence: 0 }];
+  for (let at = 0; at < 110; at += 1) {
+    const link = await connectLink(address);
+    link.write({ hello: { cluster: "other", node: `p${at}`, role: "participant", log: "log", starts } });
+    await link.closed;
+  }
+  expect([c.happened.length, c.logged.length]).toEqual([110, 100]);
 });

@@ -74,6 +74,15 @@ test.each([
   expect(told).toEqual([[], ["LINK_BROKEN"]]);
 });
 
+test.each([
+  ["a protobuf message above 64 KiB", messagePacket({ to: "x".repeat(64 * 1024) })],
+  ["more positions than there can be peers", framePacket({ ...frame, heard: Array(100_001).fill(frame.heard[0]) })],
+])("%s ends the link also after the handshake", (_what, packet) => {
+  const { events, arrive } = open();
+  arrive(packet);
+  expect(events).toEqual(["LINK_BROKEN"]);
+});
+
 test("a length above the limit is refused also if it arrives byte by byte", () => {
   const { events, arrive } = open({ isAdmitted: false });
   for (const byte of Buffer.from("00010001", "hex")) arrive(Buffer.of(byte));
@@ -102,6 +111,16 @@ test("a silent peer is pinged, and is given up only when it does not answer", ()
   expect([written, events]).toEqual([[ping, ping], []]);
   vi.advanceTimersByTime(200);
   expect(events).toEqual(["PEER_UNREACHABLE"]);
+});
+
+test("an answer that is read right after its time limit counts: this process may have been the slow one", async () => {
+  vi.useRealTimers();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  const { events, written, arrive } = open();
+  vi.advanceTimersByTime(8_000);
+  arrive(pong);
+  await new Promise((resolve) => setImmediate(resolve));
+  expect([written, events]).toEqual([[ping], []]);
 });
 
 test("a peer that pings and never reads gets one answer", () => {

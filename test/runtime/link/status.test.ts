@@ -55,12 +55,12 @@ describe("golden bytes", () => {
 
 test("an error goes through a call's trailer and comes back", () => {
   const sent = toServiceError(
-    new NemconError("OVERLOADED", "The door is full.", { retryAfterMs: 250, details: { participant: "bank-ä" } }),
+    new NemconError("OVERLOADED", "The queue is full.", { retryAfterMs: 250, details: { participant: "bank-ä" } }),
   );
   expect(fromServiceError(sent)).toEqual({
     code: status.RESOURCE_EXHAUSTED,
     reason: "OVERLOADED",
-    message: "The door is full.",
+    message: "The queue is full.",
     retryAfterMs: 250,
     details: { participant: "bank-ä" },
   });

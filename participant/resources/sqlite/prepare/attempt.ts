@@ -19,7 +19,7 @@ import { type RowKey, rowKeyText, type Rows } from "../rows/rows.ts";
 import type { Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
 import { isWord } from "../statements/tokens.ts";
-import type { WorkConnection } from "./work-connection.ts";
+import type { WorkConnection } from "../connection.ts";
 
 export interface Done {
   readonly ok: true;

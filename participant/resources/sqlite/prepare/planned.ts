@@ -23,7 +23,7 @@ import { sizeOf } from "./run.ts";
 import type { Column, Schema, Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
 import { quoteName } from "../statements/tokens.ts";
-import type { WorkConnection } from "./work-connection.ts";
+import type { WorkConnection } from "../connection.ts";
 
 type Prepared = ReturnType<Rows["prepare"]>;
 

@@ -6,7 +6,7 @@ import { counted, writeImages } from "../rows/images.ts";
 import type { Changes } from "../rows/redo.ts";
 import { isGuard, type Schema, type Table } from "../statements/schema.ts";
 import { isSymbol, isWord, nameOf, type Token } from "../statements/tokens.ts";
-import type { WorkConnection } from "./work-connection.ts";
+import type { WorkConnection } from "../connection.ts";
 import { Refusal } from "../statements/failure.ts";
 
 /**

@@ -5,7 +5,7 @@ import { limits, type OperationResult, type SqlOperation, type SqlValue } from "
 import type { Bound } from "../statements/parameters.ts";
 import { bindings } from "../statements/reads.ts";
 import type { Statement } from "../statements/statement.ts";
-import type { WorkConnection } from "./work-connection.ts";
+import type { WorkConnection } from "../connection.ts";
 import { Refusal, refused } from "../statements/failure.ts";
 
 /** Bytes returned so far by the operations of one call. */

@@ -129,7 +129,7 @@ interface Segment {
   readonly space: string;
   readonly turn: number;
   /** Members of a JSON array; null: released. */
-  readonly keys: (string | null)[];
+  readonly keys: (string | number | null)[];
   /** How many are not released. */
   count: number;
 }
@@ -171,10 +171,12 @@ export class HeldKeys {
 
   /** For a change of a row that leaves all other values of it that are held. */
   takeRow(table: Table, key: RowKey): HeldKey {
-    return this.add(holdsIn(table).rows, keyOf(key), null);
+    // A rowid stays a number: the text is made once for the whole turn, in `write`.
+    const rowid = key.length === 1 && typeof key[0] === "bigint" ? Number(key[0]) : Number.NaN;
+    return this.add(holdsIn(table).rows, Number.isSafeInteger(rowid) ? rowid : keyOf(key), null);
   }
 
-  private add(space: string, key: string, next: HeldKey | null): HeldKey {
+  private add(space: string, key: string | number, next: HeldKey | null): HeldKey {
     const segment = this.current.get(space) ?? this.begin(space);
     segment.keys.push(key);
     segment.count += 1;

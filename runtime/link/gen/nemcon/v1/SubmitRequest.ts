@@ -9,6 +9,7 @@ export interface SubmitRequest {
   'branches'?: (_nemcon_v1_Branch)[];
   'ageMs'?: (number);
   'key'?: (string);
+  'answerWhen'?: (string);
 }
 
 export interface SubmitRequest__Output {
@@ -18,4 +19,5 @@ export interface SubmitRequest__Output {
   'branches': (_nemcon_v1_Branch__Output)[];
   'ageMs': (number);
   'key': (string);
+  'answerWhen': (string);
 }

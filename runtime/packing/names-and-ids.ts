@@ -1,6 +1,7 @@
 /**
  * What packed messages are made of: names of nodes and the prefixes of ids (`coordinator.incarnation.`) are written once a
- * message and then referred to by number. Links use it for their frames (codec.ts), clients for what they submit.
+ * message and then referred to by number. Links use it for their frames, clients for what they submit, and journals for
+ * their rows.
  */
 
 import {
@@ -12,7 +13,9 @@ import {
   type NodeId,
   type TransactionId,
 } from "../../protocols/index.ts";
-import { Reader, recentIdsOf, type RecentIds, UnreadableBytes, Writer } from "../packing/index.ts";
+import { Reader, Writer } from "./bytes.ts";
+import { recentIdsOf, type RecentIds } from "./recent-ids.ts";
+import { UnreadableBytes } from "./unreadable.ts";
 
 /** How an id is written: as text, with a prefix new to this message, or with `known` + the number of an earlier one. */
 const idForm = { text: 0, fresh: 1, known: 2 } as const;

@@ -73,6 +73,7 @@ export function mariadbServer({ url, owner, lockName, isolation, lockWaitMs, war
     cancel: (session) => statement(`KILL QUERY ${session}`),
     terminate: (session) => statement(`KILL CONNECTION ${session}`),
     begin: (name) => [statement(`XA START ${xid(name)}`)],
+    convoy: { before: [], between: [] },
     mark: (name, transaction) => [
       statement("INSERT INTO nemcon_marks VALUES (?, ?)", owner, transaction),
       statement(`XA END ${xid(name)}`),

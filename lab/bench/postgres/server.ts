@@ -4,7 +4,7 @@ import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { chownSync, existsSync, globSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, join } from "node:path";
+import { delimiter, join, resolve as absolute } from "node:path";
 import { promisify } from "node:util";
 
 /** PostgreSQL does not run as root. */
@@ -19,13 +19,14 @@ export function postgresPrograms(): string | null {
 
 export class PostgresProcess {
   readonly url: string;
-  readonly directory = mkdtempSync(join(tmpdir(), "nemcon-postgres-"));
+  readonly directory: string;
   private readonly programs: string;
   private readonly port: number;
   private child: ChildProcess | null = null;
 
-  /** @param programs from `postgresPrograms` */
-  constructor(programs: string, port: number) {
+  /** @param programs from `postgresPrograms` @param parent the folder in which its own is made */
+  constructor(programs: string, port: number, parent = tmpdir()) {
+    this.directory = mkdtempSync(join(absolute(parent), "nemcon-postgres-"));
     this.programs = programs;
     this.port = port;
     this.url = `postgres://postgres@127.0.0.1:${port}/postgres`;

@@ -17,13 +17,21 @@ const TABLES = [
   "CREATE TABLE IF NOT EXISTS nemcon.nodes (owner text PRIMARY KEY, participant text NOT NULL, generation bigint NOT NULL)",
 ];
 const MARK = "INSERT INTO nemcon.marks VALUES ($1, $2)";
+const RESET_USER = [reused("RESET SESSION AUTHORIZATION"), reused("RESET ROLE")];
 /**
  * Undoes what a caller's statements may have done. Only the role that has prepared a transaction may end it; a commit has
  * to be durable; and a temporary table would hide a table of the same name from the session's later branches.
  */
-const AFTER_WORK = ["RESET ROLE", "RESET synchronous_commit", "DISCARD TEMP"].map((text) => reused(text));
+const AFTER_WORK = [...RESET_USER, reused("RESET synchronous_commit"), reused("DISCARD TEMP")];
+/** A member inherits no setting and no role. What is deferred would be checked, or fire, after the later members. */
+const CONVOY = {
+  before: [
+    reused("SELECT tgrelid::regclass || ' has a deferrable constraint' FROM pg_trigger WHERE tgdeferrable LIMIT 1"),
+  ],
+  between: [reused("RESET ALL"), ...RESET_USER],
+};
 const NO_PREPARE =
-  "PostgreSQL has max_prepared_transactions = 0: a transaction can include one such database under 2pc, and none under 3pc or paxos-commit. To lift the limit, run ALTER SYSTEM SET max_prepared_transactions = 1024, and restart the server (docs/databases.md).";
+  "PostgreSQL has max_prepared_transactions = 0: a transaction can include one such database under 2pc, and none under 3pc or paxos-commit, the default where there are acceptors. Name the protocol 2pc. To lift the limit, run ALTER SYSTEM SET max_prepared_transactions = 1024, and restart the server (docs/databases.md).";
 /** A prepared holder has no session: it is found by its transaction's number. */
 const LOCK_WAITS = `
   SELECT locks.pid, unnest(pg_blocking_pids(locks.pid)), prepared.gid FROM pg_locks locks
@@ -74,7 +82,7 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
       return rows.map(([gid]) => String(gid));
     },
     lockWaits: async (run) => {
-      const { rows } = await run(statement(LOCK_WAITS));
+      const { rows } = await run(reused(LOCK_WAITS));
       return rows.map(([waiter, holder, gid]) => ({
         waiter: Number(waiter),
         holder: typeof gid === "string" ? gid : Number(holder),
@@ -83,6 +91,7 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
     cancel: (session) => statement(`SELECT pg_cancel_backend(${session})`),
     terminate: (session) => statement(`SELECT pg_terminate_backend(${session})`),
     begin: () => begin,
+    convoy: CONVOY,
     mark: (_, transaction) => [...AFTER_WORK, reused(MARK, owner, transaction)],
     prepare: (name) => statement(`PREPARE TRANSACTION ${literal(name)}`),
     commitOnePhase: () => reused("COMMIT"),

@@ -2,12 +2,12 @@
 
 import SqliteDatabase from "better-sqlite3";
 import type Database from "better-sqlite3";
-import { Capture } from "./capture.ts";
-import { GUARDS, hasGuards } from "../rows/guard-triggers.ts";
-import { Analyst } from "../statements/reads.ts";
-import { Rows } from "../rows/rows.ts";
-import { readSchema, type Schema } from "../statements/schema.ts";
-import { hideTriggers } from "./trigger-guard.ts";
+import { Capture } from "./prepare/capture.ts";
+import { GUARDS, hasGuards } from "./rows/guard-triggers.ts";
+import { Analyst } from "./statements/reads.ts";
+import { Rows } from "./rows/rows.ts";
+import { readSchema, type Schema } from "./statements/schema.ts";
+import { hideTriggers } from "./prepare/trigger-guard.ts";
 
 export interface WorkConnection {
   readonly db: Database.Database;

@@ -5,7 +5,7 @@ import type { z } from "zod";
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
 import { limits, packResults, type Json } from "../../../runtime/values/index.ts";
 import type { DatabaseCall } from "../external/branch.ts";
-import { refusal, type BranchEnding, type ExternalDatabase } from "../external/resource.ts";
+import { refusal, unavailable, type BranchEnding, type ExternalDatabase } from "../external/resource.ts";
 import { Refusal } from "../sqlite/index.ts";
 import { ApplicationConnection, WrongAnswer } from "./connection.ts";
 import { branchesAnswer, callToJson, endAnswer, resultOf, voteAnswer } from "./statements.ts";
@@ -29,6 +29,8 @@ const ANSWER_MS = 10_000;
 const RETRY_MS = 200;
 
 export class HttpApplication implements ExternalDatabase<DatabaseCall> {
+  /** The application is told of each transaction by its own id. */
+  readonly takesConvoys = false;
   private readonly options: HttpApplicationOptions;
   private readonly connection: ApplicationConnection;
   /** The `branch` of all requests: it tells this participant's branches from those of others, and of an earlier journal. */
@@ -60,7 +62,12 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
     branch.operations.push(...calls.map(callToJson));
     if (request.act === "work")
       return { kind: "worked", item: request.item, ok: true, result: packResults(calls.map(() => resultOf())) };
-    const { vote, detail, results } = await this.prepare(transaction, branch);
+    const answer = await this.prepare(transaction, branch);
+    if (answer instanceof WrongAnswer) {
+      const detail = `${this.options.service} gave no valid vote: ${answer.message}`;
+      return refusal(call, { reason: "RESOURCE_FAILED", detail });
+    }
+    const { vote, detail, results } = answer;
     if (vote === "no")
       return refusal(call, { reason: "VOTED_NO", detail: detail ?? `${this.options.service} voted no` });
     const result = packResults(calls.map((_, at) => resultOf(results?.[first + at])));
@@ -69,7 +76,7 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
     return { kind: "prepared", vote, result };
   }
 
-  private async prepare(transaction: TransactionId, branch: Branch): Promise<z.infer<typeof voteAnswer>> {
+  private async prepare(transaction: TransactionId, branch: Branch): Promise<z.infer<typeof voteAnswer> | WrongAnswer> {
     const { signal } = (branch.preparing = new AbortController());
     for (;;)
       try {
@@ -79,7 +86,8 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
           voteAnswer,
         );
       } catch (error) {
-        if (error instanceof WrongAnswer) throw error;
+        if (error instanceof WrongAnswer) return error;
+        if (!signal.aborted) this.options.warn(`A prepare is repeated until it is answered. ${unavailable(error)}`);
         await delay(RETRY_MS, null, { signal });
       }
   }

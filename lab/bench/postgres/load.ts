@@ -1,0 +1,143 @@
+/** The client process of `nemcon bench --databases postgres`: it moves money from one server to the other in several ways. */
+
+import { Pool, type PoolClient } from "pg";
+import { connect } from "../../../client/index.ts";
+import { oneShot, SeededRandom, type OneShot } from "../../index.ts";
+import { machineCpuMs } from "../cpu.ts";
+import { drive, type Driven, type Loop } from "../drive.ts";
+import { libraryWay, untilCommitted } from "../ways/library.ts";
+import type { Way } from "../ways/way.ts";
+
+export interface Accounts {
+  /** By participant: the address of its database. */
+  readonly urls: Readonly<Record<string, string>>;
+  readonly rows: number;
+  readonly seed: number;
+}
+
+export interface TransferRequest extends Loop {
+  /** `local`: a commit on each server. `raw`: two-phase commit by hand. Otherwise a coordinator's address. */
+  readonly way: string;
+}
+
+export interface TransferResult extends Driven {
+  readonly machineCpuMs: number;
+  /** How many answers were compared with the databases, and the contradictions. */
+  readonly compared: number;
+  readonly violations: readonly string[];
+}
+
+const ADD = "UPDATE account SET balance = balance + $1 WHERE id = $2";
+/** For the ways without nemcon, at each server: a little more than a participant may open. */
+const CONNECTIONS = 32;
+
+let accounts: Accounts & { readonly random: SeededRandom };
+const pools = new Map<string, Pool>();
+const ways = new Map<string, Way>();
+
+function poolOf(participant: string): Pool {
+  const pool =
+    pools.get(participant) ??
+    new Pool({ connectionString: accounts.urls[participant], max: CONNECTIONS, idleTimeoutMillis: 0 });
+  pools.set(participant, pool);
+  return pool;
+}
+
+/** The branch's statement, with a plan that the session keeps. */
+function add(to: Pool | PoolClient, { operations: [operation] }: OneShot["branches"][number]): Promise<unknown> {
+  return to.query({ name: "add", text: ADD, values: Object.values(operation?.parameters ?? []) });
+}
+
+/** Both servers at the same time, each with a commit of its own: a crash can lose one half. */
+async function commitLocally({ branches }: OneShot): Promise<void> {
+  await Promise.all(branches.map((branch) => add(poolOf(branch.participant), branch)));
+}
+
+/** As transaction managers do it: one server after the other, a round trip for each statement. No decision is stored. */
+async function commitByHand({ number, branches }: OneShot): Promise<void> {
+  for (const branch of branches) {
+    const session = await poolOf(branch.participant).connect();
+    try {
+      await session.query("BEGIN");
+      await add(session, branch);
+      await session.query(`PREPARE TRANSACTION 'bench-${number}'`);
+    } finally {
+      session.release();
+    }
+  }
+  for (const { participant } of branches) await poolOf(participant).query(`COMMIT PREPARED 'bench-${number}'`);
+}
+
+function wayOf(name: string): Way {
+  const commit = name === "local" ? commitLocally : name === "raw" ? commitByHand : null;
+  if (commit === null) return libraryWay(name, {});
+  return {
+    submit: (job, tell) =>
+      void commit(job).then(
+        () => tell("committed", ""),
+        (error: Error) => tell("unknown", error.message),
+      ),
+  };
+}
+
+let transfers = 0;
+
+/** One cent from a random account of the first server to a random one of the second. */
+function nextTransfer(): OneShot {
+  const { urls, rows, random } = accounts;
+  const branches = Object.keys(urls).map((participant, at) => ({
+    participant,
+    operations: [{ sql: ADD, parameters: [at === 0 ? -1 : 1, random.between(1, rows)], expect: { rows: 1 } }],
+  }));
+  return oneShot("transfer", (transfers += 1), branches);
+}
+
+async function sums(): Promise<number[]> {
+  const sumAt = async (participant: string): Promise<number> =>
+    Number((await poolOf(participant).query<{ sum: string }>("SELECT sum(balance) FROM account")).rows[0]?.sum);
+  return Promise.all(Object.keys(accounts.urls).map(sumAt));
+}
+
+export const methods = {
+  create: async (given: Accounts): Promise<void> => {
+    accounts = { ...given, random: new SeededRandom(given.seed) };
+    for (const pool of Object.keys(given.urls).map(poolOf)) {
+      // Room in each page, as for any table that is updated often.
+      await pool.query("CREATE TABLE account (id int PRIMARY KEY, balance bigint NOT NULL) WITH (fillfactor = 80)");
+      await pool.query("INSERT INTO account SELECT generate_series(1, $1::int), 0", [given.rows]);
+      await pool.query("VACUUM ANALYZE account");
+    }
+  },
+
+  /** Waits until a coordinator reaches every database. */
+  reach: async (address: string): Promise<void> => {
+    const branches = Object.keys(accounts.urls).map((participant) => ({
+      participant,
+      operations: [{ sql: "SELECT 1" }],
+    }));
+    await untilCommitted(connect(address), branches);
+  },
+
+  run: async (request: TransferRequest): Promise<TransferResult> => {
+    const way = ways.get(request.way) ?? wayOf(request.way);
+    ways.set(request.way, way);
+    const before = await sums();
+    const edges: number[] = [];
+    const told = { committed: 0, aborted: 0, unknown: 0 };
+    const driven = await drive(way, request, {
+      next: nextTransfer,
+      hear: (_, answer) => void (told[answer] += 1),
+      edge: () => void edges.push(machineCpuMs()),
+    });
+    // Read at once: an answer comes only when its changes can be seen.
+    const moved = (await sums()).map((sum, at) => Math.abs(sum - (before[at] ?? 0)));
+    const isRight = told.unknown === 0 && moved.every((cents) => cents === told.committed);
+    const violation = `${told.committed} transfers committed and ${told.unknown} are unknown, and the sums moved by ${moved.join(" and ")}`;
+    return {
+      ...driven,
+      machineCpuMs: (edges[1] ?? Number.NaN) - (edges[0] ?? 0),
+      compared: told.committed + told.aborted,
+      violations: isRight ? [] : [violation],
+    };
+  },
+};

@@ -1,0 +1,175 @@
+/** `nemcon bench --databases postgres`: transfers over two PostgreSQL servers, against what a service would do without it. */
+
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { NemconError } from "../../../runtime/errors/index.ts";
+import { spreadOf } from "../../index.ts";
+import type { Figure } from "../figures.ts";
+import { thisMachine } from "../machine.ts";
+import { Processes, type StartedWorker } from "../processes.ts";
+import { within, type BenchOptions, type BenchReport } from "../run.ts";
+import type { TransferRequest, TransferResult } from "./load.ts";
+import { PostgresProcess, postgresPrograms } from "./server.ts";
+
+export const transferWays = {
+  local: "two local commits, not atomic",
+  raw: "two-phase commit by hand, no log",
+  single: "nemcon, convoys off",
+  convoys: "nemcon",
+} as const;
+export type TransferWay = keyof typeof transferWays;
+
+export interface TransferMeasurement extends TransferResult {
+  readonly way: TransferWay;
+  readonly concurrency: number;
+  readonly round: number;
+  readonly perSecond: number;
+}
+
+export interface PostgresReport extends Pick<
+  BenchReport,
+  "verdict" | "startedAt" | "elapsedSeconds" | "machine" | "rounds" | "seconds"
+> {
+  readonly figures: readonly (Omit<Figure, "name"> & { readonly name: string })[];
+  readonly measurements: readonly TransferMeasurement[];
+}
+
+export interface PostgresBenchOptions extends Omit<BenchOptions, "only" | "profile" | "plant"> {
+  /** A free port for each of the two servers. */
+  readonly ports: readonly number[];
+}
+
+const CONCURRENCIES = [1, 8, 32, 128];
+const WARM_UP_PART = 0.25;
+/** How many transactions compile the code of each way. */
+const WARM = 10_000;
+
+/** @throws the signal's reason; NemconError if PostgreSQL is not installed, or a process ends too early */
+export async function benchPostgres(options: PostgresBenchOptions): Promise<PostgresReport> {
+  const { nemcon, serverNode, rounds, seconds, ports } = options;
+  const programs = postgresPrograms();
+  if (programs === null)
+    throw new NemconError(
+      "DATABASE_UNUSABLE",
+      "The benchmark starts two PostgreSQL servers of its own, and initdb is not on the PATH. Install the server, such as by apt install postgresql.",
+    );
+  const [startedAt, beganMs, parent] = [new Date(), performance.now(), options.directory ?? tmpdir()];
+  mkdirSync(parent, { recursive: true });
+  const directory = mkdtempSync(join(parent, "nemcon-bench-"));
+  const servers = ports.map((port) => new PostgresProcess(programs, port, parent));
+  try {
+    options.progress(1, 1, "starting PostgreSQL");
+    // One after the other: after a failure none may be still starting.
+    for (const server of servers) await server.start().catch(notStarted);
+    const measurements = await within(options, new Processes(directory, { nemcon, serverNode }), async (processes) => {
+      const urls = Object.fromEntries(servers.map(({ url }, at) => [`bank-${at + 1}`, url]));
+      const load = processes.worker("load", "postgres");
+      await load.call("create", { urls, rows: options.workload.records, seed: options.workload.seed });
+      const [single, convoys] = await Promise.all([
+        startCluster(processes, join(directory, "single"), urls, ["--convoy-after", "0"]),
+        startCluster(processes, join(directory, "convoys"), urls, []),
+      ]);
+      for (const address of [single, convoys]) await load.call("reach", address);
+      return allRounds(options, load, { local: "local", raw: "raw", single, convoys });
+    });
+    return {
+      verdict: measurements.every(({ violations }) => violations.length === 0) ? "valid" : "invalid",
+      startedAt: startedAt.toISOString(),
+      elapsedSeconds: (performance.now() - beganMs) / 1_000,
+      machine: thisMachine(directory),
+      rounds,
+      seconds,
+      figures: [
+        figure(measurements, "raw", 32, 1.5),
+        figure(measurements, "raw", 128, 1.5),
+        figure(measurements, "local", 128, 1),
+      ],
+      measurements,
+    };
+  } finally {
+    await Promise.all(servers.map((server) => server.close()));
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+function notStarted(cause: Error): never {
+  const message = `PostgreSQL could not be started: ${cause.message.trim()} As root the benchmark runs it as the user nobody, who has to be able to enter --directory.`;
+  throw new NemconError("DATABASE_UNUSABLE", message, { cause });
+}
+
+/** @returns the coordinator's address */
+async function startCluster(
+  processes: Processes,
+  directory: string,
+  urls: Readonly<Record<string, string>>,
+  flags: readonly string[],
+): Promise<string> {
+  mkdirSync(directory);
+  const common = ["--cluster", basename(directory), "--listen", "127.0.0.1:0"];
+  const start = (role: string, name: string, more: readonly string[]) =>
+    processes.server(directory, name, [role, ...common, "--directory", join(directory, name), ...more]);
+  const { address } = await start("coordinator", "coordinator", flags);
+  for (const [name, url] of Object.entries(urls))
+    await start("participant", name, ["--coordinators", address, "--database", url]);
+  return address;
+}
+
+async function allRounds(
+  { rounds, seconds, warmUpSeconds, progress }: PostgresBenchOptions,
+  load: StartedWorker,
+  targets: Readonly<Record<TransferWay, string>>,
+): Promise<TransferMeasurement[]> {
+  const ways = Object.keys(transferWays) as TransferWay[];
+  const warmed = warmUpSeconds > 0 ? ways : [];
+  const steps = warmed.length + rounds * CONCURRENCIES.length * ways.length;
+  let step = 0;
+  const run = (way: TransferWay, what: string, loop: Pick<TransferRequest, "concurrency" | "first">) => {
+    progress((step += 1), steps, `${what}: ${transferWays[way]}, ${loop.concurrency}`);
+    const times = { warmUpMs: seconds * 1_000 * WARM_UP_PART, measureMs: seconds * 1_000 };
+    return load.call<TransferResult>("run", { way: targets[way], ...times, ...loop } satisfies TransferRequest);
+  };
+  for (const way of warmed)
+    await run(way, "warm-up", { concurrency: 32, first: Math.ceil(WARM * Math.min(1, warmUpSeconds)) });
+  const measurements: TransferMeasurement[] = [];
+  for (let round = 1; round <= rounds; round += 1)
+    for (const concurrency of CONCURRENCIES)
+      for (const way of ways) {
+        const result = await run(way, `round ${round} of ${rounds}`, { concurrency });
+        measurements.push({
+          ...result,
+          way,
+          concurrency,
+          round,
+          perSecond: (result.committed * 1_000) / result.windowMs,
+        });
+      }
+  return measurements;
+}
+
+/** nemcon's rate divided by that of another way in the same round. */
+function figure(
+  measurements: readonly TransferMeasurement[],
+  other: TransferWay,
+  underWay: number,
+  target: number,
+): PostgresReport["figures"][number] {
+  const rates = (wanted: TransferWay): number[] =>
+    measurements
+      .filter(({ way, concurrency }) => way === wanted && concurrency === underWay)
+      .map(({ perSecond }) => perSecond);
+  const rounds = rates("convoys").map((rate, at) => rate / (rates(other)[at] ?? Number.NaN));
+  const spread = spreadOf(rounds);
+  return {
+    name: `${other}-${underWay}`,
+    unit: "ratio",
+    meaning: `transactions a second of nemcon / of ${transferWays[other]}, ${underWay} at a time`,
+    direction: "at least",
+    target,
+    later: null,
+    rounds,
+    spread,
+    reached: spread === null ? null : spread.median >= target,
+    invalid: null,
+  };
+}
