@@ -54,6 +54,8 @@ export default defineConfig({
     sequence: { sequencer: LongestFirst },
     // A proxy that is not there: no connection between servers, or to them, may go through it.
     env: { grpc_proxy: "http://127.0.0.1:9" },
+    // The default of one second would bound a latency in every test that only waits for something.
+    expect: { poll: { timeout: 20_000 } },
     reporters: ["default", "./tools/tally-reporter.ts"],
     // One more than there are processors on a small machine: tests of processes wait much.
     maxWorkers: "150%",

@@ -6,7 +6,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { freshDirectory } from "./nemcon.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/nemcon.cjs", import.meta.url));
@@ -42,7 +42,7 @@ test.skipIf(process.platform === "win32")(
       );
     expect(await answers()).toBe(true);
     child.kill("SIGKILL");
-    await vi.waitFor(async () => expect(await answers()).toBe(false), 10_000);
+    await expect.poll(answers).toBe(false);
   },
   30_000,
 );

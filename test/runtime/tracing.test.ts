@@ -3,7 +3,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { silentLog } from "../../runtime/index.ts";
 import { openTracing, TRACED_AGAIN as AGAIN } from "../../runtime/tracing.ts";
 import type { TraceEvent } from "../../trace/index.ts";
@@ -26,18 +26,19 @@ test("events are written only while the file exists, and the trace says where it
 
   receive("before");
   writeFileSync(whileFile, "");
-  await vi.waitFor(() => expect(written()).toEqual(["start", AGAIN]));
+  await expect.poll(written).toEqual(["start", AGAIN]);
   receive("meanwhile");
   writeFileSync(whileFile, "chosen\n");
-  await vi.waitFor(() => expect(written()).toEqual(["start", AGAIN, "meanwhile", AGAIN]));
+  await expect.poll(written).toEqual(["start", AGAIN, "meanwhile", AGAIN]);
   receive("other");
   receive("chosen");
   rmSync(whileFile);
-  await vi.waitFor(() => {
+  const isStillWritten = (): boolean => {
     const { length } = written();
     receive("chosen");
-    expect(written()).toHaveLength(length);
-  });
+    return written().length > length;
+  };
+  await expect.poll(isStillWritten).toBe(false);
   receive("after");
   expect(new Set(written())).toEqual(new Set(["start", AGAIN, "meanwhile", "chosen"]));
 });

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { Supervisor } from "../../cli/dev/supervisor.ts";
 import { freshDirectory } from "../cli/nemcon.ts";
 
@@ -97,7 +97,7 @@ test("a paused server can be killed, started again and stopped", async () => {
   await supervisor.hold(name);
   states.push(supervisor.state(name));
   const released = supervisor.release(name);
-  await vi.waitFor(() => expect(supervisor.state(name)).toBe("starting"));
+  await expect.poll(() => supervisor.state(name)).toBe("starting");
   await released;
   states.push(supervisor.state(name));
   expect(states).toEqual(["running", "paused", "stopped", "running"]);

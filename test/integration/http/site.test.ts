@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { Hono } from "hono";
 import { streamSSE } from "hono/streaming";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { freePorts } from "../../../cli/ports.ts";
 import { serveSite } from "../../../http/index.ts";
 
@@ -28,5 +28,5 @@ test("a page is reached at one address of this machine, until it is closed", asy
   let isOpen = true;
   events.read().catch(() => (isOpen = false));
   site.close();
-  await vi.waitFor(() => expect(isOpen, "the browser is still connected").toBe(false));
+  await expect.poll(() => isOpen, { message: "the browser is still connected" }).toBe(false);
 });

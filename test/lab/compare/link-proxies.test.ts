@@ -2,7 +2,7 @@
 
 import { request } from "node:http";
 import { createServer, type Server, type Socket } from "node:net";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { LinkProxies } from "../../../lab/index.ts";
 
 let proxies: LinkProxies;
@@ -44,18 +44,18 @@ test("what is sent into a cut network arrives when it is whole again, in order",
   const socket = await connection();
   expect(proxies.pairs()).toEqual(["a b"]);
   socket.write("1");
-  await vi.waitFor(() => expect(received).toBe("1"));
+  await expect.poll(() => received).toBe("1");
   proxies.set("a", "b", { isCut: true });
   socket.write("2");
   // The other direction still works.
   let answer = "";
   socket.on("data", (data) => (answer += data.toString()));
   accepted?.write("answer");
-  await vi.waitFor(() => expect(answer).toBe("answer"));
+  await expect.poll(() => answer).toBe("answer");
   socket.write("3");
   expect(received).toBe("1");
   proxies.heal();
-  await vi.waitFor(() => expect(received).toBe("123"));
+  await expect.poll(() => received).toBe("123");
 });
 
 test("a slow network delays data, and keeps its order when it becomes faster", async () => {
@@ -66,7 +66,7 @@ test("a slow network delays data, and keeps its order when it becomes faster", a
   await new Promise((resolve) => setImmediate(resolve));
   proxies.set("a", "b", { delayMs: 100 });
   socket.write("2");
-  await vi.waitFor(() => expect(received).toBe("12"));
+  await expect.poll(() => received).toBe("12");
   expect(performance.now() - beganMs).toBeGreaterThanOrEqual(99);
 });
 
@@ -83,7 +83,7 @@ test("nobody connects, and no connection is seen to end, while the network is cu
   expect([isConnected, isClosed]).toEqual([false, false]);
   proxies.heal();
   (await second).destroy();
-  await vi.waitFor(() => expect(isClosed).toBe(true));
+  await expect.poll(() => isClosed).toBe(true);
 });
 
 test("a connection that begins in a cut network is made when both ways are whole, and no other one with it", async () => {
@@ -105,7 +105,7 @@ test("a connection that begins in a cut network is made when both ways are whole
   proxies.set("a", "b", {});
   expect(await others()).toEqual([]);
   proxies.set("b", "a", {});
-  await vi.waitFor(() => expect(made).toEqual(["a"]));
+  await expect.poll(() => made).toEqual(["a"]);
   expect(await others()).toEqual(["a"]);
 });
 
@@ -113,10 +113,10 @@ test("what was under way from a node that lost power never arrives", async () =>
   const socket = await connection();
   proxies.set("a", "b", { isCut: true });
   socket.write("lost");
-  await vi.waitFor(() => expect(socket.writableLength).toBe(0));
+  await expect.poll(() => socket.writableLength).toBe(0);
   proxies.lose("a");
   proxies.heal();
   const next = await connection();
   next.write("next");
-  await vi.waitFor(() => expect(received).toBe("next"));
+  await expect.poll(() => received).toBe("next");
 });

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import type { Envelope } from "../../../runtime/engine/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { connectLink } from "../../../runtime/link/index.ts";
@@ -237,7 +237,7 @@ test("log lines repeat no field that every line has, and nothing of what grpc-js
   const { c, p } = await linked();
   await p.close();
   await c.next("down");
-  await vi.waitFor(() => expect(lonely.logged.length).toBeGreaterThan(0));
+  await expect.poll(() => lonely.logged.length).toBeGreaterThan(0);
   const lines = [...lonely.logged, ...c.logged, ...p.logged];
   expect(lines.filter((line) => line.includes("Resolution note"))).toEqual([]);
   for (const node of [lonely, c, p])
@@ -250,7 +250,7 @@ test("a dialer that reaches an HTTP server says what a proxy has to do", async (
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   const p = participant();
   p.links.dial(`127.0.0.1:${(proxy.address() as AddressInfo).port}`);
-  await vi.waitFor(() => expect(p.logged[0]).toContain("has to pass TCP on as it is"), 10_000);
+  await expect.poll(() => p.logged[0]).toContain("has to pass TCP on as it is");
 });
 
 test("of many different refusals, a hundred a minute are logged", async () => {

@@ -6,7 +6,7 @@ import { closeSync, constants, mkdtempSync, openSync, readFileSync, readSync, rm
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { Lines } from "../../../runtime/logs/lines.ts";
 import { SmallDisk } from "../../../lab/index.ts";
 
@@ -24,9 +24,9 @@ test("every line, in order, by itself and by a flush", async () => {
   const lines = new Lines(fd);
   const all = numbered(10_000);
   for (const line of all.slice(0, 5_000)) lines.write(line);
-  await vi.waitFor(() => expect(readFileSync(file, "utf8")).toBe(all.slice(0, 5_000).join("")));
+  await expect.poll(() => readFileSync(file, "utf8")).toBe(all.slice(0, 5_000).join(""));
   for (const line of all.slice(5_000)) lines.write(line);
-  await vi.waitFor(() => expect(readFileSync(file, "utf8")).toBe(all.join("")));
+  await expect.poll(() => readFileSync(file, "utf8")).toBe(all.join(""));
   // Before the first asynchronous write: the flush has them all.
   const another = new Lines(fd);
   lines.flush();
@@ -56,17 +56,15 @@ test("a reader that stands still: memory is bounded, a flush returns, and later 
   for (let count = 0; count < 20_000; count += 1) lines.write(line);
   const buffer = Buffer.alloc(1024 * 1024);
   let text = "";
-  await vi.waitFor(
-    () => {
-      try {
-        for (;;) text += buffer.toString("latin1", 0, readSync(fd, buffer));
-      } catch {
-        // Nothing there now.
-      }
-      expect(text).toMatch(/"msg":"\d+ lines of this log were dropped/);
-    },
-    { timeout: 60_000, interval: 1 },
-  );
+  const readSoFar = (): string => {
+    try {
+      for (;;) text += buffer.toString("latin1", 0, readSync(fd, buffer));
+    } catch {
+      // Nothing there now.
+      return text;
+    }
+  };
+  await expect.poll(readSoFar, { timeout: 60_000, interval: 1 }).toMatch(/"msg":"\d+ lines of this log were dropped/);
   const whole = text.split("\n").filter((each) => each.startsWith("x"));
   expect(whole.length).toBeLessThan(10_000);
   expect(new Set(whole)).toEqual(new Set([line.trim()]));
@@ -94,7 +92,7 @@ test.skipIf(disk === null)(
     for (const line of all.slice(1_000)) lines.write(line);
     expect(readFileSync(file, "utf8")).toBe("");
     disk?.empty();
-    await vi.waitFor(() => expect(readFileSync(file, "utf8")).toBe(all.join("")));
+    await expect.poll(() => readFileSync(file, "utf8")).toBe(all.join(""));
   },
 );
 
