@@ -1,6 +1,6 @@
 /** The client process of `nemcon bench --databases postgres`: it moves money from one server to the other in several ways. */
 
-import { Pool, type PoolClient } from "pg";
+import pg, { type Pool, type PoolClient } from "pg";
 import { connect } from "../../../client/index.ts";
 import { oneShot, SeededRandom, type OneShot } from "../../index.ts";
 import { machineCpuMs } from "../cpu.ts";
@@ -38,7 +38,7 @@ const ways = new Map<string, Way>();
 function poolOf(participant: string): Pool {
   const pool =
     pools.get(participant) ??
-    new Pool({ connectionString: accounts.urls[participant], max: CONNECTIONS, idleTimeoutMillis: 0 });
+    new pg.Pool({ connectionString: accounts.urls[participant], max: CONNECTIONS, idleTimeoutMillis: 0 });
   pools.set(participant, pool);
   return pool;
 }

@@ -16,6 +16,14 @@ export async function loadDriver<Driver>(name: string, load: () => Promise<Drive
   }
 }
 
+/** The peer range admits such a driver, since a service that only calls nemcon may have it for its own use. */
+export function driverTooOld(name: string, oldest: string): NemconError {
+  return new NemconError(
+    "DATABASE_UNUSABLE",
+    `This database needs the driver ${name} ${oldest} or newer, and the installed one is older. Run npm install ${name}@${Number.parseInt(oldest, 10)} where nemcon is installed.`,
+  );
+}
+
 /** The server is there, and does not let the participant in. */
 export function refusedByServer(why: string): NemconError {
   return new NemconError(

@@ -46,9 +46,8 @@ export async function connect(url: string, initSql: readonly string[]): Promise<
     return new MariadbConnection(connection, socket as Socket);
   } catch (error) {
     socket?.destroy();
-    const { errno, sqlMessage } = error as SqlError;
-    throw [1044, 1045, 1049, 1698].includes(errno)
-      ? refusedByServer(sqlMessage ?? "")
+    throw [1044, 1045, 1049, 1698].includes((error as SqlError).errno)
+      ? refusedByServer(messageOf(error as SqlError))
       : withoutNumbers(error as SqlError);
   }
 }
@@ -134,7 +133,7 @@ const reasons: Readonly<Record<number, AbortReason>> = {
 };
 
 function failureOf(error: SqlError): Error {
-  const { errno, fatal, sqlMessage } = error;
+  const { errno, fatal } = error;
   const state = error.sqlState ?? "";
   // Numbers from 45000 on are the driver's own, and 1927 is a session that was killed.
   if (fatal || state === "" || state.startsWith("08") || errno >= 45_000 || errno === 1927)
@@ -142,10 +141,15 @@ function failureOf(error: SqlError): Error {
   const reason =
     reasons[errno] ??
     (state.startsWith("23") ? "CONSTRAINT" : state.startsWith("XA") ? "RESOURCE_FAILED" : "STATEMENT_FAILED");
-  return new Refusal(reason, `${sqlMessage} (${errno}).`, state);
+  return new Refusal(reason, `${messageOf(error)} (${errno}).`, state);
 }
 
 /** The driver's own message has the session's number and the statement in it. */
 function withoutNumbers(error: SqlError): Error {
-  return new Error(error.sqlMessage ?? error.message);
+  return new Error(messageOf(error));
+}
+
+/** Before 3.2 the driver calls the server's message `text`. */
+function messageOf(error: Pick<SqlError, "sqlMessage" | "message"> & { readonly text?: string | null }): string {
+  return error.sqlMessage ?? error.text ?? error.message;
 }

@@ -3,7 +3,7 @@
 import type { Client, Connection, DatabaseError, FieldDef, Submittable } from "pg";
 import type { AbortReason } from "../../../protocols/index.ts";
 import type { OperationResult, SqlValue } from "../../../runtime/values/index.ts";
-import { CONNECT_MS, loadDriver, refusedByServer } from "../external/driver.ts";
+import { CONNECT_MS, driverTooOld, loadDriver, refusedByServer } from "../external/driver.ts";
 import {
   mostWireBytes,
   type DriverConnection,
@@ -13,8 +13,11 @@ import {
 import { countRow, Refusal, resultsTooLarge } from "../sqlite/index.ts";
 
 export async function connect(url: string, warn: (message: string) => void): Promise<DriverConnection> {
-  const { Client } = await loadDriver("pg", () => import("pg"));
+  // Before 8.15 the driver has only a default export.
+  const { Client } = (await loadDriver("pg", () => import("pg"))).default;
   const client = new Client({ connectionString: url, connectionTimeoutMillis: CONNECT_MS, keepAlive: true });
+  // Before 8.2 the driver has a parser of its own, with which a pipeline gets no results.
+  if ("parseMessage" in client.connection) throw driverTooOld("pg", "8.2");
   const connection = new PostgresConnection(client, warn);
   const late = setTimeout(() => connection.close(), 2 * CONNECT_MS);
   try {
