@@ -2,19 +2,14 @@
 // The command `nemcon`. Old syntax on purpose: it also runs where the rest does not, to find a Node that will do.
 "use strict";
 
-const { spawn, spawnSync } = require("node:child_process");
+const { spawn } = require("node:child_process");
 const fs = require("node:fs");
 const os = require("node:os");
 const path = require("node:path");
 const { pathToFileURL } = require("node:url");
+const { cachedNode, isNewEnough, nodeAround } = require("./node/find.cjs");
 
 const root = path.resolve(__dirname, "..");
-const needed = [22, 18];
-
-function isNewEnough(version) {
-  const parts = version.replace(/^v/, "").split(".").map(Number);
-  return parts[0] > needed[0] || (parts[0] === needed[0] && parts[1] >= needed[1]);
-}
 
 /** The built main in a package, the source in a clone: Node reads no TypeScript under node_modules. */
 function main() {
@@ -22,16 +17,16 @@ function main() {
   return fs.existsSync(source) ? source : path.join(root, "dist", "cli", "main.js");
 }
 
-/** A Node that some package brought along, nearest first. */
 function newerNode() {
-  const name = process.platform === "win32" ? "node.exe" : "node";
-  for (let folder = root; ; folder = path.dirname(folder)) {
-    const candidate = path.join(folder, "node_modules", ".bin", name);
-    if (fs.existsSync(candidate)) {
-      const version = spawnSync(candidate, ["--version"], { encoding: "utf8" }).stdout;
-      if (version && isNewEnough(version.trim())) return candidate;
-    }
-    if (folder === path.dirname(folder)) return undefined;
+  try {
+    return nodeAround(root) || cachedNode();
+  } catch (error) {
+    process.stderr.write(
+      `nemcon needs Node 22.18 or newer (of Node 23: 23.6); this is ${process.version} (${process.execPath}).\n` +
+        `A newer one could not be fetched: ${error.message}.\n` +
+        "Install one, or add the package node@24 to your project: nemcon finds it in node_modules/.bin.\n",
+    );
+    return process.exit(1);
   }
 }
 
@@ -75,20 +70,5 @@ if (isNewEnough(process.version)) {
     process.exit(1);
   });
 } else {
-  const node = newerNode();
-  if (node) {
-    become(node);
-  } else {
-    process.stderr.write(
-      "nemcon needs Node " +
-        needed.join(".") +
-        " or newer; this is " +
-        process.version +
-        " (" +
-        process.execPath +
-        ").\n" +
-        "Install a newer one, or add the package node@24 to your project: nemcon finds it in node_modules/.bin.\n",
-    );
-    process.exitCode = 1;
-  }
+  become(newerNode());
 }

@@ -1,13 +1,21 @@
-/** Joins the built modules of the command, for the package. */
+/** Builds dist/, as the package has it: the compiled modules and types, the protocol buffers, and the joined command. */
 
-import { writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { joinModules } from "./join-modules.ts";
 
-const dist = fileURLToPath(new URL("../dist/", import.meta.url));
+const root = fileURLToPath(new URL("../", import.meta.url));
+const dist = join(root, "dist");
 const command = join(dist, "cli", "command.js");
 const bundle = join(dist, "bundle");
+
+rmSync(dist, { recursive: true, force: true });
+// The command's project refers to all others that the package has. Types are checked by `npm run check`.
+const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
+execFileSync(process.execPath, [tsc, "--build", "cli", "--noCheck"], { cwd: root, stdio: "inherit" });
+cpSync(join(root, "proto"), join(dist, "proto"), { recursive: true });
 
 const built = await joinModules(command, bundle);
 await built.write({ dir: bundle, format: "esm" });

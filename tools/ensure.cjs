@@ -14,8 +14,13 @@ const stampFile = path.join(modules, ".ensure-stamp");
 // Outside node_modules, which `npm ci` deletes.
 const lockFile = path.join(root, ".ensure-lock");
 
+// An npm above this process passes its own settings on, such as the `--global` of an install from a git URL.
 const installArguments = [
   "ci",
+  "--global=false",
+  "--location=project",
+  "--dry-run=false",
+  "--install-links=false",
   "--include=dev",
   "--include=optional",
   "--engine-strict=false",
@@ -123,10 +128,10 @@ function waitForLock() {
   }
 }
 
-/** The npm that started this script, so that the user's choice of npm and Node is kept. */
+/** The npm that started this script, so that the user's choice of npm and Node is kept. pnpm can't read the lock. */
 function npmCommand() {
   const npm = process.env.npm_execpath;
-  if (npm && /\.c?js$/.test(npm)) return [process.env.npm_node_execpath || process.execPath, npm];
+  if (npm && path.basename(npm) === "npm-cli.js") return [process.env.npm_node_execpath || process.execPath, npm];
   return [process.platform === "win32" ? "npm.cmd" : "npm"];
 }
 

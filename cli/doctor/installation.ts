@@ -26,9 +26,9 @@ export function checkDatabaseModule(): Check {
     const child = spawnSync(process.execPath, ["-e", probe, path], { encoding: "utf8", timeout: 20_000 });
     if (child.status === 0) return ok(name, `SQLite ${child.stdout}`);
     const why = child.signal === null ? child.stderr.trim().split("\n").at(-1) : `it was ended by ${child.signal}`;
-    return failed(name, `does not work under Node ${process.version}: ${why}. Install again with this Node: npm ci`);
+    return failed(name, `does not work under Node ${process.version}: ${why}. Install nemcon again, with this Node`);
   } catch {
-    return failed(name, "is not installed. Install the packages: npm ci");
+    return failed(name, "is not installed. Install nemcon again, with its dependencies");
   }
 }
 

@@ -1,12 +1,13 @@
 /** `bin/nemcon.cjs` under a Node that is too old: the command runs in another process, which ends with the first one. */
 
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { commandName } from "../../cli/command-name.ts";
 import { freshDirectory } from "./nemcon.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/nemcon.cjs", import.meta.url));
@@ -46,3 +47,55 @@ test.skipIf(process.platform === "win32")(
   },
   30_000,
 );
+
+describe.skipIf(process.platform === "win32")("an installation without a newer Node around it", () => {
+  /** The launcher with a command that prints its arguments, and a script in place of npm. */
+  function installation(npm: string) {
+    const folder = freshDirectory();
+    cpSync(dirname(launcher), join(folder, "bin"), { recursive: true });
+    mkdirSync(join(folder, "dist", "cli"), { recursive: true });
+    writeFileSync(join(folder, "dist", "cli", "main.js"), "console.log(process.version, ...process.argv.slice(2));");
+    writeFileSync(join(folder, "npm"), `#!/bin/sh\necho "$1" >> "${folder}/calls"\n${npm}\n`, { mode: 0o755 });
+    const env = { PATH: `${folder}${delimiter}${process.env["PATH"]}`, XDG_CACHE_HOME: folder };
+    return {
+      folder,
+      runUnder: (version: string) => {
+        const pretend = join(folder, "version.cjs");
+        writeFileSync(pretend, `Object.defineProperty(process, "version", { value: "${version}" });`);
+        const args = ["--require", pretend, join(folder, "bin", "nemcon.cjs"), "doctor"];
+        return spawnSync(process.execPath, args, { env, encoding: "utf8" });
+      },
+    };
+  }
+  const installsNode = `mkdir -p node_modules/.bin && ln -s "${process.execPath}" node_modules/.bin/node`;
+
+  test.each(["v20.20.2", "v22.17.0", "v23.5.0"])("fetches one under %s, once", (version) => {
+    const { folder, runUnder } = installation(installsNode);
+    const stdout = `${process.version} doctor\n`;
+    expect(runUnder(version)).toMatchObject({ status: 0, stdout, stderr: expect.stringContaining("Fetching Node") });
+    expect(runUnder(version)).toMatchObject({ status: 0, stdout, stderr: "" });
+    expect(readFileSync(join(folder, "calls"), "utf8")).toBe("install\n");
+  });
+
+  test.each(["v22.18.0", "v23.6.0", "v24.0.0"])("fetches nothing under %s", (version) => {
+    const { folder, runUnder } = installation(installsNode);
+    expect(runUnder(version)).toMatchObject({ status: 0, stdout: `${version} doctor\n` });
+    expect(existsSync(join(folder, "calls"))).toBe(false);
+  });
+
+  test("says which Node it needs if npm fails, and leaves nothing in the cache", () => {
+    const { folder, runUnder } = installation("exit 1");
+    expect(runUnder("v20.20.2")).toMatchObject({ status: 1, stderr: expect.stringContaining("needs Node 22.18") });
+    expect(readdirSync(join(folder, "nemcon"))).toEqual([]);
+  });
+});
+
+test.skipIf(process.platform === "win32")("suggestions name the command as the user's shell finds it", () => {
+  const [project, elsewhere] = [freshDirectory(), freshDirectory()];
+  const commands = join(project, "node_modules", ".bin");
+  mkdirSync(commands, { recursive: true });
+  for (const folder of [commands, project]) writeFileSync(join(folder, "nemcon"), "");
+  expect(commandName(project, "")).toBe("node_modules/.bin/nemcon");
+  expect(commandName(elsewhere, project)).toBe("nemcon");
+  expect(commandName(join(launcher, "..", ".."), commands)).toBe("bin/nemcon.cjs");
+});

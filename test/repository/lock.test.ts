@@ -13,6 +13,7 @@ interface Entry {
 const root = new URL("../../", import.meta.url);
 const lock = read("package-lock.json") as { packages: Readonly<Record<string, Entry>> };
 const manifest = read("package.json") as Required<Entry> & { devDependencies: Readonly<Record<string, string>> };
+const nodes = (read("bin/node/package.json") as Required<Entry>).optionalDependencies;
 
 function read(file: string): unknown {
   return JSON.parse(readFileSync(new URL(file, root), "utf8"));
@@ -47,21 +48,23 @@ test("a platform's package without an entry is found", () => {
 });
 
 test("the lock names no registry", () => {
-  const named = Object.entries(lock.packages).filter(([, entry]) => entry.resolved !== undefined);
+  const named = Object.entries(lock.packages).filter(([, entry]) => entry.resolved !== undefined && !entry.link);
   expect(named).toEqual([]);
 });
 
 test.each(["linux-x64", "linux-arm64", "darwin-x64", "darwin-arm64", "win-x64"])(
   "Node comes with it on %s",
   (platform) => {
-    const names = Object.keys(manifest.optionalDependencies).filter((name) => name.endsWith(`-${platform}`));
+    const names = Object.keys(nodes).filter((name) => name.endsWith(`-${platform}`));
     expect(names).toHaveLength(1);
     expect(lock.packages[`node_modules/${names[0]}`]?.version).toBe("26.10.0");
   },
 );
 
 test("every version in package.json is exact", () => {
-  const { dependencies, devDependencies, optionalDependencies } = manifest;
-  const ranges = Object.entries({ ...dependencies, ...devDependencies, ...optionalDependencies });
-  expect(ranges.filter(([, range]) => !/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(range))).toEqual([]);
+  const { dependencies, devDependencies } = manifest;
+  const ranges = Object.entries({ ...dependencies, ...devDependencies, ...nodes });
+  expect(ranges.filter(([, range]) => !/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(range))).toEqual([
+    ["nemcon-node", "file:bin/node"],
+  ]);
 });

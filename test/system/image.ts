@@ -2,7 +2,7 @@
 
 import { execFile } from "node:child_process";
 import { cpSync, globSync, mkdirSync, readFileSync } from "node:fs";
-import { basename, join, relative } from "node:path";
+import { basename, join, matchesGlob, relative } from "node:path";
 import { promisify } from "node:util";
 
 const run = promisify(execFile);
@@ -23,14 +23,19 @@ export interface BuildOptions {
   readonly onCopied: (folder: string) => void;
 }
 
+/** Whether a pattern of the context's .dockerignore matches this path. Knows no exceptions with `!`. */
+export function isIgnored(context: string, path: string): boolean {
+  const lines = readFileSync(join(context, ".dockerignore"), "utf8").split("\n");
+  return lines.some((pattern) => /^[^#]/.test(pattern) && matchesGlob(path, pattern));
+}
+
 /** Knows the instructions that change files, and PATH. Paths in commands have to be relative. */
 export async function build({ dockerfile, context, directory, onCopied }: BuildOptions): Promise<BuiltImage> {
   let root = "";
   let folder = "";
   let path = process.env["PATH"] ?? "";
   const copyContext = (): void => {
-    const left = new Set([".git", "dist", "node_modules"]);
-    cpSync(context, folder, { recursive: true, filter: (file) => !left.has(relative(context, file)) });
+    cpSync(context, folder, { recursive: true, filter: (file) => !isIgnored(context, relative(context, file)) });
     onCopied(folder);
   };
   const steps: Readonly<Record<string, (rest: string) => unknown>> = {

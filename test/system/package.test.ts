@@ -5,6 +5,7 @@ import { once } from "node:events";
 import {
   cpSync,
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -14,7 +15,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
@@ -24,12 +25,16 @@ import { parse } from "yaml";
 import { freePorts } from "../../cli/ports.ts";
 import { connect } from "../../client/index.ts";
 import { dev, type Ready } from "./dev.ts";
-import { build, type BuiltImage } from "./image.ts";
+import { build, isIgnored, type BuiltImage } from "./image.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "nemcon-package-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 const run = promisify(execFile);
+const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+  readonly exports: Readonly<Record<string, unknown>>;
+  readonly devDependencies: Readonly<Record<string, string>>;
+};
 
 /** Links each package by itself: what npm deletes in the folder are links, and not this project's packages. */
 function linkModules(folder: string): void {
@@ -105,6 +110,42 @@ test("a project that installs the package has the command and the library", asyn
   expect(JSON.parse(simulated.stdout)).toMatchObject({ schedules: 140, violations: [] });
 });
 
+test("the package brings no Node that would take over a project's scripts", () => {
+  const commands = readdirSync(join(nemcon, "..", ".bin"));
+  expect(commands).toContain("nemcon");
+  expect(commands).not.toContain("node");
+});
+
+test("the types of every export pass a strict compiler that checks libraries", () => {
+  const modules = Object.keys(manifest.exports).filter((path) => !/\.(proto|json)$/.test(path));
+  expect(modules).toContain("./participant");
+  const lines = modules.map((path, at) => `export * as module${at} from "nemcon${path.slice(1)}";`);
+  writeFileSync(join(directory, "types.mts"), lines.join("\n"));
+  const compilerOptions = {
+    strict: true,
+    exactOptionalPropertyTypes: true,
+    skipLibCheck: false,
+    module: "nodenext",
+    lib: ["es2023"],
+    types: ["node"],
+    noEmit: true,
+  };
+  writeFileSync(join(directory, "tsconfig.json"), JSON.stringify({ compilerOptions, files: ["types.mts"] }));
+  const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
+  const { status, stdout } = spawnSync(process.execPath, [tsc], { cwd: directory, encoding: "utf8" });
+  expect({ status, stdout }).toEqual({ status: 0, stdout: "" });
+});
+
+test.each(["pg", "mariadb"])("the image has the driver %s, in the version that the tests use", (name) => {
+  const installed = JSON.parse(readFileSync(join(nemcon, "..", name, "package.json"), "utf8")) as unknown;
+  expect(installed).toMatchObject({ version: manifest.devDependencies[name] });
+});
+
+test("the image is built without what was installed, built or run in the clone", () => {
+  const local = [".git", "node_modules", "dist", "nemcon-1.0.0.tgz", "deploy/certs", "shop.key", "a/journal.db-wal"];
+  expect(local.filter((path) => !isIgnored(root, path))).toEqual([]);
+});
+
 interface Compose {
   readonly services: Readonly<
     Record<string, { readonly command: readonly string[]; readonly ports?: readonly string[] }>
@@ -156,4 +197,19 @@ test("the files for containers and systemd have no mistakes", async () => {
       stdout: "",
       stderr: "",
     });
+});
+
+// Last, since it changes the installation.
+test("a project that pins the oldest drivers installs the package, and a pg that can't work is refused by name", async () => {
+  const project = join(nemcon, "..", "..");
+  for (const file of globSync(join(directory, "package", "nemcon", "*.tgz")))
+    cpSync(file, join(project, basename(file)));
+  await run("npm", ["install", "--save-exact", "--prefer-offline", "pg@8.1.0", "mariadb@3.0.0"], { cwd: project });
+  const [port, coordinatorPort] = await freePorts(2);
+  const database = `postgres://app@127.0.0.1:${port}/orders`;
+  const participant = ["participant", "--node", "orders", "--database", database, "--listen", "127.0.0.1:0"];
+  participant.push("--coordinators", `127.0.0.1:${coordinatorPort}`);
+  await expect(
+    run(process.execPath, [join(nemcon, "bin", "nemcon.cjs"), ...participant], { cwd: directory }),
+  ).rejects.toThrow(/needs the driver pg 8\.2 or newer/);
 });
