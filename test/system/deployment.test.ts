@@ -2,11 +2,11 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect, type Client, type Outcome } from "../../client/index.ts";
-import { Cluster, RECOVERY_MS, type Server } from "./processes.ts";
+import { Cluster, type Server } from "./processes.ts";
 
 const CLIENTS = 8;
-/** What a transaction may take while a coordinator stops, in milliseconds; a busy machine takes most of it. */
-const SLOWEST_MS = 2_500;
+/** A customer whose rows no client locks. */
+const SPARE_CUSTOMER = 2 * CLIENTS + 1;
 
 let cluster: Cluster;
 let client: Client;
@@ -38,13 +38,12 @@ test.each(["stopped", "killed"] as const)(
   "a coordinator that is %s hands its clients to the other one",
   async (how) => {
     const outcomes: string[] = [];
-    let slowestMs = 0;
+    const answered = new Set<number>();
     const stop = new AbortController();
     const work = async (customer: number, run: (customer: number) => Promise<Outcome>): Promise<void> => {
       while (!stop.signal.aborted) {
-        const startMs = performance.now();
         const outcome = await run(customer);
-        slowestMs = Math.max(slowestMs, performance.now() - startMs);
+        answered.add(customer);
         outcomes.push(outcome.kind === "aborted" ? outcome.reason : outcome.kind);
       }
     };
@@ -54,15 +53,18 @@ test.each(["stopped", "killed"] as const)(
     ]);
     const replace = async (server: Server): Promise<void> => {
       await server.kill(how === "stopped" ? "SIGTERM" : "SIGKILL");
+      // The other coordinator answers while this one is down. Only a death leaves clients that wait for their outcomes.
+      expect(await submit(SPARE_CUSTOMER)).toMatchObject({ kind: "committed" });
+      expect(await stepByStep(SPARE_CUSTOMER)).toMatchObject({ kind: "committed" });
+      answered.clear();
+      if (how === "stopped") await expect.poll(() => answered.size).toBe(2 * CLIENTS);
       await server.start();
       await cluster.linked();
     };
     for (const server of [cluster.coordinator, ...cluster.standbys]) await replace(server);
     stop.abort();
     await Promise.all(all.flat());
-    process.stdout.write(`${how}: ${outcomes.length} transactions, the slowest ${Math.round(slowestMs)} ms\n`);
     // The outcome of a commit that was under way at a death is told when its coordinator is back.
     expect(outcomes.filter((each) => each !== "committed")).toEqual([]);
-    expect(slowestMs).toBeLessThan(how === "stopped" ? SLOWEST_MS : RECOVERY_MS);
   },
 );
