@@ -1,0 +1,31 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    # Debian 12 with Node 20, as root: .ci/run installs Debian's packages, and the oldest Node must get a clone going.
+    container:
+      image: node:20-bookworm
+      # Tests kill processes whose parent is gone: an init process has to reap them.
+      options: --init
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Tests build released commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --global --add safe.directory '*'
+      - run: bash .ci/run

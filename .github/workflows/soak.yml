@@ -1,0 +1,39 @@
+name: Soak
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+    inputs:
+      minutes:
+        description: How long to run, at most 240
+        type: number
+        default: 120
+
+permissions:
+  contents: read
+
+concurrency:
+  group: soak
+
+jobs:
+  soak:
+    runs-on: ubuntu-24.04
+    # The same machine as in ci.yml.
+    container:
+      image: node:20-bookworm
+      options: --init
+    timeout-minutes: 350
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Tests build released commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --global --add safe.directory '*'
+      - name: Install the servers and tools, and pass CI first
+        run: bash .ci/run
+      # A failure prints its seed and the command that repeats it.
+      - run: npm run soak -- --minutes "$MINUTES"
+        env:
+          MINUTES: ${{ inputs.minutes || 120 }}
