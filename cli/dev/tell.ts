@@ -4,6 +4,7 @@ import type { Verdict } from "../../lab/index.ts";
 import { withoutPassword } from "../../runtime/values/index.ts";
 import { type Output, counted } from "../output.ts";
 import { table } from "../output.ts";
+import { commandName } from "../command-name.ts";
 import type { ListedBranch } from "./branches.ts";
 import type { DevLayout } from "./cluster.ts";
 import type { DemoFigures, Killed, DemoTeller } from "./demo.ts";
@@ -34,11 +35,12 @@ export function whatNext(
 ): string {
   if (first === undefined || bank === undefined) return "";
   const to = other ?? bank;
+  const nemcon = commandName();
   const coordinator = `--coordinator ${first.address}`;
   const move = (sign: "-" | "+"): string => `"UPDATE checking SET balance = balance ${sign} 10 WHERE customer = 1"`;
   const accounts = [
-    `  npx nemcon tx submit ${coordinator} --on ${bank.name} ${move("-")} --on ${to.name} ${move("+")}`,
-    `  npx nemcon tx submit ${coordinator} --on ${bank.name} "SELECT balance FROM checking WHERE customer = 1"`,
+    `  ${nemcon} tx submit ${coordinator} --on ${bank.name} ${move("-")} --on ${to.name} ${move("+")}`,
+    `  ${nemcon} tx submit ${coordinator} --on ${bank.name} "SELECT balance FROM checking WHERE customer = 1"`,
     `  curl http://${first.address}/v1/transactions --json '{"branches": [{"participant": "${bank.name}", "operations": [{"sql": "UPDATE checking SET balance = balance + 10 WHERE customer = 1"}]}]}'`,
   ];
   return [
@@ -47,7 +49,7 @@ export function whatNext(
       : [`Open ${page} to kill, pause and cut off servers, and to see what each commit protocol does then.\n`]),
     "What to try next:",
     ...(workload === "smallbank" ? accounts : []),
-    `  npx nemcon tx list ${coordinator}, or open http://${first.address}/v1/transactions`,
+    `  ${nemcon} tx list ${coordinator}, or open http://${first.address}/v1/transactions`,
     "  kill -9 a pid of the table above, and see the server start again",
     "  type hold NAME and Enter here: that server stays down until you type release NAME",
   ].join("\n");
