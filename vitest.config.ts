@@ -1,109 +1,72 @@
-/** Three tiers of tests: unit (values in, values out), integration (one process), system (real processes). */
+/**
+ * Three kinds of tests: unit (values in, values out), integration (one process), system (real processes). Which of their
+ * files a run has is in tools/tiers.ts.
+ */
+import { join } from "node:path";
 import { defineConfig } from "vitest/config";
-import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { BaseSequencer, parseCLI, type TestSpecification } from "vitest/node";
+import { leftOut, soakOnly, tierOf } from "./tools/tiers.ts";
 
-const system = "test/system/**/*.test.ts";
+const system = ["test/system/**/*.test.ts", "test/released/system/**/*.test.ts", soakOnly];
 const integration = "test/integration/**/*.test.ts";
-/** Files that take minutes in CI. */
-const long = /kill-at-|conformance\/|differential|simulate\/(run|databases)|lab\/bugs/;
-const systemFiles = (...names: string[]): string[] => names.map((name) => `test/system/${name}.test.ts`);
-/**
- * System tests that run with nothing beside them. Beside another cluster under load, a transaction can take seven times
- * as long on two processors. So these are the tests that measure rates or bound latencies, and the benchmark, whose many
- * processes would slow any other test.
- */
-const alone = systemFiles(
-  "bench",
-  "compare",
-  "deployment",
-  "one-failure",
-  "overload",
-  "popular-rows",
-  "queries",
-  "shares",
-);
+/** Files that replace a module with `vi.mock`, which takes Vite's module runner and a process of their own. */
+const mocking = ["test/cli/compare.test.ts", "test/runtime/link/tls.test.ts"];
+/** Files that take a minute or so in CI. */
+const long = /kill-at-|released\/system|system\/(bench|by-hand|compare|databases|dev|dev-page|package|way-back)\.test/;
+
+// Only the arguments: the path of the program itself may contain anything.
+const { filter: named } = parseCLI(["vitest", ...process.argv.slice(2)], { allowUnknownOptions: true });
+const tier = tierOf(process.env);
+const excluded = leftOut(tier, named);
+
+// Workers and the processes that they start would each strip the types of hundreds of modules, and compile them.
+process.env["NODE_COMPILE_CACHE"] ??= join(import.meta.dirname, "node_modules", ".cache", "compiled");
 
 /**
- * System tests that `npm test` runs, so that it ends within minutes. CI runs all, and a file that is named is run.
+ * Begins with the system tests, the long ones first, and ends with the unit tests: they are many and short, so that no
+ * worker is idle while another one runs the last file, and a worker keeps its modules from one of them to the next.
  */
-const quick = systemFiles("locks", "messages", "protocols", "transactions");
-/** Other tests that `npm test` leaves out, since they start many processes, wait for database servers, or search long. */
-const slow = [
-  "test/cli/{child,compare,compile-cache,lock,messages,serve,simulate,tx}.test.ts",
-  "test/conformance/crash-points.test.ts",
-  "test/lab/bugs.test.ts",
-  "test/lab/simulate/{any-coordinator,databases-messages,databases-money,mistakes,replacement}.test.ts",
-  "test/participant/resources/sqlite/planned.test.ts",
-  "test/tools/spec.test.ts",
-  "test/runtime/{journal/crash,link/processes}.test.ts",
-  "test/integration/databases/{application,convoys,last-resource,recovery}.test.ts",
-];
-const isWhole = process.env["CI"] === "true" || process.argv.some((argument) => argument.includes("test/"));
-
-/** Begins the files that take minutes first, so that no worker is idle while another one runs the last of them. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const sorted = await super.sort(files);
-    const isLong = ({ moduleId }: TestSpecification): boolean => long.test(moduleId);
-    return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))];
+    const rank = ({ moduleId, project }: TestSpecification): number =>
+      long.test(moduleId) ? -1 : ["system", "integration", "mocking", "unit"].indexOf(project.name);
+    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
   }
 }
+
+const common = {
+  // A proxy that is not there: no connection between servers, or to them, may go through it.
+  env: { grpc_proxy: "http://127.0.0.1:9" },
+  // These limits end a test that hangs. They are no bounds: on a busy machine a slow test is no failure.
+  expect: { poll: { timeout: 40_000 } },
+  testTimeout: tier === "soak" ? 3_600_000 : 300_000,
+  hookTimeout: 300_000,
+};
+
+/** Node loads the sources itself, as it does for users. Under Vite's module runner simulations take a third longer. */
+const native = { experimental: { viteModuleRunner: false, nodeLoader: false } };
 
 export default defineConfig({
   test: {
     sequence: { sequencer: LongestFirst },
-    // A proxy that is not there: no connection between servers, or to them, may go through it.
-    env: { grpc_proxy: "http://127.0.0.1:9" },
-    // The default of one second would bound a latency in every test that only waits for something.
-    expect: { poll: { timeout: 20_000 } },
     reporters: ["default", "./tools/tally-reporter.ts"],
-    // One more than there are processors on a small machine: tests of processes wait much.
-    maxWorkers: "150%",
+    globalSetup: "./tools/bundle-for-tests.ts",
+    // More than there are processors: tests of processes wait much.
+    maxWorkers: "200%",
     projects: [
       {
         test: {
+          ...common,
+          ...native,
           name: "unit",
           include: ["test/**/*.test.ts"],
-          exclude: [integration, system, ...(isWhole ? [] : slow)],
-          // Simulations take the processor and not time: on a busy machine a slow one is no failure.
-          testTimeout: 300_000,
-          hookTimeout: 300_000,
+          exclude: [integration, ...system, ...mocking, ...excluded],
+          isolate: false,
         },
       },
-      {
-        test: {
-          name: "integration",
-          include: [integration],
-          exclude: isWhole ? [] : slow,
-          testTimeout: 30_000,
-          hookTimeout: 30_000,
-        },
-      },
-      {
-        test: {
-          name: "system",
-          include: isWhole ? [system] : quick,
-          exclude: alone,
-          globalSetup: "./tools/bundle-for-tests.ts",
-          testTimeout: 120_000,
-          hookTimeout: 120_000,
-          // Whole clusters, which mostly wait for disks and for each other: more than two at once do not on a small machine.
-          maxWorkers: 2,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      {
-        test: {
-          name: "alone",
-          include: isWhole ? alone : [],
-          globalSetup: "./tools/bundle-for-tests.ts",
-          testTimeout: 120_000,
-          hookTimeout: 120_000,
-          // Each alone on the machine, after all others.
-          maxWorkers: 1,
-          sequence: { groupOrder: 2 },
-        },
-      },
+      { test: { ...common, name: "mocking", include: mocking, exclude: excluded } },
+      { test: { ...common, ...native, name: "integration", include: [integration], exclude: excluded } },
+      { test: { ...common, ...native, name: "system", include: system, exclude: excluded } },
     ],
   },
 });

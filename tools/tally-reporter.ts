@@ -1,13 +1,16 @@
 /**
- * Prints first how many test files run, and whether as a quick sample or completely. As its last line it prints `N
- * passed, N failed`, for programs that read only one line.
+ * Prints first how many test files run, and in which tier. As its last line it prints `N passed, N failed`, for programs
+ * that read only one line. With TIMES=FILE it writes the seconds that each test file took into FILE, the longest first.
  */
+import { writeFileSync } from "node:fs";
 import type { Reporter, TestModule, TestSpecification } from "vitest/node";
+import { tierOf } from "./tiers.ts";
 
 export default class TallyReporter implements Reporter {
   onTestRunStart(files: readonly TestSpecification[]): void {
-    const size = process.env["CI"] === "true" ? "the whole counts" : "a quick sample; CI=true runs the whole counts";
-    process.stdout.write(`${files.length} ${files.length === 1 ? "file" : "files"} to run, ${size}.\n`);
+    const tier = tierOf(process.env);
+    const more = tier === "quick" ? "; CI=true runs more" : "";
+    process.stdout.write(`${files.length} ${files.length === 1 ? "file" : "files"} to run, tier ${tier}${more}.\n`);
   }
 
   onTestRunEnd(modules: readonly TestModule[], unhandled: readonly unknown[]): void {
@@ -17,8 +20,22 @@ export default class TallyReporter implements Reporter {
       if (module.errors().length > 0) count.failed += 1;
       for (const test of module.children.allTests()) count[test.result().state] += 1;
     }
+    const { TIMES } = process.env;
+    if (TIMES !== undefined && TIMES !== "") writeFileSync(TIMES, timesOf(modules));
     const failed = count.failed + count.pending;
     const skipped = count.skipped > 0 ? `, ${count.skipped} skipped` : "";
     process.once("exit", () => process.stdout.write(`\n${count.passed} passed, ${failed} failed${skipped}\n`));
   }
+}
+
+/** A line for each file: the seconds of its imports, hooks and tests, a tab, and its path. */
+function timesOf(modules: readonly TestModule[]): string {
+  return modules
+    .map((module) => {
+      const { collectDuration, duration } = module.diagnostic();
+      return { file: module.relativeModuleId, seconds: (collectDuration + duration) / 1_000 };
+    })
+    .toSorted((a, b) => b.seconds - a.seconds)
+    .map(({ file, seconds }) => `${seconds.toFixed(1)}\t${file}\n`)
+    .join("");
 }

@@ -7,14 +7,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { fileURLToPath } from "node:url";
 import { onTestFinished, vi } from "vitest";
 import { report, wantsJson } from "../../cli/exit.ts";
 import { Output } from "../../cli/output.ts";
 import { run } from "../../cli/program.ts";
 import { Shell } from "../../cli/shell.ts";
-
-const main = fileURLToPath(new URL("../../cli/main.ts", import.meta.url));
+import { main } from "../support/command.ts";
 
 export interface Finished {
   readonly code: number | null;

@@ -250,7 +250,7 @@ describe("a message that fails", () => {
 describe("deletion", () => {
   test("waits for the slowest consumer, and takes thousands in small pieces", async () => {
     const billing = { ...lane, consumer: "billing" };
-    for (const of of [lane, billing]) shop.run([take(0, 0, of)]);
+    for (const each of [lane, billing]) shop.run([take(0, 0, each)]);
     for (let times = 0; times < 3; times += 1) shop.run(Array.from({ length: 1_000 }, () => message("0")));
     shop.run([take(0, 3_000)]);
     shop.run([take(0, 2_990, billing)]);

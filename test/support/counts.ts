@@ -1,9 +1,23 @@
 /**
- * How much the tests run. `npm test` takes a sample of what is random or takes long, so that it ends within minutes; CI=true
- * runs the whole.
+ * How much the tests run. There are three tiers, and each contains the one before: `quick` for `npm test`, `ci` with
+ * CI=true, and `soak` for `npm run soak`. TIER names one directly. tools/tiers.ts says which files a tier has.
  */
 
-export const inCi = process.env["CI"] === "true";
+import { tierOf, type Tier } from "../../tools/tiers.ts";
+
+const tier = tierOf(process.env);
+
+/** True in the soak, too. A test whose service is missing fails then, instead of being skipped. */
+export const inCi = tier !== "quick";
+export const inSoak = tier === "soak";
+
+/** Where random tests begin. The soak draws a new one for each run. */
+export const firstSeed = Number(process.env["SEED"] ?? 1);
+
+/** A count, or a list of cases, for each tier. */
+export function byTier<const T>(values: Readonly<Record<Tier, T>>): T {
+  return values[tier];
+}
 
 /** In CI all of them, otherwise the first of each so many. */
 export function sampled<T>(all: readonly T[], each: number): T[] {

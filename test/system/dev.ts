@@ -5,10 +5,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import { eventually } from "./processes.ts";
+import { main, shortLog } from "../support/command.ts";
 
-export const main = fileURLToPath(new URL("../../cli/main.ts", import.meta.url));
+export { main };
 
 /** Its first line of stdout. */
 export interface Ready {
@@ -43,7 +43,7 @@ process.once("exit", () => rmSync(state, { recursive: true, force: true }));
 export function dev(args: readonly string[], command = main): Dev {
   const child = spawn(process.execPath, [command, "dev", "--json", "--customers", "200", "--seconds", "1", ...args], {
     stdio: ["pipe", "pipe", "pipe"],
-    env: { ...process.env, XDG_STATE_HOME: state },
+    env: { ...process.env, ...shortLog, XDG_STATE_HOME: state },
   });
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   let stderr = "";

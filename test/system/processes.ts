@@ -6,19 +6,21 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { freePorts } from "../../cli/ports.ts";
 import { connect, type Client } from "../../client/index.ts";
 import { describeJournal, journalFile } from "../../runtime/journal/index.ts";
+import { main, shortLog } from "../support/command.ts";
 import { openBooks, type Bank } from "./books.ts";
 import { Caller, type OpenBranch } from "./caller.ts";
 
 export { inCi } from "../support/counts.ts";
+export { main };
 
-/** The command `nemcon`: in the form that starts fastest, if tools/bundle-for-tests.ts has made it. */
-export const main = process.env["JOINED_COMMAND"] ?? fileURLToPath(new URL("../../cli/main.ts", import.meta.url));
-/** The failure bound of every recovery. */
-export const RECOVERY_MS = 10_000;
+/**
+ * When a wait for another process is given up, in milliseconds. It ends a test that hangs, and bounds no latency. It is
+ * shorter than the default of times.idleMs, so that a branch which only that time would end fails a test.
+ */
+export const RECOVERY_MS = 45_000;
 
 export interface End {
   readonly code: number | null;
@@ -66,13 +68,11 @@ export class Server {
       "--stop-with-stdin",
       ...more,
     ];
-    const stdio = ["pipe", "pipe", "pipe"] as const;
+    const options = { env: { ...process.env, ...shortLog } };
     const child =
       this.fileBlocks === null
-        ? spawn(process.execPath, all, { stdio: [...stdio] })
-        : spawn("sh", ["-c", `ulimit -f ${this.fileBlocks} && exec "$0" "$@"`, process.execPath, ...all], {
-            stdio: [...stdio],
-          });
+        ? spawn(process.execPath, all, options)
+        : spawn("sh", ["-c", `ulimit -f ${this.fileBlocks} && exec "$0" "$@"`, process.execPath, ...all], options);
     this.child = child;
     child.stderr.setEncoding("utf8").on("data", (text: string) => (this.stderr += text));
     this.ended = new Promise((resolve) => {
@@ -200,8 +200,7 @@ export class Cluster {
           file,
           "--coordinators",
           [coordinator, ...standing].map((each) => each.address).join(","),
-          "--wal-extend-bytes",
-          "1048576",
+
           ...traced(name),
           ...participantArgs,
         ]),
@@ -307,21 +306,26 @@ export class Cluster {
  * the servers that are waited for.
  */
 const PAUSE_MS = 10;
+/** The pause of a long wait grows up to this, as a tenth of the time that has passed. */
+const LONGEST_PAUSE_MS = 50;
+
+/** For a timeout of the product that must not be what ends a test's wait: the test would hang, and fail. */
+export const NEVER_MS = 3_600_000;
 
 /**
- * Asks again and again until it holds, since another process announces nothing that could be awaited. Throws past the
- * failure bound.
+ * Asks again and again until it holds, since another process announces nothing that could be awaited. Throws past
+ * `boundMs`.
  */
 export async function eventually(
   what: string | (() => string),
   holds: () => Promise<boolean>,
   boundMs = RECOVERY_MS,
 ): Promise<void> {
-  const endMs = performance.now() + boundMs;
+  const beganMs = performance.now();
   while (!(await holds())) {
-    if (performance.now() > endMs)
-      throw new Error(`not within ${boundMs} ms: ${typeof what === "string" ? what : what()}`);
-    await setTimeout(PAUSE_MS);
+    const waitedMs = performance.now() - beganMs;
+    if (waitedMs > boundMs) throw new Error(`not within ${boundMs} ms: ${typeof what === "string" ? what : what()}`);
+    await setTimeout(Math.min(LONGEST_PAUSE_MS, PAUSE_MS + waitedMs / 10));
   }
 }
 

@@ -1,0 +1,39 @@
+/** The three tiers of tests, and the files of each. How much a file runs in a tier is in test/support/counts.ts. */
+
+const tiers = ["quick", "ci", "soak"] as const;
+export type Tier = (typeof tiers)[number];
+
+/** TIER names the tier; without it, CI=true means `ci`. @throws if TIER names none */
+export function tierOf({ TIER, CI }: Readonly<Record<string, string | undefined>>): Tier {
+  if (TIER === undefined || TIER === "") return CI === "true" ? "ci" : "quick";
+  const tier = tiers.find((each) => each === TIER);
+  if (tier === undefined) throw new Error(`TIER is "${TIER}", and must be one of ${tiers.join(", ")}.`);
+  return tier;
+}
+
+/** Files that the soak runs once, and no other tier. */
+export const soakOnly = "test/soak/**/*.test.ts";
+
+/** Files that `npm test` leaves to CI, since they start many processes, wait for database servers, or search long. */
+const fromCiOn = [
+  "test/system/**/!(transactions).test.ts",
+  "test/released/system/**/*.test.ts",
+  "test/cli/{child,compare,compile-cache,explore,lock,messages,serve,simulate,tx}.test.ts",
+  "test/conformance/{crash-points,machines}.test.ts",
+  "test/integration/http/{browser,dashboard}.test.ts",
+  "test/integration/databases/**/*.test.ts",
+  "test/lab/simulate/{any-coordinator,databases-messages,databases-money,replacement,run}.test.ts",
+  "test/participant/resources/sqlite/{planned,promise,serializable,ways}.test.ts",
+  "test/runtime/{journal/crash,link/processes}.test.ts",
+  "test/tools/{soak,spec,tiers}.test.ts",
+];
+
+/**
+ * The files that a run leaves out, as patterns.
+ *
+ * @param named the files or folders on the command line; they run in any tier
+ */
+export function leftOut(tier: Tier, named: readonly string[]): string[] {
+  const namesSoak = named.some((name) => /(^|[\\/])test[\\/]soak([\\/]|$)/.test(name));
+  return [...(tier === "quick" && named.length === 0 ? fromCiOn : []), ...(namesSoak ? [] : [soakOnly])];
+}
