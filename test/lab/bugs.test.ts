@@ -1,5 +1,5 @@
 /**
- * The judges see every planted bug, by the rules and with the schedules that the shipped machines pass. docs/reference/lab.md has
+ * The judges see every planted bug in the schedule of a kept seed, which the shipped machines pass. docs/reference/lab.md has
  * what was found from seeds drawn at random: `HUNT=1 npx vitest run test/lab/bugs.test.ts` writes that table anew, and
  * `HUNT=explorer` the rows of the explorer, whose bugs are explore/planted.test.ts's.
  */
@@ -11,25 +11,13 @@ import { exploreMachines } from "../../lab/explore/machines/index.ts";
 import { found, type RuleName } from "../../lab/simulate/judges.ts";
 import { runSchedule } from "../../lab/simulate/run.ts";
 import { drawSchedule } from "../../lab/simulate/schedule.ts";
-import { inCi } from "../support/counts.ts";
+import type { Schedule } from "../../lab/simulate/scheduled.ts";
+import { keptSeed } from "./kept-seeds.ts";
 
-const isHunt = process.env["HUNT"] !== undefined;
-const isRandom = process.env["HUNT"] !== "explorer";
-const SEEDS = isHunt ? 300_000 : 20_000;
-/** Bugs of each protocol that are found within a hundred schedules; CI hunts for all. */
-const quick: ReadonlySet<string> = new Set([
-  "m2-early-acknowledgement",
-  "no-read-locks",
-  "gives-up",
-  "ignorant-peer",
-  "small-quorum",
-  "lost-promise",
-  "proposes-prepared",
-  "key-freed-in-doubt",
-  "position-at-prepare",
-  "cursor-not-compared",
-  "token-not-kept",
-]);
+const { HUNT } = process.env;
+const writesTable = HUNT !== undefined && HUNT !== "seeds";
+const isRandom = HUNT !== "explorer";
+const SEEDS = 300_000;
 const BEGIN = "<!-- bugs: HUNT=1 npx vitest run test/lab/bugs.test.ts -->";
 const END = "<!-- /bugs -->";
 const page = new URL("../../docs/reference/lab.md", import.meta.url);
@@ -40,24 +28,27 @@ interface Found {
   readonly schedules: number;
 }
 
-function hunt(
-  { name, protocol, mixed, workload, faults }: Bug,
-  rules: readonly RuleName[],
-  first: number,
-): Promise<Found | null> {
-  const run = mixed === true ? "mixed" : protocol;
-  const drawn = { ...(workload && { workload }), ...(faults && { faults }) };
-  return withBug(name, run, async (options) => {
-    for (let seed = first; seed < first + SEEDS; seed += 1) {
-      const { violations } = await runSchedule(drawSchedule(run, seed, drawn), {
-        ...options,
-        until: rules,
-      });
-      const violation = found(violations, rules);
-      if (violation !== null) return { rule: violation.rule, seed, schedules: seed - first + 1 };
-    }
-    return null;
+function scheduleOf({ protocol, mixed, workload, faults }: Bug, seed: number): Schedule {
+  return drawSchedule(mixed === true ? "mixed" : protocol, seed, {
+    ...(workload && { workload }),
+    ...(faults && { faults }),
   });
+}
+
+/** The first of these rules that the schedule of a seed breaks with the bug. */
+function brokenBy(bug: Bug, rules: readonly RuleName[], seed: number): Promise<RuleName | null> {
+  return withBug(bug.name, bug.mixed === true ? "mixed" : bug.protocol, async (options) => {
+    const { violations } = await runSchedule(scheduleOf(bug, seed), { ...options, until: rules });
+    return found(violations, rules)?.rule ?? null;
+  });
+}
+
+async function hunt(bug: Bug, first: number): Promise<Found | null> {
+  for (let seed = first; seed < first + SEEDS; seed += 1) {
+    const rule = await brokenBy(bug, bug.seenBy, seed);
+    if (rule !== null) return { rule, seed, schedules: seed - first + 1 };
+  }
+  return null;
 }
 
 /** The cells of docs/reference/lab.md: rule, seed and schedules, or steps and states. */
@@ -68,7 +59,7 @@ async function cellsOf(bug: Bug): Promise<readonly string[]> {
     return [violations[0]?.rule ?? "", `${steps} steps`, `${distinct.toLocaleString("en-US")} states`];
   }
   const first = Math.floor(Math.random() * 1_000_000);
-  const so = await hunt(bug, bug.seenBy, first);
+  const so = await hunt(bug, first);
   return [so?.rule ?? "", String(so?.seed ?? ""), so?.schedules.toLocaleString("en-US") ?? ""];
 }
 
@@ -78,14 +69,15 @@ test("there are at least thirty, and their names differ", () => {
 });
 
 // Those of the explorer are found in explore/planted.test.ts.
-test.skipIf(isHunt).each(bugs.filter(({ name, foundBy }) => foundBy === undefined && (inCi || quick.has(name))))(
-  "$name: $what",
-  async (bug) => {
-    expect(await hunt(bug, bug.seenBy, 1)).not.toBeNull();
-    if (bug.writeAhead === true) expect(await hunt(bug, ["write-ahead"], 1)).not.toBeNull();
-  },
-  120_000,
-);
+test.skipIf(writesTable).each(bugs.filter(({ foundBy }) => foundBy === undefined))("$name: $what", async (bug) => {
+  const expectSeen = async (name: string, rules: readonly RuleName[]): Promise<void> => {
+    const seed = await keptSeed("bugs", name, async (each) => (await brokenBy(bug, rules, each)) !== null);
+    const { violations } = await runSchedule(scheduleOf(bug, seed));
+    expect(violations, `seed ${seed} without the bug`).toEqual([]);
+  };
+  await expectSeen(bug.name, bug.seenBy);
+  if (bug.writeAhead === true) await expectSeen(`${bug.name}, write-ahead`, ["write-ahead"]);
+});
 
 function tableOf(text: string): Map<string, string[]> {
   const table = text.slice(text.indexOf(BEGIN), text.indexOf(END));
@@ -105,7 +97,7 @@ test("the table of docs/reference/lab.md has each of them", () => {
   expect([...tableOf(readFileSync(page, "utf8")).keys()]).toEqual(bugs.map(({ name }) => name));
 });
 
-test.runIf(isHunt)(
+test.runIf(writesTable)(
   "writes the table of docs/reference/lab.md",
   async () => {
     const text = readFileSync(page, "utf8");

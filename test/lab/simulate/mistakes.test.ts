@@ -16,9 +16,7 @@ import { TableWork } from "../../../participant/tables/operations.ts";
 import { Engine } from "../../../runtime/engine/index.ts";
 import { LockWaits } from "../../../runtime/engine/lock-waits.ts";
 import { packResults, type OperationResult } from "../../../runtime/values/index.ts";
-
-/** Seeds that are tried. */
-const SEEDS = 1_500;
+import { keptSeed } from "../kept-seeds.ts";
 
 interface Mistake {
   readonly what: string;
@@ -97,17 +95,13 @@ const mistakes: readonly Mistake[] = [
 
 afterEach(() => vi.restoreAllMocks());
 
-test.each(mistakes)(
-  "$rule: $what",
-  async ({ rule, protocol, workload, plant }) => {
-    plant();
-    for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const { violations } = await runSchedule(drawSchedule(protocol, seed, workload && { workload }), {
-        until: [rule],
-      });
-      if (found(violations, [rule]) !== null) return;
-    }
-    expect.fail(`${SEEDS} schedules do not break "${rule}"`);
-  },
-  120_000,
-);
+test.each(mistakes)("$rule: $what", async ({ what, rule, protocol, workload, plant }) => {
+  const draw = (seed: number) => drawSchedule(protocol, seed, workload && { workload });
+  plant();
+  const seed = await keptSeed("mistakes", what, async (each) => {
+    const { violations } = await runSchedule(draw(each), { until: [rule] });
+    return found(violations, [rule]) !== null;
+  });
+  vi.restoreAllMocks();
+  expect((await runSchedule(draw(seed))).violations, `seed ${seed} without the mistake`).toEqual([]);
+});

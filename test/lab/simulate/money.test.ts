@@ -6,7 +6,8 @@ import { runSchedule } from "../../../lab/simulate/run.ts";
 import { drawSchedule } from "../../../lab/simulate/schedule.ts";
 import { shrink } from "../../../lab/simulate/shrink.ts";
 import { isBalanced, transferOf } from "../../../lab/simulate/transfers.ts";
-import { inCi, sampled } from "../../support/counts.ts";
+import { keptSeed } from "../kept-seeds.ts";
+import { inCi } from "../../support/counts.ts";
 
 test("no transfer makes money or takes any, and each has a number of its own at every participant that it touches", () => {
   for (const protocol of safeRuns)
@@ -35,15 +36,15 @@ const seen = [
   ["m6-prepares-unasked", "2pc-presumed-commit", /the accounts hold -?\d+, the ledgers say/],
   ["leader-aborts-alone", "paxos-commit", /was told aborted, and P\d, P\d has it/],
 ] as const;
-test.each(sampled(seen, 5))("who only looks at answers and accounts sees %s", async (bug, protocol, says) => {
-  await withBug(bug, protocol, async (options) => {
-    for (let seed = 1; seed <= 1_500; seed += 1) {
-      const schedule = drawSchedule(protocol, seed, { workload: "money" });
-      const { violations } = await runSchedule(schedule, { ...options, until: ["money"] });
-      if (violations.some(({ rule, what }) => rule === "money" && says.test(what))) return;
-    }
-    expect.fail("nothing was seen");
-  });
+test.each(seen)("who only looks at answers and accounts sees %s", async (bug, protocol, says) => {
+  const draw = (seed: number) => drawSchedule(protocol, seed, { workload: "money" });
+  const seed = await withBug(bug, protocol, (options) =>
+    keptSeed("money", bug, async (each) => {
+      const { violations } = await runSchedule(draw(each), { ...options, until: ["money"] });
+      return violations.some(({ rule, what }) => rule === "money" && says.test(what));
+    }),
+  );
+  expect((await runSchedule(draw(seed))).violations, `seed ${seed} without the bug`).toEqual([]);
 });
 
 test.runIf(inCi)("shrunk, it still moves money from account to account", async () => {
