@@ -16,6 +16,7 @@ export type FigureName =
   | "fresh"
   | "key"
   | "message"
+  | "overload"
   | "unary";
 
 export interface Goal {
@@ -185,6 +186,13 @@ export function figuresOf(measured: Measured): Figure[] {
       "CPU of 2PC with a message at one participant / without",
       atMost(1.35, null),
       each((round) => ratio(cpu(round, { system: "2pc-messages" }), cpu(round, streamed))),
+    ),
+    build(
+      "overload",
+      "ratio",
+      "commits/s of clients that keep 8,192 transactions going, whatever is refused / of 1,024 at a time",
+      atLeast(0.8, null),
+      each((round) => ratio(rate(round, { system: "2pc", way: "flood" }), rate(round, streamed))),
     ),
     build(
       "unary",

@@ -12,7 +12,7 @@ import type { Keys, Plant, WayName } from "./measurement.ts";
 import type { Target } from "./targets.ts";
 import { keyValue, type WorkloadOptions } from "./workload.ts";
 import { fanOutWay } from "./ways/fan-out.ts";
-import { libraryWay, untilCommitted, withKey, withMessage } from "./ways/library.ts";
+import { floodWay, libraryWay, untilCommitted, withKey, withMessage } from "./ways/library.ts";
 import { stubsWay } from "./ways/stubs.ts";
 import { unaryWay } from "./ways/unary.ts";
 import type { WayAnswer, Way } from "./ways/way.ts";
@@ -63,6 +63,8 @@ function wayTo({ way: name, plant, target }: LoadRequest): Way {
   switch (name) {
     case "library":
       return libraryWay(coordinator, optionsOf(target));
+    case "flood":
+      return floodWay(coordinator, optionsOf(target));
     case "keyed":
       return libraryWay(coordinator, optionsOf(target), withKey);
     case "messages":

@@ -4,9 +4,9 @@ import type { Latency } from "../index.ts";
 
 /**
  * How the client sends its transactions. `keyed`: through the library, each with an idempotency key. `messages`: through the
- * library, each with a message at one participant.
+ * library, each with a message at one participant. `flood`: through the library, without its limits and retries.
  */
-export type WayName = "library" | "keyed" | "messages" | "stubs" | "unary" | "fan-out";
+export type WayName = "library" | "flood" | "keyed" | "messages" | "stubs" | "unary" | "fan-out";
 export type Keys = "ascending" | "random";
 
 /**
@@ -32,6 +32,8 @@ export type MeasuredSystem =
 /** How many transactions run at a time: `STREAMED` where streams are compared, `UNARY` for unary calls. */
 export const STREAMED = 1_024;
 export const UNARY = 128;
+/** Far more than a coordinator takes at a time. */
+export const FLOODED = 8 * STREAMED;
 
 /** One measurement of each round. */
 export interface Subject {

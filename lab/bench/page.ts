@@ -22,6 +22,7 @@ const lessons: Readonly<Record<FigureName, string>> = {
   fresh: "What a service with few transactions pays for code that is not compiled yet.",
   key: "What it costs to do a request once, however often it is sent.",
   message: "What it costs to tell others of a transaction, exactly if it commits.",
+  overload: "How much is still committed when far more is asked for: 1 would mean that refusing costs nothing.",
   unary: "What the library's one stream is worth against a call for each transaction.",
 };
 

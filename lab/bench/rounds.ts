@@ -2,6 +2,7 @@
 
 import type { LoadRequest, LoadResult, LoadTurns } from "./load.ts";
 import {
+  FLOODED,
   STREAMED,
   UNARY,
   type MachineLimits,
@@ -68,6 +69,7 @@ const subjects: Readonly<Record<string, Subject>> = {
   "fan-out": { ...streamed, name: "fan-out, streams, 1,024", system: "fan-out", way: "fan-out" },
   paxos: { ...streamed, name: "Paxos Commit, library, 1,024", system: "paxos-commit" },
   random: { ...streamed, name: "2PC, library, 1,024, random keys", keys: "random" },
+  overload: { ...streamed, name: "2PC, overloaded, 8,192", way: "flood", concurrency: FLOODED },
   stubs: { ...streamed, name: "2PC, stubs, 1,024", way: "stubs" },
   some: { ...streamed, name: "2PC, library, 64", concurrency: 64 },
   library: { ...unary, name: "2PC, library, 128", way: "library" },
@@ -85,6 +87,7 @@ const subjects: Readonly<Record<string, Subject>> = {
 const groups: readonly (readonly string[])[] = [
   ["fan-out", "keyed", "streamed", "paxos", "messages"],
   ["storage"],
+  ["overload"],
   ["unguarded"],
   ["tls"],
   ["traced"],

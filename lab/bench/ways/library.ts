@@ -2,6 +2,7 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { connect, NemconError, type Client, type ConnectOptions, type SubmitOptions } from "../../../client/index.ts";
+import { FLOODED } from "../measurement.ts";
 import type { Tell, Way } from "./way.ts";
 
 const TIMEOUT_MS = 10_000;
@@ -15,6 +16,21 @@ export function libraryWay(
   const client = connect(address, options);
   return {
     submit: ({ branches }, tell) => void submit(client, change({ branches, timeoutMs: TIMEOUT_MS }), tell),
+  };
+}
+
+/** How long a client of a flood waits after a refusal, in milliseconds: its own calls must not be what fills the machine. */
+const REFUSED_PAUSE_MS = 250;
+
+/** Sends whatever it is given at once, and nothing twice, so that the coordinator has to refuse what is too much. */
+export function floodWay(address: string, options: ConnectOptions): Way {
+  const way = libraryWay(address, { ...options, inFlight: FLOODED, retryBudget: { ratio: 0, reserve: 0 } });
+  return {
+    submit: (job, tell) =>
+      way.submit(job, (told, why) => {
+        if (why === "OVERLOADED") setTimeout(tell, REFUSED_PAUSE_MS, told, why);
+        else tell(told, why);
+      }),
   };
 }
 

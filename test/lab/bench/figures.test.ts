@@ -21,6 +21,7 @@ test("each figure is what its name says", () => {
     ["fresh", 2.5, true],
     ["key", 1.25, true],
     ["message", 1.2, true],
+    ["overload", 0.9, true],
     ["unary", 7.5, true],
   ]);
 });

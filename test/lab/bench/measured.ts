@@ -41,6 +41,7 @@ const measurements: readonly Measurement[] = [
   { ...streamed, name: "alone", concurrency: 1, ...withP50(1.1), ...withCpu(2_000) },
   { ...streamed, name: "unsynced", concurrency: 1, system: "2pc-unsynced", ...withP50(0.6) },
   { ...streamed, name: "fresh", concurrency: 1, system: "2pc-fresh", ...withCpu(5_000) },
+  { ...streamed, name: "overload", way: "flood", concurrency: 8_192, perSecond: 45_000 },
   { ...streamed, name: "library", concurrency: 128, perSecond: 30_000 },
   { ...streamed, name: "unary", concurrency: 128, way: "unary", perSecond: 4_000 },
 ];
