@@ -1,73 +1,72 @@
 /**
- * `npm run soak -- --minutes M`: runs random schedules, random statements and random kills with new seeds, round after
- * round, until the time is over or a round fails. Each round prints its seed, and a failure also the command that
- * repeats it.
+ * `npm run soak -- --minutes M`: runs what is too long for CI, with fresh seeds, until the time is over or a job fails.
+ * The files of test/soak/ come first, and run to their end. Then the kinds of work in tools/soak/work.ts share the time.
+ * `--seed N` begins where an earlier soak began. A failure prints its output, and the command that repeats it.
  */
 
-import { spawnSync } from "node:child_process";
+import { randomInt } from "node:crypto";
+import { setMaxListeners } from "node:events";
+import { availableParallelism } from "node:os";
+import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { runJob } from "./soak/job.ts";
+import { kindsIn, onceIn, Turns, type Job } from "./soak/work.ts";
 
-const { values } = parseArgs({ options: { minutes: { type: "string", default: "10" } } });
+const root = fileURLToPath(new URL("../", import.meta.url));
+const { values } = parseArgs({ options: { minutes: { type: "string", default: "10" }, seed: { type: "string" } } });
 const minutes = Number(values.minutes);
-if (!(minutes > 0)) {
-  process.stderr.write("usage: npm run soak -- --minutes M\n");
+const seed = Number(values.seed ?? randomInt(1, 1_000_000_000));
+/** A timer waits for 24 days at most. */
+const MOST_MINUTES = 30_000;
+if (!(minutes > 0 && minutes <= MOST_MINUTES && Number.isSafeInteger(seed) && seed > 0)) {
+  process.stderr.write("usage: npm run soak -- --minutes M [--seed N]\n");
   process.exit(64);
 }
 
-const suites = [
-  "test/conformance",
-  "test/participant/differential.test.ts",
-  "test/system/kill-at-random.test.ts",
-  "test/system/kill-at-write",
-];
-const KILLS = 20;
-const SCHEDULES = 2_000;
+/** How many jobs run at a time. Most of them keep one processor busy, and some wait much. */
+const AT_ONCE = Math.min(availableParallelism() + 1, 8);
 
-interface Part {
-  /** The command that repeats this part. */
-  readonly command: string;
-  readonly args: readonly string[];
-  readonly environment: Readonly<Record<string, string>>;
+const kinds = kindsIn(root);
+const turns = new Turns(kinds, seed);
+const once = onceIn(root, seed);
+const passed = new Map(kinds.map(({ name }) => [name, 0]));
+const failures: string[] = [];
+/** By a failure, or by a signal. */
+const given = new AbortController();
+const over = AbortSignal.any([given.signal, AbortSignal.timeout(Math.ceil(minutes * 60_000))]);
+setMaxListeners(0, given.signal, over);
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => given.abort());
+
+function say(text: string): void {
+  process.stdout.write(`${text}\n`);
 }
 
-function suitesFrom(seed: number): Part {
-  const environment = {
-    SEED: String(seed),
-    SEEDS: "3000",
-    KILLS: String(KILLS),
-    DIFFERENTIAL_SEED: String(seed),
-    DIFFERENTIAL_RUNS: "300",
-  };
-  const seeds = Object.entries(environment).map((pair) => pair.join("="));
-  return {
-    command: [...seeds, "npx vitest run", ...suites].join(" "),
-    args: ["node_modules/vitest/vitest.mjs", "run", ...suites],
-    environment,
-  };
+/** @returns how long it took, in milliseconds */
+async function run(kind: string, job: Job, stop: AbortSignal): Promise<number> {
+  const beganMs = performance.now();
+  const { result, output } = await runJob(root, job, stop);
+  const ms = performance.now() - beganMs;
+  say(`${result.padEnd(8)}${(ms / 1_000).toFixed(0).padStart(5)} s  ${kind.padEnd(15)}${job.command}`);
+  if (result === "passed") passed.set(kind, (passed.get(kind) ?? 0) + 1);
+  if (result === "failed") {
+    failures.push(`${output}\nThis failed. To repeat it: ${job.command}`);
+    given.abort();
+  }
+  return ms;
 }
 
-/**
- * Simulates on all processors. A schedule that breaks a rule is shrunk and shown, with the command that runs it again.
- */
-function simulationFrom(seed: number, workload: "operations" | "money" | "messages"): Part {
-  const words = ["simulate", "--protocol", "safe", "--workload", workload, "--seed", String(seed)];
-  const args = [...words, "--schedules", String(SCHEDULES)];
-  return { command: `npx nemcon ${args.join(" ")}`, args: ["cli/main.ts", ...args], environment: {} };
-}
-
-const endMs = Date.now() + minutes * 60_000;
-let rounds = 0;
-while (Date.now() < endMs) {
-  rounds += 1;
-  const seed = (Date.now() % 1_000_000_000) + rounds;
-  process.stdout.write(`round ${rounds}, SEED=${seed}\n`);
-  const simulations = (["operations", "money", "messages"] as const).map((workload) => simulationFrom(seed, workload));
-  const parts = [suitesFrom(seed), ...simulations];
-  for (const { command, args, environment } of parts) {
-    const { status } = spawnSync(process.execPath, args, { stdio: "inherit", env: { ...process.env, ...environment } });
-    if (status === 0) continue;
-    process.stdout.write(`round ${rounds} failed. To replay it: ${command}\n`);
-    process.exit(1);
+async function work(): Promise<void> {
+  for (let job = once.shift(); job !== undefined && !given.signal.aborted; job = once.shift())
+    await run("test/soak", job, given.signal);
+  while (!over.aborted) {
+    const turn = turns.next();
+    turn.end(await run(turn.kind, turn.job, over));
   }
 }
-process.stdout.write(`${rounds} ${rounds === 1 ? "round" : "rounds"} passed\n`);
+
+say(`A soak of ${minutes} minutes, --seed ${seed}`);
+await Promise.all(Array.from({ length: AT_ONCE }, work));
+for (const failure of failures) say(failure);
+say(`Jobs that passed: ${Array.from(passed, ([kind, count]) => `${kind} ${count}`).join(", ")}`);
+say(`${[...passed.values()].reduce((sum, count) => sum + count)} passed, ${failures.length} failed`);
+process.exitCode = failures.length > 0 ? 1 : given.signal.aborted ? 130 : 0;

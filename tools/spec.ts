@@ -1,9 +1,9 @@
 /**
  * `npm run spec`: runs TLC on the specifications in spec/. The results must be those in spec/expected.json: the number
  * of states, the depth, and no violation; every action must happen, except those listed as idle; and each mutation must
- * lead to the violation that was planted. `-- --all` also runs the large configurations. `-- --only NAME` runs one of
- * them, and shows the counterexample of a mutation. If Java or TLC is missing, nothing runs and a message says so; with
- * `--require` that is a failure.
+ * lead to the violation that was planted. `-- --all` also runs the large configurations, and `-- --sample` only those of
+ * CI. `-- --only NAME` runs one of them, and shows the counterexample of a mutation. If Java or TLC is missing, nothing
+ * runs and a message says so; with `--require` that is a failure.
  */
 
 import { join } from "node:path";
@@ -19,6 +19,7 @@ const { values: options } = parseArgs({
   options: {
     only: { type: "string", multiple: true },
     all: { type: "boolean", default: false },
+    sample: { type: "boolean", default: false },
     require: { type: "boolean", default: false },
   },
 });
@@ -29,7 +30,8 @@ function say(text: string): void {
 
 function chosen(): readonly Expected[] {
   const entries = readManifest(join(folder, "expected.json"));
-  const { only, all } = options;
+  const { only, all, sample } = options;
+  if (only === undefined && sample) return entries.filter((entry) => entry.sample === true);
   if (only === undefined) return entries.filter((entry) => all || !("large" in entry));
   const unknown = only.filter((name) => entries.every(({ config }) => config !== name));
   if (unknown.length > 0) {

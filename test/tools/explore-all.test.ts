@@ -79,7 +79,7 @@ describe("a difference is", () => {
   });
 });
 
-test("runs nemcon explore with the budgets of an entry", { timeout: 60_000 }, async () => {
+test("runs nemcon explore with the budgets of an entry", async () => {
   expect(optionsOf(small).join(" ")).toBe(
     "--protocol 2pc --participants 1 --crashes 2 --losses any --duplicates any --timers any",
   );

@@ -9,7 +9,7 @@ import { explore, specNamed } from "../../lab/index.ts";
 import { findTools, proveJar } from "../../tools/spec/java.ts";
 import { readManifest } from "../../tools/spec/manifest.ts";
 import { difference, readReport } from "../../tools/spec/report.ts";
-import { inCi } from "../support/counts.ts";
+import { inCi, inSoak } from "../support/counts.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const entries = readManifest(join(root, "spec/expected.json"));
@@ -131,6 +131,15 @@ describe("the manifest", () => {
     expect([...new Set(entries.map(({ module }) => module))].toSorted()).toEqual(files("tla").toSorted());
   });
 
+  test("has each module that is no mutation in the sample of CI", () => {
+    const modules = entries.filter((entry) => entry.sample === true && "distinct" in entry).map(({ module }) => module);
+    expect(modules.toSorted()).toEqual(
+      files("tla")
+        .filter((file) => !file.startsWith("mutations"))
+        .toSorted(),
+    );
+  });
+
   test("expects a violation of each mutation, and of nothing else", () => {
     const planted = entries.filter((entry) => "violates" in entry).map(({ module }) => module);
     expect(planted.toSorted()).toEqual(
@@ -146,15 +155,14 @@ describe("the manifest", () => {
   });
 });
 
-/** The largest that the sample explores; the others in CI. */
-const SAMPLE = 100_000;
+/** Larger ones are explored in the soak. */
+const MOST_STATES = 100_000;
 const shared = entries
   .flatMap((entry) => ("explore" in entry && entry.explore !== undefined ? [{ ...entry, explore: entry.explore }] : []))
-  .filter(({ distinct }) => distinct < SAMPLE || inCi);
+  .filter(({ distinct }) => distinct < MOST_STATES || inSoak);
 
 test.each(shared)(
   "the explorer has the states that TLC must find in $config",
-  { timeout: 300_000 },
   async ({ explore: system, distinct, depth }) => {
     const { spec, rms, acceptors = 1, ballots = 1 } = system;
     const quorum = Math.floor(acceptors / 2) + 1;
@@ -192,16 +200,12 @@ describe("npm run spec", () => {
   });
 
   const tools = findTools(process.env, false);
-  test.skipIf("missing" in tools)(
-    `runs one configuration${"missing" in tools ? `: skipped, ${tools.missing}` : ""}`,
-    { timeout: 120_000 },
-    () => {
-      const { status, output } = command(["--only", "TCommit-3", "--only", "mutations/PaxosQuorumOfOne"]);
-      expect(output).toMatch(/^TCommit-3 +34 +7 +[\d.]+ +as expected$/m);
-      expect(output).toMatch(/^mutations\/PaxosQuorumOfOne .* violates Refinement, as planted$/m);
-      expect(status).toBe(0);
-    },
-  );
+  test.skipIf("missing" in tools && !inCi)("runs one configuration", () => {
+    const { status, output } = command(["--only", "TCommit-3", "--only", "mutations/PaxosQuorumOfOne"]);
+    expect(output).toMatch(/^TCommit-3 +34 +7 +[\d.]+ +as expected$/m);
+    expect(output).toMatch(/^mutations\/PaxosQuorumOfOne .* violates Refinement, as planted$/m);
+    expect(status).toBe(0);
+  });
 
   test("refuses a jar that is not the one whose counts are known", () => {
     expect(() => proveJar(join(root, "package.json"))).toThrow(/package\.json is not de\.hhu\.stups.*SHA-256/);

@@ -8,6 +8,8 @@ const named = {
   module: z.string(),
   /** The path of the .cfg file, without the ending. It is also the name of the entry. */
   config: z.string(),
+  /** CI runs this one: of each module the smallest configuration, and a mutation. The soak runs the others. */
+  sample: z.literal(true).optional(),
 };
 
 const holds = z.strictObject({

@@ -32,6 +32,8 @@ export async function runTlc(tools: { java: string; jar: string }, folder: strin
     HEAP,
     "-XX:+UseParallelGC",
     "-XX:ParallelGCThreads=1",
+    // A small search is over before Java's optimizing compiler has paid for itself.
+    ...(entry.sample === true ? ["-XX:TieredStopAtLevel=1"] : []),
     // TLC unpacks its standard modules there.
     `-Djava.io.tmpdir=${scratch}`,
     // Mutations extend modules of the folder above their own.

@@ -1,0 +1,74 @@
+/** A soak gives each kind of work its turn, begins where its seed says, and leaves nothing of a job that it stops. */
+
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { runJob } from "../../tools/soak/job.ts";
+import { kindsIn, Turns, type Job } from "../../tools/soak/work.ts";
+import { freshDirectory } from "../cli/nemcon.ts";
+import { isAlive } from "../system/dev.ts";
+
+const root = fileURLToPath(new URL("../../", import.meta.url));
+const kinds = kindsIn(root);
+
+test.each([
+  ["kills", "test/system/kill-at-write/3pc.test.ts"],
+  ["load", "test/system/million.test.ts"],
+  ["processes", "test/system/by-hand.test.ts"],
+  ["models", "test/lab/explore/paxos-commit.test.ts"],
+  ["statements", "test/participant/differential.test.ts"],
+  ["schedules", "test/lab/simulate/databases-money.test.ts"],
+  ["simulations", "--workload messages"],
+  ["specifications", "--only PaxosCommit-2-3-2"],
+])("the kind %s has %s", (kind, words) => {
+  const commands = kinds.find(({ name }) => name === kind)?.jobs.map((job) => job(1).command);
+  expect(commands).toContainEqual(expect.stringContaining(words));
+});
+
+/** The turns of one processor, if jobs take as long as `msOf` says. */
+function turnsFrom(seed: number, count: number, msOf: (kind: string) => number = () => 1) {
+  const turns = new Turns(kinds, seed);
+  return Array.from({ length: count }, () => {
+    const turn = turns.next();
+    turn.end(msOf(turn.kind));
+    return { kind: turn.kind, command: turn.job.command };
+  });
+}
+
+test("each kind has a turn before any has its second, and a slow kind gets no more time than the others", () => {
+  const turns = turnsFrom(5, 5 * kinds.length, (kind) => (kind === "kills" ? 100 : 1)).map(({ kind }) => kind);
+  expect(new Set(turns.slice(0, kinds.length)).size).toBe(kinds.length);
+  expect(turns.filter((kind) => kind === "kills")).toHaveLength(1);
+});
+
+test("every job is the first one of some soak", () => {
+  const withoutSeed = (command: string): string => command.replace(/(SEED=|--seed )\d+/, "");
+  const firsts = Array.from({ length: 1_000 }, (_, seed) => withoutSeed(turnsFrom(seed, 1)[0]?.command ?? ""));
+  expect(new Set(firsts)).toEqual(new Set(kinds.flatMap(({ jobs }) => jobs.map((job) => withoutSeed(job(1).command)))));
+});
+
+const script = (source: string): Job => ({ args: ["--eval", source], environment: {}, command: "" });
+
+test.each([
+  [0, "passed"],
+  [3, "failed"],
+])("a job that ends with %i has %s, and its output is kept", async (code, result) => {
+  const job = script(`console.log("out"); console.error("error"); process.exitCode = ${code};`);
+  expect(await runJob(root, job, new AbortController().signal)).toEqual({ result, output: "out\nerror\n" });
+});
+
+test("a job that is stopped leaves no process and no temporary file", async () => {
+  const file = join(freshDirectory(), "started");
+  const job = script(`
+    const { pid } = child_process.spawn("sleep", ["999"]);
+    fs.writeFileSync(${JSON.stringify(file)}, JSON.stringify([pid, os.tmpdir()]));`);
+  const stop = new AbortController();
+  const ended = runJob(root, job, stop.signal);
+  await expect.poll(() => readFileSync(file, "utf8")).toContain("]");
+  const [pid, folder] = JSON.parse(readFileSync(file, "utf8")) as [number, string];
+  stop.abort();
+  expect((await ended).result).toBe("stopped");
+  expect(existsSync(folder)).toBe(false);
+  await expect.poll(() => isAlive(pid)).toBe(false);
+});

@@ -1,0 +1,124 @@
+/** What a soak has to do: kinds of work, each with its jobs, and whose turn it is. */
+
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { readManifest } from "../spec/manifest.ts";
+import { soakOnly } from "../tiers.ts";
+
+/** One run of Node, in the root of the repository. */
+export interface Job {
+  readonly args: readonly string[];
+  readonly environment: Readonly<Record<string, string>>;
+  /** The command that repeats it. */
+  readonly command: string;
+}
+
+export interface Kind {
+  readonly name: string;
+  readonly jobs: readonly ((seed: number) => Job)[];
+}
+
+/** The kind of a test file is the first one whose pattern it matches. */
+const patterns = {
+  kills: /kill-at-|system\/(databases|old-copies|pipeline)\./,
+  load: /system\/(bench|flood|million|overload|sidecar|streams)\.|participant\/retention/,
+  processes: /^test\/(system|released|cli|integration)\//,
+  models: /explore\/|ballots|tools\/spec/,
+  statements: /^test\/participant\//,
+  schedules: /./,
+} as const;
+
+/** What a test file names if it does more in the soak, or takes a seed: itself, or by one of these two modules. */
+const DOES_MORE = /\b(inSoak|byTier|firstSeed|killAtWrites|brokenOverDatabases)\b|env\["SEED"\]/;
+const SCHEDULES = 1_000;
+
+function testFile(file: string, seed: number): Job {
+  return {
+    args: ["node_modules/vitest/vitest.mjs", "run", file],
+    environment: { TIER: "soak", SEED: String(seed) },
+    command: `TIER=soak SEED=${seed} npx vitest run ${file}`,
+  };
+}
+
+/** A schedule that breaks a rule is shrunk and shown, with the command that runs it again. */
+function simulation(workload: string, seed: number): Job {
+  const args = `simulate --protocol safe --workload ${workload} --seed ${seed} --schedules ${SCHEDULES}`;
+  return { args: ["cli/main.ts", ...args.split(" ")], environment: {}, command: `npx nemcon ${args}` };
+}
+
+function configuration(name: string): Job {
+  const args = ["--require", "--only", name];
+  return { args: ["tools/spec.ts", ...args], environment: {}, command: `npm run spec -- ${args.join(" ")}` };
+}
+
+/** The files of test/soak/, each of which a soak runs once. */
+export function onceIn(root: string, seed: number): Job[] {
+  return globSync(soakOnly, { cwd: root })
+    .toSorted()
+    .map((file) => testFile(file, seed));
+}
+
+/** All that does more in the soak than in CI. A new test file is found by what it imports. */
+export function kindsIn(root: string): Kind[] {
+  const files = globSync("test/**/*.test.ts", { cwd: root, exclude: [soakOnly] })
+    .filter((file) => DOES_MORE.test(readFileSync(join(root, file), "utf8")))
+    .toSorted();
+  const kindOf = (file: string): string | undefined =>
+    Object.entries(patterns).find(([, pattern]) => pattern.test(file))?.[0];
+  const configurations = readManifest(join(root, "spec", "expected.json")).filter(({ sample }) => sample !== true);
+  return [
+    ...Object.keys(patterns).map((name) => ({
+      name,
+      jobs: files.filter((file) => kindOf(file) === name).map((file) => (seed: number) => testFile(file, seed)),
+    })),
+    {
+      name: "simulations",
+      jobs: ["operations", "money", "messages"].map((workload) => (seed: number) => simulation(workload, seed)),
+    },
+    { name: "specifications", jobs: configurations.map((entry) => () => configuration(entry.config)) },
+  ];
+}
+
+export interface Turn {
+  readonly kind: string;
+  readonly job: Job;
+  /** Notes how long the job has taken. */
+  end(ms: number): void;
+}
+
+/**
+ * Gives each kind a turn first, and then always the kind that has had the least time. The seed decides which kind is the
+ * first, and with which job each kind begins.
+ */
+export class Turns {
+  private readonly kinds: { readonly kind: Kind; begun: number; running: number; ms: number }[];
+  private readonly seed: number;
+
+  constructor(kinds: readonly Kind[], seed: number) {
+    const first = seed % kinds.length;
+    this.kinds = [...kinds.slice(first), ...kinds.slice(0, first)].map((kind) => ({
+      kind,
+      begun: 0,
+      running: 0,
+      ms: 0,
+    }));
+    this.seed = seed;
+  }
+
+  next(): Turn {
+    const [chosen] = this.kinds.toSorted((a, b) => a.running - b.running || a.ms - b.ms);
+    if (chosen === undefined) throw new Error("there is no work");
+    const { name, jobs } = chosen.kind;
+    const make = jobs[(Math.floor(this.seed / this.kinds.length) + chosen.begun) % jobs.length];
+    if (make === undefined) throw new Error(`there is no work of the kind ${name}`);
+    // A job runs a few thousand seeds from its first one on.
+    const job = make(this.seed + 10_000 * chosen.begun);
+    chosen.begun += 1;
+    chosen.running += 1;
+    const end = (ms: number): void => {
+      chosen.running -= 1;
+      chosen.ms += ms;
+    };
+    return { kind: name, job, end };
+  }
+}
