@@ -5,6 +5,7 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { freshDirectory, logged, nemcon, nemconAlone, serving, start, type Finished, type Running } from "./nemcon.ts";
+import { main as command } from "../support/command.ts";
 
 const done: (() => void | Promise<void>)[] = [];
 let directory: string;
@@ -23,7 +24,7 @@ beforeAll(async () => {
   database.close();
   await serving(["participant", "--node", "shop", "--database", file, "--coordinators", coordinator.address], cleanUp);
   await linked;
-}, 30_000);
+});
 
 afterAll(async () => {
   for (const work of done) await work();
@@ -75,7 +76,7 @@ test("signals reach the command and what it has started; while it waits for the 
   const waiting = start([...held("signals", "--timeout-ms", "60000"), "--", "echo", "never"], environment);
   const refused = async (): Promise<string> =>
     (await nemcon(["tx", "list", "--state", "aborted", "--json"], { environment })).stdout;
-  await expect.poll(refused, { timeout: 10_000, interval: 500 }).toContain("The lock signals is held");
+  await expect.poll(refused, { interval: 500 }).toContain("The lock signals is held");
   waiting.child.kill("SIGINT");
   expect(await waiting.finished).toMatchObject({ code: 130, stdout: "", stderr: "" });
   holder.child.kill("SIGTERM");
@@ -85,7 +86,7 @@ test("signals reach the command and what it has started; while it waits for the 
 
 test("a transaction of the command aborts if the lock was lost before it", async () => {
   const insert = ["tx", "submit", "--fence", "--on", "shop", "INSERT INTO runs VALUES (1)"];
-  const main = [process.execPath, "cli/main.ts", ...insert];
+  const main = [process.execPath, command, ...insert];
   expect(await run(...held("fenced"), "--", ...main)).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/^committed .*\n  shop  1 row changed\n$/),

@@ -24,7 +24,7 @@ beforeAll(async () => {
   await linked;
   client = connect(address);
   cleanUp(() => client.close());
-}, 30_000);
+});
 
 afterAll(async () => {
   for (const work of done) await work();
@@ -86,21 +86,21 @@ test("a parked message is shown, tried again and dropped; a consumer without wor
     },
   );
   const parked = () => run("messages", "orders", "--at", "shop", "--parked");
-  await expect.poll(parked, { timeout: 10_000 }).toMatchObject({
+  await expect.poll(parked).toMatchObject({
     answer: { parked: [{ position: 3, consumer: "shipping", body: "bad", reason: "Error: no", again: false }] },
   });
   isMended = true;
   seen.length = 0;
   const settle = (...what: readonly string[]) => run("messages", "orders", "--at", "shop", "--as", "shipping", ...what);
   expect(await settle("--retry", "3")).toMatchObject({ code: 0, answer: { outcome: "committed" } });
-  await expect.poll(parked, { timeout: 10_000 }).toMatchObject({ answer: { parked: [] } });
+  await expect.poll(parked).toMatchObject({ answer: { parked: [] } });
   expect(seen).toEqual(["bad"]);
   expect(await settle("--drop", "3")).toMatchObject({ code: 64, answer: { error: { reason: "USAGE" } } });
   const forget = () => run("operator", "forget-consumer", "shop", "orders", "shipping");
   expect(await forget()).toMatchObject({ code: 1, answer: { error: { reason: "CONSUMER_ACTIVE" } } });
   stop.abort();
   await consuming;
-  await expect.poll(forget, { timeout: 10_000 }).toMatchObject({ code: 0, answer: { outcome: "committed" } });
+  await expect.poll(forget).toMatchObject({ code: 0, answer: { outcome: "committed" } });
   expect(await forget()).toMatchObject({ code: 1, answer: { error: { reason: "UNKNOWN_CONSUMER" } } });
 });
 

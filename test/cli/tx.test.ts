@@ -25,7 +25,7 @@ beforeAll(async () => {
     await serving(["participant", "--node", name, "--database", file, "--coordinators", address], cleanUp);
   }
   await linked;
-}, 30_000);
+});
 
 afterAll(async () => {
   for (const work of done) await work();

@@ -1,6 +1,6 @@
 /**
  * One crash at every point that there is: before, in and after each write of each node, with the unforced tail
- * kept and lost, and at each millisecond of the run. Whatever the protocol, the rules hold and everything ends.
+ * kept and lost, and at each millisecond of the run (in CI at every third). Whatever the protocol, the rules hold and everything ends.
  */
 import { describe, expect, test } from "vitest";
 import type { ProtocolName } from "../../protocols/index.ts";
@@ -10,7 +10,7 @@ import type { CrashPoint } from "../../lab/simulate/journal.ts";
 import { C, type StorageKind } from "../../lab/simulate/setting.ts";
 import { World } from "../../lab/simulate/world.ts";
 import { type Capabilities, capabilitiesOf, names } from "../../lab/simulate/capabilities.ts";
-import { inCi } from "../support/counts.ts";
+import { byTier, inCi } from "../support/counts.ts";
 
 type Begin = (world: World) => void;
 
@@ -70,6 +70,7 @@ const LONG_MS = 30_000;
 /** No case has more writes at one node, and none takes longer. */
 const WRITES = 6;
 const LAST_MS = 60;
+const STEP_MS = byTier({ quick: 17, ci: 3, soak: 1 });
 
 interface Outcome {
   readonly faults: readonly string[];
@@ -143,7 +144,7 @@ describe.each(kinds.map((kind) => [titleOf(kind), kind] as const))("%s", (_title
 
   test.each(possible)("$name: a crash at every moment", async ({ begin }) => {
     for (const node of mortal)
-      for (let afterMs = 0; afterMs <= LAST_MS; afterMs += inCi ? 1 : 17)
+      for (let afterMs = 0; afterMs <= LAST_MS; afterMs += STEP_MS)
         for (const tail of tails) {
           const { faults } = await outcome(kind, begin, async (world) => {
             await world.run(afterMs);

@@ -4,9 +4,9 @@ import { beforeAll, describe, expect, test } from "vitest";
 import type { NoStateReason, OutcomeRow, Input, LogRecord, Step, Timer } from "../../protocols/index.ts";
 import { names } from "../../lab/simulate/capabilities.ts";
 import { kindOf, type Met, walk } from "./walk.ts";
-import { inCi } from "../support/counts.ts";
+import { byTier } from "../support/counts.ts";
 
-const SEEDS = inCi ? 400 : 15;
+const SEEDS = byTier({ quick: 15, ci: 60, soak: 400 });
 const ID = "C.0001.00000001";
 
 const closed = (outcome: OutcomeRow["outcome"]): NoStateReason => ({
@@ -91,7 +91,7 @@ describe.each(names)("%s", (protocol) => {
         if (fault !== null) faults.push(`${fault} at ${kindOf(input)} in ${JSON.stringify(state)}`);
       }
     expect(faults).toEqual([]);
-  }, 60_000);
+  });
 
   test("a machine is a function: the same state and input give the same step, and the state is left alone", () => {
     const faults: string[] = [];
@@ -106,7 +106,7 @@ describe.each(names)("%s", (protocol) => {
       if (!isDeepStrictEqual(before, structuredClone(state))) faults.push(`${JSON.stringify(before)} has changed`);
     }
     expect(faults).toEqual([]);
-  }, 60_000);
+  });
 
   test("without a state, every absence and kind of input gives a step or a named reason", () => {
     const faults: string[] = [];

@@ -10,11 +10,12 @@ import { runSchedule } from "../../lab/simulate/run.ts";
 import { drawSchedule } from "../../lab/simulate/schedule.ts";
 import type { WorkloadKind } from "../../lab/simulate/scheduled.ts";
 import type { StorageKind } from "../../lab/simulate/setting.ts";
-import { inCi } from "../support/counts.ts";
+import { byTier, inSoak } from "../support/counts.ts";
 
 const { SEED, SEEDS } = process.env;
 const first = Number(SEED ?? 1);
-const count = Number(SEEDS ?? (SEED === undefined ? (inCi ? 1_500 : 20) : 1));
+/** A seed that is named, outside the soak, is one that somebody replays. */
+const count = Number(SEEDS ?? (SEED === undefined || inSoak ? byTier({ quick: 20, ci: 300, soak: 1_500 }) : 1));
 
 test.each([...names, "mixed"] as const)(
   `%s: the rules hold on seeds ${first} to ${first + count - 1}`,

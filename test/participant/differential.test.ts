@@ -19,10 +19,10 @@ import {
   show,
   showResult,
 } from "./resources/sqlite/plain.ts";
-import { inCi } from "../support/counts.ts";
+import { byTier, firstSeed } from "../support/counts.ts";
 
-const runs = Number(process.env["DIFFERENTIAL_RUNS"] ?? (inCi ? 100 : 6));
-const firstSeed = Number(process.env["DIFFERENTIAL_SEED"] ?? 1);
+const runs = Number(process.env["DIFFERENTIAL_RUNS"] ?? byTier({ quick: 4, ci: 40, soak: 300 }));
+const first = Number(process.env["DIFFERENTIAL_SEED"] ?? firstSeed);
 
 function compare(bench: Bench, plain: SqliteDatabase.Database, at: string): void {
   const served = new SqliteDatabase(bench.file, { readonly: true });
@@ -156,7 +156,7 @@ test.each([
   ["called", "cheapest"],
 ] as const)("%s branches do what plain SQLite does, %s way", { timeout: 3_600_000 }, (mode, ways) => {
   let [branches, failures] = [0, 0];
-  for (let seed = firstSeed; seed < firstSeed + runs; seed += 1) {
+  for (let seed = first; seed < first + runs; seed += 1) {
     const run = oneRun(seed, mode, ways);
     branches += run.branches;
     failures += run.failures;

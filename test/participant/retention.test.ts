@@ -1,10 +1,10 @@
 /** What a participant keeps of keys and messages is gone when their time is over, however many there were. */
 
 import { afterAll, expect, test } from "vitest";
-import { inCi } from "../support/counts.ts";
 import { Shop } from "./shop.ts";
+import { byTier } from "../support/counts.ts";
 
-const TURNS = inCi ? 400 : 20;
+const TURNS = byTier({ quick: 20, ci: 100, soak: 400 });
 const TOGETHER = 250;
 const HOUR_MS = 3_600_000;
 

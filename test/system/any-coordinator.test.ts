@@ -17,7 +17,6 @@ import { settingFor } from "./settings.ts";
 import { call, Stubs } from "./stubs.ts";
 import { transfer, type Transfer } from "./transfers.ts";
 
-const TEST_MS = 120_000;
 const TRANSFERS = 400;
 const AT_ONCE = 40;
 /** So many are answered before the coordinator dies, and so many branches wait for its decision then. */
@@ -82,90 +81,76 @@ const kinds: Readonly<Record<Outcome["kind"], string | null>> = {
   unknown: null,
 };
 
-test(
-  "killed for good under load: every client that waits gets its verdict, and so does who asks by the id",
-  { timeout: TEST_MS },
-  async () => {
-    const { own, other } = await open();
-    const before = readBooks(cluster.banks);
-    const all = Array.from({ length: TRANSFERS }, (_, at) => between(at + 1));
-    const both = client([own, other]);
-    const late: Transfer[] = [];
-    let answered = 0;
-    let isGone = false;
-    const run = async (next: Iterator<Transfer>): Promise<void> => {
-      for (let each = next.next(); each.done !== true; each = next.next()) {
-        const { value } = each;
-        const outcome = await both.submit({ branches: branchesOf(value) });
-        value.transaction = outcome.transaction ?? "";
-        value.told = kinds[outcome.kind];
-        answered += 1;
-        if (isGone && value.transaction.startsWith("c.")) late.push(value);
-      }
-    };
-    const queue = all.values();
-    const load = Promise.all(Array.from({ length: AT_ONCE }, () => run(queue)));
-    await progresses("transfers are answered", () => answered, ANSWERED);
-    // Votes wait in front of the acceptors, and clients for their answers, when the coordinator dies.
-    const held = cluster.acceptors.slice(0, 2);
-    for (const acceptor of held) acceptor.signal("SIGSTOP");
-    await eventually("branches of many are in doubt", async () => {
-      const open = (await cluster.caller.branchesOrNull()) ?? [];
-      return (
-        open.filter(({ state, transaction }) => state === "in-doubt" && transaction.startsWith("c.")).length >= IN_DOUBT
-      );
-    });
-    await cluster.coordinator.kill();
-    isGone = true;
-    for (const acceptor of held) acceptor.signal("SIGCONT");
-    await load;
-    await cluster.settled();
-    const wrong = contradictions(before, readBooks(cluster.banks), all);
-    expect(wrong, wrong.join("\n")).toEqual([]);
-    // Clients were told by the other coordinator, and whoever asks there again hears the same.
-    expect(late.length).toBeGreaterThan(0);
-    const asking = client([other]);
-    const states = await Promise.all(
-      late.map(async ({ transaction }) => (await asking.transaction(transaction)).state),
+test("killed for good under load: every client that waits gets its verdict, and so does who asks by the id", async () => {
+  const { own, other } = await open();
+  const before = readBooks(cluster.banks);
+  const all = Array.from({ length: TRANSFERS }, (_, at) => between(at + 1));
+  const both = client([own, other]);
+  const late: Transfer[] = [];
+  let answered = 0;
+  let isGone = false;
+  const run = async (next: Iterator<Transfer>): Promise<void> => {
+    for (let each = next.next(); each.done !== true; each = next.next()) {
+      const { value } = each;
+      const outcome = await both.submit({ branches: branchesOf(value) });
+      value.transaction = outcome.transaction ?? "";
+      value.told = kinds[outcome.kind];
+      answered += 1;
+      if (isGone && value.transaction.startsWith("c.")) late.push(value);
+    }
+  };
+  const queue = all.values();
+  const load = Promise.all(Array.from({ length: AT_ONCE }, () => run(queue)));
+  await progresses("transfers are answered", () => answered, ANSWERED);
+  // Votes wait in front of the acceptors, and clients for their answers, when the coordinator dies.
+  const held = cluster.acceptors.slice(0, 2);
+  for (const acceptor of held) acceptor.signal("SIGSTOP");
+  await eventually("branches of many are in doubt", async () => {
+    const open = (await cluster.caller.branchesOrNull()) ?? [];
+    return (
+      open.filter(({ state, transaction }) => state === "in-doubt" && transaction.startsWith("c.")).length >= IN_DOUBT
     );
-    expect(states.map((state) => `OUTCOME_KIND_${state.toUpperCase()}`)).toEqual(late.map(({ told }) => told));
-  },
-);
+  });
+  await cluster.coordinator.kill();
+  isGone = true;
+  for (const acceptor of held) acceptor.signal("SIGCONT");
+  await load;
+  await cluster.settled();
+  const wrong = contradictions(before, readBooks(cluster.banks), all);
+  expect(wrong, wrong.join("\n")).toEqual([]);
+  // Clients were told by the other coordinator, and whoever asks there again hears the same.
+  expect(late.length).toBeGreaterThan(0);
+  const asking = client([other]);
+  const states = await Promise.all(late.map(async ({ transaction }) => (await asking.transaction(transaction)).state));
+  expect(states.map((state) => `OUTCOME_KIND_${state.toUpperCase()}`)).toEqual(late.map(({ told }) => told));
+});
 
-test(
-  "an id that was never begun is aborted by the other one, and stays so when its own comes back",
-  { timeout: TEST_MS },
-  async () => {
-    const { own, other } = await open();
-    const ids = await idsOf(own);
-    const [held, alone] = [idInBlock(ids, Number(ids.first), ""), idInBlock(ids, Number(ids.first) + 1, "2pc")];
-    const asking = client([other]);
-    await expect(asking.transaction(held)).rejects.toMatchObject({ reason: "NOT_MINE" });
-    await cluster.coordinator.kill();
-    expect(await asking.transaction(held)).toMatchObject({ state: "aborted", reason: "COORDINATOR_RESTARTED" });
-    // Only its own coordinator's journal says what became of what it decides alone.
-    await expect(asking.transaction(alone)).rejects.toMatchObject({ reason: "NOT_MINE" });
-    await cluster.start();
-    const before = readBooks(cluster.banks);
-    const stubs = new Stubs(own);
-    const { outcome } = await call<{ outcome: OutcomeMessageRead | null }>((options, done) =>
-      stubs.coordinator.Submit({ transaction: held, branches: [...between(1).branches] }, options, done),
-    );
-    stubs.close();
-    expect(outcome?.kind).toBe("OUTCOME_KIND_ABORTED");
-    expect(readBooks(cluster.banks)).toEqual(before);
-  },
-);
+test("an id that was never begun is aborted by the other one, and stays so when its own comes back", async () => {
+  const { own, other } = await open();
+  const ids = await idsOf(own);
+  const [held, alone] = [idInBlock(ids, Number(ids.first), ""), idInBlock(ids, Number(ids.first) + 1, "2pc")];
+  const asking = client([other]);
+  await expect(asking.transaction(held)).rejects.toMatchObject({ reason: "NOT_MINE" });
+  await cluster.coordinator.kill();
+  expect(await asking.transaction(held)).toMatchObject({ state: "aborted", reason: "COORDINATOR_RESTARTED" });
+  // Only its own coordinator's journal says what became of what it decides alone.
+  await expect(asking.transaction(alone)).rejects.toMatchObject({ reason: "NOT_MINE" });
+  await cluster.start();
+  const before = readBooks(cluster.banks);
+  const stubs = new Stubs(own);
+  const { outcome } = await call<{ outcome: OutcomeMessageRead | null }>((options, done) =>
+    stubs.coordinator.Submit({ transaction: held, branches: [...between(1).branches] }, options, done),
+  );
+  stubs.close();
+  expect(outcome?.kind).toBe("OUTCOME_KIND_ABORTED");
+  expect(readBooks(cluster.banks)).toEqual(before);
+});
 
-test(
-  "what a coordinator that lives has open is ended by nobody's question elsewhere",
-  { timeout: TEST_MS },
-  async () => {
-    const { own, other } = await open();
-    const { kind } = await client([own]).transact(async (tx) => {
-      await tx.on("bank-a").sql("UPDATE checking SET balance = balance + 0 WHERE customer = 1");
-      await expect(client([other]).transaction(tx.id)).rejects.toMatchObject({ reason: "NOT_MINE" });
-    });
-    expect(kind).toBe("committed");
-  },
-);
+test("what a coordinator that lives has open is ended by nobody's question elsewhere", async () => {
+  const { own, other } = await open();
+  const { kind } = await client([own]).transact(async (tx) => {
+    await tx.on("bank-a").sql("UPDATE checking SET balance = balance + 0 WHERE customer = 1");
+    await expect(client([other]).transaction(tx.id)).rejects.toMatchObject({ reason: "NOT_MINE" });
+  });
+  expect(kind).toBe("committed");
+});

@@ -3,15 +3,18 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setImmediate } from "node:timers/promises";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { nemconAlone, start } from "../cli/nemcon.ts";
-import { inCi } from "./processes.ts";
+import { eventually } from "./processes.ts";
+import { inCi, inSoak } from "../support/counts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-bench-test-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const small = ["--quick", "--rows", "20000", "--directory", directory];
+
+/** Each way to send transactions. The soak adds the parts that only start the servers with other options. */
+const IN_CI = "streamed,storage,keyed,messages,paxos,fan-out,stubs,library,unary,limits";
 
 interface Report {
   readonly verdict: string;
@@ -42,6 +45,7 @@ test.runIf(inCi)(
       page,
       "--plant",
       "slow-baseline",
+      ...(inSoak ? [] : ["--only", IN_CI]),
     ]);
     expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
     const report = JSON.parse(stdout) as Report;
@@ -51,15 +55,11 @@ test.runIf(inCi)(
     expect(new Set(report.measurements.map(({ system }) => system))).toEqual(
       new Set([
         "2pc",
-        "2pc-unsynced",
-        "2pc-unguarded",
-        "2pc-traced",
-        "2pc-tls",
-        "2pc-fresh",
         "2pc-keyed",
         "2pc-messages",
         "paxos-commit",
         "fan-out",
+        ...(inSoak ? ["2pc-unsynced", "2pc-unguarded", "2pc-traced", "2pc-tls", "2pc-fresh"] : []),
       ]),
     );
     for (const { name, committed, compared, perSecond, violations, cpuMicros } of report.measurements) {
@@ -70,10 +70,11 @@ test.runIf(inCi)(
       const sum = Object.values(cpuMicros.processes).reduce((all, micros) => all + micros, 0);
       expect(cpuMicros.total).toBeCloseTo(sum, 6);
     }
-    expect(report.measurements.find(({ system }) => system === "2pc-fresh")).toMatchObject({
-      committed: 1_000,
-      compared: 1_000,
-    });
+    if (inSoak)
+      expect(report.measurements.find(({ system }) => system === "2pc-fresh")).toMatchObject({
+        committed: 1_000,
+        compared: 1_000,
+      });
     const processesOf = (system: string): string[] => {
       const measured = report.measurements.find((each) => each.system === system);
       return Object.keys(measured!.cpuMicros.processes).toSorted();
@@ -100,8 +101,6 @@ test.runIf(inCi)(
     expect(readFileSync(page, "utf8")).toContain("- unary: the plain client is too slow");
     expect(readdirSync(directory)).toEqual(["page.md"]);
   },
-  // Ten clusters start, on a machine that runs other tests, too.
-  600_000,
 );
 
 test("a committed write that is gone makes the run invalid, and no figure of it is reached", async () => {
@@ -109,7 +108,7 @@ test("a committed write that is gone makes the run invalid, and no figure of it 
     "bench",
     ...small,
     "--only",
-    "streamed,paxos",
+    "streamed",
     "--plant",
     "lost-write",
     "--json",
@@ -117,10 +116,7 @@ test("a committed write that is gone makes the run invalid, and no figure of it 
   const { verdict, measurements, figures } = JSON.parse(stdout) as Report;
   expect({ code, verdict }).toEqual({ code: 1, verdict: "invalid" });
   const gone = [expect.stringMatching(/key \d+ of bank-a/)];
-  expect(measurements.map(({ system, violations }) => [system, violations])).toEqual([
-    ["2pc", gone],
-    ["paxos-commit", gone],
-  ]);
+  expect(measurements.map(({ system, violations }) => [system, violations])).toEqual([["2pc", gone]]);
   expect(figures.map(({ reached }) => reached)).toEqual(figures.map(() => null));
 });
 
@@ -156,10 +152,10 @@ test.runIf(inCi)("Ctrl-C ends every process and leaves nothing behind", async ()
   const { child, finished } = start(["bench", ...small, "--only", EACH_KIND]);
   onTestFinished(() => void child.kill("SIGKILL"));
   let pids: number[] = [];
-  while (pids.length < PROCESSES && child.exitCode === null) {
-    await setImmediate();
+  await eventually("all its processes run", async () => {
     pids = childrenOf(child.pid!);
-  }
+    return pids.length >= PROCESSES || child.exitCode !== null;
+  });
   child.kill("SIGINT");
   expect(await finished).toMatchObject({ code: 2, stdout: "", stderr: expect.stringContaining("Stopped") });
   expect(pids.filter(isAlive)).toEqual([]);

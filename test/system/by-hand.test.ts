@@ -8,14 +8,19 @@ import { afterEach, describe, expect, test } from "vitest";
 import type { ProtocolName } from "../../protocols/index.ts";
 import type { InDoubtMessageRead } from "../../runtime/link/index.ts";
 import { nemcon } from "../cli/nemcon.ts";
-import { Cluster, eventually, inCi, type Server } from "./processes.ts";
+import { Cluster, eventually, type Server } from "./processes.ts";
 import { settingFor } from "./settings.ts";
 import { Stubs } from "./stubs.ts";
 import { transfer, type Transfer } from "./transfers.ts";
+import { byTier, inCi, inSoak } from "../support/counts.ts";
 
-/** All in CI; otherwise the protocol that no other test ends by hand, and the acceptors', against the decision. */
-const sites = inCi ? (["2pc", "2pc-presumed-nothing", "2pc-presumed-commit", "3pc"] as const) : (["3pc"] as const);
-const accepted = inCi ? (["paxos-commit", "paxos-commit-fast"] as const) : (["paxos-commit"] as const);
+/** operator.test.ts ends branches of `2pc` by hand. */
+const sites = byTier<readonly ProtocolName[]>({
+  quick: ["3pc"],
+  ci: ["2pc-presumed-commit", "3pc"],
+  soak: ["2pc", "2pc-presumed-nothing", "2pc-presumed-commit", "3pc"],
+});
+const accepted = inSoak ? (["paxos-commit", "paxos-commit-fast"] as const) : (["paxos-commit"] as const);
 
 let cluster: Cluster;
 afterEach(() => cluster.close());
@@ -126,18 +131,14 @@ describe.each(sites)("%s, one branch left of two, and no coordinator", (protocol
     expect(await forget(keeper, id)).toMatchObject({ transaction: id, forgotten: true });
     await nothingIsLeft();
     expect(bank(0).stderr).toContain("c and bank-b burned");
-  }, 60_000);
+  });
 
-  test.runIf(inCi)(
-    "ended as is decided later: no damage, and over like any other",
-    async () => {
-      const id = await alone(protocol);
-      expect(await resolve(bank(0), id, "abort", "c and bank-b burned")).toMatchObject({ state: "heuristic" });
-      await cluster.start();
-      await nothingIsLeft();
-    },
-    60_000,
-  );
+  test.runIf(inCi)("ended as is decided later: no damage, and over like any other", async () => {
+    const id = await alone(protocol);
+    expect(await resolve(bank(0), id, "abort", "c and bank-b burned")).toMatchObject({ state: "heuristic" });
+    await cluster.start();
+    await nothingIsLeft();
+  });
 });
 
 describe("3pc, a coordinator in p, and every participant lost", () => {
@@ -173,20 +174,16 @@ describe("3pc, a coordinator in p, and every participant lost", () => {
     } finally {
       stubs.close();
     }
-  }, 60_000);
+  });
 
-  test.runIf(inCi)(
-    "a person says what the sites decide later: an outcome like any other",
-    async () => {
-      const id = await left();
-      expect(await resolve(cluster.coordinator, id, "abort", "both banks burned")).toMatchObject({
-        state: "heuristic",
-      });
-      await cluster.start();
-      await nothingIsLeft();
-    },
-    60_000,
-  );
+  test.runIf(inCi)("a person says what the sites decide later: an outcome like any other", async () => {
+    const id = await left();
+    expect(await resolve(cluster.coordinator, id, "abort", "both banks burned")).toMatchObject({
+      state: "heuristic",
+    });
+    await cluster.start();
+    await nothingIsLeft();
+  });
 });
 
 describe.each(accepted)("%s, fewer acceptors left than a majority", (protocol) => {
@@ -208,5 +205,5 @@ describe.each(accepted)("%s, fewer acceptors left than a majority", (protocol) =
     );
     expect(await forget(keeper, id)).toMatchObject({ forgotten: true });
     await nothingIsLeft();
-  }, 60_000);
+  });
 });

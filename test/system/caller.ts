@@ -25,7 +25,7 @@ type Stream = ClientDuplexStream<SubmitStreamRequest, SubmitStreamRead>;
 
 const ANSWER_MS = 5_000;
 /** How long a transfer is asked for again before the test fails. */
-const OUTCOME_MS = 30_000;
+const OUTCOME_MS = 90_000;
 const channel = { "grpc.initial_reconnect_backoff_ms": 100, "grpc.max_reconnect_backoff_ms": 200 };
 /** Refused for load is one of them: a bank that was killed and comes back on a busy machine is slow for a while. */
 const lost = new Set<number>([

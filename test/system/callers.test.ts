@@ -85,7 +85,7 @@ beforeAll(async () => {
     onLog,
   ));
   await nodes.start("participant", "orders", "127.0.0.4", ["--database=orders.db", ...dial]);
-}, 60_000);
+});
 afterAll(() => nodes.close());
 
 const callers: Readonly<Record<string, Shown>> = {

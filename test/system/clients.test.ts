@@ -13,7 +13,7 @@ import { anyOne, type Transfer } from "./transfers.ts";
 let cluster: Cluster;
 let number = 1;
 beforeAll(async () => {
-  cluster = await Cluster.open({ banks: 3, coordinatorArgs: ["--times-idle-ms", "1000"] });
+  cluster = await Cluster.open({ banks: 3, coordinatorArgs: ["--times-idle-ms", "4000"] });
   await cluster.start();
 });
 afterAll(() => cluster.close());

@@ -1,7 +1,7 @@
 /**
  * What a commit costs, read off the traces of real processes over real links, against the formulas of Gray and Lamport
  * (protocols §B.1, §C.7, §C.8): every N from 2 to 5, F from 0 to 2, on computers of their own and together, begun by a
- * participant and by a client. docs/reference/protocols-explained.md has the figures: `CI=true npx vitest run <this file> -u` writes them.
+ * participant and by a client. docs/reference/protocols-explained.md has the figures: `TIER=soak npx vitest run <this file> -u` writes them.
  */
 
 import { readFileSync } from "node:fs";
@@ -13,7 +13,8 @@ import { shareOf } from "../../lab/index.ts";
 import { tracesOf } from "./checks.ts";
 import { costOf, placements, topologies, type Placement, type Topology } from "./costs.ts";
 import { cellOf, withCosts, type Measured } from "./costs-page.ts";
-import { Cluster, inCi } from "./processes.ts";
+import { Cluster } from "./processes.ts";
+import { inSoak } from "../support/counts.ts";
 
 const MOST_BANKS = 5;
 const sizes = [2, 3, 4, 5];
@@ -71,7 +72,7 @@ async function committed(cluster: Cluster, topology: Topology, protocol: Protoco
 }
 
 const measured: Measured[] = [];
-const faults = inCi ? [0, 1, 2] : [1];
+const faults = inSoak ? [0, 1, 2] : [1];
 const settings = faults.flatMap((F) => placements.map((placement) => ({ F, placement })));
 
 describe.each(settings)("F = $F, computers $placement", ({ F, placement }) => {

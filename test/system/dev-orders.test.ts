@@ -70,6 +70,6 @@ test("an empty line is no order, an order that fails says why, and none is read 
     .toEqual(["a was killed and stays down: release a starts it again.", "it does not start"]);
   orders.close();
   input.end("hold b\n");
-  await expect.poll(() => input.writableFinished, { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => input.writableFinished).toBe(true);
   expect(held).toEqual(["a"]);
 });

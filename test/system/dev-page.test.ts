@@ -163,7 +163,7 @@ test("without the coordinator two-phase commit waits, and the others decide", as
   };
   await eventually("the slow motion ends", isFast);
   await eventually("traces are no longer written", async () => !existsSync(join(ready.directory, "traces-on")));
-}, 120_000);
+});
 
 test("a transaction is not kept from running by an earlier one that stays in doubt", async ({ skip }) => {
   skip(whyNoBrowser !== null, whyNoBrowser ?? "");
@@ -210,7 +210,7 @@ test("a transaction that can't do its work is refused with the reason, and an op
   await press("Repair everything");
   await page.getByText("keep their rows locked").waitFor({ state: "detached" });
   expect(await card("2pc").textContent()).toContain("has committed");
-}, 120_000);
+});
 
 test("other pages can't use the page's paths, and wrong requests are told", async () => {
   expect((await post(`${url}/servers/bank-a`, { action: "stop" }, { Origin: "http://evil.example" })).status).toBe(403);

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Supervisor } from "../../cli/dev/supervisor.ts";
 import { freshDirectory } from "../cli/nemcon.ts";
 
@@ -102,10 +102,11 @@ test("a paused server can be killed, started again and stopped", async () => {
   states.push(supervisor.state(name));
   expect(states).toEqual(["running", "paused", "stopped", "running"]);
   supervisor.pause(name);
-  const beganMs = performance.now();
-  await supervisor.stop();
-  // Otherwise it is killed after ten seconds.
-  expect(performance.now() - beganMs).toBeLessThan(9_000);
+  const pid = supervisor.pid(name) ?? 0;
+  // It has to end by itself: the timer after which it would be killed never fires.
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  await supervisor.stop().finally(() => vi.useRealTimers());
+  expect(isAlive(pid)).toBe(false);
 });
 
 test("a server that can't start is reported with its own reason", async () => {

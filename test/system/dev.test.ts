@@ -10,7 +10,8 @@ import { connect } from "../../client/index.ts";
 import { DevBranches } from "../../cli/dev/branches.ts";
 import type { DemoFigures } from "../../cli/dev/demo.ts";
 import { dev, isAlive, main, type Ready } from "./dev.ts";
-import { eventually, inCi, RECOVERY_MS } from "./processes.ts";
+import { eventually } from "./processes.ts";
+import { inCi } from "../support/counts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-dev-test-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -76,7 +77,7 @@ test("data that was deleted is new at the next start, whoever remembers it", asy
       return kind === "committed";
     };
     // One that is begun before the new bank has linked waits for the old one, as long as votes may take.
-    await eventually(`a transaction commits without ${deleted.join(", ")}`, commits, 3 * RECOVERY_MS);
+    await eventually(`a transaction commits without ${deleted.join(", ")}`, commits);
     client.close();
     child.kill("SIGINT");
     expect(await ended, stderr()).toBe(0);
@@ -192,10 +193,11 @@ test("Ctrl-C ends it while it starts, and leaves no process", async () => {
   const data = join(directory, "early");
   const { child, ended, says } = dev(["--port", "0", "--directory", data]);
   await says("Starting");
-  const startMs = performance.now();
+  let printed = "";
+  child.stdout.on("data", (text: Buffer) => (printed += text.toString()));
   child.kill("SIGINT");
   expect(await ended).toBe(0);
-  expect(performance.now() - startMs).toBeLessThan(5_000);
+  expect(printed, "it has started all servers first").not.toContain('"ready":true');
   expect(processesIn(data)).toEqual([]);
 });
 
@@ -209,9 +211,9 @@ test("it ends with the npm that started it, which passes no signal on", async ()
   });
   let said = "";
   npm.stdout.setEncoding("utf8").on("data", (text: string) => (said += text));
-  await eventually("it serves", () => Promise.resolve(said.includes("Serving until Ctrl-C")), 3 * RECOVERY_MS);
+  await eventually("it serves", () => Promise.resolve(said.includes("Serving until Ctrl-C")));
   npm.kill("SIGTERM");
-  await expect.poll(() => processesIn(data), { timeout: RECOVERY_MS }).toEqual([]);
+  await expect.poll(() => processesIn(data)).toEqual([]);
 });
 
 test("participants of one's own serve the tables of a schema, and what they hold stays", async () => {

@@ -8,6 +8,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { dev, type Dev, type Ready } from "./dev.ts";
+import { main } from "../support/command.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "nemcon-examples-"));
@@ -19,10 +20,7 @@ beforeAll(async () => {
   cluster = dev(["--port", "0", "--acceptors", "0", "--coordinators", "1", "--directory", join(directory, "data")]);
   const [coordinator = ""] = (await cluster.line<Ready>()).coordinators;
   mkdirSync(join(directory, "bin"));
-  writeFileSync(
-    join(directory, "bin/nemcon"),
-    `#!/bin/sh\nexec ${process.execPath} ${join(root, "cli/main.ts")} "$@"\n`,
-  );
+  writeFileSync(join(directory, "bin/nemcon"), `#!/bin/sh\nexec ${process.execPath} ${main} "$@"\n`);
   chmodSync(join(directory, "bin/nemcon"), 0o755);
   environment = {
     ...process.env,

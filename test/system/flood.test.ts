@@ -88,7 +88,7 @@ test("connections that say nothing, or never finish, requests without measure, a
   expect(memoryMib(coordinator.pid) - beforeMib).toBeLessThan(MOST_MIB);
   expect(cluster.servers.map(({ isAlive }) => isAlive)).toEqual([true, true, true]);
   expect(cluster.said()).not.toContain("INTERNAL");
-}, 90_000);
+});
 
 const paths = ["Coordinator/Submit", "Coordinator/SubmitStream", "Coordinator/WatchTransactions", "None"];
 const types = ["application/grpc", "application/grpc+json", "text/plain", ""];

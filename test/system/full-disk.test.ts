@@ -66,7 +66,6 @@ const cases: readonly [protocol: string, acceptors: number, hold: Hold][] = [
 
 test.skipIf(disk === null).each(cases)(
   "under %s a full disk costs no promise and no process, and work goes on when there is space",
-  { timeout: 60_000 },
   async (protocol, acceptors, hold) => {
     const cluster = await Cluster.open({ acceptors, within, coordinatorArgs: LOG, acceptorArgs: LOG });
     const { client, servers } = cluster;
@@ -129,7 +128,6 @@ test.skipIf(disk === null).each(cases)(
 
 test.skipIf(disk === null)(
   "a coordinator with space refuses what needs the full disks of others, and names one",
-  { timeout: 60_000 },
   async () => {
     const directory = mkdtempSync(join(tmpdir(), "nemcon-c-"));
     const cluster = await Cluster.open({ within, coordinatorArgs: ["--directory", directory] });

@@ -2,17 +2,14 @@
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
-import { setTimeout as passes } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { Command, Orders, Saw, Told } from "./load.ts";
-import type { Cluster } from "./processes.ts";
+import { eventually, type Cluster } from "./processes.ts";
 
 const main = fileURLToPath(new URL("load.ts", import.meta.url));
 /** Customers of each process. */
 export const CUSTOMERS = 5_000;
 const NUMBERS = 1_000_000_000;
-
-export type Figures = Omit<Saw, "ms"> & { readonly inTimePerSecond: number; readonly offeredPerSecond: number };
 
 export class Generators {
   private readonly processes: readonly Generator[];
@@ -36,28 +33,25 @@ export class Generators {
   }
 
   /** From now on this load, of all processes together; gives what they saw since the last one. */
-  async load({ clients, rate }: Command): Promise<Figures> {
+  async load({ clients, rate }: Command): Promise<Saw> {
     const count = this.processes.length;
     const share = { clients: Math.ceil(clients / count), rate: rate / count };
     const all = await Promise.all(this.processes.map((each) => each.load(share)));
     return together(all);
   }
 
-  /** This load for a while, of which the beginning is not looked at. */
-  async measure(command: Command, times: { readonly beforeMs: number; readonly ms: number }): Promise<Figures> {
+  /** Keeps this load up until what they saw from now on is enough, and gives that. The load goes on. */
+  async until(what: string, command: Command, isEnough: (seen: Saw) => boolean): Promise<Saw> {
     await this.load(command);
-    await passes(times.beforeMs);
-    await this.load(command);
-    await passes(times.ms);
-    return this.load(command);
-  }
-
-  /** This load for a while, from rest to rest, and how all of it ended. */
-  async whole(command: Command, ms: number): Promise<Figures> {
-    await this.load({ clients: 0, rate: 0 });
-    await this.load(command);
-    await passes(ms);
-    return this.load({ clients: 0, rate: 0 });
+    let seen = together([]);
+    await eventually(
+      () => `${what}, and this was seen: ${JSON.stringify(seen)}`,
+      async () => {
+        seen = together([seen, await this.load(command)]);
+        return isEnough(seen);
+      },
+    );
+    return seen;
   }
 
   /** No more load; resolves when everything that was begun has its answer. */
@@ -110,14 +104,12 @@ class Generator {
   }
 }
 
-function together(all: readonly Saw[]): Figures {
+function together(all: readonly Saw[]): Saw {
   const sum = (of: (saw: Saw) => number): number => all.reduce((total, saw) => total + of(saw), 0);
-  const perSecond = (of: (saw: Saw) => number): number => sum((saw) => (of(saw) * 1_000) / saw.ms);
   const hints = all.flatMap(({ hintsMs }) => (hintsMs === null ? [] : [hintsMs]));
   return {
     offered: sum(({ offered }) => offered),
-    inTime: sum(({ inTime }) => inTime),
-    late: sum(({ late }) => late),
+    committed: sum(({ committed }) => committed),
     unknown: sum(({ unknown }) => unknown),
     aborted: added(all.map(({ aborted }) => aborted)),
     refused: added(all.map(({ refused }) => refused)),
@@ -128,8 +120,6 @@ function together(all: readonly Saw[]): Figures {
             shortest: Math.min(...hints.map(({ shortest }) => shortest)),
             longest: Math.max(...hints.map(({ longest }) => longest)),
           },
-    inTimePerSecond: perSecond(({ inTime }) => inTime),
-    offeredPerSecond: perSecond(({ offered }) => offered),
   };
 }
 

@@ -1,6 +1,6 @@
 /** Interactive transactions on real processes: isolation, idle time, and what a restart in the middle does. */
 
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { NemconError, TransactionAborted, type Transaction } from "../../client/index.ts";
 import { Cluster } from "./processes.ts";
 
@@ -8,7 +8,7 @@ let cluster: Cluster;
 /** Each test has two customers that no other test touches: this one and the next. */
 let customer = -1;
 beforeAll(async () => {
-  cluster = await Cluster.open({ coordinatorArgs: ["--times-idle-ms", "8000"] });
+  cluster = await Cluster.open();
   await cluster.start();
 });
 afterAll(() => cluster.close());
@@ -64,6 +64,13 @@ test("no write skew: two that read both accounts and write one each do not both 
 });
 
 test("without work for its idle time it aborts, and its locks are free", async () => {
+  await cluster.coordinator.kill();
+  await cluster.coordinator.start(["--times-idle-ms", "3000"]);
+  await cluster.linked();
+  onTestFinished(async () => {
+    await cluster.coordinator.kill();
+    await cluster.start();
+  });
   const transaction = await cluster.client.begin();
   await add(transaction, "bank-a", -5);
   await cluster.settled();

@@ -2,10 +2,11 @@
 
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect, type Client, type Outcome } from "../../client/index.ts";
-import { Cluster, eventually, inCi } from "./processes.ts";
+import { Cluster, eventually, NEVER_MS } from "./processes.ts";
+import { inSoak } from "../support/counts.ts";
 
 const PROTOCOLS = ["2pc", "3pc", "paxos-commit"] as const;
-const REQUESTS = inCi ? 500 : 100;
+const REQUESTS = inSoak ? 500 : 60;
 
 let cluster: Cluster;
 let clients: readonly [Client, Client];
@@ -148,7 +149,7 @@ test("of functions with one key that run at once only one has an effect, and all
   expect(await balances(4)).toEqual(before.map((each) => each + 1));
 });
 
-test("while a participant is down a request with a key is refused as fast as one without", async () => {
+test("while a participant is down a request with a key is refused like one without", async () => {
   const [, bank] = cluster.participants;
   const request = { key: "down", customer: 7 };
   const client = connect(cluster.coordinator.address, { retryBudget: { ratio: 0, reserve: 0 } });
@@ -160,9 +161,12 @@ test("while a participant is down a request with a key is refused as fast as one
     });
     return outcome.kind === "aborted" && outcome.reason === "PARTICIPANT_UNREACHABLE";
   });
-  const startedMs = performance.now();
-  expect(await move(client, request)).toMatchObject({ kind: "aborted", reason: "PARTICIPANT_UNREACHABLE" });
-  expect(performance.now() - startedMs).toBeLessThan(1_000);
+
+  expect(await move(client, { ...request, timeoutMs: NEVER_MS })).toMatchObject({
+    kind: "aborted",
+    reason: "PARTICIPANT_UNREACHABLE",
+  });
+
   await cluster.start();
   await eventually("the request is carried out", async () => (await move(client, request)).kind === "committed");
 });

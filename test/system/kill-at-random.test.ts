@@ -1,23 +1,24 @@
 /**
  * Processes killed with SIGKILL at random, two at once now and then, and again as they come back, under concurrent transfers over three banks.
- * `SEED=… KILLS=…` runs other ones; with CI=true as many as make, with kill-at-write.test.ts, at least 200.
+ * `SEED=… KILLS=…` runs other ones.
  */
 
 import { afterEach, expect, test } from "vitest";
 import { judgeTrace, SeededRandom } from "../../lab/index.ts";
 import { readBooks } from "./books.ts";
 import { holdsAfterRecovery, replayable, tracesOf } from "./checks.ts";
-import { Cluster, inCi, type Server } from "./processes.ts";
+import { Cluster, type Server } from "./processes.ts";
 import { safeProtocols, settingFor } from "./settings.ts";
 import { anyOne, type Transfer } from "./transfers.ts";
+import { byTier, inSoak } from "../support/counts.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
-const kills = Number(process.env["KILLS"] ?? (inCi ? 120 : 9));
+const kills = Number(process.env["KILLS"] ?? byTier({ quick: 9, ci: 12, soak: 120 }));
 const CONCURRENCY = 16;
 const RUN_MS = 40_000;
 
-/** All safe ones with CI=true, else one of each family. */
-const protocols = safeProtocols(inCi ? null : ["2pc", "3pc", "paxos-commit"]);
+/** All safe ones in the soak, else one of each family. */
+const protocols = safeProtocols(inSoak ? null : ["2pc", "3pc", "paxos-commit"]);
 const each = Math.ceil(kills / protocols.length);
 
 let cluster: Cluster;
@@ -36,7 +37,7 @@ test.each(protocols)(
     while (done < each) {
       const deaths = pick();
       const count = deaths.victims.length * (deaths.twice ? 2 : 1);
-      const command = `SEED=${seed} KILLS=${kills} npx vitest run test/system/kill-at-random.test.ts`;
+      const command = `${inSoak ? "TIER=soak " : ""}SEED=${seed} KILLS=${kills} npx vitest run test/system/kill-at-random.test.ts`;
       for (const { what, told: outcome } of await replayable(cluster, command, () => round(deaths)))
         told.set(`${what}: ${outcome}`, (told.get(`${what}: ${outcome}`) ?? 0) + 1);
       done += count;

@@ -1,4 +1,4 @@
-/** The programs of docs/languages.md run as they stand, where their languages are installed. */
+/** The programs of docs/languages.md run as they stand, where their languages are installed. CI needs all. */
 
 import { execFile, execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { dev, type Dev, type Ready } from "./dev.ts";
+import { inCi } from "../support/counts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-languages-"));
 const page = readFileSync(new URL("../../docs/languages.md", import.meta.url), "utf8");
@@ -38,7 +39,7 @@ const languages = [
   { name: "java", file: "Transfer.java", run: ["java", "Transfer.java"], version: "--version" },
 ] as const;
 
-test.each(languages.filter(({ run: [program], version }) => isInstalled(program, version)))(
+test.each(languages.filter(({ run: [program], version }) => inCi || isInstalled(program, version)))(
   "$name",
   async ({ name, file, run: [program, ...args] }) => {
     const [, source = ""] = new RegExp(`\`\`\`${name}\n([^]*?)\`\`\``).exec(page) ?? [];
@@ -53,6 +54,4 @@ test.each(languages.filter(({ run: [program], version }) => isInstalled(program,
     for (const _time of ["first", "again"])
       expect((await promisify(execFile)(program, args, options)).stdout).toContain("committed");
   },
-  // Go compiles its standard library first.
-  300_000,
 );

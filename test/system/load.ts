@@ -35,13 +35,10 @@ export interface Command {
   readonly rate: number;
 }
 
-/** What was told since the last command; of those begun since then, how they ended in time. */
+/** What was told since the last command. */
 export interface Saw {
-  readonly ms: number;
   readonly offered: number;
-  /** Committed within their time. */
-  readonly inTime: number;
-  readonly late: number;
+  readonly committed: number;
   readonly aborted: Readonly<Record<string, number>>;
   readonly refused: Readonly<Record<string, number>>;
   readonly unknown: number;
@@ -71,10 +68,8 @@ const client = connect(orders.coordinator, {
 });
 
 const fresh = () => ({
-  ms: performance.now(),
   offered: 0,
-  inTime: 0,
-  late: 0,
+  committed: 0,
   aborted: {} as Record<string, number>,
   refused: {} as Record<string, number>,
   unknown: 0,
@@ -100,7 +95,7 @@ async function transfer(): Promise<void> {
   const number = (next += 1);
   const customer = firstCustomer + (number % customers);
   const pair = pairs[random.between(0, pairs.length - 1)] ?? [];
-  const sentMs = performance.now();
+
   saw.offered += 1;
   open += 1;
   try {
@@ -115,8 +110,7 @@ async function transfer(): Promise<void> {
     });
     if (outcome.kind === "committed") {
       committed.push(number);
-      if (performance.now() - sentMs <= timeoutMs) saw.inTime += 1;
-      else saw.late += 1;
+      saw.committed += 1;
     } else if (outcome.kind === "aborted") {
       notDone.push(number);
       count(saw.aborted, outcome.reason);
@@ -146,7 +140,7 @@ async function oneAfterTheOther(): Promise<void> {
 }
 
 function tell(): void {
-  const told: Saw = { ...saw, ms: performance.now() - saw.ms };
+  const told: Saw = saw;
   saw = fresh();
   process.stdout.write(`${JSON.stringify(told)}\n`);
 }

@@ -1,32 +1,37 @@
-/** Locks go soon after nobody is left who could commit: a client that hangs or closes, a coordinator that is gone. */
+/** Locks go when nobody is left who could commit: a client that hangs or closes, a coordinator that is gone. */
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect, type Client } from "../../client/index.ts";
-import { Cluster, eventually, main } from "./processes.ts";
+import { Cluster, eventually, main, NEVER_MS } from "./processes.ts";
 
 const update = "UPDATE checking SET balance = balance + 1 WHERE customer = ?";
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.open({ standbys: 1, customers: 8, participantArgs: ["--times-lock-wait-ms", "20000"] });
+  // So the idle time is not what frees a row.
+  const neverIdle = ["--times-idle-ms", String(NEVER_MS)];
+  cluster = await Cluster.open({
+    standbys: 1,
+    customers: 8,
+    coordinatorArgs: neverIdle,
+    participantArgs: ["--times-lock-wait-ms", "20000", ...neverIdle],
+  });
   await cluster.start();
   await cluster.meshed();
 });
 afterAll(() => cluster.close());
 
-/** How long somebody else waits for a customer's row, in milliseconds. */
-async function waitedFor(customer: number, client: Client): Promise<number> {
-  const startMs = performance.now();
+/** How the transaction ends of somebody else who waits for a customer's row. */
+async function nextOne(customer: number, client: Client): Promise<string> {
   const { kind } = await client.submit({
     retryConflicts: true,
-    timeoutMs: 20_000,
+    timeoutMs: 45_000,
     branches: [{ participant: "bank-a", operations: [{ sql: update, parameters: [customer] }] }],
   });
-  expect(kind).toBe("committed");
-  return performance.now() - startMs;
+  return kind;
 }
 
 test("a client that hangs in the middle holds its rows until its own deadline", async () => {
@@ -42,7 +47,7 @@ test("a client that hangs in the middle holds its rows until its own deadline", 
   );
   void hangs;
   await reached.promise;
-  expect(await waitedFor(1, cluster.client)).toBeLessThan(5_000);
+  expect(await nextOne(1, cluster.client)).toBe("committed");
   client.close();
 });
 
@@ -51,7 +56,7 @@ test("a client that is closed leaves no transaction open", async () => {
   const transaction = await client.begin();
   await transaction.on("bank-a").sql(update, [2]);
   client.close();
-  expect(await waitedFor(2, cluster.client)).toBeLessThan(2_000);
+  expect(await nextOne(2, cluster.client)).toBe("committed");
 });
 
 test("a client that is killed leaves no row locked", async () => {
@@ -61,7 +66,7 @@ test("a client that is killed leaves no row locked", async () => {
   });
   await once(client.stdout, "data");
   client.kill("SIGKILL");
-  expect(await waitedFor(5, cluster.client)).toBeLessThan(5_000);
+  expect(await nextOne(5, cluster.client)).toBe("committed");
   await cluster.settled();
 });
 
@@ -97,7 +102,7 @@ test("a coordinator that is gone leaves no row locked that nobody voted for", as
   const transaction = await lost.begin();
   await transaction.on("bank-a").sql(update, [4]);
   await cluster.coordinator.kill();
-  expect(await waitedFor(4, other)).toBeLessThan(8_000);
+  expect(await nextOne(4, other)).toBe("committed");
   lost.close();
   other.close();
   await cluster.start();

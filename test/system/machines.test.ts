@@ -89,12 +89,12 @@ beforeAll(async () => {
     ],
   });
   client = connect([...addresses.values()], { tls });
-}, 60_000);
+});
 afterAll(async () => {
   client.close();
   await Promise.all(names.map((name) => end(name, "SIGTERM")));
   rmSync(directory, { recursive: true, force: true });
-}, 30_000);
+});
 
 interface Found {
   readonly transactions: readonly unknown[];
@@ -146,7 +146,7 @@ test("transactions go on while a machine is away, and none is half done after it
   });
   expect(payments?.map((n) => -n)).toEqual(stock);
   expect(stock?.reduce((sum, n) => sum + n, 0)).toBeGreaterThanOrEqual(committed);
-}, 60_000);
+});
 
 test("a participant passes work on to another machine, as the certificate of its own machine allows", async () => {
   const security = securityOf({ tls, plaintext: "refused" });

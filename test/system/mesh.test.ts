@@ -5,7 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { freePorts } from "../../cli/ports.ts";
-import { eventually, inCi, Server } from "./processes.ts";
+import { eventually, Server } from "./processes.ts";
+import { inCi } from "../support/counts.ts";
 
 const open: { readonly servers: Server[]; readonly directory: string }[] = [];
 afterEach(async () => {
@@ -82,7 +83,6 @@ async function mesh(): Promise<Mesh> {
           now = alive.map((server) => `${server.name}: ${linksOf(server).join(" ")}`).join("\n");
           return Promise.resolve(now === expected);
         },
-        20_000,
       );
     },
   };

@@ -1,6 +1,6 @@
 /**
  * Many transactions through real processes, and nothing that grows with their number: memory, journals, logs,
- * the time of a start. 100,000 with CI=true; `npm run million` runs a million, and holds starts to a time.
+ * the time of a start. 24,000 in CI, 200,000 in the soak; `npm run million` runs a million, and holds starts to a time.
  * `TRANSACTIONS=…` runs as many.
  */
 
@@ -16,10 +16,11 @@ import type { Verdict } from "../../lab/index.ts";
 import { CoordinatorStub } from "../../runtime/link/index.ts";
 import { workloadOf, type LoadOptions, type Progress } from "./million-client.ts";
 import { memoryMib } from "./memory.ts";
-import { Cluster, inCi } from "./processes.ts";
+import { Cluster } from "./processes.ts";
+import { inCi, inSoak } from "../support/counts.ts";
 
 const asked = process.env["TRANSACTIONS"];
-const transactions = Number(asked ?? 100_000);
+const transactions = Number(asked ?? (inSoak ? 200_000 : 24_000));
 const MIB = 1024 * 1024;
 /** So that most outcomes leave the journal within the run. The smallest bound that the configuration takes is 1 MiB. */
 const outcomesMaxBytes = Math.max(MIB, transactions * 4);

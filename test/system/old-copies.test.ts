@@ -6,7 +6,7 @@
 
 import { expect, test } from "vitest";
 import { cutPower, type PowerCut } from "./power-cut.ts";
-import { inCi } from "./processes.ts";
+import { inSoak } from "../support/counts.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
 const cuts = [
@@ -17,7 +17,7 @@ const cuts = [
   { protocol: "paxos-commit", victim: "participant" },
 ] as const satisfies readonly Omit<PowerCut, "seed">[];
 /** The first three have each role and each family of protocols. */
-const count = Number(process.env["COUNT"] ?? (inCi ? cuts.length : 3));
+const count = Number(process.env["COUNT"] ?? (inSoak ? cuts.length : 3));
 
 const drawn = Array.from({ length: count }, (_, at) => {
   const number = seed + at;

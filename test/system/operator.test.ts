@@ -12,7 +12,7 @@ beforeEach(async () => {
   cluster = await Cluster.open();
   stubs = new Stubs(cluster.coordinator.address);
   await cluster.start();
-}, 30_000);
+});
 afterEach(async () => {
   stubs.close();
   await cluster.close();
@@ -97,7 +97,7 @@ test("listed with its locks, for how long, and that its coordinator is gone; the
   expect(JSON.parse(other.stdout)).toMatchObject({ error: { reason: "NOT_IN_DOUBT" } });
   await cluster.start();
   await cluster.settled();
-}, 60_000);
+});
 
 describe("ended by hand while the coordinator is gone", () => {
   test("against the decision that comes later: heuristic at both, with the reason, until it is forgotten; no lock is left", async () => {
@@ -144,21 +144,17 @@ describe("ended by hand while the coordinator is gone", () => {
     expect(await stubs.get(id)).toMatchObject({ state: "heuristic", settled: true });
     expect(await left(), "what nobody has to look after any more").not.toContain(id);
     expect(cluster.participants[0]?.stderr).toContain("disk of c lost");
-  }, 60_000);
+  });
 
-  test.runIf(inCi)(
-    "as was decided: it does no harm, and is over like any other",
-    async () => {
-      const { id, at } = await stuck("after");
-      const ended = await operator(at, "resolve", id, "--decision", "commit", "--reason", "it was decided", "--yes");
-      expect(ended.code).toBe(0);
-      await cluster.start();
-      await cluster.settled();
-      await eventually("it is committed", async () => (await stubs.get(id)).state === "committed");
-      expect((await inDoubt(at)).transactions).toEqual([]);
-    },
-    60_000,
-  );
+  test.runIf(inCi)("as was decided: it does no harm, and is over like any other", async () => {
+    const { id, at } = await stuck("after");
+    const ended = await operator(at, "resolve", id, "--decision", "commit", "--reason", "it was decided", "--yes");
+    expect(ended.code).toBe(0);
+    await cluster.start();
+    await cluster.settled();
+    await eventually("it is committed", async () => (await stubs.get(id)).state === "committed");
+    expect((await inDoubt(at)).transactions).toEqual([]);
+  });
 });
 
 test("a coordinator lists what is blocked and what is missing, and a status says it too", async () => {
@@ -172,4 +168,4 @@ test("a coordinator lists what is blocked and what is missing, and a status says
   await cluster.start();
   await cluster.settled();
   expect((await inDoubt(cluster.coordinator.address)).transactions).toEqual([]);
-}, 60_000);
+});

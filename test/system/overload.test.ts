@@ -1,26 +1,26 @@
 /**
- * Five times the load that saturates a cluster: what is committed in time stays above four fifths of saturation, the
- * rest is refused before it begins with a hint, nothing stays behind. Load and saturation are measured in turns, since
- * other work on the machine changes both; few rounds are enough where it is quiet.
+ * Several times the load that saturates a cluster: transactions go on being committed, the rest is refused before it
+ * begins with a hint, and nothing stays behind. How much is committed in time is held in virtual time by
+ * test/coordinator/admission.test.ts, and measured by `nemcon bench --only streamed,overload`.
  */
 
-import { afterEach, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { contradictionsIn } from "./ledgers.ts";
-import { CUSTOMERS, Generators, type Figures } from "./generators.ts";
+import { CUSTOMERS, Generators } from "./generators.ts";
 import { memoryMib } from "./memory.ts";
-import { Cluster, eventually, inCi } from "./processes.ts";
+import { Cluster } from "./processes.ts";
+import type { Saw } from "./load.ts";
+import { byTier, firstSeed, inSoak } from "../support/counts.ts";
 
-const seed = Number(process.env["SEED"] ?? 1);
-const TIMES = 5;
-const KEPT = 0.8;
 /** Of one transaction, from the application's call on. */
-const TIMEOUT_MS = 1_000;
-/** A millisecond or so of a bank's time for each branch, so that the banks are what is saturated. */
-const WEIGHT = 5_000;
-const CLIENTS = 64;
-const [FEWEST_ROUNDS, MOST_ROUNDS] = inCi ? [8, 40] : [3, 15];
-const round = { beforeMs: 500, ms: 1_000 };
+const TIMEOUT_MS = 30_000;
+/** Ten milliseconds or so of a bank's time for each branch, so that the banks are what is saturated. */
+const WEIGHT = 50_000;
+const overload = { clients: 0, rate: 1_000 };
+const COMMITS = byTier({ quick: 20, ci: 20, soak: 500 });
+const KILLS = byTier({ quick: 1, ci: 1, soak: 5 });
 const MOST_MIB = 512;
+
 const everyPair = [
   ["bank-a", "bank-b"],
   ["bank-b", "bank-c"],
@@ -29,153 +29,111 @@ const everyPair = [
 
 let cluster: Cluster;
 const generators: Generators[] = [];
+/** How many were started: each has customers and numbers of its own. */
+let started = 0;
+const committed: number[] = [];
+const notDone: number[] = [];
 
-async function start(): Promise<void> {
-  cluster = await Cluster.open({ banks: 3, customers: 4 * CUSTOMERS });
+beforeAll(async () => {
+  // With the default limit thousands are taken before the first answers tell how slow the banks are.
+  const coordinatorArgs = inSoak ? [] : ["--limits-queue", "200"];
+  cluster = await Cluster.open({ banks: 3, customers: 5 * CUSTOMERS, coordinatorArgs });
   await cluster.start();
-}
+});
+afterAll(() => cluster.close());
+afterEach(() => {
+  for (const each of generators.splice(0)) each.kill();
+});
 
-function generate(pairs: readonly (readonly [string, string])[], first: number, count: number): Generators {
-  const made = new Generators(cluster, { pairs, timeoutMs: TIMEOUT_MS, weight: WEIGHT, seed }, { first, count });
+function generate(pairs: readonly (readonly [string, string])[]): Generators {
+  const orders = { pairs, timeoutMs: TIMEOUT_MS, weight: WEIGHT, seed: firstSeed };
+  const made = new Generators(cluster, orders, { first: started, count: 1 });
+  started += 1;
   generators.push(made);
   return made;
 }
 
-afterEach(async () => {
-  for (const each of generators.splice(0)) each.kill();
-  await cluster.close();
-});
-
 /** Everything has its answer, no branch and no lock is left, and the books say what was told. */
-async function endsWell(of: readonly Generators[]): Promise<void> {
-  const told = await Promise.all(of.map((each) => each.stop()));
+async function endsWell(): Promise<void> {
+  for (const told of await Promise.all(generators.map((each) => each.stop()))) {
+    for (const number of told.committed) committed.push(number);
+    for (const number of told.notDone) notDone.push(number);
+  }
   await cluster.settled();
-  const wrong = contradictionsIn(cluster.banks, {
-    committed: told.flatMap(({ committed }) => committed),
-    notDone: told.flatMap(({ notDone }) => notDone),
-  });
+  const wrong = contradictionsIn(cluster.banks, { committed, notDone });
   expect(wrong, wrong.slice(0, 20).join("\n")).toEqual([]);
   for (const { name, pid } of cluster.servers) expect(memoryMib(pid), name).toBeLessThan(MOST_MIB);
 }
 
-/** What could not be taken was refused for load, and told when to come again; few were taken in vain. */
-function expectRefusals(...all: readonly Figures[]): void {
-  const sum = (of: (each: Figures) => number): number => all.reduce((total, each) => total + of(each), 0);
-  const refused = sum((each) => each.refused["OVERLOADED"] ?? 0);
-  const inVain = sum(({ aborted, unknown, late }) => unknown + late + (aborted["TIMEOUT"] ?? 0));
-  const figures = JSON.stringify(all);
-  expect(new Set(all.flatMap((each) => Object.keys(each.refused))), figures).toEqual(new Set(["OVERLOADED"]));
-  expect(refused, figures).toBeGreaterThan(inVain);
-  for (const { hintsMs } of all) if (hintsMs !== null) expect(hintsMs.shortest).toBeGreaterThan(0);
+const isRefusing = ({ refused }: Saw): boolean => "OVERLOADED" in refused;
+
+/** What could not be taken was refused for load, and told when to come again. */
+function expectRefusals(seen: Saw): void {
+  expect(Object.keys(seen.refused), JSON.stringify(seen)).toEqual(["OVERLOADED"]);
+  expect(seen.hintsMs?.shortest).toBeGreaterThan(0);
 }
 
-test(`five times what saturates it: four fifths and more are committed in time (SEED=${seed})`, async () => {
-  await start();
-  const load = generate(everyPair, 0, 3);
-  const rounds: { readonly saturated: Figures; readonly overloaded: Figures }[] = [];
-  const mean = (of: (each: (typeof rounds)[number]) => Figures): number =>
-    rounds.reduce((sum, each) => sum + of(each).inTimePerSecond, 0) / rounds.length;
-  let kept = 0;
-  do {
-    const saturated = await load.measure({ clients: CLIENTS, rate: 0 }, round);
-    const rate = TIMES * Math.max(saturated.inTimePerSecond, mean((each) => each.saturated) || 0);
-    const overloaded = await load.measure({ clients: 0, rate }, round);
-    rounds.push({ saturated, overloaded });
-    kept = mean((each) => each.overloaded) / mean((each) => each.saturated);
-  } while (rounds.length < FEWEST_ROUNDS || (kept < KEPT && rounds.length < MOST_ROUNDS));
-  const figures = rounds.map(({ saturated, overloaded }) => JSON.stringify({ saturated, overloaded })).join("\n");
-  expect(kept, figures).toBeGreaterThan(KEPT);
-  const offered = rounds.reduce((sum, { overloaded }) => sum + overloaded.offeredPerSecond, 0) / rounds.length;
-  expect(offered, figures).toBeGreaterThan(0.8 * TIMES * mean((each) => each.saturated));
-  expectRefusals(...rounds.map(({ overloaded }) => overloaded));
-  await endsWell([load]);
-}, 300_000);
+const commits = (seen: Saw): boolean => seen.committed >= COMMITS;
 
-test.runIf(inCi)("a coordinator that is killed under such a load recovers while it goes on", async () => {
-  await start();
-  const load = generate(everyPair, 0, 3);
-  const saturated = await load.measure({ clients: CLIENTS, rate: 0 }, round);
-  const rate = TIMES * saturated.inTimePerSecond;
-  await load.measure({ clients: 0, rate }, round);
-  for (let kill = 0; kill < 5; kill += 1) {
+test(`it refuses what is too much and commits the rest, also after a kill of the coordinator (SEED=${firstSeed})`, async () => {
+  const load = generate(everyPair);
+  expectRefusals(await load.until("it refuses", overload, isRefusing));
+  await load.until("it commits and refuses", overload, (seen) => commits(seen) && isRefusing(seen));
+  for (let kill = 0; kill < KILLS; kill += 1) {
     await cluster.coordinator.kill();
-    expect(await cluster.coordinator.start(), cluster.said()).toBe(true);
-    await cluster.linked();
-    await eventually("transactions are committed in time again", async () => {
-      const { inTime } = await load.measure({ clients: 0, rate }, { beforeMs: 0, ms: 200 });
-      return inTime > 0;
-    });
+    await cluster.start();
+    await load.until("it commits again", overload, commits);
   }
-  await endsWell([load]);
+  await endsWell();
 });
 
-test.runIf(inCi)(
-  "what finishes is never refused under such a load: commits, aborts, status asks, retries of known ids",
-  async () => {
-    await start();
-    const { client, caller } = cluster;
-    const change = "UPDATE savings SET balance = balance + ? WHERE customer = ?";
-    const opened = await Promise.all(
-      Array.from({ length: 20 }, async (_, index) => {
-        const transaction = await client.begin();
-        await transaction.on("bank-a").sql(change, [-1, 1 + index]);
-        await transaction.on("bank-b").sql(change, [1, 1 + index]);
-        return transaction;
-      }),
-    );
-    const other = { participant: "bank-a", operations: [{ sql: { statement: "UPDATE savings SET balance = 0" } }] };
-    const known = await client.submit({
-      branches: [{ participant: "bank-a", operations: [{ sql: change, parameters: [0, 100] }] }],
-    });
-    const load = generate(everyPair, 0, 3);
-    const saturated = await load.measure({ clients: CLIENTS, rate: 0 }, round);
-    await load.measure({ clients: 0, rate: TIMES * saturated.inTimePerSecond }, { beforeMs: 1_000, ms: 0 });
-    const outcomes = [];
-    for (const [index, transaction] of opened.entries()) {
+test("what finishes is never refused under such a load: commits, aborts, status asks, retries of known ids", async () => {
+  const { client, caller } = cluster;
+  const change = "UPDATE savings SET balance = balance + ? WHERE customer = ?";
+  const opened = await Promise.all(
+    Array.from({ length: 20 }, async (_, index) => {
+      const transaction = await client.begin({ timeoutMs: 60_000 });
+      await transaction.on("bank-a").sql(change, [-1, 1 + index]);
+      await transaction.on("bank-b").sql(change, [1, 1 + index]);
+      return transaction;
+    }),
+  );
+  const other = { participant: "bank-a", operations: [{ sql: { statement: "UPDATE savings SET balance = 0" } }] };
+  const known = await client.submit({
+    branches: [{ participant: "bank-a", operations: [{ sql: change, parameters: [0, 100] }] }],
+  });
+  const load = generate(everyPair);
+  expectRefusals(await load.until("it refuses", overload, isRefusing));
+  const kinds = await Promise.all(
+    opened.map(async (transaction, index) => {
       // Work too: it has begun, and holds locks.
       await transaction.on("bank-c").sql(change, [0, 1 + index]);
-      outcomes.push(index % 4 === 3 ? await transaction.abort() : await transaction.commit());
+      const { kind } = index % 4 === 3 ? await transaction.abort() : await transaction.commit();
       expect(await client.transaction(transaction.id)).toMatchObject({ transaction: transaction.id });
-      expect(await caller.retry(known.transaction ?? "", [other])).toBe("OUTCOME_KIND_COMMITTED");
-    }
-    const overloaded = await load.load({ clients: 0, rate: 0 });
-    expectRefusals(overloaded);
-    expect(outcomes.map(({ kind }) => kind)).toEqual(
-      opened.map((_, index) => (index % 4 === 3 ? "aborted" : "committed")),
-    );
-    await endsWell([load]);
-  },
-);
+      return kind;
+    }),
+  );
+  expect(await caller.retry(known.transaction ?? "", [other])).toBe("OUTCOME_KIND_COMMITTED");
+  expect(kinds).toEqual(opened.map((_, index) => (index % 4 === 3 ? "aborted" : "committed")));
+  await endsWell();
+});
 
-test.runIf(inCi)("one bank of three that stops under load: transactions of the others go on", async () => {
-  await start();
-  const concerned = generate(everyPair.slice(1), 0, 1);
-  const others = generate(everyPair.slice(0, 1), 1, 2);
-  const both = async (clients: number, rate: number, beforeMs: number): Promise<readonly [Figures, Figures]> => {
-    const measured = { beforeMs, ms: 1_000 };
-    return Promise.all([concerned.measure({ clients, rate }, measured), others.measure({ clients, rate }, measured)]);
-  };
-  const [, before] = await both(CLIENTS / 2, 0, 1_000);
-  const rate = 2 * before.inTimePerSecond;
-  cluster.participants[2]?.signal("SIGSTOP");
-  // Until the last of its votes that were on their way are told.
-  await both(0, rate, TIMEOUT_MS);
-  const rounds: Figures[] = [];
-  const refused: Figures[] = [];
-  let perSecond = 0;
-  do {
-    const [stuck, free] = await both(0, rate, 0);
-    expect(stuck.inTime).toBe(0);
-    refused.push(stuck);
-    rounds.push(free);
-    perSecond = rounds.reduce((sum, { inTimePerSecond }) => sum + inTimePerSecond, 0) / rounds.length;
-  } while (perSecond < before.inTimePerSecond / 2 && rounds.length < MOST_ROUNDS);
-  cluster.participants[2]?.signal("SIGCONT");
-  expectRefusals(...refused);
-  expect(perSecond, JSON.stringify({ before, rounds })).toBeGreaterThan(before.inTimePerSecond / 2);
-  await eventually("the bank is taken up again", async () => {
-    const { inTime } = await concerned.measure({ clients: 8, rate: 0 }, { beforeMs: 0, ms: 200 });
-    return inTime > 0;
-  });
-  await endsWell([concerned, others]);
+test("one bank of three that stops under load: transactions of the others go on", async () => {
+  const [concerned, others] = [generate(everyPair.slice(1)), generate(everyPair.slice(0, 1))];
+  const some = { clients: 8, rate: 0 };
+  await Promise.all([concerned, others].map((load) => load.until("it commits", some, commits)));
+  await concerned.load({ clients: 0, rate: 0 });
+  const stopped = cluster.participants[2];
+  stopped?.signal("SIGSTOP");
+  try {
+    const stuck = await concerned.until("what needs the bank is refused", overload, isRefusing);
+    expect(stuck.committed).toBe(0);
+    expectRefusals(stuck);
+    await concerned.load({ clients: 8, rate: 0 });
+    await others.until("the others commit", some, commits);
+  } finally {
+    stopped?.signal("SIGCONT");
+  }
+  await concerned.until("the bank is taken up again", some, commits);
+  await endsWell();
 });

@@ -9,11 +9,12 @@ import { fileURLToPath } from "node:url";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect, newKey, type Client } from "../../client/index.ts";
-import { Cluster, progresses, inCi } from "./processes.ts";
+import { Cluster, progresses } from "./processes.ts";
+import { inSoak } from "../support/counts.ts";
 
 const script = fileURLToPath(new URL("pipeline-worker.ts", import.meta.url));
 const CUSTOMERS = 10;
-const ORDERS = Number(process.env["ORDERS"] ?? (inCi ? 500 : 200));
+const ORDERS = Number(process.env["ORDERS"] ?? (inSoak ? 500 : 200));
 /** Orders between two kills, once each process was killed. */
 const BETWEEN_KILLS = 100;
 const RUN_MS = 120_000 + ORDERS * 100;

@@ -12,15 +12,14 @@ import { describeJournal } from "../../runtime/journal/inspect.ts";
 import { nemcon, type Finished } from "../cli/nemcon.ts";
 import { contradictions, readBooks } from "./books.ts";
 import { tracesOf } from "./checks.ts";
-import { Cluster, eventually, inCi, Server } from "./processes.ts";
+import { Cluster, eventually, Server } from "./processes.ts";
 import { settingFor } from "./settings.ts";
 import { call, Stubs } from "./stubs.ts";
 import { transfer } from "./transfers.ts";
+import { inCi } from "../support/counts.ts";
 
 const REASON = "the disk of acceptor-3 is lost";
 const UNDERWAY = 16;
-/** Each look starts a command. */
-const SHOWN_MS = 20_000;
 
 let cluster: Cluster;
 let stubs: Stubs;
@@ -170,11 +169,7 @@ test("at the address of the lost one: what is open finishes with the old group, 
   expect(stdout).toMatch(/^1 +1 open .*the configuration .*acceptor-3@.*\(no link\)/m);
   expect(await commit(old)).toBe("OUTCOME_KIND_COMMITTED");
   expect([1, 2, 4].map((index) => versionAt(member(index), old))).toEqual([1, 1, null]);
-  await eventually(
-    "the old group is needed no more",
-    async () => versions(await listed(coordinator)).length === 1,
-    SHOWN_MS,
-  );
+  await eventually("the old group is needed no more", async () => versions(await listed(coordinator)).length === 1);
 
   await coordinator.kill();
   await coordinator.start();

@@ -9,11 +9,12 @@ import { freePorts } from "../../cli/ports.ts";
 import { connect, type Client } from "../../client/index.ts";
 import { natsProgram, NatsServer } from "../support/nats.ts";
 import { main } from "./dev.ts";
-import { Cluster, progresses, inCi } from "./processes.ts";
+import { Cluster, progresses } from "./processes.ts";
+import { inSoak } from "../support/counts.ts";
 
-const MESSAGES = inCi ? 2_000 : 300;
+const MESSAGES = inSoak ? 2_000 : 300;
 /** The longest time without a new message, in milliseconds: relays start, and pause after each fault of the receiver. */
-const QUIET_MS = 20_000;
+const QUIET_MS = 60_000;
 
 let cluster: Cluster;
 let client: Client;

@@ -83,7 +83,6 @@ test.each(["2pc", "paxos-commit"] as const)(
     await cluster.start();
     expect((await cluster.client.submit(both)).kind).toBe("committed");
   },
-  60_000,
 );
 
 test("a transaction that the bank alone decided, and never told, is unknown until its database is found", async () => {

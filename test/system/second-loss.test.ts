@@ -6,10 +6,11 @@ import { afterEach, expect, test } from "vitest";
 import type { InDoubtMessageRead } from "../../runtime/link/index.ts";
 import { describeJournal, type JournalDescription } from "../../runtime/journal/inspect.ts";
 import { nemcon } from "../cli/nemcon.ts";
-import { Cluster, eventually, inCi, type ClusterOptions, type Server } from "./processes.ts";
+import { Cluster, eventually, type ClusterOptions, type Server } from "./processes.ts";
 import { backUp, follow, lose, refusal, type Restored } from "./restores.ts";
 import { settingFor } from "./settings.ts";
 import { Stubs } from "./stubs.ts";
+import { inCi, inSoak } from "../support/counts.ts";
 
 /** A computer whose clock is an hour ahead. */
 const AHEAD = {
@@ -100,7 +101,7 @@ async function written(what: string, isMeant: (entry: WrittenEntry) => boolean):
 
 const idsOf = ({ missing }: Restored): string[] => missing.map(({ transaction }) => transaction).toSorted();
 
-test.each(inCi ? (["2pc", "paxos-commit"] as const) : (["2pc"] as const))(
+test.each(inSoak ? (["2pc", "paxos-commit"] as const) : (["2pc"] as const))(
   "the coordinator is lost, too: another participant tells what the copy lacks, also of ids that are closed (%s)",
   async (protocol) => {
     const { a, b, file } = await open(settingFor(protocol));

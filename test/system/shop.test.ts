@@ -8,15 +8,16 @@ import { fileURLToPath } from "node:url";
 import SqliteDatabase from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "./processes.ts";
+import { inCi } from "../support/counts.ts";
 
 const example = fileURLToPath(new URL("../../examples/shop/run.mts", import.meta.url));
 const missing = ["python3", "curl"].filter((program) => spawnSync(program, ["--version"]).error !== undefined);
 const needs = missing.length === 0 ? "" : ` (skipped: there is no ${missing.join(" and no ")} here)`;
 
-/** How long the example may take on a busy machine, in milliseconds. */
-const BOUND_MS = 60_000;
+/** When the wait for the example is given up, in milliseconds. */
+const BOUND_MS = 180_000;
 
-test.skipIf(missing.length > 0)(`each order is in all databases, and once${needs}`, async () => {
+test.skipIf(missing.length > 0 && !inCi)(`each order is in all databases, and once${needs}`, async () => {
   const child = spawn(process.execPath, [example, "--keep"], {
     env: { ...process.env, NODE_OPTIONS: "--conditions=nemcon-source" },
   });

@@ -9,7 +9,8 @@ import { fileURLToPath } from "node:url";
 import SqliteDatabase from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { dev, isAlive, main, type Dev, type Ready } from "./dev.ts";
-import { eventually, inCi } from "./processes.ts";
+import { eventually } from "./processes.ts";
+import { inSoak } from "../support/counts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-sidecar-"));
 let cluster: Dev;
@@ -153,7 +154,7 @@ test("a sidecar that is killed leaves no application, and nothing that it has st
 });
 
 /** How long the load lasts; SIDECAR_SECONDS=60 for a minute. */
-const SECONDS = Number(process.env["SIDECAR_SECONDS"] ?? (inCi ? 10 : 4));
+const SECONDS = Number(process.env["SIDECAR_SECONDS"] ?? (inSoak ? 10 : 3));
 
 test(
   "under full load through the sidecar, while the application writes the same rows itself, no transaction is split",

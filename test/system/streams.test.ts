@@ -4,7 +4,8 @@ import { status } from "@grpc/grpc-js";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { CoordinatorStub, type SubmitStreamRead } from "../../runtime/link/index.ts";
 import { memoryMib } from "./memory.ts";
-import { Cluster, eventually, progresses, inCi } from "./processes.ts";
+import { Cluster, eventually, progresses } from "./processes.ts";
+import { inSoak } from "../support/counts.ts";
 
 const MOST_MIB = 512;
 const IN_A_MESSAGE = 500;
@@ -82,7 +83,7 @@ async function expectAnswers({ answers }: Heedless, count: number, before: numbe
 }
 
 test("very many submits at once: each is answered, most are refused, and memory stays bounded", async () => {
-  const count = inCi ? 100_000 : 30_000;
+  const count = inSoak ? 100_000 : 30_000;
   const before = await committedAtBanks();
   // Less time than all of them need, on any machine.
   const stream = heedless(count, 200);
@@ -106,7 +107,7 @@ test("very many submits at once: each is answered, most are refused, and memory 
   expect(most).toBeLessThan(MOST_MIB);
   await cluster.settled();
   expect(await expectAnswers(stream, count, before)).toBeGreaterThan(0);
-}, 300_000);
+});
 
 test("answers that nobody reads: the stream is read no further, others go on, and later every answer comes", async () => {
   const count = 20_000;
@@ -121,9 +122,8 @@ test("answers that nobody reads: the stream is read no further, others go on, an
       const now = (await committedAtBanks()) - before;
       unchanged = now === last && now > 0 ? unchanged + 1 : 0;
       last = now;
-      return unchanged >= 200;
+      return unchanged >= 50;
     },
-    60_000,
   );
   const other = await cluster.client.submit({
     branches: [{ participant: "bank-a", operations: [{ sql: "UPDATE savings SET balance = balance + 0" }] }],

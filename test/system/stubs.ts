@@ -11,9 +11,9 @@ import {
   type TransactionMessageRead,
 } from "../../runtime/link/index.ts";
 
-const ANSWER_MS = 10_000;
+const ANSWER_MS = 45_000;
 /** A test that waits longer for a change has failed. */
-const WATCH_MS = 30_000;
+const WATCH_MS = 120_000;
 
 export class Stubs {
   readonly coordinator: InstanceType<typeof CoordinatorStub>;

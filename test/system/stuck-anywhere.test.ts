@@ -27,7 +27,7 @@ async function json<T>(args: readonly string[]): Promise<T> {
   return JSON.parse((await nemcon([...args, "--json"])).stdout) as T;
 }
 
-test("found from any server, and listed as in doubt", { timeout: 60_000 }, async () => {
+test("found from any server, and listed as in doubt", async () => {
   cluster = await Cluster.open({ acceptors: 3, standbys: 1 });
   await cluster.start();
   await cluster.meshed();

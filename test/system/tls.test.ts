@@ -40,7 +40,7 @@ beforeAll(async () => {
   const dial = ["--coordinators", coordinator.address];
   await start("participant", "bank-a", "127.0.0.3", ["--database", "bank-a.db", ...dial]);
   await start("participant", "bank-b", "127.0.0.4", ["--database", "bank-b.db", ...dial]);
-}, 60_000);
+});
 afterAll(() => nodes.close());
 
 const branches = ["bank-a", "bank-b"].map((participant) => ({

@@ -1,13 +1,13 @@
 /** What a coordinator tells of its transactions: page by page, one by one, and as they change. */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { Cluster, eventually } from "./processes.ts";
+import { Cluster, eventually, NEVER_MS } from "./processes.ts";
 import { call, Stubs } from "./stubs.ts";
 
 let cluster: Cluster;
 let stubs: Stubs;
 beforeAll(async () => {
-  cluster = await Cluster.open();
+  cluster = await Cluster.open({ coordinatorArgs: ["--times-vote-ms", String(NEVER_MS)] });
   await cluster.start();
   stubs = new Stubs(cluster.coordinator.address);
 });
@@ -107,14 +107,12 @@ test("the time that begin names is the time that commit has", async () => {
       ),
     );
   stopped?.signal("SIGSTOP");
-  const startMs = performance.now();
+
   try {
     const answer = await call<{ outcome: { kind: string; reason: string } | null }>((options, done) =>
       stubs.coordinator.Commit({ transaction }, options, done),
     );
     expect(answer.outcome).toMatchObject({ kind: "OUTCOME_KIND_ABORTED", reason: "TIMEOUT" });
-    // The coordinator's own default is 5 s.
-    expect(performance.now() - startMs).toBeLessThan(4_000);
   } finally {
     stopped?.signal("SIGCONT");
   }

@@ -10,9 +10,10 @@ import { afterEach, expect, test } from "vitest";
 import { endOfIds } from "../../protocols/index.ts";
 import { describeJournal } from "../../runtime/journal/inspect.ts";
 import { nemcon } from "../cli/nemcon.ts";
-import { Cluster, eventually, inCi, type ClusterOptions, type Server } from "./processes.ts";
+import { Cluster, eventually, type ClusterOptions, type Server } from "./processes.ts";
 import { backUp, follow, lose, refusal, SUFFIXES } from "./restores.ts";
 import { settingFor } from "./settings.ts";
+import { inCi, inSoak } from "../support/counts.ts";
 
 let cluster: Cluster;
 afterEach(() => cluster.close());
@@ -218,7 +219,7 @@ test.runIf(inCi)("a branch that the copy holds prepared becomes what was decided
   expect(balances()).toEqual([99_999, 100_002]);
 });
 
-test.each(inCi ? (["2pc", "3pc", "paxos-commit"] as const) : (["paxos-commit"] as const))(
+test.each(inSoak ? (["2pc", "3pc", "paxos-commit"] as const) : (["2pc", "paxos-commit"] as const))(
   "%s: nobody waits for the node that was replaced, and a record of what it may lack stays",
   async (protocol) => {
     const { bank, file } = await open(settingFor(protocol));

@@ -3,7 +3,7 @@
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import type { ComparedCluster } from "../../../cli/compare/cluster.ts";
 import { FirstSends, strike } from "../../../cli/compare/strike.ts";
 import { TraceTail } from "../../../cli/compare/trace-tail.ts";
@@ -61,9 +61,6 @@ test.each<[fault: Exclude<ComparedFaultName, "none">, struck: Struck]>([
   expect(changed()).toEqual([]);
 });
 
-/** After five seconds a fault strikes whatever is under way. */
-const AT_ONCE_MS = 4_000;
-
 test.each<[moment: Moment, protocol: ProtocolName, from: string, to: string, message: Fields]>([
   ["prepared", "2pc", "bank-b", "coordinator-1", { kind: "vote", vote: "yes" }],
   ["prepared", "paxos-commit", "bank-b", "acceptor-1", { kind: "phase-2a" }],
@@ -72,16 +69,17 @@ test.each<[moment: Moment, protocol: ProtocolName, from: string, to: string, mes
 ])(
   "%s: under %s the fault strikes as soon as %s has sent %s its message",
   async (moment, protocol, from, to, message) => {
-    const beganMs = performance.now();
+    // The clock stands still: after five seconds a fault would strike whatever is under way.
+    vi.useFakeTimers({ toFake: ["Date"] });
+    onTestFinished(() => void vi.useRealTimers());
     const struck = strike("partition", clusterWith(new LinkProxies()), [protocol], moment);
-    // Its time is in the future, so that the message is still under way on a busy machine.
-    const header = { lamport: 1, node: from, host: from, incarnation: 1, atMs: Date.now() + 60_000 };
+
+    const header = { lamport: 1, node: from, host: from, incarnation: 1, atMs: Date.now() };
     const sent = { ...header, kind: "send", transaction: "c.0001.00000001", protocol, to, message };
     const prepare = { kind: protocol === "paxos-commit" ? "paxos-prepare" : "prepare" };
     const heard = { ...sent, kind: "receive", from: to, sent: 1, message: prepare };
     appendFileSync(traceOf(from), `${JSON.stringify(heard)}\n${JSON.stringify(sent)}\n`);
-    await struck;
-    expect(performance.now() - beganMs).toBeLessThan(AT_ONCE_MS);
+    expect(await struck).toMatchObject({ atMs: header.atMs, isolated: ["bank-a"] });
   },
 );
 

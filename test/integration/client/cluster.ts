@@ -149,9 +149,9 @@ export class Cluster {
 
 /** Looks again after each round of the event loop. */
 export async function until(holds: () => boolean): Promise<void> {
-  const endMs = performance.now() + 10_000;
+  const endMs = performance.now() + 45_000;
   while (!holds()) {
-    if (performance.now() > endMs) throw new Error("not within 10 s");
+    if (performance.now() > endMs) throw new Error("not within 45 s");
     await new Promise((resolve) => setImmediate(resolve));
   }
 }

@@ -173,7 +173,7 @@ describe("the stream", () => {
     await start();
     const retire = vi.spyOn(cluster.coordinator.coordinator, "retire");
     expect(await client.submit({ branches: entry(1) })).toMatchObject({ kind: "committed" });
-    await expect.poll(() => retire, { timeout: 9_000 }).toHaveBeenCalledTimes(1);
+    await expect.poll(() => retire).toHaveBeenCalledTimes(1);
     expect(await client.submit({ branches: entry(2) })).toMatchObject({ kind: "committed" });
   });
 });
@@ -308,7 +308,7 @@ describe("a coordinator that is down", () => {
     proxy.refuse();
     const patient = cluster.client({}, proxy.address);
     const submit = patient.submit({ branches: entry(1) });
-    await expect.poll(() => proxy.connections, { timeout: 5_000 }).toBeGreaterThan(1);
+    await expect.poll(() => proxy.connections).toBeGreaterThan(1);
     proxy.accept();
     expect(await submit).toMatchObject({ kind: "committed" });
   });

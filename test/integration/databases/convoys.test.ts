@@ -15,7 +15,7 @@ const FILLERS = Array.from({ length: 4 }, () => [{ sql: "SELECT 1" }]);
 for (const kind of serverKinds)
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
     let server: DatabaseServer;
-    beforeAll(async () => void (server = await startServer(kind)), 120_000);
+    beforeAll(async () => void (server = await startServer(kind)));
     afterAll(() => server.close());
 
     /** By default a convoy has time enough also on a busy machine. */

@@ -11,7 +11,7 @@ describe.skipIf(isMissing("postgres"))("with max_prepared_transactions = 0", () 
   beforeAll(async () => {
     plain = await startServer("postgres", { max_prepared_transactions: 0 });
     preparing = await startServer("postgres");
-  }, 120_000);
+  });
   afterAll(() => Promise.all([plain.close(), preparing.close()]));
 
   const operations = [...add("last", 5).operations, { message: { topic: "paid", body: 5 } }];
@@ -64,30 +64,26 @@ describe.skipIf(isMissing("postgres"))("with max_prepared_transactions = 0", () 
     expect(await cluster.client.submit({ branches: [add("last", 1)], protocol: "3pc" })).toMatchObject(refusal("3pc"));
   });
 
-  test.each(["participant", "server"])(
-    "all abort if the %s ends between record and commit",
-    async (who) => {
-      const { cluster, data } = await banks();
-      const [asked, vote] = [Promise.withResolvers<string>(), Promise.withResolvers<{ vote: string }>()];
-      (await cluster.application("slow")).vote = ({ transaction }) => (asked.resolve(transaction), vote.promise);
-      const outcome = cluster.client.submit({
-        branches: [...branches, { participant: "slow", operations: [{ call: "wait" }] }],
-      });
-      const id = await asked.promise;
-      await until(
-        "both have voted",
-        () => cluster.stateOf("last", id) === "active" && cluster.stateOf("other", id) === "in-doubt",
-      );
-      await (who === "server" ? plain.kill() : cluster.stop("last"));
-      vote.resolve({ vote: "yes" });
-      await (who === "server" ? plain.start() : cluster.serve("last"));
-      // The client runs a transaction with a lost branch again, and only that second one may have an effect.
-      expect(await outcome).toMatchObject({ kind: "committed" });
-      expect(await cluster.client.transaction(id)).toMatchObject({ state: "aborted", reason: "BRANCH_LOST" });
-      expect(await data()).toEqual(PAID);
-    },
-    60_000,
-  );
+  test.each(["participant", "server"])("all abort if the %s ends between record and commit", async (who) => {
+    const { cluster, data } = await banks();
+    const [asked, vote] = [Promise.withResolvers<string>(), Promise.withResolvers<{ vote: string }>()];
+    (await cluster.application("slow")).vote = ({ transaction }) => (asked.resolve(transaction), vote.promise);
+    const outcome = cluster.client.submit({
+      branches: [...branches, { participant: "slow", operations: [{ call: "wait" }] }],
+    });
+    const id = await asked.promise;
+    await until(
+      "both have voted",
+      () => cluster.stateOf("last", id) === "active" && cluster.stateOf("other", id) === "in-doubt",
+    );
+    await (who === "server" ? plain.kill() : cluster.stop("last"));
+    vote.resolve({ vote: "yes" });
+    await (who === "server" ? plain.start() : cluster.serve("last"));
+    // The client runs a transaction with a lost branch again, and only that second one may have an effect.
+    expect(await outcome).toMatchObject({ kind: "committed" });
+    expect(await cluster.client.transaction(id)).toMatchObject({ state: "aborted", reason: "BRANCH_LOST" });
+    expect(await data()).toEqual(PAID);
+  });
 
   test("all commit if the database commits after its participant has ended", async () => {
     const { cluster, last, data, atCommit } = await banks();
@@ -106,5 +102,5 @@ describe.skipIf(isMissing("postgres"))("with max_prepared_transactions = 0", () 
     await cluster.serve("last");
     expect(await outcome).toMatchObject({ kind: "committed" });
     expect(await data()).toEqual(PAID);
-  }, 60_000);
+  });
 });

@@ -8,7 +8,7 @@ for (const kind of serverKinds)
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
     const nodes = kind === "postgres" ? "nemcon.nodes" : "nemcon_nodes";
     let server: DatabaseServer;
-    beforeAll(async () => void (server = await startServer(kind)), 120_000);
+    beforeAll(async () => void (server = await startServer(kind)));
     afterAll(() => server.close());
 
     /** A participant that has stopped with a prepared branch. */
@@ -40,7 +40,7 @@ for (const kind of serverKinds)
       await server.start();
       expect(await bank.balances()).toEqual([105, 100]);
       expect(await cluster.messages("a", "paid")).toEqual([5]);
-    }, 60_000);
+    });
 
     test("a commit whose answer was lost is found by its mark", async () => {
       const { cluster, bank, byHand, decide } = await stoppedInDoubt();

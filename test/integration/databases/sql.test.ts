@@ -10,7 +10,7 @@ for (const kind of serverKinds)
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
     const isPostgres = kind === "postgres";
     let server: DatabaseServer;
-    beforeAll(async () => void (server = await startServer(kind)), 120_000);
+    beforeAll(async () => void (server = await startServer(kind)));
     afterAll(() => server.close());
 
     async function twoBanks(flags: Readonly<Record<string, string>> = {}) {

@@ -178,7 +178,8 @@ test("a page's script is served, and no other file", async () => {
 });
 
 test("events tell of each change, until the server stops", async () => {
-  const other = await Cluster.start();
+  // A stop that waited for the stream of events would never end.
+  const other = await Cluster.start({ coordinator: { "times.stopMs": "3600000" } });
   const response = await fetch(`http://${other.coordinator.address}/v1/events`);
   const events = response.body!.pipeThrough(new TextDecoderStream())[Symbol.asyncIterator]();
   const outcome = await other
@@ -187,12 +188,10 @@ test("events tell of each change, until the server stops", async () => {
   let text = "";
   while (!text.includes('"state":"committed"')) text += (await events.next()).value ?? "";
   expect(text).toContain(`"transaction":"${outcome.transaction}"`);
-  const startedMs = performance.now();
-  // It waits for no event, but a moment for another request on the same connection.
+
   const closed = other.close();
   for (let next = await events.next(); next.done !== true; next = await events.next()) text += next.value;
   await closed;
-  expect(performance.now() - startedMs).toBeLessThan(4_000);
 });
 
 test("events end when their client closes its side of the connection", async () => {

@@ -9,6 +9,8 @@ const PER_SECOND = 200;
 const OUTAGE_MS = 400;
 
 test("latency counts from the moment at which a transaction was due", async () => {
+  vi.useFakeTimers({ now: 0 });
+  onTestFinished(() => void vi.useRealTimers());
   let end: () => void = () => undefined;
   let outage: Promise<void> | null = null;
   let number = 0;
@@ -29,14 +31,9 @@ test("latency counts from the moment at which a transaction was due", async () =
     perSecond: PER_SECOND,
     timeoutMs: 1_000,
   });
-  const until = async (count: number): Promise<void> => {
-    await expect.poll(() => number, { interval: 1, timeout: 10_000 }).toBeGreaterThan(count);
-  };
-  await until(10);
+  await vi.advanceTimersByTimeAsync(50);
   outage = new Promise((resolve) => (end = resolve));
-  const beganMs = Date.now();
-  await until(10 + (PER_SECOND * OUTAGE_MS) / 1_000);
-  const lastedMs = Date.now() - beganMs;
+  await vi.advanceTimersByTimeAsync(OUTAGE_MS);
   end();
   outage = null;
   await load.stop();
@@ -44,8 +41,8 @@ test("latency counts from the moment at which a transaction was due", async () =
   for (const { tookMs } of load.answers) took.add(tookMs);
   expect(took.count).toBe(number);
   const { p99 } = latencyOf(took);
-  expect(p99).toBeGreaterThan(lastedMs * 0.8);
-  expect(p99).toBeLessThan(lastedMs * 1.5 + 100);
+  expect(p99).toBeGreaterThan(OUTAGE_MS * 0.9);
+  expect(p99).toBeLessThanOrEqual(OUTAGE_MS);
 });
 
 test("a transaction that is begun late was waited for since it was due", async () => {

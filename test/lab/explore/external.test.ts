@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 import { wrapped } from "../../../lab/bugs/machines.ts";
 import { exploreMachines, type Model } from "../../../lab/index.ts";
 import type { ProtocolName } from "../../../protocols/index.ts";
-import { inCi } from "../../support/counts.ts";
 import { asynchronous, unforced } from "./bent.ts";
+import { inSoak } from "../../support/counts.ts";
 
 type Row = readonly [protocol: ProtocolName, crashes: number, changes: Partial<Model>];
 
@@ -18,11 +18,14 @@ const short: readonly Row[] = [
 ];
 const long: readonly Row[] = [["2pc", 1, { participants: 2, votes: ["yes", "last"] }]];
 
-test.each([...short, ...(inCi ? long : [])])("%s holds with %i crashes and %j", async (protocol, crashes, changes) => {
-  const exploration = await exploreMachines(asynchronous(protocol, crashes, { ...changes, isExternal: true }));
-  expect(exploration.violations.map(({ rule }) => rule)).toEqual([]);
-  expect(exploration.complete).toBe(true);
-});
+test.each([...short, ...(inSoak ? long : [])])(
+  "%s holds with %i crashes and %j",
+  async (protocol, crashes, changes) => {
+    const exploration = await exploreMachines(asynchronous(protocol, crashes, { ...changes, isExternal: true }));
+    expect(exploration.violations.map(({ rule }) => rule)).toEqual([]);
+    expect(exploration.complete).toBe(true);
+  },
+);
 
 test("a one-phase commit needs its forced record with an external database, and only there", async () => {
   const machines = wrapped("2pc", { participant: unforced("prepare") });

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { exploreMachines } from "../../../lab/index.ts";
 import type { ProtocolName } from "../../../protocols/index.ts";
 import { asynchronous } from "./bent.ts";
-import { inCi } from "../../support/counts.ts";
+import { inSoak } from "../../support/counts.ts";
 
 type Row = readonly [
   protocol: ProtocolName,
@@ -27,9 +27,8 @@ const long: readonly Row[] = [
   ["paxos-commit-fast", 1, 3, 0, 372_650, 27],
 ];
 
-test.each([...rows, ...(inCi ? long : [])])(
+test.each([...rows, ...(inSoak ? long : [])])(
   "%s: %i participants, %i acceptors, %i crashes, any losses and copies",
-  { timeout: 300_000 },
   async (protocol, participants, acceptors, crashes, distinct, depth) => {
     const exploration = await exploreMachines(asynchronous(protocol, crashes, { participants, acceptors }));
     expect(exploration).toMatchObject({ distinct, depth, complete: true, violations: [] });

@@ -8,7 +8,7 @@ import { describe, expect, test } from "vitest";
 import { withinBudgets } from "../../../lab/explore/machines/budgets.ts";
 import { exploreMachines } from "../../../lab/explore/machines/index.ts";
 import { bugNamed, bugs, plantedModel } from "../../../lab/bugs/plant.ts";
-import { inCi } from "../../support/counts.ts";
+import { byTier } from "../../support/counts.ts";
 
 /** What is broken first, among how many states, and after how many steps. */
 type Found = readonly [bug: string, rule: string, distinct: number, steps: number];
@@ -40,27 +40,24 @@ test("all that have such a model are here", () => {
   );
 });
 
-/** More states take more than a second. */
-const QUICK_STATES = 20_000;
+/** 20,000 states take about a second. */
+const MOST_STATES = byTier({ quick: 12_000, ci: 50_000, soak: Infinity });
 
-describe.each(found.filter(([, , distinct]) => inCi || distinct < QUICK_STATES))(
-  "%s",
-  (name, rule, distinct, steps) => {
-    const bug = bugNamed(name);
+describe.each(found.filter(([, , distinct]) => distinct < MOST_STATES))("%s", (name, rule, distinct, steps) => {
+  const bug = bugNamed(name);
 
-    test("is found", { timeout: 120_000 }, async () => {
-      const exploration = await exploreMachines(plantedModel(bug), { untilBroken: true });
-      expect(exploration).toMatchObject({ distinct, stopped: "broken" });
-      expect(exploration.violations[0]).toMatchObject({ rule, trace: { length: steps + 1 } });
-    });
+  test("is found", async () => {
+    const exploration = await exploreMachines(plantedModel(bug), { untilBroken: true });
+    expect(exploration).toMatchObject({ distinct, stopped: "broken" });
+    expect(exploration.violations[0]).toMatchObject({ rule, trace: { length: steps + 1 } });
+  });
 
-    test("is not where the machines are those that ship", { timeout: 120_000 }, async () => {
-      const { votes = ["yes"], ...budgets } = bug.explored ?? {};
-      const shipped = withinBudgets(bug.protocol, budgets, { votes });
-      expect((await exploreMachines(shipped, { states: distinct })).violations).toEqual([]);
-    });
-  },
-);
+  test("is not where the machines are those that ship", async () => {
+    const { votes = ["yes"], ...budgets } = bug.explored ?? {};
+    const shipped = withinBudgets(bug.protocol, budgets, { votes });
+    expect((await exploreMachines(shipped, { states: distinct })).violations).toEqual([]);
+  });
+});
 
 test.each(found.filter(([name]) => bugNamed(name).foundBy === "explorer"))(
   "docs/reference/lab.md says how %s is found",

@@ -5,7 +5,7 @@ import { explore, specNamed, type SpecName } from "../../../lab/index.ts";
 import { paxosCommit } from "../../../lab/explore/specs/paxos-commit.ts";
 import { COMMITTED, tcommit } from "../../../lab/explore/specs/tcommit.ts";
 import { twoPhase } from "../../../lab/explore/specs/two-phase.ts";
-import { inCi } from "../../support/counts.ts";
+import { inCi, inSoak } from "../../support/counts.ts";
 
 type Row = readonly [spec: SpecName, rms: number, acceptors: number, ballots: number, distinct: number, depth: number];
 
@@ -34,13 +34,14 @@ const long: readonly Row[] = [
   ["two-phase", 6, 1, 1, 50_816, 20],
   ["paxos-commit", 3, 1, 2, 53_625, 23],
   ["paxos-commit", 1, 3, 3, 66_893, 23],
-  ["paxos-commit", 2, 3, 2, 1_321_761, 28],
 ];
 
-describe.each([...rows, ...(inCi ? long : [])])(
+const large: readonly Row[] = [["paxos-commit", 2, 3, 2, 1_321_761, 28]];
+
+describe.each([...rows, ...(inCi ? long : []), ...(inSoak ? large : [])])(
   "%s with %i RMs, %i acceptors, %i ballots",
   (spec, rms, acceptors, ballots, distinct, depth) => {
-    test(`has ${distinct} states, ${depth} deep, that all keep every rule`, { timeout: 300_000 }, async () => {
+    test(`has ${distinct} states, ${depth} deep, that all keep every rule`, async () => {
       const system = specNamed(spec, { rms, acceptors, ballots, quorum: Math.floor(acceptors / 2) + 1 });
       expect(await explore(system)).toMatchObject({ distinct, depth, complete: true, violations: [] });
     });

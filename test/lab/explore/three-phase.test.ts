@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { exploreMachines, modelOf, type Model } from "../../../lab/index.ts";
 import { noFaults } from "../../../lab/explore/machines/model.ts";
 import { asynchronous } from "./bent.ts";
-import { inCi } from "../../support/counts.ts";
+import { inSoak } from "../../support/counts.ts";
 
 type Row = readonly [participants: number, crashes: number, distinct: number, depth: number];
 
@@ -16,9 +16,8 @@ const quorum: readonly Row[] = [
 const longQuorum: readonly Row[] = [[2, 0, 121_378, 29]];
 
 describe("3pc", () => {
-  test.each([...quorum, ...(inCi ? longQuorum : [])])(
+  test.each([...quorum, ...(inSoak ? longQuorum : [])])(
     "with %i participants and %i crashes, any losses and copies",
-    { timeout: 300_000 },
     async (participants, crashes, distinct, depth) => {
       const exploration = await exploreMachines(asynchronous("3pc", crashes, { participants }));
       expect(exploration).toMatchObject({ distinct, depth, complete: true, violations: [] });
@@ -36,9 +35,8 @@ describe("3pc-plain, where timers wait until all has come", () => {
     [2, 0, 1084, 17],
   ];
   const longSynchronous: readonly Row[] = [[1, 3, 1_261_840, 34]];
-  test.each([...synchronous, ...(inCi ? longSynchronous : [])])(
+  test.each([...synchronous, ...(inSoak ? longSynchronous : [])])(
     "agrees: %i participants, %i crashes, nobody taken for dead who is not",
-    { timeout: 300_000 },
     async (participants, crashes, distinct, depth) => {
       const exploration = await exploreMachines(plain(participants, { crashes }));
       expect(exploration).toMatchObject({ distinct, depth, complete: true, violations: [] });

@@ -8,9 +8,9 @@ import { MachineSystem } from "../../../lab/explore/machines/system.ts";
 import { judgeTrace, randomFor } from "../../../lab/index.ts";
 import { protocols, type ProtocolName } from "../../../protocols/index.ts";
 import { mergeTraces } from "../../../trace/index.ts";
-import { inCi, sampled } from "../../support/counts.ts";
+import { byTier, firstSeed, inSoak, sampled } from "../../support/counts.ts";
 
-const WALKS = inCi ? 1_000 : 20;
+const WALKS = byTier({ quick: 20, ci: 150, soak: 1_000 });
 const STEPS = 60;
 const names = Object.keys(protocols) as ProtocolName[];
 
@@ -20,11 +20,11 @@ const walked: readonly (readonly [title: string, protocol: ProtocolName, changes
 ];
 
 describe.each(walked)("random ways through %s", (_title, protocol, changes) => {
-  test("keep every rule of a trace", { timeout: 120_000 }, () => {
+  test("keep every rule of a trace", () => {
     const faults = { ...noFaults, crashes: 2, losses: 2, duplicates: 2, timers: 4, suspicions: 1 };
     const system = new MachineSystem(modelOf(protocol, { ...changes, faults }));
     const starts = [...system.initial()];
-    for (let seed = 1; seed <= WALKS; seed += 1) {
+    for (let seed = firstSeed; seed < firstSeed + WALKS; seed += 1) {
       const random = randomFor(seed);
       const first = random.pick(starts);
       const run = [{ label: "initial", state: first }];
@@ -42,18 +42,16 @@ describe.each(walked)("random ways through %s", (_title, protocol, changes) => {
 });
 
 describe("a counterexample of the explorer's", () => {
-  const explored = bugs.filter((bug) => bug.explored !== undefined);
-  test.each(sampled(explored, 5))(
-    "$name is a trace, in which whoever disagrees is seen",
-    { timeout: 120_000 },
-    async (bug) => {
-      const { violations } = await exploreMachines(plantedModel(bug), { untilBroken: true });
-      const [broken] = violations;
-      expect(broken?.events.length).toBeGreaterThan(0);
-      const judged = judgeTrace(mergeTraces([broken?.events ?? []]));
-      expect(judged.transactions).toBe(1);
-      // Alarms are not in traces, nor is what a client would be told that nobody in the run has asked.
-      if (broken?.rule === "agreement") expect(judged.violations.map(({ rule }) => rule)).toContain("agreement");
-    },
-  );
+  /** These are found only among more than 100,000 states. */
+  const deep = ["elected-unforced", "star-ignored"];
+  const explored = bugs.filter((bug) => bug.explored !== undefined && (inSoak || !deep.includes(bug.name)));
+  test.each(sampled(explored, 5))("$name is a trace, in which whoever disagrees is seen", async (bug) => {
+    const { violations } = await exploreMachines(plantedModel(bug), { untilBroken: true });
+    const [broken] = violations;
+    expect(broken?.events.length).toBeGreaterThan(0);
+    const judged = judgeTrace(mergeTraces([broken?.events ?? []]));
+    expect(judged.transactions).toBe(1);
+    // Alarms are not in traces, nor is what a client would be told that nobody in the run has asked.
+    if (broken?.rule === "agreement") expect(judged.violations.map(({ rule }) => rule)).toContain("agreement");
+  });
 });

@@ -7,7 +7,7 @@ import type { ProtocolName } from "../../../protocols/index.ts";
 import { wrapped, type Wrapped } from "../../../lab/bugs/machines.ts";
 import { bugNamed } from "../../../lab/bugs/plant.ts";
 import { asynchronous, unforced } from "./bent.ts";
-import { inCi } from "../../support/counts.ts";
+import { inSoak } from "../../support/counts.ts";
 
 type Row = readonly [protocol: ProtocolName, participants: number, crashes: number, distinct: number, depth: number];
 
@@ -26,9 +26,8 @@ const long: readonly Row[] = [
   ["2pc-presumed-commit", 2, 2, 226_561, 21],
 ];
 
-test.each([...rows, ...(inCi ? long : [])])(
+test.each([...rows, ...(inSoak ? long : [])])(
   "%s with %i participants and %i crashes, any losses and copies",
-  { timeout: 300_000 },
   async (protocol, participants, crashes, distinct, depth) => {
     const exploration = await exploreMachines(asynchronous(protocol, crashes, { participants }));
     expect(exploration).toMatchObject({ distinct, depth, complete: true, violations: [] });
@@ -112,15 +111,11 @@ describe("planted", () => {
     ],
     ["m10: begun again", "2pc", known("m10-commit-again"), 0, {}, 10_000, "collected once, no alarm", 3],
   ];
-  test.each(found)(
-    "%s",
-    { timeout: 60_000 },
-    async (_name, protocol, changed, crashes, changes, states, rule, steps) => {
-      const model = asynchronous(protocol, crashes, { ...changes, machines: wrapped(protocol, changed) });
-      const { violations } = await exploreMachines(model, { states });
-      expect(violations[0]).toMatchObject({ rule, trace: { length: steps + 1 } });
-    },
-  );
+  test.each(found)("%s", async (_name, protocol, changed, crashes, changes, states, rule, steps) => {
+    const model = asynchronous(protocol, crashes, { ...changes, machines: wrapped(protocol, changed) });
+    const { violations } = await exploreMachines(model, { states });
+    expect(violations[0]).toMatchObject({ rule, trace: { length: steps + 1 } });
+  });
 
   test("a timer that is not set again is missed where everything else has come", async () => {
     const machines = wrapped("2pc", {

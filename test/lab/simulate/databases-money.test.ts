@@ -5,4 +5,4 @@ import { brokenOverDatabases } from "./databases.ts";
 
 test("no money comes or goes, and no rule is broken", async () => {
   expect(await brokenOverDatabases("money")).toBeNull();
-}, 1_200_000);
+});

@@ -5,7 +5,7 @@ import { brokenOverDatabases, Databases, drawOverDatabases } from "./databases.t
 
 test("no rule is broken", async () => {
   expect(await brokenOverDatabases("operations")).toBeNull();
-}, 1_200_000);
+});
 
 test("the same seed gives the same run", async () => {
   const databases = new Databases();

@@ -11,7 +11,8 @@ import { shrink } from "../../../lab/simulate/shrink.ts";
 import { describeSchedule } from "../../../lab/simulate/story.ts";
 import { JournalStore } from "../../../testing/store.ts";
 import { SqlStore, ways } from "./sql-store.ts";
-import { inCi } from "../../support/counts.ts";
+import type { Tier } from "../../../tools/tiers.ts";
+import { byTier, firstSeed } from "../../support/counts.ts";
 
 /** About ten rows: the tail moves all the time. */
 const JOURNAL_BYTES = 2_000;
@@ -66,15 +67,15 @@ export function drawOverDatabases(workload: WorkloadKind, seed: number): Schedul
 /**
  * The first rule that is broken, and what it takes to break it; null: none is.
  *
- * @param count how many schedules are run, in CI and otherwise
+ * @param count how many schedules are run in each tier
  */
 export async function brokenOverDatabases(
   workload: WorkloadKind,
-  count: { readonly ci: number; readonly quick: number } = { ci: 300, quick: 25 },
+  count: Readonly<Record<Tier, number>> = { quick: 6, ci: 40, soak: 300 },
 ): Promise<string | null> {
   const { env } = process;
-  const first = Number(env["NEMCON_DATABASES_SEED"] ?? 1);
-  const runs = Number(env["NEMCON_DATABASES_RUNS"] ?? (inCi ? count.ci : count.quick));
+  const first = Number(env["NEMCON_DATABASES_SEED"] ?? firstSeed);
+  const runs = Number(env["NEMCON_DATABASES_RUNS"] ?? byTier(count));
   for (let seed = first; seed < first + runs; seed += 1) {
     const again = `NEMCON_DATABASES_SEED=${seed} NEMCON_DATABASES_RUNS=1 npx vitest run test/lab/simulate/databases-${workload}`;
     const databases = new Databases();

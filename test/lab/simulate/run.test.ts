@@ -12,7 +12,7 @@ import { drawSchedule } from "../../../lab/simulate/schedule.ts";
 import { shrink } from "../../../lab/simulate/shrink.ts";
 import { describeSchedule } from "../../../lab/simulate/story.ts";
 import { mergeTraces, type TraceEvent } from "../../../trace/index.ts";
-import { inCi } from "../../support/counts.ts";
+import { byTier, firstSeed, inCi } from "../../support/counts.ts";
 
 test("the same seed gives the same hash, and another one another", async () => {
   for (const protocol of names) {
@@ -51,11 +51,15 @@ test.runIf(inCi)("every kind of fault happens", async () => {
 test.each([...safeNames, "mixed"] as const)(
   "%s: when power fails everywhere, and one node comes back from an older copy, nothing is torn",
   async (protocol) => {
-    const { broken, faults } = await runBatch({ protocol, seed: 1, schedules: inCi ? 200 : 15, faults: "power-cut" });
+    const { broken, faults } = await runBatch({
+      protocol,
+      seed: firstSeed,
+      schedules: byTier({ quick: 15, ci: 40, soak: 200 }),
+      faults: "power-cut",
+    });
     expect(broken).toEqual([]);
     expect(faults["power cut"]).toBeGreaterThanOrEqual(15);
   },
-  300_000,
 );
 
 test("every fault has words of its own", () => {
@@ -70,37 +74,29 @@ test("every fault has words of its own", () => {
   expect(words.size).toBeGreaterThanOrEqual(10);
 });
 
-test.each([...names, "mixed"] as const)(
-  "the traces of %s pass the judges of real traces",
-  async (protocol) => {
-    for (let seed = 1; seed <= (inCi ? 300 : 10); seed += 1) {
-      const events: TraceEvent[] = [];
-      await runSchedule(drawSchedule(protocol, seed), { trace: (event) => events.push(event) });
-      expect(judgeTrace(mergeTraces([events])).violations, `seed ${seed}`).toEqual([]);
-    }
-  },
-  300_000,
-);
+test.each([...names, "mixed"] as const)("the traces of %s pass the judges of real traces", async (protocol) => {
+  for (let seed = firstSeed; seed < firstSeed + byTier({ quick: 5, ci: 40, soak: 300 }); seed += 1) {
+    const events: TraceEvent[] = [];
+    await runSchedule(drawSchedule(protocol, seed), { trace: (event) => events.push(event) });
+    expect(judgeTrace(mergeTraces([events])).violations, `seed ${seed}`).toEqual([]);
+  }
+});
 
-test.runIf(inCi)(
-  "3pc-plain breaks where a slow node is taken for a dead one",
-  async () => {
-    const [tally] = await simulate([{ protocol: "3pc-plain", seed: 1, schedules: 20_000, faults: "all" }], {
-      bug: null,
-      stopAtFirst: true,
-    });
-    const broken = tally?.broken[0];
-    expect(broken?.violations[0]?.rule).toBe("agreement");
-    const { schedule, outcome } = await shrink(
-      drawSchedule("3pc-plain", broken?.seed ?? 0, { faults: "all" }),
-      "agreement",
-    );
-    expect(found(outcome.violations, ["agreement"])).not.toBeNull();
-    // Another one may be left that only makes messages count as they did.
-    expect(schedule.transactions.length).toBeLessThanOrEqual(2);
-  },
-  300_000,
-);
+test.runIf(inCi)("3pc-plain breaks where a slow node is taken for a dead one", async () => {
+  const [tally] = await simulate([{ protocol: "3pc-plain", seed: 1, schedules: 20_000, faults: "all" }], {
+    bug: null,
+    stopAtFirst: true,
+  });
+  const broken = tally?.broken[0];
+  expect(broken?.violations[0]?.rule).toBe("agreement");
+  const { schedule, outcome } = await shrink(
+    drawSchedule("3pc-plain", broken?.seed ?? 0, { faults: "all" }),
+    "agreement",
+  );
+  expect(found(outcome.violations, ["agreement"])).not.toBeNull();
+  // Another one may be left that only makes messages count as they did.
+  expect(schedule.transactions.length).toBeLessThanOrEqual(2);
+});
 
 test.runIf(inCi)(
   "in a mixed run each transaction has a safe protocol of its own, and a violation shows the one that has the bug",
@@ -130,7 +126,6 @@ test.runIf(inCi)(
       expect(schedule.transactions.map(({ protocol }) => protocol)).toContain("2pc");
     });
   },
-  120_000,
 );
 
 test("what is not needed for a violation is left out of it", async () => {

@@ -14,33 +14,33 @@ function hasCode(file: string): boolean {
   return /^(export )?((async )?function|(abstract )?class|const .*=>)/m.test(readFileSync(new URL(file, root), "utf8"));
 }
 
-test.runIf(inCi)(
-  "the page names exactly the files that no simulation runs, and tests that are there",
-  () => {
-    const script = fileURLToPath(new URL("simulated-files.ts", import.meta.url));
-    const simulated = new Set(JSON.parse(execFileSync(process.execPath, [script], { encoding: "utf8" })) as string[]);
-    const page = readFileSync(new URL("docs/reference/lab.md", root), "utf8");
-    const table = page.slice(page.indexOf("<!-- not simulated -->"), page.indexOf("<!-- /not simulated -->"));
-    const rows = table.split("\n").flatMap((line) => {
-      const [, files, tests] = line
-        .split("|")
-        .map((cell) => [...cell.matchAll(/`([^`]+)`/g)].map(([, path = ""]) => path));
-      return files === undefined || tests === undefined || files.length === 0 ? [] : [{ files, tests }];
-    });
-    const named = rows.flatMap(({ files }) => files);
-    const isNamed = (file: string): boolean =>
-      named.some((path) => file === path || (path.endsWith("/") && file.startsWith(path)));
-    const shipped = globSync(`${FOLDERS}/**/*.ts`, { cwd: root }).filter(hasCode);
-    expect(
-      shipped.filter((file) => !simulated.has(file) && !isNamed(file)),
-      "run by no simulation, and not on the page",
-    ).toEqual([]);
-    expect([...simulated].filter(isNamed), "on the page, and run by simulations").toEqual([]);
-    expect(
-      rows.flatMap(({ tests }) => tests).filter((path) => !existsSync(new URL(path, root))),
-      "no such test",
-    ).toEqual([]);
-    expect(rows.every(({ tests }) => tests.length > 0)).toBe(true);
-  },
-  120_000,
-);
+test.runIf(inCi)("the page names exactly the files that no simulation runs, and tests that are there", () => {
+  const script = fileURLToPath(new URL("simulated-files.ts", import.meta.url));
+  // V8 does not count the calls of functions that come from a compile cache.
+  const env = { ...process.env, NODE_DISABLE_COMPILE_CACHE: "1" };
+  const simulated = new Set(
+    JSON.parse(execFileSync(process.execPath, [script], { encoding: "utf8", env })) as string[],
+  );
+  const page = readFileSync(new URL("docs/reference/lab.md", root), "utf8");
+  const table = page.slice(page.indexOf("<!-- not simulated -->"), page.indexOf("<!-- /not simulated -->"));
+  const rows = table.split("\n").flatMap((line) => {
+    const [, files, tests] = line
+      .split("|")
+      .map((cell) => [...cell.matchAll(/`([^`]+)`/g)].map(([, path = ""]) => path));
+    return files === undefined || tests === undefined || files.length === 0 ? [] : [{ files, tests }];
+  });
+  const named = rows.flatMap(({ files }) => files);
+  const isNamed = (file: string): boolean =>
+    named.some((path) => file === path || (path.endsWith("/") && file.startsWith(path)));
+  const shipped = globSync(`${FOLDERS}/**/*.ts`, { cwd: root }).filter(hasCode);
+  expect(
+    shipped.filter((file) => !simulated.has(file) && !isNamed(file)),
+    "run by no simulation, and not on the page",
+  ).toEqual([]);
+  expect([...simulated].filter(isNamed), "on the page, and run by simulations").toEqual([]);
+  expect(
+    rows.flatMap(({ tests }) => tests).filter((path) => !existsSync(new URL(path, root))),
+    "no such test",
+  ).toEqual([]);
+  expect(rows.every(({ tests }) => tests.length > 0)).toBe(true);
+});

@@ -14,8 +14,8 @@ import {
 } from "../../../lab/bugs/paxos-commit.ts";
 import { envOf } from "../../../lab/simulate/setting.ts";
 import { BALLOT_ZERO, protocols, proposalsAfter, type Ballot, type Message } from "../../../protocols/index.ts";
-import { inCi } from "../../support/counts.ts";
 import { CompetingBallots, type AcceptorMachine, type BallotModel } from "./ballots.ts";
+import { inSoak } from "../../support/counts.ts";
 
 type Size = readonly [model: BallotModel, distinct: number];
 
@@ -34,14 +34,10 @@ const long: readonly Size[] = [
   [{ branches: 1, ballots: 3, informed: true }, 455_548],
 ];
 
-test.each([...quick, ...(inCi ? long : [])])(
-  "no state breaks a rule: %j",
-  { timeout: 300_000 },
-  async (model, distinct) => {
-    const exploration = await explore(new CompetingBallots(model));
-    expect(exploration).toMatchObject({ distinct, complete: true, violations: [] });
-  },
-);
+test.each([...quick, ...(inSoak ? long : [])])("no state breaks a rule: %j", async (model, distinct) => {
+  const exploration = await explore(new CompetingBallots(model));
+  expect(exploration).toMatchObject({ distinct, complete: true, violations: [] });
+});
 
 const one = { branches: 1, ballots: 1 } as const;
 const two = { branches: 1, ballots: 2 } as const;
@@ -72,7 +68,7 @@ const plantedLong: readonly Planted[] = [
 ];
 
 describe("is found:", () => {
-  test.each([...planted, ...(inCi ? plantedLong : [])])("%s", { timeout: 120_000 }, async (_what, model, steps) => {
+  test.each([...planted, ...(inSoak ? plantedLong : [])])("%s", async (_what, model, steps) => {
     const { violations } = await explore(new CompetingBallots(model), { untilBroken: true });
     expect(violations[0]).toMatchObject({ rule: "one value a branch", trace: { length: steps + 1 } });
   });

@@ -35,8 +35,8 @@ test("random cuts split 3pc-plain", async () => {
   const rules = new Set<RuleName>();
   for (let seed = 1; seed <= SEEDS; seed += 1) for (const rule of await cutOff("3pc-plain", seed)) rules.add(rule);
   expect([...rules]).toContain("agreement");
-}, 60_000);
+});
 
 test("3pc bears the same cuts, and everything ends", async () => {
   for (let seed = 1; seed <= SEEDS; seed += 1) expect([...(await cutOff("3pc", seed))], `seed ${seed}`).toEqual([]);
-}, 60_000);
+});

@@ -64,35 +64,31 @@ test("entries that wait are written at the end, and by flush", () => {
   ]);
 });
 
-test(
-  "killed from outside at any moment, again and again: nothing that was reported is missing",
-  { timeout: 60_000 },
-  async () => {
-    const options = coordinatorOptions(temporaryDirectory());
-    let durable = 0;
-    for (let life = 1; life <= 5; life += 1) {
-      const child = startChild({ file: options.file, turns: 1_000_000, walBytes: 1024 * 1024, atEnd: "stay" });
-      const exit = once(child, "exit");
-      let output = "";
-      for await (const chunk of child.stdout ?? []) {
-        output += String(chunk);
-        if (output.length > 300 * life) break;
-      }
-      child.kill("SIGKILL");
-      await exit;
-      const reported = Number(output.slice(0, output.lastIndexOf("\n")).split("\n").at(-1));
-      const { journal, replayed, startSequence, incarnation } = openJournal(options);
-      expect(startSequence).toBeGreaterThan(reported);
-      expect(reported).toBeGreaterThan(durable);
-      expect(incarnation).toBe(2 * life);
-      expect([...replayed].map(({ sequence }) => sequence)).toEqual(
-        Array.from({ length: startSequence - 1 }, (_, index) => index + 1),
-      );
-      durable = startSequence - 1;
-      journal.close();
+test("killed from outside at any moment, again and again: nothing that was reported is missing", async () => {
+  const options = coordinatorOptions(temporaryDirectory());
+  let durable = 0;
+  for (let life = 1; life <= 5; life += 1) {
+    const child = startChild({ file: options.file, turns: 1_000_000, walBytes: 1024 * 1024, atEnd: "stay" });
+    const exit = once(child, "exit");
+    let output = "";
+    for await (const chunk of child.stdout ?? []) {
+      output += String(chunk);
+      if (output.length > 300 * life) break;
     }
-  },
-);
+    child.kill("SIGKILL");
+    await exit;
+    const reported = Number(output.slice(0, output.lastIndexOf("\n")).split("\n").at(-1));
+    const { journal, replayed, startSequence, incarnation } = openJournal(options);
+    expect(startSequence).toBeGreaterThan(reported);
+    expect(reported).toBeGreaterThan(durable);
+    expect(incarnation).toBe(2 * life);
+    expect([...replayed].map(({ sequence }) => sequence)).toEqual(
+      Array.from({ length: startSequence - 1 }, (_, index) => index + 1),
+    );
+    durable = startSequence - 1;
+    journal.close();
+  }
+});
 
 test("a second process is refused while the first lives, and named the first; after kill -9 it is let in", async () => {
   const options = coordinatorOptions(temporaryDirectory());

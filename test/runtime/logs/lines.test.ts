@@ -64,15 +64,15 @@ test("a reader that stands still: memory is bounded, a flush returns, and later 
       return text;
     }
   };
-  await expect.poll(readSoFar, { timeout: 60_000, interval: 1 }).toMatch(/"msg":"\d+ lines of this log were dropped/);
+  await expect.poll(readSoFar, { interval: 1 }).toMatch(/"msg":"\d+ lines of this log were dropped/);
   const whole = text.split("\n").filter((each) => each.startsWith("x"));
   expect(whole.length).toBeLessThan(10_000);
   expect(new Set(whole)).toEqual(new Set([line.trim()]));
   for (let count = 0; count < 1_000; count += 1) lines.write(line);
-  const startMs = performance.now();
+  text = "";
   lines.flush();
-  // The file stays open: some lines still wait for a reader.
-  expect(performance.now() - startMs).toBeLessThan(5_000);
+  // It has returned although some lines still wait for a reader, for which the file stays open.
+  expect(readSoFar().length).toBeLessThan(1_000 * line.length);
 });
 
 const disk = SmallDisk.mount(1);

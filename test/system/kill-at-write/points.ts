@@ -1,8 +1,8 @@
 /**
  * Each process killed right before and right after each of its forced writes in turn, alone or with all others
  * at that moment, in a short scenario that has every kind of transaction: a fault point in the journal. All of
- * them with CI=true WRITES=all, which takes half an hour. CI alone takes every write of a process that dies alone under
- * the two default protocols, and every fourth of the others. Otherwise a seeded sample. The traces are judged, too.
+ * them in the soak, or with WRITES=all, which takes half an hour. CI takes every fourth write under the two default
+ * protocols. Otherwise a seeded sample. The traces are judged, too.
  */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -10,17 +10,18 @@ import { judgeTrace, SeededRandom } from "../../../lab/index.ts";
 import { protocols, type ProtocolName } from "../../../protocols/index.ts";
 import { readBooks } from "../books.ts";
 import { holdsAfterRecovery, replayable, tracesOf } from "../checks.ts";
-import { Cluster, inCi } from "../processes.ts";
+import { Cluster } from "../processes.ts";
 import { settingFor } from "../settings.ts";
 import { oneOfEach } from "../transfers.ts";
+import { inCi, inSoak } from "../../support/counts.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
-const RUN_MS = 40_000;
+
 const SAMPLE = 2;
-/** Writes of every process that are met with CI=true, on each side. */
+/** Writes of every process that are met on each side, where all are taken. */
 const LEAST_WRITES = 3;
 const STRIDE = 4;
-const takesAll = process.env["WRITES"] === "all";
+const takesAll = inSoak || process.env["WRITES"] === "all";
 
 interface Point {
   readonly protocol: ProtocolName;
@@ -37,6 +38,17 @@ function processesOf(protocol: ProtocolName): readonly string[] {
 
 /** What all do when everything dies at once does not differ by protocol in more than the records: two are enough. */
 const together: readonly ProtocolName[] = ["2pc", "paxos-commit"];
+
+/** Whether the writes of each process are taken in turn, and not as a sample. */
+function takesTurns(protocol: ProtocolName): boolean {
+  return takesAll || (inCi && together.includes(protocol));
+}
+
+/** Acceptors are alike. All others die only with the process that decides, when its write is durable. */
+function isTakenInCi({ process, when, company }: Point): boolean {
+  if (process === "acceptor-2") return false;
+  return company === "alone" || (when === "after" && !process.startsWith("bank"));
+}
 
 function pointsOf(protocol: ProtocolName): readonly Point[] {
   const companies = together.includes(protocol) ? (["alone", "with all others"] as const) : (["alone"] as const);
@@ -102,8 +114,8 @@ function expectTraces(): void {
 function again(point: Point, write: number): Promise<number> {
   const { protocol, process: name, company, when } = point;
   const file = `npx vitest run test/system/kill-at-write/${protocol}.test.ts`;
-  const command = inCi
-    ? `CI=true WRITES=all ${file} -t "${protocol}: ${name} killed ${company} ${when} its"`
+  const command = takesTurns(protocol)
+    ? `WRITES=all ${file} -t "${protocol}: ${name} killed ${company} ${when} its"`
     : `SEED=${seed} ${file}`;
   return replayable(cluster, `${command} # its write ${write}`, () => dies(point, write));
 }
@@ -116,12 +128,12 @@ export function killAtWrites(protocol: ProtocolName): void {
     await cluster.start();
   });
   afterAll(() => cluster.close());
-  if (inCi) {
-    test.each(points)(
+  if (takesTurns(protocol)) {
+    test.each(takesAll ? points : points.filter(isTakenInCi))(
       "$protocol: $process killed $company $when its forced writes in turn",
-      { timeout: RUN_MS * 10 },
+      { timeout: 1_200_000 },
       async (point) => {
-        const stride = takesAll || (point.company === "alone" && together.includes(protocol)) ? 1 : STRIDE;
+        const stride = takesAll ? 1 : STRIDE;
         let [met, kills, missed] = [0, 0, 0];
         // One write more or less from run to run: what was written together may come apart.
         for (
@@ -141,7 +153,7 @@ export function killAtWrites(protocol: ProtocolName): void {
       },
     );
   } else {
-    test(`a sample of kills at forced writes (SEED=${seed})`, { timeout: RUN_MS * SAMPLE }, async () => {
+    test(`a sample of kills at forced writes (SEED=${seed})`, async () => {
       const random = new SeededRandom(seed);
       let [met, kills] = [0, 0];
       for (let each = 0; each < SAMPLE; each += 1) {

@@ -10,12 +10,12 @@ import { bind } from "../../../../participant/resources/sqlite/statements/parame
 import { Analyst } from "../../../../participant/resources/sqlite/statements/reads.ts";
 import { isReserved, readSchema } from "../../../../participant/resources/sqlite/statements/schema.ts";
 import { Dice, randomShape, randomStatement, type RandomStatement, type Shape } from "./generate.ts";
-import { inCi } from "../../../support/counts.ts";
 import { Refusal } from "../../../../participant/resources/sqlite/statements/failure.ts";
+import { byTier, firstSeed } from "../../../support/counts.ts";
 
 const { AUTHORIZER_SEED, AUTHORIZER_RUNS } = process.env;
-const firstSeed = Number(AUTHORIZER_SEED ?? 1);
-const runs = Number(AUTHORIZER_RUNS ?? (inCi ? 1_000 : 20));
+const startSeed = Number(AUTHORIZER_SEED ?? firstSeed);
+const runs = Number(AUTHORIZER_RUNS ?? byTier({ quick: 20, ci: 300, soak: 1_000 }));
 const STATEMENTS = 40;
 
 interface Accessed {
@@ -118,7 +118,7 @@ function plainHas(db: SqliteDatabase.Database, table: string): boolean {
 test(`the authorizer names no table that the bytecode does not show, in ${runs} schemas`, () => {
   const missed: string[] = [];
   let compared = 0;
-  for (let seed = firstSeed; seed < firstSeed + runs; seed += 1) {
+  for (let seed = startSeed; seed < startSeed + runs; seed += 1) {
     const found = missedIn(seed);
     missed.push(...found.missed);
     compared += found.compared;

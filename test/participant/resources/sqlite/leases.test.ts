@@ -5,8 +5,8 @@ import { afterEach, expect, test } from "vitest";
 import { skipWhatWasUsed } from "../../../../participant/resources/sqlite/index.ts";
 import type { ResourceAnswer } from "../../../../runtime/engine/index.ts";
 import type { FenceOperation, LeaseOperation } from "../../../../runtime/values/index.ts";
-import { inCi } from "../../../support/counts.ts";
 import { Bench, id, redoOf, resultsOf, sql, voteOf } from "./bench.ts";
+import { byTier } from "../../../support/counts.ts";
 
 const benches: Bench[] = [];
 afterEach(() => {
@@ -262,6 +262,6 @@ test("nobody gets the lock while another one can be sure of it, and tokens rise,
         else holders.ask(each.kind, `holder ${each.who}`, each.doubt);
       for (const bench of benches.splice(0)) bench.close();
     }),
-    { numRuns: inCi ? 80 : 6 },
+    { numRuns: byTier({ quick: 6, ci: 30, soak: 80 }) },
   );
 });

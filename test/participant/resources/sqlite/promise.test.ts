@@ -8,10 +8,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { Bench, describeAnswer, id, redoOf, sql, voteOf } from "./bench.ts";
 import { Dice, randomShape, randomStatement, type Shape } from "./generate.ts";
 import { openPlain } from "./plain.ts";
-import { inCi } from "../../../support/counts.ts";
+import { byTier, firstSeed } from "../../../support/counts.ts";
 
-const runs = Number(process.env["NEMCON_PROMISE_RUNS"] ?? (inCi ? 200 : 10));
-const firstSeed = Number(process.env["NEMCON_PROMISE_SEED"] ?? 1);
+const runs = Number(process.env["NEMCON_PROMISE_RUNS"] ?? byTier({ quick: 10, ci: 60, soak: 200 }));
+const first = Number(process.env["NEMCON_PROMISE_SEED"] ?? firstSeed);
 
 function isSchema({ script }: Shape): boolean {
   try {
@@ -88,7 +88,7 @@ function keep(dice: Dice, bench: Bench, promised: Map<string, Uint8Array>, story
 
 test.each([true, false])("a yes can always be kept; nobody else writes: %s", { timeout: 3_600_000 }, (isAlone) => {
   const counts: Counts = { committed: 0, together: 0, written: 0, refused: 0 };
-  for (let seed = firstSeed; seed < firstSeed + runs; seed += 1) {
+  for (let seed = first; seed < first + runs; seed += 1) {
     const dice = new Dice(seed);
     const shape = randomShape(dice);
     if (!isSchema(shape)) continue;

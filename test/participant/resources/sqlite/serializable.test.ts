@@ -11,10 +11,10 @@ import { Bench, describeAnswer, id, resultsOf, sql, voteOf, type Ways } from "./
 import { Dice, randomShape, randomStatement, type RandomStatement, type Shape } from "./generate.ts";
 import { plainShape, plainStatement } from "./generate-points.ts";
 import { contents, openWatched, show, showResult } from "./plain.ts";
-import { inCi } from "../../../support/counts.ts";
+import { byTier, firstSeed } from "../../../support/counts.ts";
 
-const runs = Number(process.env["NEMCON_SERIAL_RUNS"] ?? (inCi ? 50 : 8));
-const firstSeed = Number(process.env["NEMCON_SERIAL_SEED"] ?? 1);
+const runs = Number(process.env["NEMCON_SERIAL_RUNS"] ?? byTier({ quick: 8, ci: 25, soak: 50 }));
+const first = Number(process.env["NEMCON_SERIAL_SEED"] ?? firstSeed);
 
 /** One item of a branch, and what it was told; null: that it failed. */
 interface Told {
@@ -221,7 +221,7 @@ test.each([
   { timeout: 3_600_000 },
   (kind, ways) => {
     const counts: Counts = { committed: 0, conflicts: 0, readonly: 0, usable: 0 };
-    for (let seed = firstSeed; seed < firstSeed + runs; seed += 1) {
+    for (let seed = first; seed < first + runs; seed += 1) {
       const dice = new Dice(seed);
       const plain = kind === "plain" ? plainShape(dice, true) : null;
       const shape = plain?.shape ?? randomShape(dice, true);

@@ -11,10 +11,10 @@ import { Bench, describeAnswer, id, sql, voteOf } from "./bench.ts";
 import { Dice, randomShape, type RandomStatement, randomStatement, type Shape } from "./generate.ts";
 import { plainShape, plainStatement } from "./generate-points.ts";
 import { contents, openPlain, show } from "./plain.ts";
-import { inCi } from "../../../support/counts.ts";
+import { byTier, firstSeed } from "../../../support/counts.ts";
 
-const runs = Number(process.env["NEMCON_WAYS_RUNS"] ?? (inCi ? 50 : 5));
-const firstSeed = Number(process.env["NEMCON_WAYS_SEED"] ?? 1);
+const runs = Number(process.env["NEMCON_WAYS_RUNS"] ?? byTier({ quick: 5, ci: 25, soak: 50 }));
+const first = Number(process.env["NEMCON_WAYS_SEED"] ?? firstSeed);
 
 function isSchema({ script }: Shape): boolean {
   try {
@@ -177,7 +177,7 @@ test.each([
   ["plain schemas and statements on one row", 0.1],
 ] as const)("every way gives the same: %s", { timeout: 3_600_000 }, (what, least) => {
   const counts: Counts = { planned: 0, grouped: 0, all: 0 };
-  for (let seed = firstSeed; seed < firstSeed + runs; seed += 1) {
+  for (let seed = first; seed < first + runs; seed += 1) {
     const dice = new Dice(seed);
     const plain = what.startsWith("plain") ? plainShape(dice) : null;
     const shape = plain?.shape ?? randomShape(dice);
