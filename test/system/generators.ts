@@ -16,7 +16,7 @@ export class Generators {
 
   constructor(
     cluster: Cluster,
-    orders: Pick<Orders, "pairs" | "timeoutMs" | "weight" | "seed" | "token">,
+    orders: Pick<Orders, "pairs" | "timeoutMs" | "weight" | "seed">,
     range: { readonly first: number; readonly count: number },
   ) {
     this.processes = Array.from({ length: range.count }, (_, each) => {
@@ -33,9 +33,9 @@ export class Generators {
   }
 
   /** From now on this load, of all processes together; gives what they saw since the last one. */
-  async load({ clients, rate }: Command): Promise<Saw> {
+  async load({ clients }: Command): Promise<Saw> {
     const count = this.processes.length;
-    const share = { clients: Math.ceil(clients / count), rate: rate / count };
+    const share = { clients: Math.ceil(clients / count) };
     const all = await Promise.all(this.processes.map((each) => each.load(share)));
     return together(all);
   }

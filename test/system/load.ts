@@ -23,16 +23,12 @@ export interface Orders {
   /** How far each branch counts, to make its work weigh something. */
   readonly weight: number;
   readonly seed: number;
-  /** Says who the clients are. Default: nobody knows. */
-  readonly token?: string;
 }
 
 /** From now on. No load at all is answered when everything that was begun has its answer. */
 export interface Command {
   /** Clients that each begin one after the other. */
   readonly clients: number;
-  /** Transactions begun a second, whatever is answered. */
-  readonly rate: number;
 }
 
 /** What was told since the last command. */
@@ -53,8 +49,8 @@ export interface Told {
   readonly notDone: readonly number[];
 }
 
-const TICK_MS = 5;
-const REFUSED_PAUSE_MS = 20;
+const TICK_MS = 20;
+const REFUSED_PAUSE_MS = 100;
 const UNBOUNDED = 1_000_000;
 
 const orders = JSON.parse(process.argv[2] ?? "{}") as Orders;
@@ -63,7 +59,7 @@ const random = new SeededRandom(orders.seed);
 const client = connect(orders.coordinator, {
   defaultTimeoutMs: timeoutMs,
   inFlight: UNBOUNDED,
-  token: orders.token ?? "",
+
   retryBudget: { ratio: 0, reserve: 0 },
 });
 
@@ -76,7 +72,7 @@ const fresh = () => ({
   hintsMs: null as Saw["hintsMs"],
 });
 let saw = fresh();
-let command: Command = { clients: 0, rate: 0 };
+let command: Command = { clients: 0 };
 let clients = 0;
 let next = orders.firstNumber;
 let open = 0;
@@ -149,22 +145,17 @@ let isDraining = false;
 const lines = createInterface({ input: process.stdin });
 lines.on("line", (line) => {
   command = JSON.parse(line) as Command;
-  isDraining = command.clients === 0 && command.rate === 0;
+  isDraining = command.clients === 0;
   if (!isDraining) tell();
   while (clients < command.clients) void oneAfterTheOther();
 });
 let over = false;
 lines.on("close", () => {
-  command = { clients: 0, rate: 0 };
+  command = { clients: 0 };
   over = true;
 });
 
-/** At random times (Poisson); what a late tick missed is made up for. */
-let dueMs = 0;
 for await (const _ of ticks(TICK_MS)) {
-  const nowMs = performance.now();
-  if (command.rate === 0) dueMs = nowMs;
-  for (; dueMs < nowMs; dueMs += (-Math.log(1 - random.next()) * 1_000) / command.rate) void transfer();
   if (open > 0) continue;
   if (isDraining) tell();
   isDraining = false;

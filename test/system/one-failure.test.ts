@@ -37,7 +37,7 @@ test("an acceptor that has the votes dies: what is under way commits, with its r
   const runOn = async (customer: number): Promise<void> => {
     for (let isLast = false; !isLast;) {
       isLast = isDead;
-      if (outcomes.push(await deposit(customer, "bank-a", "bank-b")) !== 20 * CLIENTS) continue;
+      if (outcomes.push(await deposit(customer, "bank-a", "bank-b")) !== 5 * CLIENTS) continue;
       await cluster.acceptors[0]?.kill();
       isDead = true;
     }

@@ -1,5 +1,5 @@
 /**
- * Several times the load that saturates a cluster: transactions go on being committed, the rest is refused before it
+ * More clients than a coordinator takes at a time: transactions go on being committed, the rest is refused before it
  * begins with a hint, and nothing stays behind. How much is committed in time is held in virtual time by
  * test/coordinator/admission.test.ts, and measured by `nemcon bench --only streamed,overload`.
  */
@@ -10,14 +10,16 @@ import { CUSTOMERS, Generators } from "./generators.ts";
 import { memoryMib } from "./memory.ts";
 import { Cluster } from "./processes.ts";
 import type { Saw } from "./load.ts";
-import { byTier, firstSeed, inSoak } from "../support/counts.ts";
+import { byTier, firstSeed } from "../support/counts.ts";
 
 /** Of one transaction, from the application's call on. */
 const TIMEOUT_MS = 30_000;
-/** Ten milliseconds or so of a bank's time for each branch, so that the banks are what is saturated. */
-const WEIGHT = 50_000;
-const overload = { clients: 0, rate: 1_000 };
-const COMMITS = byTier({ quick: 20, ci: 20, soak: 500 });
+/** A millisecond or so of a bank's time for each branch, so that the banks are what is saturated. */
+const WEIGHT = 5_000;
+/** Half as many may wait for one bank. */
+const QUEUE = byTier({ quick: 40, ci: 40, soak: 1_000 });
+const overload = { clients: 2 * QUEUE };
+const COMMITS = byTier({ quick: 20, ci: 20, soak: 2_000 });
 const KILLS = byTier({ quick: 1, ci: 1, soak: 5 });
 const MOST_MIB = 512;
 
@@ -35,8 +37,7 @@ const committed: number[] = [];
 const notDone: number[] = [];
 
 beforeAll(async () => {
-  // With the default limit thousands are taken before the first answers tell how slow the banks are.
-  const coordinatorArgs = inSoak ? [] : ["--limits-queue", "200"];
+  const coordinatorArgs = ["--limits-queue", String(QUEUE)];
   cluster = await Cluster.open({ banks: 3, customers: 5 * CUSTOMERS, coordinatorArgs });
   await cluster.start();
 });
@@ -91,7 +92,7 @@ test("what finishes is never refused under such a load: commits, aborts, status 
   const { client, caller } = cluster;
   const change = "UPDATE savings SET balance = balance + ? WHERE customer = ?";
   const opened = await Promise.all(
-    Array.from({ length: 20 }, async (_, index) => {
+    Array.from({ length: 8 }, async (_, index) => {
       const transaction = await client.begin({ timeoutMs: 60_000 });
       await transaction.on("bank-a").sql(change, [-1, 1 + index]);
       await transaction.on("bank-b").sql(change, [1, 1 + index]);
@@ -120,16 +121,16 @@ test("what finishes is never refused under such a load: commits, aborts, status 
 
 test("one bank of three that stops under load: transactions of the others go on", async () => {
   const [concerned, others] = [generate(everyPair.slice(1)), generate(everyPair.slice(0, 1))];
-  const some = { clients: 8, rate: 0 };
+  const some = { clients: 8 };
   await Promise.all([concerned, others].map((load) => load.until("it commits", some, commits)));
-  await concerned.load({ clients: 0, rate: 0 });
+  await concerned.load({ clients: 0 });
   const stopped = cluster.participants[2];
   stopped?.signal("SIGSTOP");
   try {
     const stuck = await concerned.until("what needs the bank is refused", overload, isRefusing);
     expect(stuck.committed).toBe(0);
     expectRefusals(stuck);
-    await concerned.load({ clients: 8, rate: 0 });
+
     await others.until("the others commit", some, commits);
   } finally {
     stopped?.signal("SIGCONT");

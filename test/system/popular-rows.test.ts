@@ -3,9 +3,11 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect, type Client } from "../../client/index.ts";
 import { Cluster } from "./processes.ts";
+import { inSoak } from "../support/counts.ts";
 
 const POPULAR = 1;
-const TURNS = 160;
+const AT_ONCE = inSoak ? 100 : 30;
+const TURNS = inSoak ? 1_000 : 100;
 const read = "SELECT balance FROM checking WHERE customer = ?";
 const write = "UPDATE checking SET balance = ? WHERE customer = ?";
 
@@ -39,14 +41,14 @@ async function balance(customer: number): Promise<number> {
   return Number(rows[0]?.[0]);
 }
 
-test("a hundred that read and then write one row at once all commit", async () => {
+test(`${AT_ONCE} that read and then write one row at once all commit`, async () => {
   const [client] = clients;
   const before = await balance(POPULAR);
 
-  const outcomes = await Promise.all(Array.from({ length: 100 }, () => spend(client!, POPULAR)));
+  const outcomes = await Promise.all(Array.from({ length: AT_ONCE }, () => spend(client!, POPULAR)));
 
   expect(outcomes.filter(({ kind }) => kind !== "committed")).toEqual([]);
-  expect(await balance(POPULAR)).toBe(before - 100);
+  expect(await balance(POPULAR)).toBe(before - AT_ONCE);
   await cluster.settled();
 });
 

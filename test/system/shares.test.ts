@@ -1,77 +1,65 @@
 /**
- * A greedy caller sends several times what saturates the banks. It is refused for having more than its share, and a modest
- * one beside it is not. How much each gets done is held in virtual time by test/coordinator/admission.test.ts.
+ * A greedy caller that has filled a coordinator is refused, and a modest one beside it is not. How much each of them gets
+ * done under load is held in virtual time by test/coordinator/admission.test.ts.
  */
 
 import { hash } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { CUSTOMERS, Generators } from "./generators.ts";
-import { Cluster, eventually } from "./processes.ts";
-import { connect } from "../../client/index.ts";
+import { connect, type Client } from "../../client/index.ts";
+import { freshDirectory } from "../cli/nemcon.ts";
+import { Cluster, NEVER_MS } from "./processes.ts";
+import { Stubs } from "./stubs.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "nemcon-shares-"));
-const callers = join(directory, "callers.yaml");
-/** Ten milliseconds or so of a bank's time for each branch, so that the banks are what is saturated. */
-const weight = 50_000;
+const callers = join(freshDirectory(afterAll), "callers.yaml");
+/** Half as many may wait for one participant, and half as many may be open. */
+const QUEUE = 8;
 
 let cluster: Cluster;
-let greedy: Generators;
-
 beforeAll(async () => {
   const known = (token: string) => ({ token: `sha256:${hash("sha256", token)}`, rights: ["submit"] });
   const others = ["submit", "read", "operate"];
   writeFileSync(callers, JSON.stringify({ greedy: known("greedy"), modest: known("modest"), others }));
   cluster = await Cluster.open({
-    banks: 2,
-    customers: CUSTOMERS,
-    coordinatorArgs: ["--callers", callers, "--limits-queue", "400"],
+    banks: 3,
+    coordinatorArgs: ["--callers", callers, "--limits-queue", String(QUEUE), "--links-ping-timeout-ms", "60000"],
   });
   await cluster.start();
-  const pairs = [["bank-a", "bank-b"]] as const;
-  greedy = new Generators(
-    cluster,
-    { pairs, timeoutMs: 30_000, weight, seed: 1, token: "greedy" },
-    { first: 0, count: 1 },
-  );
 });
-afterAll(async () => {
-  greedy.kill();
+afterAll(() => cluster.close());
 
-  await cluster.close();
-  rmSync(directory, { recursive: true });
-});
-
-/** @returns a function that submits as this caller, and gives the kind of the outcome, or the words of the refusal */
-function callerOf(token: string): () => Promise<string> {
+function clientOf(token: string): Client {
   const retryBudget = { ratio: 0, reserve: 0 };
-  const client = connect(cluster.coordinator.address, { token, retryBudget, defaultTimeoutMs: 30_000 });
+  const client = connect(cluster.coordinator.address, { token, retryBudget, defaultTimeoutMs: NEVER_MS });
   onTestFinished(() => client.close());
-  const branches = cluster.banks.map(({ name }) => ({ participant: name, operations: [{ sql: "SELECT 1" }] }));
-  return () => client.submit({ branches }).then(({ kind }) => kind, String);
+  return client;
 }
 
-test("a greedy caller is refused for its share, and a modest one commits beside it", async () => {
-  const [asGreedy, asModest] = [callerOf("greedy"), callerOf("modest")];
-  await greedy.until(
-    "the greedy one is refused",
-    { clients: 0, rate: 1_000 },
-    ({ refused }) => "OVERLOADED" in refused,
-  );
-  const toModest: string[] = [];
-  const toGreedy: string[] = [];
-  const isForShare = (told: string): boolean => told.includes("more than its share");
-  await eventually(
-    () => `the modest one was told ${toModest.join("; ")}, and the greedy one ${toGreedy.join("; ")}`,
-    async () => {
-      await Promise.all([
-        asModest().then((told) => toModest.push(told)),
-        asGreedy().then((told) => toGreedy.push(told)),
-      ]);
-      return toGreedy.some(isForShare) && toModest.includes("committed");
-    },
-  );
-  expect(toModest.filter(isForShare)).toEqual([]);
+const at = (participant: string) => ({ branches: [{ participant, operations: [{ sql: "SELECT 1" }] }] });
+
+test("transactions under way", async () => {
+  const [greedy, modest] = [clientOf("greedy"), clientOf("modest")];
+  const stopped = cluster.participants.slice(0, 2);
+  for (const bank of stopped) bank.signal("SIGSTOP");
+  const stubs = new Stubs(cluster.coordinator.address);
+  onTestFinished(() => stubs.close());
+  const waiting: Promise<unknown>[] = [];
+  const open = async () => (await stubs.rest(100)).filter(({ state }) => !["committed", "aborted"].includes(state));
+  // One after the other: a submit counts twice until its turn has come.
+  for (let count = 1; count <= QUEUE; count += 1) {
+    waiting.push(greedy.submit(at(count % 2 === 0 ? "bank-a" : "bank-b")));
+    await expect.poll(open).toHaveLength(count);
+  }
+  await expect(greedy.submit(at("bank-c"))).rejects.toMatchObject({ reason: "OVERLOADED" });
+  expect(await modest.submit(at("bank-c"))).toMatchObject({ kind: "committed" });
+  for (const bank of stopped) bank.signal("SIGCONT");
+  await Promise.all(waiting);
+});
+
+test("open transactions", async () => {
+  const [greedy, modest] = [clientOf("greedy"), clientOf("modest")];
+  for (let open = 0; open < QUEUE / 2; open += 1) await greedy.begin();
+  await expect(greedy.begin()).rejects.toMatchObject({ reason: "OVERLOADED" });
+  expect(await (await modest.begin()).abort()).toMatchObject({ kind: "aborted" });
 });

@@ -20,7 +20,7 @@ afterEach(() => cluster.close());
 const UNDERWAY = 32;
 
 async function open(protocol: ProtocolName, more: ClusterOptions = {}): Promise<void> {
-  cluster = await Cluster.open({ banks: 3, trace: true, ...settingFor(protocol), ...more });
+  cluster = await Cluster.open({ trace: true, ...settingFor(protocol), ...more });
   await cluster.start();
   await cluster.meshed();
 }

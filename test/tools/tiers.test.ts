@@ -20,7 +20,7 @@ for (const file of [...quick, ...ci, soak]) {
   mkdirSync(dirname(join(clone, file)), { recursive: true });
   writeFileSync(join(clone, file), "");
 }
-for (const file of ["package.json", "vitest.config.ts", "tools"])
+for (const file of ["package.json", "tsconfig.base.json", "vitest.config.ts", "tools"])
   cpSync(join(root, file), join(clone, file), { recursive: true });
 symlinkSync(join(root, "node_modules"), join(clone, "node_modules"));
 
