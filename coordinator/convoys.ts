@@ -9,6 +9,9 @@
  */
 
 import {
+  convoyMemberText,
+  endedConvoyRemark,
+  purposeOf,
   withRemark,
   type AbortReason,
   type Answer,
@@ -29,26 +32,15 @@ import {
   withHeading,
   type BranchOperation,
 } from "../runtime/values/index.ts";
-import type { TransactionStatus } from "../service/index.ts";
 import type { ResourceKinds } from "./resource-kinds.ts";
 
 /** The only protocol with convoys: its coordinator alone decides, by a forced write. */
 export const CONVOY_PROTOCOL = "2pc";
 
-const CONVOY_OF = "a convoy of";
-
-/** Whether this is the status of a convoy that has committed or aborted: its members say all that matters. */
-export function isEndedConvoy({ state, detail }: Pick<TransactionStatus, "state" | "detail">): boolean {
-  return (state === "committed" || state === "aborted") && detail.includes(`(${CONVOY_OF} `);
-}
-
-const IN_CONVOY = "in the convoy ";
-
 /** The convoy in which a transaction with this outcome has committed; null: it ran alone. */
 export function convoyIn(closed: OutcomeRow | undefined): TransactionId | null {
-  return closed?.outcome === "committed" && closed.detail.startsWith(IN_CONVOY)
-    ? closed.detail.slice(IN_CONVOY.length)
-    : null;
+  const purpose = closed && purposeOf(closed.outcome, closed.detail);
+  return purpose?.kind === "convoy-member" ? purpose.convoy : null;
 }
 
 export interface ConvoySubmit {
@@ -265,12 +257,11 @@ export class Convoys {
         isKept = true;
       },
       closing: (outcome) => {
-        const again = outcome.outcome === "aborted" ? ", which then ran one by one" : "";
         // An operator who repairs data has to know the members. Otherwise they would only take space.
         const remark =
           outcome.outcome === "heuristic"
             ? this.describe(convoy)
-            : `${CONVOY_OF} ${members.length} transactions${again}`;
+            : endedConvoyRemark(members.length, outcome.outcome === "aborted");
         this.membersOf.delete(convoy);
         return withRemark(outcome, remark);
       },
@@ -280,12 +271,12 @@ export class Convoys {
   /** The members of a convoy that has not ended, as text for people; "": the id is of no such convoy. */
   describe(id: TransactionId): string {
     const members = this.membersOf.get(id);
-    return members === undefined ? "" : `${CONVOY_OF} ${members.join(", ")}`;
+    return members === undefined ? "" : `a convoy of ${members.join(", ")}`;
   }
 
   private keepOutcomes(convoy: TransactionId, { participants }: Route, members: readonly Member[]): void {
     const { engine, clock } = this.options;
-    const detail = IN_CONVOY + convoy;
+    const detail = convoyMemberText(convoy);
     const row: OutcomeRow = {
       outcome: "committed",
       reason: null,

@@ -1,14 +1,14 @@
 /** What a coordinator tells about transactions: one, a page of them, or each change. */
 
-import type { NodeId, TransactionId } from "../protocols/index.ts";
+import { purposeOf, type NodeId, type TransactionId } from "../protocols/index.ts";
 import { missingFor, type Engine } from "../runtime/engine/index.ts";
 import type { Page, TransactionStatus } from "../service/index.ts";
 import type { RequestChecks } from "./checks.ts";
-import { convoyIn, isEndedConvoy } from "./convoys.ts";
+import { convoyIn } from "./convoys.ts";
 import { pageOf, type Listing } from "./pages.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
 import type { Sessions } from "./sessions.ts";
-import { dateOf, READ, statusOfAnswer, statusOfClosed, statusOfSession, unknownTransaction } from "./status.ts";
+import { dateOf, statusOfAnswer, statusOfClosed, statusOfSession, unknownTransaction } from "./status.ts";
 
 export interface QueriesOptions {
   readonly engine: Engine;
@@ -67,8 +67,9 @@ export class Queries {
       finished: (last) => this.engine.outcomes.newest(last),
       statusOf: (id) => {
         const status = this.statusNow(id);
-        if (status === null || status.reason === "KEY_USED" || status.detail === READ.detail) return null;
-        return isEndedConvoy(status) ? null : status;
+        if (status === null || status.reason === "KEY_USED") return null;
+        const { kind } = purposeOf(status.state, status.detail);
+        return kind === "read" || kind === "convoy" ? null : status;
       },
     };
     return pageOf(listing, state, count, token);

@@ -1,12 +1,18 @@
 /** Converts what a coordinator knows of a transaction to the status that users see. */
 
-import type { Answer, OutcomeRow, ProtocolName, TransactionId } from "../protocols/index.ts";
+import {
+  READ_DETAIL,
+  type Answer,
+  type OutcomeRow,
+  type ProtocolName,
+  type TransactionId,
+} from "../protocols/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { TransactionStatus } from "../service/index.ts";
 import type { Session } from "./sessions.ts";
 
 /** How a transaction ends that a coordinator began for itself, to read in a branch. */
-export const READ = { reason: "CANCELLED", detail: "it was only to read", participant: null } as const;
+export const READ = { reason: "CANCELLED", detail: READ_DETAIL, participant: null } as const;
 
 /** @param ms calendar milliseconds; 0: not known */
 export function dateOf(ms: number): Date | null {

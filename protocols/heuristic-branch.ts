@@ -5,7 +5,7 @@
 
 import { backoff } from "./backoff.ts";
 import { resource, type OpenBranch } from "./branch.ts";
-import { reportText } from "./heuristic.ts";
+import { reportText } from "./stored-texts.ts";
 import type { Effect, Env, OperatorAct, ResourceResult, Send, Step, TimerStep } from "./machine.ts";
 import type { ParticipantRecord } from "./record.ts";
 import type { Decision, NodeId } from "./transaction.ts";

@@ -1,6 +1,7 @@
 /** How a coordinator records heuristic outcomes of transactions that it has forgotten, under every protocol (§A.10). */
 
-import { heuristicRow, reportersOf, withReport, type HeuristicReport } from "./heuristic.ts";
+import { heuristicRow, reportersOf, withReport } from "./heuristic.ts";
+import type { HeuristicReport } from "./stored-texts.ts";
 import type { Effect, Step } from "./machine.ts";
 import type { NoStateReason, OutcomeRow, Decision } from "./transaction.ts";
 

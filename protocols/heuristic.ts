@@ -1,38 +1,20 @@
 /**
- * Heuristic decisions (protocols §A.10): the report of a branch that contradicts the decision, how the transaction is
- * classified by such reports, and the text in which both are stored. People and this file read that text.
+ * Heuristic decisions (protocols §A.10): how a transaction is classified by the reports of branches that contradict the
+ * decision, and the outcome rows that keep both.
  */
 
+import {
+  decidedSummary,
+  didOf,
+  forcedSummary,
+  heuristicDetailOf,
+  heuristicText,
+  lostSummary,
+  remarked,
+  type Classification,
+  type HeuristicReport,
+} from "./stored-texts.ts";
 import type { AbortReason, OutcomeRow, Decision, NodeId } from "./transaction.ts";
-
-/**
- * What a branch did. mixed: parts of it were committed, others rolled back. unknown: the branch can't tell. An embedded
- * resource never reports these two.
- */
-export type Did = "committed" | "rolled back" | "mixed" | "unknown";
-
-/** A branch's report that it did not follow the decision. */
-export interface HeuristicReport {
-  readonly from: NodeId;
-  /** The text of its acknowledgement (`reportText`). */
-  readonly text: string;
-}
-
-export type Classification = "HEURISTIC_ROLLBACK" | "HEURISTIC_COMMIT" | "HEURISTIC_MIXED" | "HEURISTIC_HAZARD";
-
-const dids: readonly Did[] = ["committed", "rolled back", "mixed", "unknown"];
-
-/**
- * The text of a heuristic report, as sent in an acknowledgement and stored in the branch's outcome row. Example:
- * `rolled back: disk was replaced`.
- */
-export function reportText(did: Did, reason: string): string {
-  return `${did}: ${oneLine(reason)}`;
-}
-
-export function didOf(text: string): Did {
-  return dids.find((did) => text.startsWith(`${did}: `)) ?? "unknown";
-}
 
 /**
  * Classifies the transaction as XA does: all updating branches against the decision are ROLLBACK or COMMIT; some of
@@ -61,13 +43,12 @@ export function heuristicRow(
   reports: readonly HeuristicReport[],
 ): OutcomeRow {
   const { decision, reason, detail } = decided;
-  const why = reason === null ? "" : ` (${reason}${detail === "" ? "" : `, ${oneLine(detail)}`})`;
-  const head = `${classify(decision, members, reports)}: ${decision} was decided${why}`;
-  const said = reports.map(({ from, text }) => `${from} ${text}`);
+  const classification = classify(decision, members, reports);
+  const summary = decidedSummary(decision, reason, detail);
   return {
     outcome: "heuristic",
     reason: decision === "commit" ? null : (reason ?? "PRESUMED"),
-    detail: [head, ...said].join(SEPARATOR),
+    detail: heuristicText({ kind: "contradicted", classification, summary, reports }),
     result: null,
     participants: members,
     until: "acknowledged",
@@ -76,24 +57,21 @@ export function heuristicRow(
 
 /** The outcome row with a remark at the end of its detail, or before the reports of a heuristic one. */
 export function withRemark(closed: OutcomeRow, remark: string): OutcomeRow {
-  const head = closed.outcome === "heuristic" ? headOf(closed) : closed.detail;
-  return {
-    ...closed,
-    detail: `${head}${head === "" ? "" : " "}(${oneLine(remark)})${closed.detail.slice(head.length)}`,
-  };
+  if (closed.outcome !== "heuristic") return { ...closed, detail: remarked(closed.detail, remark) };
+  const stored = heuristicDetailOf(closed.detail);
+  return { ...closed, detail: heuristicText({ ...stored, summary: remarked(stored.summary, remark) }) };
 }
 
 /** The outcome row with one more report; null if it already has one of that branch. */
 export function withReport(closed: OutcomeRow, decision: Decision, report: HeuristicReport): OutcomeRow | null {
   const { reason, detail, participants } = closed;
   if (closed.outcome !== "heuristic") return heuristicRow({ decision, reason, detail }, participants, [report]);
-  const head = headOf(closed);
-  const reports = reportsOf(closed);
-  if (reports.some(({ from }) => from === report.from)) return null;
-  const said = [...reports, report];
-  const kind = classify(decision, participants, said);
-  const words = [`${kind}${head.slice(head.indexOf(": "))}`, ...said.map(({ from, text }) => `${from} ${text}`)];
-  return { ...closed, detail: words.join(SEPARATOR), until: "acknowledged" };
+  const { summary, reports: earlier } = heuristicDetailOf(detail);
+  if (earlier.some(({ from }) => from === report.from)) return null;
+  const reports = [...earlier, report];
+  const classification = classify(decision, participants, reports);
+  const text = heuristicText({ kind: "contradicted", classification, summary, reports });
+  return { ...closed, detail: text, until: "acknowledged" };
 }
 
 /**
@@ -112,7 +90,7 @@ export function forcedRow(decision: Decision, words: string, participants: reado
   return {
     outcome: "heuristic",
     reason: decision === "commit" ? null : "CANCELLED",
-    detail: `${BY_HAND}${decision} was said by hand, and nobody knows what the sites decide (${oneLine(words)})`,
+    detail: heuristicText({ kind: "forced", summary: forcedSummary(decision, words), reports: [] }),
     result: null,
     participants,
     until: "acknowledged",
@@ -127,7 +105,11 @@ export function lostRow(participant: NodeId, report: string): OutcomeRow {
   return {
     outcome: "heuristic",
     reason: null,
-    detail: [`${LOST}${participant} alone decided it`, `${participant} ${report}`].join(SEPARATOR),
+    detail: heuristicText({
+      kind: "lost",
+      summary: lostSummary(participant),
+      reports: [{ from: participant, text: report }],
+    }),
     result: null,
     participants: [participant],
     until: "acknowledged",
@@ -136,36 +118,15 @@ export function lostRow(participant: NodeId, report: string): OutcomeRow {
 
 /** Whether nobody knows how the transaction ended (`lostRow`). */
 export function isLost({ outcome, detail }: Pick<OutcomeRow, "outcome" | "detail">): boolean {
-  return outcome === "heuristic" && detail.startsWith(LOST);
+  return outcome === "heuristic" && heuristicDetailOf(detail).kind === "lost";
 }
 
 /** Whether an operator forced this outcome (`forcedRow`) before the coordinator knew a decision. */
 export function isForced({ outcome, detail }: Pick<OutcomeRow, "outcome" | "detail">): boolean {
-  return outcome === "heuristic" && detail.startsWith(BY_HAND);
+  return outcome === "heuristic" && heuristicDetailOf(detail).kind === "forced";
 }
 
 /** The branches that contradict the decision, according to an outcome row. */
 export function reportersOf(closed: OutcomeRow): NodeId[] {
-  return reportsOf(closed).map(({ from }) => from);
-}
-
-function headOf({ detail }: OutcomeRow): string {
-  return detail.split(SEPARATOR, 1)[0] ?? "";
-}
-
-function reportsOf({ detail }: OutcomeRow): HeuristicReport[] {
-  const [, ...said] = detail.split(SEPARATOR);
-  return said.map((each) => {
-    const at = each.indexOf(" ");
-    return { from: each.slice(0, at), text: each.slice(at + 1) };
-  });
-}
-
-const SEPARATOR = "; ";
-const BY_HAND = "HEURISTIC_HAZARD by hand: ";
-const LOST = "HEURISTIC_HAZARD, and the outcome is not known: ";
-
-/** Removes separators and line breaks from text that people wrote, so that `reportsOf` reads it as one report. */
-function oneLine(text: string): string {
-  return text.replaceAll(/[;\s]+/gu, " ").trim();
+  return heuristicDetailOf(closed.detail).reports.map(({ from }) => from);
 }

@@ -1,7 +1,7 @@
 /** A leader's state, and functions on it that its files share. */
 
 import { BALLOT_ZERO, type Ballot } from "../ballot.ts";
-import type { HeuristicReport } from "../heuristic.ts";
+import type { HeuristicReport } from "../stored-texts.ts";
 import type { Effect, Env, ReplyId, Send, Step } from "../machine.ts";
 import type { Message, VoteDetail } from "../message.ts";
 import { isSameMembership, type Acceptance, type Membership, type Promised } from "../quorum.ts";

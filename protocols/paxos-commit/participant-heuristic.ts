@@ -4,7 +4,7 @@
  */
 
 import { resource } from "../branch.ts";
-import { reportText } from "../heuristic.ts";
+import { reportText } from "../stored-texts.ts";
 import { lockReleaseEffects, hasFollowed, reportOf, reportTo, wentAgainst } from "../heuristic-branch.ts";
 import type { Effect, Env, ResourceRequest } from "../machine.ts";
 import type { Decision, NodeId } from "../transaction.ts";

@@ -1,6 +1,6 @@
 /** The coordinator's state of a transaction that is under way, and functions that its files share. */
 
-import type { HeuristicReport } from "../heuristic.ts";
+import type { HeuristicReport } from "../stored-texts.ts";
 import type { Answer, Effect, Env, ReplyId, Send, Step, View } from "../machine.ts";
 import type { CoordinatorRecord } from "../record.ts";
 import type { AbortReason, OutcomeRow, Decision, Descriptor, NodeId, TransactionId } from "../transaction.ts";

@@ -2,7 +2,8 @@
 
 import { answerFor } from "../answer.ts";
 import { impossible } from "../branch.ts";
-import { decisionOfRow, heuristicRow, isForced, reportText, type HeuristicReport } from "../heuristic.ts";
+import { decisionOfRow, heuristicRow, isForced } from "../heuristic.ts";
+import { reportText, type HeuristicReport } from "../stored-texts.ts";
 import { lookedAfter, reported } from "../heuristic-coordinator.ts";
 import type { Env, Input, ReplyId } from "../machine.ts";
 import { unreachable } from "../machine.ts";

@@ -2,7 +2,7 @@
 
 import { withoutState } from "../without-state.ts";
 import { absentWork, impossible, lostMemory, WORK_MISSING, tombstone } from "../branch.ts";
-import { didOf } from "../heuristic.ts";
+import { didOf } from "../stored-texts.ts";
 import type { Env, Input } from "../machine.ts";
 import { unreachable } from "../machine.ts";
 import type { Message, SiteState } from "../message.ts";

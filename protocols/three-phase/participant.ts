@@ -18,7 +18,7 @@ import {
   resource,
   tombstone,
 } from "../branch.ts";
-import { reportText } from "../heuristic.ts";
+import { reportText } from "../stored-texts.ts";
 import {
   heuristicAlarm,
   closeAcknowledgedBranch,

@@ -3,7 +3,7 @@
 import type { ReplyId, Step } from "../machine.ts";
 import type { CoordinatorRecord } from "../record.ts";
 import type { Cause, Descriptor, NodeId, TransactionId } from "../transaction.ts";
-import type { HeuristicReport } from "../heuristic.ts";
+import type { HeuristicReport } from "../stored-texts.ts";
 
 /** A branch's vote, with what its statements returned. */
 interface Vote {

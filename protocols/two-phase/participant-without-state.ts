@@ -7,7 +7,7 @@ import { unreachable } from "../machine.ts";
 import type { Message } from "../message.ts";
 import type { AbortReason, NoStateReason, Decision, NodeId } from "../transaction.ts";
 import { absentPeerRequest } from "./cooperation.ts";
-import { didOf, reportText } from "../heuristic.ts";
+import { didOf, reportText } from "../stored-texts.ts";
 import {
   acknowledgement,
   abortOnePhase,

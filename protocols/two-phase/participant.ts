@@ -28,7 +28,7 @@ import type { Message } from "../message.ts";
 import type { ParticipantRecord } from "../record.ts";
 import type { AbortReason, NodeId, TransactionId } from "../transaction.ts";
 import { onPeerReply, onPeerRequest, requestsToPeers, participantsForTombstone } from "./cooperation.ts";
-import { reportText } from "../heuristic.ts";
+import { reportText } from "../stored-texts.ts";
 import { sharedFor } from "../shared.ts";
 import {
   heuristicAlarm,

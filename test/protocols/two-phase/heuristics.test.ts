@@ -2,7 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import type { OutcomeRow, Decision, ProtocolName } from "../../../protocols/index.ts";
-import { classify, reportText } from "../../../protocols/heuristic.ts";
+import { classify } from "../../../protocols/heuristic.ts";
+import { reportText } from "../../../protocols/stored-texts.ts";
 import {
   ack,
   active,
