@@ -5,6 +5,7 @@ export { checkFunction, checkName, checkTime } from "./arguments.ts";
 export { code, exit, type Code, type ExitCode } from "./codes.ts";
 export { errorDomain, NemconError, type ErrorOptions } from "./error.ts";
 export { isReason, reasons, type Reason, type ReasonEntry } from "./reasons.ts";
+export { checkFileFormat, newerFormatText, withoutFileFormat, WRITTEN_BY_NEWER } from "./newer-format.ts";
 export { troubleWithNode } from "./node.ts";
 export { shorten } from "./shorten.ts";
 export { suggestion } from "./suggest.ts";

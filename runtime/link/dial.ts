@@ -176,6 +176,7 @@ class Attempt {
   /** Handles an error of the network or of TLS, or bytes that are no packet. */
   private failed({ reason, message }: HandshakeRefusal): void {
     if (this.state.at === "over") return;
+    if (reason === "VERSION_MISMATCH") return this.refuse(refusal(reason, `${this.address} ${message}`), this.expected);
     if (this.state.at === "hello" && reason === "LINK_BROKEN")
       return this.over(refusal(reason, `${this.address} ${NO_NODE} (${message})`));
     if (!TLS_TROUBLE.test(message)) return this.over(refusal(reason, `${this.address}: ${message}`));

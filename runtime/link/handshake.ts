@@ -58,6 +58,9 @@ export function checkHello(
   hello: Hello__Output,
   certificate?: PeerCertificate,
 ): HelloCheck {
+  // First, since other versions may describe themselves in a way that this one would call malformed.
+  const version = Math.max(0, ...frameVersions.filter((known) => hello.versions.includes(known)));
+  if (version === 0 && hello.versions.length <= VERSIONS_LIMIT) return versionMismatch(self, hello);
   const peer = readHello(hello);
   if (peer === null) return refusal("LINK_BROKEN", "The peer's hello has missing, malformed or endless fields.");
   const who = `${peer.role} ${peer.node}`;
@@ -83,14 +86,16 @@ export function checkHello(
       `${self.role} ${self.node} links to nodes of the role ${accepts.join(" or ")}, and ${peer.node} is a ${peer.role}.`,
     );
   }
-  const version = Math.max(0, ...frameVersions.filter((known) => hello.versions.includes(known)));
-  if (version === 0) {
-    return refusal(
-      "VERSION_MISMATCH",
-      `${who} (${peer.software}) reads the link's versions ${hello.versions.join(", ") || "none"}, ${self.node} (${self.software}) ${frameVersions.join(", ")}.`,
-    );
-  }
   return { ok: true, peer, version };
+}
+
+function versionMismatch(self: PeerIdentity, { role, node, software, versions }: Hello__Output): HandshakeRefusal {
+  const peer = `${role} ${node} (${software})`.slice(0, TEXT_LIMIT);
+  const older = versions.some((version) => version > Math.max(...frameVersions)) ? self.node : "that node";
+  return refusal(
+    "VERSION_MISMATCH",
+    `${peer} reads the link's versions ${versions.join(", ") || "none"}, ${self.node} (${self.software}) ${frameVersions.join(", ")}. Upgrade ${older} (docs/upgrading.md).`,
+  );
 }
 
 /** Whether a server with this certificate may be the node of this name, or a restored copy with this name. */

@@ -13,6 +13,7 @@ import { HealthImplementation } from "grpc-health-check";
 import { NemconError } from "../errors/index.ts";
 import { limits } from "../values/index.ts";
 import { limitRequests, refuseTooLarge } from "./message-limit.ts";
+import { earlierLinks } from "./earlier-links.ts";
 import { EndlessCalls } from "./endless-calls.ts";
 import { defaultKeepalive, linkMessageBytes, type Keepalive } from "./options.ts";
 import { LinkConnections, type LinkTarget } from "./link-connections.ts";
@@ -90,7 +91,7 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
       endless.interceptor,
     ],
   });
-  for (const { definition, implementation } of options.services)
+  for (const { definition, implementation } of [...options.services, earlierLinks])
     server.addService(limitRequests(definition, limits.messageBytes), implementation);
   const health = new HealthImplementation({});
   health.addToServer(server);

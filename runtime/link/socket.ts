@@ -3,6 +3,7 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { LinkMessage, LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
+import { isHttp2, ONLY_GRPC } from "./earlier-links.ts";
 import { refusal, type HandshakeRefusal } from "./handshake.ts";
 import { linkMessageBytes, type Keepalive } from "./options.ts";
 import { framePacket, LENGTH_BYTES, MESSAGE_BYTES, messagePacket, readPacket, type Frame } from "./packet.ts";
@@ -17,7 +18,7 @@ const LINGER_MS = 1_000;
 export interface LinkListener {
   onFrame(frame: Frame): void;
   onMessage(message: LinkMessage__Output): void;
-  /** The connection was lost (PEER_UNREACHABLE), or the peer sent something that is no packet (LINK_BROKEN). */
+  /** The connection was lost (PEER_UNREACHABLE), or the peer sent no packet (LINK_BROKEN, VERSION_MISMATCH). */
   onLost(why: HandshakeRefusal): void;
 }
 
@@ -35,6 +36,7 @@ export class LinkSocket {
   private heardMs = performance.now();
   private timer: NodeJS.Timeout | undefined;
   private isOver = false;
+  private hasRead = false;
 
   /** @param socket a connection after its preface */
   constructor(socket: Socket, keepalive: Keepalive) {
@@ -98,6 +100,8 @@ export class LinkSocket {
 
   private read(chunk: Buffer): void {
     this.heardMs = performance.now();
+    if (!this.hasRead && isHttp2(chunk)) this.fail(refusal("VERSION_MISMATCH", ONLY_GRPC));
+    this.hasRead = true;
     for (let at = 0; at < chunk.length && !this.isOver;) {
       if (this.length === null && this.partial === null && at + LENGTH_BYTES <= chunk.length) {
         this.expect(chunk.readUInt32BE(at));

@@ -17,6 +17,7 @@ import {
 } from "../../runtime/link/index.ts";
 import { traceparentIn } from "../../runtime/spans/index.ts";
 import { answerWhenOf, type Caller, type SubmitRequest, type TransactionService } from "../index.ts";
+import { outcomeMessageIn, packedOperationsOf } from "./earlier/packing-1.ts";
 import { outcomeMessage, transactionMessage } from "./messages.ts";
 
 type Call = Pick<ServerUnaryCall<unknown, unknown>, "getDeadline"> & Parameters<typeof identityOf>[0];
@@ -56,7 +57,7 @@ export function transactionHandlers(
         outcome: outcomeMessage(await service.abort(callerOf(call), transaction)),
       })),
       Submit: answered(async (message, call) => ({
-        outcome: outcomeMessage(await service.submit(callerOf(call), submitRequest(message))),
+        outcome: outcomeMessageIn(message.packing, await service.submit(callerOf(call), submitRequest(message))),
       })),
       GetTransaction: answered(async ({ transaction }, call) => ({
         transaction: transactionMessage(await service.get(callerOf(call), transaction)),
@@ -111,17 +112,23 @@ export function callersOf(calendarMs: () => number): (call: Call, signal?: Abort
 }
 
 /** Operations are decoded only when read, which may throw: refusing a request for overload is cheap. */
-export function submitRequest({ transaction, branches, answerWhen, ...message }: SubmitMessage): SubmitRequest {
+export function submitRequest({
+  transaction,
+  branches,
+  answerWhen,
+  packing,
+  ...message
+}: SubmitMessage): SubmitRequest {
   return {
     ...message,
     get answerWhen() {
       return answerWhenOf(answerWhen);
     },
     transaction: transaction === "" ? null : transaction,
-    branches: branches.map(({ participant, operations }) => ({
-      participant,
+    branches: branches.map((branch) => ({
+      participant: branch.participant,
       get operations() {
-        return operationsFromProto(operations, participant);
+        return packedOperationsOf(branch, packing) ?? operationsFromProto(branch.operations, branch.participant);
       },
     })),
   };

@@ -62,6 +62,12 @@ export class RemoteTransactions implements TransactionService {
 
   async begin(caller: Caller, request: BeginRequest): Promise<Begun> {
     const { began, used, ...begun } = await this.connection.call(coordinator.Begin, request, caller);
+    // Such a coordinator skips the fields that it does not know, an idempotency key among them.
+    if (used === null && Number(began) === 0)
+      throw new NemconError(
+        "VERSION_MISMATCH",
+        "The coordinator runs release 55c67ae, which this library can't use. Nothing was done: upgrade the servers first (docs/upgrading.md).",
+      );
     return { ...begun, began: Number(began), used: used && outcomeFrom(used) };
   }
 

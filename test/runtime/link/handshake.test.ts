@@ -64,6 +64,7 @@ test("a hello is read with all that it says", () => {
 
 test.each<[what: string, changed: Partial<Hello__Output>, reason: string]>([
   ["no version in common", { versions: [2, 3] }, "VERSION_MISMATCH"],
+  ["a newer version with a role that is none yet", { versions: [2], role: "king" }, "VERSION_MISMATCH"],
   ["no version at all", { versions: [] }, "VERSION_MISMATCH"],
   ["another cluster", { cluster: "" }, "CLUSTER_MISMATCH"],
   ["our own name", { node: "c1" }, "NODE_NAME_TAKEN"],

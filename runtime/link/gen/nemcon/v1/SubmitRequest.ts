@@ -7,6 +7,7 @@ export interface SubmitRequest {
   'protocol'?: (string);
   'timeoutMs'?: (number);
   'branches'?: (_nemcon_v1_Branch)[];
+  'packing'?: (number);
   'ageMs'?: (number);
   'key'?: (string);
   'answerWhen'?: (string);
@@ -17,6 +18,7 @@ export interface SubmitRequest__Output {
   'protocol': (string);
   'timeoutMs': (number);
   'branches': (_nemcon_v1_Branch__Output)[];
+  'packing': (number);
   'ageMs': (number);
   'key': (string);
   'answerWhen': (string);
