@@ -20,11 +20,13 @@ import {
   type IdRange,
 } from "../runtime/engine/index.ts";
 import { unknownAfter } from "./closed-ids-report.ts";
+import type { Groups } from "./groups.ts";
 
 export interface EarlierIdsOptions {
   readonly node: NodeId;
   readonly incarnation: number;
   readonly engine: Engine;
+  readonly groups: Pick<Groups, "hasUnnamedFrom">;
   readonly ask: (participant: NodeId, request: BranchesRequest) => void;
 }
 
@@ -121,7 +123,7 @@ export class EarlierIds {
     const { replaced } = this;
     // The copy of the journal may be older than the first participant's link.
     if (replaced.length > 0 && this.settled.size === 0) return;
-    const { node, engine } = this.options;
+    const { node, engine, groups } = this.options;
     const ids = IdRanges.of(this.left);
     const isMeant = (id: TransactionId): boolean => ids.has(id) || replaced.includes(ownerOf(id));
     // Transactions that are being recovered here get an outcome of their own first.
@@ -129,7 +131,8 @@ export class EarlierIds {
     this.keepRecovered(isMeant);
     // If a participant was replaced or retired, outcomes that only it knew are lost.
     const last = ids.ranges.at(-1)?.last;
-    if (last !== undefined && this.silent().length > 0) engine.forgetDecidedByAcceptors(last);
+    if (last !== undefined && this.silent().length > 0)
+      engine.forget({ through: last, byAcceptors: !ids.ranges.some(({ first }) => groups.hasUnnamedFrom(first)) });
     this.left = [];
     if (replaced.length === 0) return;
     const service = engine.services.serviceOf(node);

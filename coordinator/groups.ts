@@ -6,10 +6,14 @@
  * A transaction's id names its group. So coordinators need not agree on a configuration, since quorums must only
  * intersect within a transaction; and a coordinator that knows only the id can't use the wrong group
  * (spec/PaxosCommitGroups.tla).
+ *
+ * Journals and clients of release 55c67ae have ids that name no group. Such an id belongs to the group that was in force
+ * when it was given out, which only its own coordinator knows. That one marks the range of such ids in the journal, and
+ * asks the acceptors about any id in it of which it has no record.
  */
 
 import { createHash } from "node:crypto";
-import { GROUP_WIDTH, parseTransactionId } from "../protocols/index.ts";
+import { GROUP_WIDTH, parseTransactionId, transactionId } from "../protocols/index.ts";
 import type { AcceptorGroup, NodeId, TransactionId } from "../protocols/index.ts";
 import type { GroupEntry } from "../runtime/engine/index.ts";
 
@@ -51,6 +55,7 @@ export class Groups {
     const isConfirmed = reason === "" && newest !== undefined && newest.reason !== "";
     if (!isOther && !isConfirmed) return false;
     this.store.noteGroup({
+      ...(isNew ? {} : newest),
       kind: "group",
       version: isNew ? (newest?.version ?? 0) + 1 : newest.version,
       from: isNew ? from : newest.from,
@@ -82,11 +87,23 @@ export class Groups {
     return newest === undefined ? "" : nameOf(newest.acceptors);
   }
 
-  /** The group that an id names, also for another coordinator's id; null: none, or one unknown to this coordinator. */
+  /** The group of an id, also of another coordinator's if it names one; null: none, or one unknown to this coordinator. */
   of(id: TransactionId): AcceptorGroup | null {
     const name = parseTransactionId(id)?.group ?? "";
-    const entry = name === "" ? undefined : this.known().find(({ acceptors }) => nameOf(acceptors) === name);
+    const entry = name === "" ? this.ofUnnamed(id) : this.known().find(({ acceptors }) => nameOf(acceptors) === name);
     return entry === undefined ? null : groupOf(entry);
+  }
+
+  /** Lets an own id of this incarnation that names no group be decided by acceptors. That is in the journal then. */
+  allowUnnamed(id: TransactionId): void {
+    const [parts, entry] = [parseTransactionId(id), this.inForceAt(id)];
+    if (parts === null || entry === undefined || this.ofUnnamed(id) !== undefined) return;
+    this.store.noteGroup({ ...entry, unnamedBelow: transactionId(parts.coordinator, parts.incarnation + 1, 0) });
+  }
+
+  /** Whether acceptors may have decided own ids from this one on that name no group. */
+  hasUnnamedFrom(id: TransactionId): boolean {
+    return this.store.allGroups().some(({ unnamedBelow = "" }) => id < unnamedBelow);
   }
 
   /** Groups that may still decide one of its own transactions, newest first. */
@@ -127,6 +144,17 @@ export class Groups {
     });
     for (const entry of over) this.store.noteGroup({ ...entry, isOver: true, atMs: this.calendarMs() });
     return over.length > 0;
+  }
+
+  private ofUnnamed(id: TransactionId): GroupEntry | undefined {
+    if (!this.hasUnnamedFrom(id)) return undefined;
+    const entry = this.inForceAt(id);
+    // Both bounds are own ids, so no id of another coordinator lies between them.
+    return id < (entry?.unnamedBelow ?? "") ? entry : undefined;
+  }
+
+  private inForceAt(id: TransactionId): GroupEntry | undefined {
+    return this.known().find(({ from }) => from <= id);
   }
 
   private newestFirst(): readonly GroupEntry[] {

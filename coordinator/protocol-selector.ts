@@ -17,7 +17,7 @@ export interface ProtocolSelectorOptions {
   readonly defaultProtocol: ProtocolName;
   /** Whether protocols may run that can break atomicity. */
   readonly allowUnsafe: boolean;
-  readonly groups: Pick<Groups, "of" | "all" | "name">;
+  readonly groups: Pick<Groups, "of" | "all" | "name" | "allowUnnamed">;
   readonly isUp: (node: NodeId) => boolean;
 }
 
@@ -76,12 +76,13 @@ export class ProtocolSelector {
     return { group: groups.name, groupProtocols: groups.name === "" ? [] : all };
   }
 
-  /** Checks whether the transaction with this id may run under the protocol. @throws NemconError INVALID_REQUEST */
+  /** Checks whether the transaction with this unused id may run under the protocol. @throws NemconError INVALID_REQUEST */
   checkId(protocol: ProtocolName, id: TransactionId): void {
     const needsGroup = protocols[protocol].acceptor !== null;
     const { groups, node } = this.options;
     const hasGroup = sequenceEndOf(id) < id.length;
-    if (needsGroup === hasGroup && (!needsGroup || groups.of(id) !== null)) return;
+    if (needsGroup && !hasGroup) groups.allowUnnamed(id);
+    if (needsGroup ? groups.of(id) !== null : !hasGroup) return;
     throw new NemconError(
       "INVALID_REQUEST",
       needsGroup
@@ -100,13 +101,13 @@ export class ProtocolSelector {
   }
 
   /**
-   * The protocol by which to look up an id that may be unknown here: one with acceptors if the id names a group,
+   * The protocol by which to look up an id that may be unknown here: one with acceptors if the id has a group,
    * otherwise one without.
    *
    * @param asked the protocol that the caller names; "": none
    */
   forLookup(id: TransactionId, asked: ProtocolName | "" = ""): ProtocolName {
-    const hasGroup = sequenceEndOf(id) < id.length;
+    const hasGroup = sequenceEndOf(id) < id.length || this.options.groups.of(id) !== null;
     const fits = (name: ProtocolName): boolean => (protocols[name].acceptor !== null) === hasGroup;
     const likely = asked === "" ? this.options.defaultProtocol : asked;
     if (fits(likely)) return likely;

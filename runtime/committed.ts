@@ -10,6 +10,7 @@ import type { ServerWritableStream } from "@grpc/grpc-js";
 import {
   endOfIds,
   parseTransactionId,
+  protocols,
   type OutcomeRow,
   type NodeId,
   type ProtocolName,
@@ -170,7 +171,7 @@ class Question {
     const nodes = this.isAboutCoordinator && role === "participant" && members.length === 0 ? [node] : [...members];
     const participants = [...engine.services.names(nodes)];
     // Acceptors that have closed a transaction know its outcome, but not its participants.
-    const isNotKnown = nodes.length === 0 && (parseTransactionId(transaction)?.group ?? "") !== "";
+    const isNotKnown = nodes.length === 0 && protocols[protocol].acceptor !== null;
     if (!this.isAboutCoordinator && !isNotKnown && !participants.includes(this.service)) return null;
     return { transaction, state, participants, endedAtMs, protocol, nodes };
   }

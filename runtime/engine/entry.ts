@@ -50,6 +50,8 @@ export type Entry =
       readonly version: number;
       readonly from: TransactionId;
       readonly acceptors: readonly { readonly node: NodeId; readonly address: string }[];
+      /** Ids below this one may be of this group although they name none (coordinator/groups.ts); absent: none is. */
+      readonly unnamedBelow?: TransactionId;
       /** true: no transaction of this coordinator needs this version any more. */
       readonly isOver: boolean;
       /** The text of the operator who set the group; "": it comes from the configuration. */

@@ -11,6 +11,7 @@ import type Database from "better-sqlite3";
 
 import { sequenceEndOf, type OutcomeRow, type ProtocolName, type TransactionId } from "../../protocols/index.ts";
 import type { Archive, ArchiveChange, ExpiredPage, StoredOutcome } from "../engine/index.ts";
+import { tablesOf } from "./meta.ts";
 
 /** The last digits of an id's sequence (base 36) that a page leaves out: ids that differ only there share the page. */
 const PAGE_DIGITS = 2;
@@ -37,6 +38,14 @@ interface PageRow {
   readonly page: string;
   readonly last: TransactionId;
   readonly body: Buffer;
+}
+
+/** Whether a journal has archived any outcome. */
+export function hasArchive(database: Database.Database): boolean {
+  return (
+    tablesOf(database).has("nemcon_outcomes") &&
+    database.prepare("SELECT 1 FROM nemcon_outcomes LIMIT 1").get() !== undefined
+  );
 }
 
 /** Reads the archive at any time; `change` must be called inside the journal's transaction. */

@@ -29,10 +29,13 @@ import {
   reasonNumbers,
   roleNumbers,
   type Entry,
+  type GroupEntry,
 } from "../engine/index.ts";
 import { FrameReader, FrameWriter, numbered, Reader, UnreadableBytes } from "../packing/index.ts";
 
-export const ROW_FORMAT = 2;
+/** The newest format. It adds one entry to the oldest, and only rows with that entry are written in it. */
+export const ROW_FORMAT = 3;
+const OLDEST_FORMAT = 2;
 const CHECKSUM_AT = 1;
 const HEADER_BYTES = 5;
 
@@ -57,6 +60,8 @@ const entryTags = {
   service: 8,
   heard: 9,
 } as const satisfies Record<Entry["kind"], number>;
+/** Format 3: the id `unnamedBelow`, then the fields of a group. */
+const GROUP_OF_UNNAMED = 10;
 const recordTags = {
   commit: 1,
   "one-phase": 2,
@@ -82,10 +87,13 @@ const untils = numbered<OutcomeRow["until"]>({ retention: 1, closed: 2, acknowle
 /** Packs rows, one after the other, in one buffer that is reused. */
 export class RowWriter {
   private readonly out = new FrameWriter(64 * 1024);
+  /** The oldest format that has all entries of the row, so that an earlier release can still read it. */
+  private format = OLDEST_FORMAT;
 
   /** Begins a row. `header.chain` is the checksum of the row before it. */
   begin(header: RowHeader): void {
-    this.out.byte(ROW_FORMAT).byte(0).byte(0).byte(0).byte(0);
+    this.format = OLDEST_FORMAT;
+    this.out.byte(0).byte(0).byte(0).byte(0).byte(0);
     this.out.varint(header.sequence).varint(header.incarnation).varint(header.chain);
   }
 
@@ -95,7 +103,10 @@ export class RowWriter {
 
   add(entry: Entry): void {
     const { out } = this;
-    out.byte(entryTags[entry.kind]);
+    if (entry.kind === "group" && entry.unnamedBelow !== undefined) {
+      this.format = ROW_FORMAT;
+      out.byte(GROUP_OF_UNNAMED).text(entry.unnamedBelow);
+    } else out.byte(entryTags[entry.kind]);
     switch (entry.kind) {
       case "record":
         out.id(entry.transaction).byte(protocolNumbers.code[entry.protocol]);
@@ -151,7 +162,8 @@ export class RowWriter {
   /** Ends the row. The next row needs `checksum` as its chain. */
   finish(): { readonly body: Buffer; readonly checksum: number } {
     const body = this.out.take();
-    const checksum = crc32(body.subarray(HEADER_BYTES), ROW_FORMAT);
+    const checksum = crc32(fieldsOf(body), this.format);
+    body[0] = this.format;
     body.writeUInt32LE(checksum, CHECKSUM_AT);
     return { body, checksum };
   }
@@ -280,41 +292,48 @@ export function checksumOf(body: Buffer): number {
 
 /** Whether a row's bytes match its checksum, which covers the format too. */
 export function isWhole(body: Buffer): boolean {
-  return body.length > HEADER_BYTES && crc32(body.subarray(HEADER_BYTES), body[0]) === checksumOf(body);
+  return body.length > HEADER_BYTES && crc32(fieldsOf(body), body[0]) === checksumOf(body);
+}
+
+/** What follows a row's format and checksum. */
+export function fieldsOf(body: Uint8Array): Uint8Array {
+  return body.subarray(HEADER_BYTES);
 }
 
 /** @throws UnreadableBytes */
 export function readHeader(body: Uint8Array): RowHeader {
-  return headerFrom(new Reader(body.subarray(HEADER_BYTES)));
+  return headerFrom(new Reader(fieldsOf(body)));
 }
 
 /**
- * Unpacks the entries of an undamaged row in this format. Their bytes are views into the row.
- * @throws UnreadableBytes if the row has a tag that this version does not know
+ * Unpacks the entries of an undamaged row. Their bytes are views into the row.
+ * @throws UnreadableBytes if the row has a format or a tag that this version does not know
  */
 export function readEntries(body: Uint8Array): Entry[] {
-  const from = new FrameReader(body.subarray(HEADER_BYTES));
+  const format = formatOf(body) ?? 0;
+  if (format < OLDEST_FORMAT || format > ROW_FORMAT) throw new UnreadableBytes(`it has format ${format}`);
+  const from = new FrameReader(fieldsOf(body));
   headerFrom(from);
   const reader = new EntryReader(from);
   const entries: Entry[] = [];
-  while (!from.done) entries.push(reader.entry());
+  while (!from.done) entries.push(reader.entry(from.byte()));
   return entries;
 }
 
-function headerFrom(from: Reader): RowHeader {
+export function headerFrom(from: Reader): RowHeader {
   return { sequence: from.varint(), incarnation: from.varint(), chain: from.varint() };
 }
 
-class EntryReader {
+export class EntryReader {
   private readonly from: FrameReader;
 
   constructor(from: FrameReader) {
     this.from = from;
   }
 
-  entry(): Entry {
+  /** Reads the fields that follow a tag. */
+  entry(tag: number): Entry {
     const { from } = this;
-    const tag = from.byte();
     switch (tag) {
       case entryTags.record:
         return {
@@ -349,15 +368,9 @@ class EntryReader {
       case entryTags.heard:
         return { kind: "heard", node: from.nodeName(), sequence: from.varint() };
       case entryTags.group:
-        return {
-          kind: "group",
-          version: from.varint(),
-          from: from.text(),
-          acceptors: from.list(() => ({ node: from.nodeName(), address: from.text() })),
-          isOver: from.byte() === 1,
-          reason: from.text(),
-          atMs: from.varint(),
-        };
+        return this.group();
+      case GROUP_OF_UNNAMED:
+        return { unnamedBelow: from.text(), ...this.group() };
       case entryTags.service:
         return {
           kind: "service",
@@ -370,6 +383,19 @@ class EntryReader {
       default:
         throw new UnreadableBytes(`no entry has the tag ${tag}`);
     }
+  }
+
+  private group(): GroupEntry {
+    const { from } = this;
+    return {
+      kind: "group",
+      version: from.varint(),
+      from: from.text(),
+      acceptors: from.list(() => ({ node: from.nodeName(), address: from.text() })),
+      isOver: from.byte() === 1,
+      reason: from.text(),
+      atMs: from.varint(),
+    };
   }
 
   private record(): LogRecord {

@@ -1,6 +1,6 @@
 /** The errors of a journal. Each message says what happened, why, and what to do. */
 
-import { NemconError, type Reason } from "../errors/index.ts";
+import { NemconError, newerFormatText, type Reason } from "../errors/index.ts";
 
 /** The fields of SQLite's errors that are used here. */
 export interface SqliteTrouble extends Error {
@@ -65,6 +65,11 @@ export function damagedJournalError(file: string, what: string, cause?: unknown)
       `Stop, keep a copy of all its files, and look with: nemcon doctor --journal ${file}`,
     { cause, details: { file } },
   );
+}
+
+/** @param what a part of the journal, as the subject of a sentence */
+export function newerFormatError(file: string, what: string, found: number, newest: number): NemconError {
+  return journalRefusedError("JOURNAL_FORMAT", file, newerFormatText(what, found, newest));
 }
 
 /** An error for a journal that can't be used for a reason other than damage. */

@@ -7,12 +7,14 @@ import type Database from "better-sqlite3";
 import type { NodeId } from "../../protocols/index.ts";
 import type { Entry } from "../engine/index.ts";
 import { NemconError } from "../errors/index.ts";
-import { checksumOf, formatOf, isWhole, readEntries, readHeader, ROW_FORMAT } from "./codec.ts";
+import { UnreadableBytes } from "../packing/index.ts";
+import { checksumOf, isWhole, readEntries, readHeader } from "./codec.ts";
 import { realFile } from "./directory.ts";
 import { messageOf, journalRefusedError } from "./errors.ts";
 import { isEmpty, readOnly } from "./load.ts";
-import { journalTables, readMeta, tablesOf, type Meta } from "./meta.ts";
+import { tablesOf } from "./meta.ts";
 import { journalFile, openJournal, type OpenedJournal } from "./open.ts";
+import { findJournal, type StoredJournal } from "./stored.ts";
 import { checkRow, rowsOf, WitnessCheck, type LastRow, type JournalRow } from "./verify.ts";
 import { readWitness, witnessFile, type Witnessed } from "./witness.ts";
 
@@ -78,11 +80,11 @@ export function describeJournal(target: string): JournalDescription {
   // Read before the database: a running node updates the witness all the time.
   const witness = readWitness(file);
   return readOnly({ file, own: false }, (database) => {
-    const tables = tablesOf(database);
-    if (!tables.has("nemcon_journal")) throw noJournal(file);
     const damages: Damage[] = [];
-    const meta = attempt(damages, () => readMeta(database, file));
-    const rows = describeRows(database, file, meta, witness, damages);
+    const stored = attempt(damages, () => findJournal(database, file));
+    if (!tablesOf(database).has("nemcon_journal")) throw noJournal(file);
+    const meta = stored?.meta ?? null;
+    const rows = describeRows(database, file, stored, witness, damages);
     return {
       file,
       format: meta?.format ?? null,
@@ -110,10 +112,8 @@ export function describeJournal(target: string): JournalDescription {
  */
 export function acceptJournal(target: string): Pick<OpenedJournal, "log" | "incarnation" | "startSequence"> {
   const file = existing(target);
-  const meta = readOnly({ file, own: false }, (database) =>
-    tablesOf(database).has("nemcon_meta") ? readMeta(database, file) : null,
-  );
-  if (meta === null) throw noJournal(file);
+  const meta = readOnly({ file, own: false }, (database) => findJournal(database, file)?.meta);
+  if (meta === undefined) throw noJournal(file);
   const { cluster, node, role } = meta;
   const opened = openJournal({ file, own: false, cluster, node, role, acceptWitness: true, walBytes: 0 });
   opened.journal.close();
@@ -123,9 +123,7 @@ export function acceptJournal(target: string): Pick<OpenedJournal, "log" | "inca
 /** The node whose journal a database holds; null: it holds none. @throws NemconError if it can't be read */
 export function nodeIn(file: string): NodeId | null {
   if (isEmpty(file)) return null;
-  return readOnly({ file, own: false }, (database) =>
-    journalTables(tablesOf(database)).present.length === 0 ? null : (readMeta(database, file)?.node ?? null),
-  );
+  return readOnly({ file, own: false }, (database) => findJournal(database, file)?.meta.node ?? null);
 }
 
 function existing(target: string): string {
@@ -151,24 +149,25 @@ function noJournal(file: string): NemconError {
 function describeRows(
   database: Database.Database,
   file: string,
-  meta: Meta | null,
+  stored: StoredJournal | null,
   witness: Witnessed,
   damages: Damage[],
 ): DescribedRow[] {
   const described: DescribedRow[] = [];
+  const meta = stored?.meta ?? null;
   const check = meta === null ? null : new WitnessCheck(file, meta, witness);
   let end: LastRow | null = meta === null ? null : { sequence: meta.anchor.sequence - 1, chain: meta.anchor.chain };
   attempt(damages, () => {
     for (const row of rowsOf(database)) {
       const trouble = checkRow(file, end ?? before(row), row, meta?.incarnation ?? Number.MAX_SAFE_INTEGER);
-      if (trouble !== null) damages.push(damageOf(trouble));
+      if (trouble !== null) note(damages, trouble);
       end = { sequence: row.sequence, chain: row.body.length > 4 ? checksumOf(row.body) : 0 };
       check?.at(end);
-      described.push(describeRow(row, damages));
+      described.push(describeRow(row, stored));
     }
   });
   const trouble = check?.verdict(end === null ? 0 : end.sequence, false) ?? null;
-  if (trouble !== null) damages.push(damageOf(trouble));
+  if (trouble !== null) note(damages, trouble);
   return described;
 }
 
@@ -177,29 +176,33 @@ function before({ sequence, body }: JournalRow): LastRow {
   return { sequence: sequence - 1, chain: isWhole(body) ? readHeader(body).chain : 0 };
 }
 
-function describeRow({ sequence, body }: JournalRow, damages: Damage[]): DescribedRow {
-  const readable = isWhole(body) && formatOf(body) === ROW_FORMAT;
-  return {
-    sequence,
-    incarnation: readable ? readHeader(body).incarnation : null,
-    bytes: body.length,
-    entries: (readable ? attempt(damages, () => readEntries(body).map((entry) => json(entry))) : null) ?? [],
-  };
+/** @param stored null: the metadata is damaged, so the row may be of any release, and is shown if it can be read */
+function describeRow({ sequence, body }: JournalRow, stored: StoredJournal | null): DescribedRow {
+  const unreadable = { sequence, incarnation: null, bytes: body.length, entries: [] };
+  if (!isWhole(body)) return unreadable;
+  try {
+    const entries = (stored?.entriesOf ?? readEntries)(body).map((entry) => json(entry));
+    return { ...unreadable, incarnation: readHeader(body).incarnation, entries };
+  } catch (thrown) {
+    if (stored === null && thrown instanceof UnreadableBytes) return unreadable;
+    throw thrown;
+  }
 }
 
 function attempt<Result>(damages: Damage[], read: () => Result): Result | null {
   try {
     return read();
   } catch (thrown) {
-    damages.push(damageOf(thrown));
+    note(damages, thrown);
     return null;
   }
 }
 
-function damageOf(thrown: unknown): Damage {
-  return thrown instanceof NemconError
-    ? { reason: thrown.reason, message: thrown.message }
-    : { reason: "JOURNAL_DAMAGED", message: messageOf(thrown) };
+/** @throws what is no damage: a newer version wrote the journal, and only that one can judge it */
+function note(damages: Damage[], thrown: unknown): void {
+  const reason = thrown instanceof NemconError ? thrown.reason : "JOURNAL_DAMAGED";
+  if (reason === "JOURNAL_FORMAT" || thrown instanceof UnreadableBytes) throw thrown;
+  damages.push({ reason, message: messageOf(thrown) });
 }
 
 /** Converts a value for JSON: bytes become hexadecimal text. */

@@ -7,13 +7,15 @@ import { existsSync, statSync } from "node:fs";
 
 import Database from "better-sqlite3";
 
-import { NemconError } from "../errors/index.ts";
+import { NemconError, WRITTEN_BY_NEWER } from "../errors/index.ts";
 import type { Entry } from "../engine/index.ts";
 import { UnreadableBytes } from "../packing/index.ts";
+import { hasArchive } from "./archive.ts";
 import { formatOf, isWhole, readEntries, ROW_FORMAT } from "./codec.ts";
 import { damagedJournalError, isBusy, isSqliteTrouble, messageOf, journalRefusedError } from "./errors.ts";
-import { journalTables, readMeta, tablesOf, type JournalIdentity, type Meta } from "./meta.ts";
+import { tablesOf, type JournalIdentity, type Meta } from "./meta.ts";
 import { RowSizes } from "./sizes.ts";
+import { findJournal, type StoredJournal } from "./stored.ts";
 import { endOf, checkRow, rowsOf, WitnessCheck, type LastRow } from "./verify.ts";
 import { readWitness, witnessFile, type Witnessed } from "./witness.ts";
 
@@ -30,6 +32,8 @@ export interface Loaded {
   readonly sizes: RowSizes;
   /** The node that an unused journal was made for, if that is another one; null: the journal is this node's own. */
   readonly madeFor: JournalIdentity | null;
+  /** The release in whose format it is; null: it is in today's. */
+  readonly earlierRelease: string | null;
 }
 
 export interface LoadOptions extends JournalIdentity {
@@ -51,26 +55,24 @@ export function loadJournal(options: LoadOptions): Loaded | null {
   // Checked before SQLite opens the file: SQLite deletes the -wal file of an empty or missing database.
   if (isEmpty(file)) return checkNoJournalLost(options, witnessed);
   return readOnly(options, (database) => {
-    const tables = tablesOf(database);
-    const { present, missing } = journalTables(tables);
-    if (present.length === 0) {
+    const stored = findJournal(database, file);
+    if (stored === null) {
+      const tables = tablesOf(database);
       if (options.own && tables.size > 0) throw otherApplication(file, tables);
       return checkNoJournalLost(options, witnessed);
     }
-    if (missing.length > 0) throw damagedJournalError(file, `its table ${missing.join(", ")} is missing`);
-    const meta = readMeta(database, file);
-    if (meta === null) throw damagedJournalError(file, "nemcon_meta is empty");
+    const { meta, earlierRelease } = stored;
     const isOwn = belongsTo(meta, options);
-    if (!isOwn && !isUnused(database, meta)) throw foreign(options, meta);
-    const rows = readRows(database, options, meta, witnessed);
-    return isOwn ? { meta, ...rows, madeFor: null } : renamed({ meta, ...rows, madeFor: meta }, options);
+    if (!isOwn && !isUnused(database, stored)) throw foreign(options, meta);
+    const loaded = { meta, ...readRows(database, options, stored, witnessed), earlierRelease };
+    return isOwn ? { ...loaded, madeFor: null } : renamed({ ...loaded, madeFor: meta }, options);
   });
 }
 
 function readRows(
   database: Database.Database,
   { file, acceptWitness }: LoadOptions,
-  meta: Meta,
+  { meta, entriesOf }: StoredJournal,
   witnessed: Witnessed,
 ): Pick<Loaded, "end" | "sizes"> {
   const sizes = new RowSizes(meta.anchor.sequence);
@@ -83,7 +85,7 @@ function readRows(
     witness.at(end);
     sizes.push(row.body.length);
     // Only checks that the entries are readable. Replay reads them again, so that they are never all in memory.
-    readEntries(row.body);
+    entriesOf(row.body);
   }
   const trouble = witness.verdict(end.sequence, acceptWitness);
   if (trouble !== null) throw trouble;
@@ -129,7 +131,7 @@ function asNemconError(file: string, own: boolean, thrown: unknown): unknown {
     return journalRefusedError(
       "JOURNAL_FORMAT",
       file,
-      `a row is whole and can't be read: ${thrown.message}. A newer version wrote it: run that one.`,
+      `a row is whole and can't be read: ${thrown.message}. ${WRITTEN_BY_NEWER}`,
       thrown,
     );
   if (!isSqliteTrouble(thrown)) return thrown;
@@ -189,13 +191,12 @@ function belongsTo(meta: Meta, { cluster, node, role }: JournalIdentity): boolea
  * Whether the journal's node never linked with another one and never had a transaction: nobody relies on what it wrote.
  * A first start with a wrong name or cluster leaves such a journal.
  */
-function isUnused(database: Database.Database, meta: Meta): boolean {
-  if (meta.succession !== null || database.prepare("SELECT 1 FROM nemcon_outcomes LIMIT 1").get() !== undefined)
-    return false;
+function isUnused(database: Database.Database, { meta, entriesOf }: StoredJournal): boolean {
+  if (meta.succession !== null || hasArchive(database)) return false;
   for (const { body } of rowsOf(database)) {
-    if (!isWhole(body) || formatOf(body) !== ROW_FORMAT) return false;
+    if (!isWhole(body) || (formatOf(body) ?? 0) > ROW_FORMAT) return false;
     // A coordinator writes these two by itself, as soon as it starts.
-    if (!readEntries(body).every(({ kind }) => kind === "group" || kind === "watermark")) return false;
+    if (!entriesOf(body).every(({ kind }) => kind === "group" || kind === "watermark")) return false;
   }
   return true;
 }

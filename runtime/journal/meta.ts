@@ -5,13 +5,16 @@
 
 import type Database from "better-sqlite3";
 
-import { randomUUID } from "node:crypto";
+import { randomInt, randomUUID } from "node:crypto";
 import { crc32 } from "node:zlib";
 
 import type { PeerRole, IncarnationStart, Succession } from "../engine/index.ts";
-import { damagedJournalError, journalRefusedError } from "./errors.ts";
+import { damagedJournalError } from "./errors.ts";
 
-/** The format of the tables. Rows have a format of their own (codec.ts). */
+/**
+ * The format of all tables `nemcon_…` in the database, of the witness, and of a row's first five bytes. The rest of a row
+ * has a format of its own (codec.ts).
+ */
 export const JOURNAL_FORMAT = 1;
 
 export interface JournalIdentity {
@@ -53,7 +56,20 @@ export function newMeta(identity: JournalIdentity, succession: Succession | null
   };
 }
 
-const KEYS = [
+/** Starts that are kept. After more of them between two links, a peer can't find the start that it saw and compare. */
+const STARTS = 100;
+
+/** The metadata with one more start. @param sequence the last row @param step what is added to the incarnation */
+export function withNextStart(meta: Meta, sequence: number, step: number): Meta {
+  const incarnation = meta.incarnation + step;
+  const starts = [...meta.starts, { incarnation, boot: randomInt(2 ** 32), sequence }].slice(-STARTS);
+  return { ...meta, incarnation, starts };
+}
+
+/** The rows of `nemcon_meta`. */
+export type MetaValues = Readonly<Partial<Record<string, string>>>;
+
+export const META_KEYS = [
   "anchorChain",
   "anchorSequence",
   "cluster",
@@ -66,7 +82,7 @@ const KEYS = [
   "service",
   "starts",
 ] as const;
-type Key = (typeof KEYS)[number];
+type Key = (typeof META_KEYS)[number];
 
 /** The chain value of a journal's first row, made from the journal's id: rows of another journal do not match it. */
 export function origin(log: string): number {
@@ -82,15 +98,7 @@ export function createTables(database: Database.Database): void {
   );
 }
 
-const TABLES = ["nemcon_meta", "nemcon_journal", "nemcon_outcomes"] as const;
-
-/** Which of the journal's tables exist in a database, and which are missing. */
-export function journalTables(tables: ReadonlySet<string>): { readonly present: string[]; readonly missing: string[] } {
-  return {
-    present: TABLES.filter((table) => tables.has(table)),
-    missing: TABLES.filter((table) => !tables.has(table)),
-  };
-}
+export const TABLES: readonly string[] = ["nemcon_meta", "nemcon_journal", "nemcon_outcomes"];
 
 export function tablesOf(database: Database.Database): ReadonlySet<string> {
   const names = database.prepare<[], string>("SELECT name FROM sqlite_schema WHERE type = 'table'").pluck().all();
@@ -109,30 +117,23 @@ export class MetaWriter {
 
   write(meta: Meta): void {
     const values = valuesOf(meta);
-    for (const key of KEYS) this.upsert.run(key, values[key]);
-    this.upsert.run("checksum", checksum(values));
+    for (const key of META_KEYS) this.upsert.run(key, values[key]);
+    this.upsert.run("checksum", checksumOver(META_KEYS, values));
   }
 }
 
-/**
- * @returns null if there is no metadata yet
- * @throws NemconError JOURNAL_FORMAT, JOURNAL_DAMAGED
- */
-export function readMeta(database: Database.Database, file: string): Meta | null {
-  const rows = database.prepare<[], { key: string; value: string }>("SELECT key, value FROM nemcon_meta").all();
-  if (rows.length === 0) return null;
-  const values: Partial<Record<string, string>> = Object.fromEntries(rows.map(({ key, value }) => [key, value]));
-  const format = Number(values["format"]);
-  if (format > JOURNAL_FORMAT)
-    throw journalRefusedError(
-      "JOURNAL_FORMAT",
-      file,
-      `the journal has format ${format}, and this version reads ${JOURNAL_FORMAT} at most. Run the version that wrote it, or a newer one.`,
-    );
+export function readMetaValues(database: Database.Database): MetaValues {
+  return Object.fromEntries(database.prepare<[], [string, string]>("SELECT key, value FROM nemcon_meta").raw().all());
+}
+
+/** @throws NemconError JOURNAL_DAMAGED */
+export function metaOf(values: MetaValues, file: string): Meta {
+  if (Object.keys(values).length === 0) throw damagedJournalError(file, "nemcon_meta is empty");
   if (!isComplete(values)) throw damagedJournalError(file, "keys are missing from nemcon_meta");
-  if (checksum(values) !== values.checksum) throw damagedJournalError(file, "nemcon_meta fails its checksum");
+  if (checksumOver(META_KEYS, values) !== values.checksum)
+    throw damagedJournalError(file, "nemcon_meta fails its checksum");
   return {
-    format,
+    format: Number(values.format),
     cluster: values.cluster,
     node: values.node,
     role: values.role as PeerRole,
@@ -171,12 +172,12 @@ function startsOf(text: string): IncarnationStart[] {
     .map(([incarnation = 0, boot = 0, sequence = 0]) => ({ incarnation, boot, sequence }));
 }
 
-function isComplete(values: Partial<Record<string, string>>): values is Record<Key | "checksum", string> {
-  return [...KEYS, "checksum"].every((key) => values[key] !== undefined);
+function isComplete(values: MetaValues): values is Record<Key | "checksum", string> {
+  return [...META_KEYS, "checksum"].every((key) => values[key] !== undefined);
 }
 
-function checksum(values: Readonly<Record<Key, string>>): string {
-  return crc32(KEYS.map((key) => `${key}=${values[key]}\n`).join(""))
+export function checksumOver(keys: readonly string[], values: MetaValues): string {
+  return crc32(keys.map((key) => `${key}=${values[key]}\n`).join(""))
     .toString(16)
     .padStart(8, "0");
 }

@@ -1,23 +1,24 @@
 /** Opens a node's journal: locks it, proves it complete, and forces the new incarnation before the node serves. */
 
-import { randomInt } from "node:crypto";
 import { writeSync } from "node:fs";
 import { dirname, join } from "node:path";
 
 import type Database from "better-sqlite3";
 
-import type { NodeId } from "../../protocols/index.ts";
+import { assert, type NodeId } from "../../protocols/index.ts";
 import { inMiB, type Succession } from "../engine/index.ts";
 import { NemconError } from "../errors/index.ts";
 import { BUSY_TRIES, connect } from "./connect.ts";
 import { makeDirectory, realFile } from "./directory.ts";
-import { isBusy, messageOf, noSpaceToStart, journalRefusedError, writeFailed } from "./errors.ts";
+import { isBusy, isFull, messageOf, noSpaceToStart, journalRefusedError, writeFailed } from "./errors.ts";
 import { SqliteJournal, type Hooks, type JournalFaults } from "./journal.ts";
 import { loadJournal, replayOf, type Loaded, type ReplayedRow } from "./load.ts";
 import { lockJournal } from "./lock.ts";
-import { createTables, MetaWriter, newMeta, type JournalIdentity, type Meta } from "./meta.ts";
+import { createTables, MetaWriter, newMeta, withNextStart, type JournalIdentity, type Meta } from "./meta.ts";
+import { rewriteJournal } from "./migrations/index.ts";
 import { RowSizes } from "./sizes.ts";
 import { Space, lacksSpace } from "./space.ts";
+import { findJournal } from "./stored.ts";
 import type { LastRow } from "./verify.ts";
 import { Wal } from "./wal.ts";
 import { Witness } from "./witness.ts";
@@ -56,9 +57,6 @@ const BUSY_MS = 10_000;
 /** Added to the incarnation on an operator's acceptance: a lost part can't have had as many, so no id is reused. */
 const ACCEPTED_INCARNATIONS = 1_000;
 
-/** Starts that are kept. After more of them between two links, a peer can't find the start that it saw and compare. */
-const STARTS = 100;
-
 /** The journal in a directory that belongs to the node alone. */
 export function journalFile(directory: string): string {
   return join(directory, "journal.db");
@@ -81,10 +79,8 @@ function open(asked: JournalOptions): OpenedJournal {
   const options = { ...asked, file: realFile(asked.file) };
   const lock = lockJournal(options.file);
   try {
-    const { acceptWitness = false } = options;
-    const loaded = loadJournal({ ...options, acceptWitness });
-    const { busyMs = BUSY_MS, faults = {} } = options;
-    const database = connect(options.file, { busyMs, unsynced: faults.noSync === true });
+    const loaded = loadInTodaysFormat(options);
+    const database = connectTo(options);
     try {
       return start(options, database, loaded, () => lock.release());
     } catch (thrown) {
@@ -95,6 +91,34 @@ function open(asked: JournalOptions): OpenedJournal {
     lock.release();
     throw thrown;
   }
+}
+
+function connectTo({ file, busyMs = BUSY_MS, faults = {} }: JournalOptions): Database.Database {
+  return connect(file, { busyMs, unsynced: faults.noSync === true });
+}
+
+/** A journal of an earlier release is rewritten only after it was proven complete, and is then proven again. */
+function loadInTodaysFormat(options: JournalOptions): Loaded | null {
+  const { file, acceptWitness = false, hooks: { warn = defaultHooks.warn } = {} } = options;
+  const loaded = loadJournal({ ...options, acceptWitness });
+  if (loaded === null || loaded.earlierRelease === null) return loaded;
+  const { earlierRelease, sizes, end } = loaded;
+  const database = connectTo(options);
+  try {
+    warn(
+      `${file}: rewriting the journal of release ${earlierRelease} (${sizes.nextSequence - sizes.firstSequence} rows) in today's format, which that release can't read. If this process is stopped meanwhile, the next start begins again (docs/upgrading.md).`,
+    );
+    const stored = findJournal(database, file);
+    assert(stored !== null, `${file} lost its journal while it was locked`);
+    rewriteJournal(database, { meta: stored.meta, end }, stored.entriesOf);
+  } catch (thrown) {
+    if (!isFull(thrown)) throw startFailed(file, "rewrite the journal", thrown);
+    const message = `the disk has no space to rewrite the journal, which takes about ${inMiB(2 * sizes.bytes + MIB)} for a moment. Nothing was changed. Free space on the disk, then start again.`;
+    throw journalRefusedError("DISK_FULL", file, message, thrown);
+  } finally {
+    database.close();
+  }
+  return loadJournal({ ...options, acceptWitness });
 }
 
 function start(
@@ -160,16 +184,20 @@ function start(
     return { journal, replayed: replayOf(database), incarnation, node, succession, log, startSequence };
   } catch (thrown) {
     witness?.close();
-    if (thrown instanceof NemconError) throw thrown;
-    throw isBusy(thrown)
-      ? journalRefusedError(
-          "JOURNAL_LOCKED",
-          file,
-          `another process holds the database's write lock: ${messageOf(thrown)}. Stop it, or try again later.`,
-          thrown,
-        )
-      : writeFailed(file, "begin the next incarnation", thrown);
+    throw startFailed(file, "begin the next incarnation", thrown);
   }
+}
+
+/** @param doing what failed, to complete "could not …" */
+function startFailed(file: string, doing: string, thrown: unknown): NemconError {
+  if (thrown instanceof NemconError) return thrown;
+  if (!isBusy(thrown)) return writeFailed(file, doing, thrown);
+  return journalRefusedError(
+    "JOURNAL_LOCKED",
+    file,
+    `another process holds the database's write lock: ${messageOf(thrown)}. Stop it, or try again later.`,
+    thrown,
+  );
 }
 
 function writeHighWaterMark(witness: Witness, { incarnation }: Meta, { sequence, chain }: LastRow): void {
@@ -186,15 +214,20 @@ function create(database: Database.Database, identity: JournalIdentity): Loaded 
     })
     .immediate();
   const { sequence, chain } = meta.anchor;
-  return { meta, end: { sequence: sequence - 1, chain }, sizes: new RowSizes(sequence), madeFor: null };
+  return {
+    meta,
+    end: { sequence: sequence - 1, chain },
+    sizes: new RowSizes(sequence),
+    madeFor: null,
+    earlierRelease: null,
+  };
 }
 
 function nextIncarnation(database: Database.Database, { meta, end, madeFor }: Loaded, isAccepted: boolean): Meta {
-  const incarnation = meta.incarnation + (isAccepted ? ACCEPTED_INCARNATIONS : 1);
   // After an operator's acceptance, peers must not compare with starts that they saw of another copy.
-  const before = isAccepted ? [] : meta.starts;
-  const starts = [...before, { incarnation, boot: randomInt(2 ** 32), sequence: end.sequence }].slice(-STARTS);
-  const next = { ...meta, incarnation, starts };
+  const next = isAccepted
+    ? withNextStart({ ...meta, starts: [] }, end.sequence, ACCEPTED_INCARNATIONS)
+    : withNextStart(meta, end.sequence, 1);
   database
     .transaction(() => {
       if (madeFor !== null) database.exec("DELETE FROM nemcon_journal");

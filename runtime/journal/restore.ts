@@ -18,24 +18,15 @@ import {
 } from "../../protocols/index.ts";
 import { copyName, Outcomes, type Entry, type GroupEntry, type PeerRole } from "../engine/index.ts";
 import { NemconError } from "../errors/index.ts";
-import { SqliteArchive } from "./archive.ts";
-import { readEntries, RowWriter } from "./codec.ts";
+import { hasArchive, SqliteArchive } from "./archive.ts";
+import { RowWriter } from "./codec.ts";
 import { connect } from "./connect.ts";
 import { makeDirectory, realFile } from "./directory.ts";
-import { damagedJournalError } from "./errors.ts";
 import { isEmpty, readOnly } from "./load.ts";
 import { lockJournal } from "./lock.ts";
-import {
-  createTables,
-  journalTables,
-  MetaWriter,
-  newMeta,
-  readMeta,
-  tablesOf,
-  type JournalIdentity,
-  type Meta,
-} from "./meta.ts";
+import { createTables, MetaWriter, newMeta, type JournalIdentity, type Meta } from "./meta.ts";
 import { keepReport } from "./reports.ts";
+import { findJournal, type StoredJournal } from "./stored.ts";
 import { endOf, checkRow, rowsOf, type LastRow } from "./verify.ts";
 
 /** A branch that was prepared when the copy was made. It has been decided since, or will be. */
@@ -111,12 +102,11 @@ class CopyReader {
   }
 
   read(database: Database.Database): void {
-    const { present, missing } = journalTables(tablesOf(database));
-    if (present.length === 0) return;
     try {
-      if (missing.length > 0) throw damagedJournalError(this.file, `its table ${missing.join(", ")} is missing`);
-      this.meta = readMeta(database, this.file);
-      if (this.meta !== null) this.readRows(database, this.meta);
+      const stored = findJournal(database, this.file);
+      if (stored === null) return;
+      this.meta = stored.meta;
+      this.readRows(database, stored);
     } catch (thrown) {
       if (!(thrown instanceof NemconError) || thrown.reason !== "JOURNAL_DAMAGED") throw thrown;
       this.damage = thrown.message;
@@ -175,13 +165,14 @@ class CopyReader {
     };
   }
 
-  private readRows(database: Database.Database, { anchor, incarnation }: Meta): void {
+  private readRows(database: Database.Database, { meta, entriesOf }: StoredJournal): void {
+    const { anchor, incarnation } = meta;
     let end: LastRow = { sequence: anchor.sequence - 1, chain: anchor.chain };
     for (const row of rowsOf(database)) {
       const trouble = checkRow(this.file, end, row, incarnation);
       if (trouble !== null) throw trouble;
       end = endOf(row);
-      for (const entry of readEntries(row.body)) this.take(entry, row.sequence);
+      for (const entry of entriesOf(row.body)) this.take(entry, row.sequence);
     }
   }
 
@@ -243,6 +234,7 @@ export function withoutArchived(
   const left = new Set(transactions);
   if (meta === null || left.size === 0) return left;
   readOnly({ file, own: false }, (database) => {
+    if (!hasArchive(database)) return;
     // An unreadable page counts as if its outcomes were lost.
     for (const [id, kept] of new SqliteArchive(database, () => undefined).entries())
       if (kept !== "unreadable") left.delete(id);

@@ -53,7 +53,7 @@ export function entryText(entry: InspectedJson<Entry>): string {
     case "heard":
       return `heard  ${entry.node} at row ${entry.sequence}`;
     case "group":
-      return `group  version ${entry.version} from ${entry.from}: ${entry.acceptors.map(({ node, address }) => `${node} at ${address}`).join(", ")}${entry.isOver ? ", no longer needed" : ""}${quoted(entry.reason)} at ${new Date(entry.atMs).toISOString()}`;
+      return `group  version ${entry.version} from ${entry.from}: ${entry.acceptors.map(({ node, address }) => `${node} at ${address}`).join(", ")}${entry.unnamedBelow === undefined ? "" : `, also for ids below ${entry.unnamedBelow} that name no group`}${entry.isOver ? ", no longer needed" : ""}${quoted(entry.reason)} at ${new Date(entry.atMs).toISOString()}`;
     case "service":
       if (entry.retired.includes(entry.node))
         return `service  ${entry.service} was retired for good at ${new Date(entry.sinceMs).toISOString()}, and was served by ${entry.retired.join(", ")}${quoted(entry.reason)}`;

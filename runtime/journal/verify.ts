@@ -4,7 +4,7 @@ import type Database from "better-sqlite3";
 
 import type { NemconError } from "../errors/index.ts";
 import { checksumOf, formatOf, isWhole, readHeader, ROW_FORMAT } from "./codec.ts";
-import { damagedJournalError, journalRefusedError } from "./errors.ts";
+import { damagedJournalError, journalRefusedError, newerFormatError } from "./errors.ts";
 import type { Meta } from "./meta.ts";
 import { witnessFile, type Witnessed } from "./witness.ts";
 
@@ -41,13 +41,8 @@ export function checkRow(file: string, before: LastRow, row: JournalRow, incarna
   const { sequence, body } = row;
   if (sequence !== before.sequence + 1) return damagedJournalError(file, missing(before.sequence + 1, sequence - 1));
   if (!isWhole(body)) return damagedJournalError(file, `row ${sequence} fails its checksum`);
-  const format = formatOf(body);
-  if (format !== ROW_FORMAT)
-    return journalRefusedError(
-      "JOURNAL_FORMAT",
-      file,
-      `row ${sequence} has format ${format}, and this version reads ${ROW_FORMAT}. Run the version that wrote it, or a newer one.`,
-    );
+  const format = formatOf(body) ?? 0;
+  if (format > ROW_FORMAT) return newerFormatError(file, `row ${sequence}`, format, ROW_FORMAT);
   const header = readHeader(body);
   if (header.sequence !== sequence)
     return damagedJournalError(file, `row ${sequence} holds what was written as row ${header.sequence}`);

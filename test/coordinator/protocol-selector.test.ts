@@ -13,7 +13,7 @@ function choice(options: Partial<ProtocolSelectorOptions> = {}): ProtocolSelecto
     node: "C",
     defaultProtocol: "2pc",
     allowUnsafe: false,
-    groups: { all: () => [], of: () => null, name: "" },
+    groups: { all: () => [], of: () => null, name: "", allowUnnamed: () => undefined },
     isUp: () => true,
     ...options,
   });
@@ -23,7 +23,7 @@ const PLAIN = "C.0001.00000001";
 const [OLD, NEW] = [`${PLAIN}-0000000a`, `${PLAIN}-0000000b`];
 
 function only(one: AcceptorGroup): ProtocolSelectorOptions["groups"] {
-  return { all: () => [one], of: (id) => (id === NEW ? one : null), name: "0000000b" };
+  return { all: () => [one], of: (id) => (id === NEW ? one : null), name: "0000000b", allowUnnamed: () => undefined };
 }
 
 function refused(run: () => unknown): readonly [Reason, string] {
@@ -91,7 +91,7 @@ test("an id of which nothing is known is asked for under a protocol with accepto
   expect(choice().forLookup(PLAIN, "3pc")).toBe("3pc");
 });
 
-test("an id names a group where its protocol has acceptors, and none otherwise: any other one is refused", () => {
+test("an id has a group where its protocol has acceptors, and names none otherwise: any other one is refused", () => {
   const each = choice({ groups: only(group) });
   expect([each.groupNameFor("paxos-commit"), each.groupNameFor("2pc")]).toEqual(["0000000b", ""]);
   expect(() => each.checkId("paxos-commit", NEW)).not.toThrow();

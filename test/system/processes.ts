@@ -35,6 +35,8 @@ export class Server {
   private child: ChildProcess | null = null;
   /** Past this many blocks of 512 bytes its files can't grow in its next life, by a limit of the system. */
   fileBlocks: number | null = null;
+  /** The command `nemcon` of its next life. */
+  command = main;
   /** What it wrote, of all lives. */
   stderr = "";
   stdout = "";
@@ -58,7 +60,7 @@ export class Server {
   /** Resolves true when it serves, false when it ended before. */
   start(more: readonly string[] = []): Promise<boolean> {
     const all = [
-      main,
+      this.command,
       ...this.args,
       "--listen",
       this.address,

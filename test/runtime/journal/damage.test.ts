@@ -7,7 +7,8 @@ import { expect, test } from "vitest";
 
 import { journalFile, type JournalOptions, openJournal } from "../../../runtime/journal/index.ts";
 import { loadJournal, readOnly, replayOf } from "../../../runtime/journal/load.ts";
-import { MetaWriter, readMeta } from "../../../runtime/journal/meta.ts";
+import { MetaWriter } from "../../../runtime/journal/meta.ts";
+import { findJournal } from "../../../runtime/journal/stored.ts";
 import { readWitness, witnessFile } from "../../../runtime/journal/witness.ts";
 import { prepared } from "./entries.ts";
 import {
@@ -60,10 +61,10 @@ function spoilSlots(file: string, slots: readonly number[]): void {
 }
 
 /** A row as a newer version would write it: whole, and of a format that is not known here. */
-function asFormat3(body: Buffer): Buffer {
+function asFormat4(body: Buffer): Buffer {
   const newer = Buffer.from(body);
-  newer[0] = 3;
-  newer.writeUInt32LE(crc32(newer.subarray(5), 3), 1);
+  newer[0] = 4;
+  newer.writeUInt32LE(crc32(newer.subarray(5), 4), 1);
   return newer;
 }
 
@@ -174,10 +175,18 @@ const damages: readonly {
     says: /format 2, and this version reads 1/,
   },
   {
-    name: "a row of a newer format",
-    damage: (file) => replaceBody(file, ROWS, asFormat3(bodyOf(file, ROWS))),
+    name: "a newer format with other tables and keys",
+    damage: inSql(
+      "UPDATE nemcon_meta SET value = '2' WHERE key = 'format'; DELETE FROM nemcon_meta WHERE key = 'log'; DROP TABLE nemcon_outcomes",
+    ),
     reason: "JOURNAL_FORMAT",
-    says: /row 5 has format 3/,
+    says: /format 2, and this version reads 1/,
+  },
+  {
+    name: "a row of a newer format",
+    damage: (file) => replaceBody(file, ROWS, asFormat4(bodyOf(file, ROWS))),
+    reason: "JOURNAL_FORMAT",
+    says: /row 5 has format 4/,
   },
   {
     name: "a table dropped",
@@ -446,8 +455,7 @@ test.each<[died: string, witness: (file: string) => void]>([
   const options = written(temporaryDirectory(), 0);
   witness(options.file);
   tamper(options.file, (database) => {
-    const meta = readMeta(database, options.file);
-    if (meta !== null) new MetaWriter(database).write({ ...meta, incarnation: 0 });
+    new MetaWriter(database).write({ ...findJournal(database, options.file)!.meta, incarnation: 0 });
   });
   expect(opened(options)).toMatchObject({ incarnation: 1, startSequence: 1, replayed: [] });
 });
