@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import { isAsyncFunction } from "node:util/types";
 import { parse } from "yaml";
 import { z } from "zod";
-import { NemconError, suggestion } from "../runtime/errors/index.ts";
+import { withoutFileFormat, NemconError, suggestion } from "../runtime/errors/index.ts";
 import type { OperationGroup } from "../runtime/index.ts";
 import {
   valueFrom,
@@ -281,7 +281,7 @@ function definitionsOf(
 
 /** @throws NemconError CONFIG_INVALID, CONFIG_UNREADABLE */
 function readDefinitions(file: string, parameterNames: (sql: string) => string[]): Map<string, Definition> {
-  const { data, error } = definitions.safeParse(contentOf(file));
+  const { data, error } = definitions.safeParse(withoutFileFormat(file, contentOf(file)));
   if (error !== undefined) throw invalid(file, firstOf(error));
   return new Map(
     Object.entries(data).map(([name, { arguments: given, statements }]) => {

@@ -4,7 +4,7 @@ import { hash, timingSafeEqual } from "node:crypto";
 import { readFileSync, unwatchFile, watchFile } from "node:fs";
 import { parse } from "yaml";
 import { z } from "zod";
-import { NemconError } from "./errors/index.ts";
+import { withoutFileFormat, NemconError } from "./errors/index.ts";
 import { commonNameIn, nodesIn, rights, type Credentials, type Right } from "./link/index.ts";
 import type { Log } from "./logs/index.ts";
 
@@ -242,7 +242,7 @@ export function readCallers(path: string): KnownCallers {
     const what = cause instanceof Error ? cause.message : String(cause);
     throw new NemconError("CONFIG_UNREADABLE", `${path} can't be read: ${what}`, { cause });
   }
-  const { data, error } = file.safeParse(content);
+  const { data, error } = file.safeParse(withoutFileFormat(path, content));
   if (data !== undefined) return new Map(Object.entries(data));
   const [first] = error.issues;
   throw new NemconError("CONFIG_INVALID", `${path}: ${first?.path.join(".")}: ${first?.message}.`);

@@ -3,6 +3,9 @@
  * event per line, as JSON; docs/reference/trace.md lists the fields.
  */
 
+/** An event of a later format says so in its field `format`. */
+const FORMAT = 1;
+
 /** Fields of every event: where and when it happened. */
 export interface EventHeader {
   /** The Lamport timestamp: larger than that of every event which may have caused this one, also in other processes. */
@@ -111,6 +114,11 @@ export function eventOf(line: string, number: number | null): TraceEvent {
   const event: unknown = JSON.parse(line);
   if (typeof event !== "object" || event === null) throw new SyntaxError(`${where} is no event`);
   const known = event as Readonly<Record<string, unknown>>;
+  const { format } = known;
+  if (typeof format === "number" && format > FORMAT)
+    throw new SyntaxError(
+      `${where} has format ${format}, and this version reads ${FORMAT} at most: a newer version of nemcon wrote it`,
+    );
   const shape = Object.hasOwn(shapes, String(known["kind"])) ? shapes[known["kind"] as EventDetails["kind"]] : null;
   if (typeof known["node"] !== "string" || typeof known["lamport"] !== "number" || shape?.(known) !== true)
     throw new SyntaxError(`${where} is no event of a trace`);

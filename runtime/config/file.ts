@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { isAlias, isMap, isScalar, LineCounter, parseDocument, type Document, type Node, type YAMLMap } from "yaml";
-import { NemconError, suggestion } from "../errors/index.ts";
+import { checkFileFormat, NemconError, suggestion } from "../errors/index.ts";
 import type { Key } from "./keys.ts";
 import type { ConfigValue, ConfigFault, Layer } from "./layer.ts";
 import { show } from "./layer.ts";
@@ -103,6 +103,7 @@ export function readYaml(file: string): YamlFile {
     const found = document.errors.map((error) => `  ${place(error.pos[0])}: ${error.message}`);
     throw new NemconError("CONFIG_UNREADABLE", `The configuration file is not YAML:\n${found.join("\n")}`);
   }
+  if (checkFileFormat(file, document.get("format"))) document.delete("format");
   return { document, place };
 }
 

@@ -370,8 +370,9 @@ const table = {
     retryable: false,
   },
   JOURNAL_FORMAT: {
-    meaning: "The journal was written in a format that this version does not read.",
-    remedy: "Run the version that wrote it, or a newer one.",
+    meaning:
+      "A newer version wrote the journal, or nemcon's tables on a database server, in a format that this one does not read.",
+    remedy: "Run the version that wrote it, or a later one. Nothing is damaged, and nothing needs to be restored.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
@@ -458,7 +459,7 @@ const table = {
     retryable: false,
   },
   VERSION_MISMATCH: {
-    meaning: "The two nodes have no version of the peer link in common.",
+    meaning: "Two nodes, or a library and a coordinator, have no version of their messages in common.",
     remedy: "Upgrade the older one of them.",
     code: code.failedPrecondition,
     exit: exit.configuration,

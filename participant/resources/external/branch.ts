@@ -2,6 +2,7 @@
 
 import type { ResourceResult, TransactionId } from "../../../protocols/index.ts";
 import type { BeginRecord, Later, LockHolder, ResourceCall } from "../../../runtime/engine/index.ts";
+import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
 import { Reader, Writer } from "../../../runtime/packing/index.ts";
 import type { CallOperation } from "../../../runtime/values/index.ts";
 import {
@@ -86,6 +87,10 @@ function messagesOf({ changes }: ExternalBranch): NewMessage[] {
   return changes.flatMap((change) => (change.table === "messages" ? change.message : []));
 }
 
+/** Version 1 begins with a length. Later ones begin with these bytes, which no length has, and then their version. */
+const VERSIONED = [0x80, 0x00] as const;
+const VERSION = 1;
+
 /** @param databaseRedo null: the database has no part of the branch */
 export function packBranch(
   { began, phase, vote, isConvoy, locks, changes }: ExternalBranch,
@@ -103,11 +108,15 @@ export function packBranch(
   return out.take();
 }
 
-/** @throws UnreadableBytes */
+/** @throws UnreadableBytes; NemconError JOURNAL_FORMAT */
 export function unpackBranch(
   transaction: TransactionId,
   redo: Uint8Array,
 ): { branch: ExternalBranch; databaseRedo: Uint8Array } {
+  if (VERSIONED.every((byte, at) => redo[at] === byte)) {
+    const version = new Reader(redo.subarray(VERSIONED.length)).varint();
+    throw new NemconError("JOURNAL_FORMAT", newerFormatText("A prepared branch in the journal", version, VERSION));
+  }
   const from = new Reader(redo);
   const databaseRedo = from.bytes();
   const branch = { ...newBranch({ transaction, began: from.varint() }), isAdopted: true };

@@ -3,7 +3,7 @@
  * server, that sessions of earlier processes have ended, and that journal and database belong together (protocols §A.15).
  */
 
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
 import { Refusal } from "../sqlite/index.ts";
 import { ServerConnection } from "./connections.ts";
 import type { JournalTables } from "./journal-tables.ts";
@@ -18,6 +18,12 @@ export interface OwnershipOptions {
   /** The first connection has failed in a way that waiting does not mend. */
   readonly onMisconfigured: (error: NemconError) => void;
 }
+
+/**
+ * The format of nemcon's tables on the server, and of the names of prepared transactions. A later one is the
+ * `generation` of the row of `nodes` whose owner is `format`; no such row means 1.
+ */
+const SERVER_FORMAT = 1;
 
 export class Ownership {
   /** Why the server can't prepare transactions; null: it can. Known once a connection was made. */
@@ -98,6 +104,7 @@ export class Ownership {
       if (earlier.length > 0 && (await server.sessions(run)).some((session) => session !== id))
         throw new Error(`earlier sessions of ${service} have not ended yet.`);
       this.cannotPrepare = await server.setUp(run);
+      await this.checkFormat(run);
       await this.compare(run);
       await this.advance(run);
       return (this.holder = holder);
@@ -128,6 +135,16 @@ export class Ownership {
         // The session has ended by itself meanwhile.
         if (!(error instanceof Refusal)) throw error;
       });
+  }
+
+  private async checkFormat(run: RunStatements): Promise<void> {
+    const { server, service } = this.options;
+    const { nodes } = server.tables;
+    const [row] = (await run(statement(`SELECT generation FROM ${nodes} WHERE owner = 'format'`))).rows;
+    const format = Number(row?.[0] ?? SERVER_FORMAT);
+    if (format <= SERVER_FORMAT) return;
+    const what = `The table ${nodes} in the database of ${service}`;
+    throw new NemconError("JOURNAL_FORMAT", newerFormatText(what, format, SERVER_FORMAT));
   }
 
   /** The database's generation is raised first, so a crash leaves it ahead by one at most. */

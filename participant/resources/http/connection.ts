@@ -8,6 +8,8 @@ export class WrongAnswer extends Error {
   override readonly name = "WrongAnswer";
 }
 
+/** The version of the requests and answers (docs/databases.md). */
+const FORMAT = 1;
 const MOST_LIST_BYTES = 64 * 1024 * 1024;
 
 export class ApplicationConnection {
@@ -21,6 +23,7 @@ export class ApplicationConnection {
     const credentials = Buffer.from(decodeURIComponent(`${username}:${password}`)).toString("base64");
     this.headers = {
       "content-type": "application/json",
+      "nemcon-format": String(FORMAT),
       ...(username + password !== "" && { authorization: `Basic ${credentials}` }),
     };
   }

@@ -11,6 +11,16 @@ for (const kind of serverKinds)
     beforeAll(async () => void (server = await startServer(kind)));
     afterAll(() => server.close());
 
+    test("tables of a newer format are refused as newer, and nothing prepared is ended", async () => {
+      const { cluster, bank, name, byHand } = await stoppedInDoubt();
+      await bank.sql(`INSERT INTO ${nodes} VALUES ('format', '', 2)`);
+      await cluster.serve("a");
+      await cluster.logs("has format 2, and this version reads 1");
+      expect(await server.prepared()).toEqual([name]);
+      await cluster.stop("a");
+      await byHand("ROLLBACK");
+    });
+
     /** A participant that has stopped with a prepared branch. */
     async function stoppedInDoubt() {
       const cluster = await ExternalCluster.start();

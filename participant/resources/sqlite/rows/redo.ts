@@ -1,5 +1,6 @@
 /** What a branch would change, as bytes: final images, locks and high marks. The journal keeps them in the prepare record. */
 
+import { NemconError, newerFormatText } from "../../../../runtime/errors/index.ts";
 import { Reader, UnreadableBytes, Writer } from "../../../../runtime/packing/index.ts";
 import { lockOfKey, readTableChanges, type TableChange, writeTableChanges } from "../../../tables/index.ts";
 import { readValue, type SqlValue, type TransactionKey, writeValue } from "../../../../runtime/values/index.ts";
@@ -193,10 +194,12 @@ export function packUpdate(
   return out.take();
 }
 
-/** @throws UnreadableBytes */
+/** @throws UnreadableBytes; NemconError JOURNAL_FORMAT */
 export function unpackRedo(bytes: Uint8Array): Redo {
   const from = new Reader(bytes);
   const version = from.byte();
+  if (version > VERSION)
+    throw new NemconError("JOURNAL_FORMAT", newerFormatText("A prepared branch in the journal", version, VERSION));
   if (version !== VERSION) throw new UnreadableBytes(`redo of version ${version}, this build reads ${VERSION}`);
   const [began, flagged] = [from.varint(), from.byte()];
   const signatures = new Map(from.list(() => [from.text(), from.text()] as const));
