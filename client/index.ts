@@ -49,6 +49,7 @@ export { newKey, Real, real, Result } from "../runtime/values/index.ts";
 export type { Expectation, Parameter, Parameters, SqlStatement, Value } from "../runtime/values/index.ts";
 export type { BudgetOptions } from "./budget.ts";
 export type { BeginOptions, Client, ConnectOptions, SubmitOptions, TransactOptions } from "./client.ts";
+export type { SubmitOptions as SubmitRequest } from "./client.ts";
 export type { ConsumeOptions, HandlingFailure, ReceivedMessage } from "./consume.ts";
 export type { HeldLock, LockOptions } from "./lock.ts";
 export { AlreadyCommitted, TransactionAborted } from "./outcome.ts";

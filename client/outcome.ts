@@ -1,6 +1,12 @@
 /** Outcomes with results in the form that applications use. */
 
-import { withResults, type Aborted, type CommittedOutcome, type TransactionOutcome } from "../service/index.ts";
+import {
+  aborted,
+  withResults,
+  type Aborted,
+  type CommittedOutcome,
+  type TransactionOutcome,
+} from "../service/index.ts";
 import { resultFrom, type OperationResult, type Result } from "../runtime/values/index.ts";
 
 export type Committed = CommittedOutcome<readonly Result[]>;
@@ -11,10 +17,11 @@ export class TransactionAborted extends Error {
   override readonly name = "TransactionAborted";
   readonly outcome: Aborted;
 
-  constructor(outcome: Aborted) {
-    const { transaction, reason, detail } = outcome;
+  /** @param outcome without `retryable`, that follows from its reason */
+  constructor(outcome: Aborted | Omit<Aborted, "retryable">) {
+    const { transaction, reason, detail, participant } = outcome;
     super(`${transaction} aborted: ${reason}${detail === "" ? "" : ` (${detail})`}`);
-    this.outcome = outcome;
+    this.outcome = "retryable" in outcome ? outcome : aborted(transaction, reason, detail, participant);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Public API: a coordinator as a server and as a library. */
 
 export { prepareCoordinator, serveCoordinator, type RunningCoordinator } from "./server.ts";
-export type { TransactionStatus } from "../service/index.ts";
-export type { Coordinator } from "./coordinator.ts";
-export type { SubmitCall } from "./runner.ts";
+export type { ServeOptions as ServeCoordinator } from "../runtime/index.ts";
+export type { EmbeddedCoordinator as Coordinator, TransactionStatus } from "./embedded.ts";
+export type { SubmitCall, SubmitCall as SubmitRequest } from "./runner.ts";

@@ -29,11 +29,12 @@ import { Reconfiguration } from "./reconfiguration.ts";
 import { awaitLockOver, listBranchesOver, messagesOver, queryOver, type Relay } from "./relay.ts";
 import { eventLoopIsBusy, RefusalPace } from "./pace.ts";
 import { Roster } from "./roster.ts";
-import { Coordinator, type CoordinatorNetwork } from "./coordinator.ts";
+import type { Coordinator, CoordinatorNetwork } from "./coordinator.ts";
+import { EmbeddedCoordinator } from "./embedded.ts";
 
 export interface RunningCoordinator extends RunningNode {
   /** For a process that embeds a coordinator. */
-  readonly coordinator: Coordinator;
+  readonly coordinator: EmbeddedCoordinator;
 }
 
 /** How often refused requests are logged. */
@@ -44,7 +45,7 @@ const SWEEP_MS = 60_000;
 /** How long an acceptor that an operator names may take to link. */
 const REACH_MS = 5_000;
 
-type CoordinatorParts = NodeParts & { readonly core: Coordinator };
+type CoordinatorParts = NodeParts & { readonly core: EmbeddedCoordinator };
 
 /** For `serveNodes`. @throws NemconError if the configuration is wrong */
 export function prepareCoordinator(
@@ -69,7 +70,7 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
   const { times, limits, outcomes } = config;
   const linked = new LinkedNodes(systemScheduler);
   const coordinator = host.closing(
-    new Coordinator({
+    new EmbeddedCoordinator({
       ...host.ports,
       allowUnsafe: config.protocol.unsafe === "allowed",
       acceptors: config.acceptors.map(parseNodeAddress).filter((member) => member !== null),

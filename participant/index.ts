@@ -19,5 +19,6 @@ export {
   serveParticipant,
   type RunningParticipant,
   type ServeParticipantOptions,
+  type ServeParticipantOptions as ServeParticipant,
 } from "./server.ts";
 export type { BranchStatus, Participant } from "./participant.ts";

@@ -28,9 +28,13 @@ export function atEveryCrash(test: (open: typeof simulatedCluster) => Promise<vo
 
 export type {
   Delivery,
+  Delivery as Fate,
   KilledAt,
   KillOptions,
   SentMessage,
   SimulatedCluster,
   SimulatedClusterOptions,
 } from "./cluster.ts";
+// The client of a simulated cluster is the library's own, so these are second names of its types.
+export type { Client as SimulatedClient, SubmitOptions as SimulatedSubmit } from "../client/client.ts";
+export type { Branch as SimulatedBranch, Transaction as SimulatedTransaction } from "../client/transaction.ts";

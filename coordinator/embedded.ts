@@ -1,0 +1,87 @@
+/** What a process that embeds a coordinator can ask of it directly, without a client and a connection. */
+
+import type { NodeId, TransactionId } from "../protocols/index.ts";
+import type { Page, TransactionStatus as ServiceStatus } from "../service/index.ts";
+import { Coordinator } from "./coordinator.ts";
+import type { TellOutcome } from "./enlistment.ts";
+import type { SubmitCall, TransactionRunner } from "./runner.ts";
+import type { ExecutedWork } from "./sessions.ts";
+
+/** A status as clients get it. Those of an embedded coordinator also have their times as numbers. */
+export interface TransactionStatus extends ServiceStatus {
+  /** Milliseconds since 1970; 0: not known. */
+  readonly startedAtMs?: number;
+  readonly endedAtMs?: number;
+}
+
+type TimedStatus = Required<TransactionStatus>;
+
+export class EmbeddedCoordinator extends Coordinator {
+  /** Runs a whole transaction. `onOutcome` is called once. @throws NemconError if it is refused */
+  submit(request: SubmitCall, onOutcome: TellOutcome): TransactionId {
+    return this.runner.submit(request, onOutcome);
+  }
+
+  /**
+   * Opens an interactive transaction.
+   *
+   * @param protocol "": the coordinator's default
+   * @param timeoutMs how long its commit may take; 0: the coordinator's default
+   * @param initiator the participant whose last work begins the commit; "": none
+   */
+  begin(protocol: string, timeoutMs = 0, initiator = ""): ReturnType<TransactionRunner["begin"]> {
+    return this.runner.begin(protocol, { timeoutMs, initiator });
+  }
+
+  execute(
+    id: TransactionId,
+    participant: NodeId,
+    work: Uint8Array,
+    timeoutMs: number,
+    last = false,
+  ): Promise<ExecutedWork> {
+    return this.runner.execute(id, participant, work, timeoutMs, last);
+  }
+
+  commit(id: TransactionId, timeoutMs: number, onOutcome: TellOutcome): void {
+    this.runner.commit(id, timeoutMs, onOutcome);
+  }
+
+  abort(id: TransactionId, onOutcome: TellOutcome): void {
+    this.runner.abort(id, onOutcome);
+  }
+
+  /** @throws NemconError INVALID_TRANSACTION_ID, NOT_MINE, RECORD_LOST, UNKNOWN_TRANSACTION */
+  status(id: TransactionId): Promise<TimedStatus> {
+    return this.queries.status(id).then(timed);
+  }
+
+  /** @param token `next` of the previous page; "" for the first page. @throws NemconError INVALID_REQUEST */
+  list(
+    state: string,
+    count: number,
+    token: string,
+  ): Omit<Page, "transactions"> & { readonly transactions: readonly TimedStatus[] } {
+    const page = this.queries.list(state, count, token);
+    return { ...page, transactions: page.transactions.map(timed) };
+  }
+
+  /** What a transaction in its commit waits for, as text for people; "": nothing is known to be missing. */
+  missing(id: TransactionId): string {
+    return this.queries.missing(id);
+  }
+
+  /** The status of all open transactions. */
+  openNow(): TimedStatus[] {
+    return this.queries.openNow().map(timed);
+  }
+
+  /** Calls `listener` with every change from now on. @returns a function that stops this */
+  watch(listener: (status: TimedStatus) => void): () => void {
+    return this.queries.watch((status) => listener(timed(status)));
+  }
+}
+
+function timed(status: ServiceStatus): TimedStatus {
+  return { ...status, startedAtMs: status.startedAt?.getTime() ?? 0, endedAtMs: status.endedAt?.getTime() ?? 0 };
+}
