@@ -76,7 +76,8 @@ export function transactionHandlers(
           participant,
           operations: work,
         });
-        return { results: results.map(resultToProto), outcome: outcome && outcomeMessage(outcome) };
+        const ended = outcome && outcomeMessage(outcome);
+        return { results: results.map(resultToProto), outcome: ended, lastOutcome: request.last ? ended : null };
       }),
       Query: answered(async ({ participant, sql, timeoutMs }, call) => {
         if (sql === null) throw new NemconError("INVALID_REQUEST", "The query has no sql.");
