@@ -64,7 +64,7 @@ export function define(command: Command, shell: Shell): void {
       new Option(
         "--faults <class>",
         "crashes: processes crash, but every message arrives in time; power-cut: all crash, and one restarts with an older " +
-          "copy of its journal; all: every fault except power-cut (default)",
+          "copy of its journal; all: every fault except power-cut (default: all)",
       ).choices(["all", "crashes", "power-cut"]),
     )
     .addOption(

@@ -26,6 +26,8 @@ interface Unanswered {
 }
 
 interface Everywhere {
+  /** The server that the command line names. */
+  readonly first: Answered;
   readonly answers: readonly Answered[];
   readonly unanswered: readonly Unanswered[];
 }
@@ -43,7 +45,8 @@ async function askAll(shell: Shell, at: string): Promise<Everywhere> {
   const answers = new Map<string, Answered>();
   const unanswered = new Map<string, Unanswered>();
   const asked = new Set<string>();
-  let news: readonly Answered[] = [{ ...(await ask(shell, at)), address: splitPlace(at).address }];
+  const first = { ...(await ask(shell, at)), address: splitPlace(at).address };
+  let news: readonly Answered[] = [first];
   while (news.length > 0) {
     for (const each of news) answers.set(each.node, each);
     const named = new Map<string, KnownServerMessageRead>();
@@ -69,6 +72,7 @@ async function askAll(shell: Shell, at: string): Promise<Everywhere> {
     news = heard.flat();
   }
   return {
+    first,
     answers: [...answers.values()].toSorted(byRole),
     unanswered: [...unanswered.values()].filter(({ node }) => !answers.has(node)).toSorted(byRole),
   };
@@ -89,8 +93,10 @@ function byRole(one: Unanswered | Answered, other: Unanswered | Answered): numbe
   return rank(one) < rank(other) ? -1 : 1;
 }
 
-function inDoubtJson({ answers, unanswered }: Everywhere): Json {
+function inDoubtJson({ first, answers, unanswered }: Everywhere): Json {
   return {
+    node: first.node,
+    role: first.role,
     transactions: answers.flatMap(({ node, role, address, transactions }) =>
       transactions.map(({ forMs, ...each }) => ({ node, role, address, ...each, forMs: Number(forMs) })),
     ),
