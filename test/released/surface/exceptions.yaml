@@ -45,14 +45,6 @@
 
 - release: 55c67ae
   part: proto
-  why: Only the library and the command of that release sent the packed form.
-  findings:
-    - Previously present field "5" with name "packing" on message "SubmitRequest" was deleted.
-    - Previously present field "3" with name "packed_operations" on message "Branch" was deleted.
-    - Previously present field "3" with name "packed_results" on message "BranchResult" was deleted.
-
-- release: 55c67ae
-  part: proto
   why: Only nodes called this service. Their links are connections of their own.
   findings:
     - Previously present message "Frame" was deleted from file.
