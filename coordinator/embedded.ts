@@ -1,20 +1,20 @@
 /** What a process that embeds a coordinator can ask of it directly, without a client and a connection. */
 
 import type { NodeId, TransactionId } from "../protocols/index.ts";
-import type { Page, TransactionStatus as ServiceStatus } from "../service/index.ts";
+import type { Page, TransactionStatus } from "../service/index.ts";
 import { Coordinator } from "./coordinator.ts";
 import type { TellOutcome } from "./enlistment.ts";
 import type { SubmitCall, TransactionRunner } from "./runner.ts";
 import type { ExecutedWork } from "./sessions.ts";
 
 /** A status as clients get it. Those of an embedded coordinator also have their times as numbers. */
-export interface TransactionStatus extends ServiceStatus {
+export interface EmbeddedStatus extends TransactionStatus {
   /** Milliseconds since 1970; 0: not known. */
   readonly startedAtMs?: number;
   readonly endedAtMs?: number;
 }
 
-type TimedStatus = Required<TransactionStatus>;
+type TimedStatus = Required<EmbeddedStatus>;
 
 export class EmbeddedCoordinator extends Coordinator {
   /** Runs a whole transaction. `onOutcome` is called once. @throws NemconError if it is refused */
@@ -82,6 +82,6 @@ export class EmbeddedCoordinator extends Coordinator {
   }
 }
 
-function timed(status: ServiceStatus): TimedStatus {
+function timed(status: TransactionStatus): TimedStatus {
   return { ...status, startedAtMs: status.startedAt?.getTime() ?? 0, endedAtMs: status.endedAt?.getTime() ?? 0 };
 }
