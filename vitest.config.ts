@@ -9,10 +9,13 @@ import { leftOut, soakOnly, tierOf } from "./tools/tiers.ts";
 
 const system = ["test/system/**/*.test.ts", "test/released/system/**/*.test.ts", soakOnly];
 const integration = "test/integration/**/*.test.ts";
-/** Files that replace a module with `vi.mock`, which takes Vite's module runner and a process of their own. */
-const mocking = ["test/cli/compare.test.ts", "test/runtime/link/tls.test.ts"];
-/** Files that take a minute or so in CI. */
-const long = /kill-at-|released\/system|system\/(bench|by-hand|compare|databases|dev|dev-page|package|way-back)\.test/;
+/**
+ * Files that get a process of their own, and Vite's module runner: they replace a module with `vi.mock`, or install
+ * OpenTelemetry for the whole process.
+ */
+const isolated = ["test/cli/compare.test.ts", "test/runtime/link/tls.test.ts", "test/system/telemetry.test.ts"];
+/** Long files that mostly wait for timeouts of the product. */
+const waiting = /system\/(compare|dev-page|flood)\.test/;
 
 // Only the arguments: the path of the program itself may contain anything.
 const { filter: named } = parseCLI(["vitest", ...process.argv.slice(2)], { allowUnknownOptions: true });
@@ -23,13 +26,13 @@ const excluded = leftOut(tier, named);
 process.env["NODE_COMPILE_CACHE"] ??= join(import.meta.dirname, "node_modules", ".cache", "compiled");
 
 /**
- * Begins with the system tests, the long ones first, and ends with the unit tests: they are many and short, so that no
- * worker is idle while another one runs the last file, and a worker keeps its modules from one of them to the next.
+ * Runs the unit tests last, and right before them the system tests that wait much, so that the two overlap. Unit tests are
+ * also many and short, so that no worker is idle while another one runs the last file.
  */
-class LongestFirst extends BaseSequencer {
+class ProcessesFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId, project }: TestSpecification): number =>
-      long.test(moduleId) ? -1 : ["system", "integration", "mocking", "unit"].indexOf(project.name);
+      2 * ["isolated", "integration", "system", "unit"].indexOf(project.name) + (waiting.test(moduleId) ? 1 : 0);
     return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
   }
 }
@@ -43,16 +46,19 @@ const common = {
   hookTimeout: 300_000,
 };
 
-/** Node loads the sources itself, as it does for users. Under Vite's module runner simulations take a third longer. */
-const native = { experimental: { viteModuleRunner: false, nodeLoader: false } };
+/**
+ * Node loads the sources itself, as it does for users: under Vite's module runner simulations take a third longer. A worker
+ * keeps its modules from one file to the next, since they take more than a second to load.
+ */
+const native = { isolate: false, experimental: { viteModuleRunner: false, nodeLoader: false } };
 
 export default defineConfig({
   test: {
-    sequence: { sequencer: LongestFirst },
+    sequence: { sequencer: ProcessesFirst },
     reporters: ["default", "./tools/tally-reporter.ts"],
     globalSetup: "./tools/bundle-for-tests.ts",
     // More than there are processors: tests of processes wait much.
-    maxWorkers: "200%",
+    maxWorkers: "150%",
     projects: [
       {
         test: {
@@ -60,13 +66,12 @@ export default defineConfig({
           ...native,
           name: "unit",
           include: ["test/**/*.test.ts"],
-          exclude: [integration, ...system, ...mocking, ...excluded],
-          isolate: false,
+          exclude: [integration, ...system, ...isolated, ...excluded],
         },
       },
-      { test: { ...common, name: "mocking", include: mocking, exclude: excluded } },
+      { test: { ...common, name: "isolated", include: isolated, exclude: excluded } },
       { test: { ...common, ...native, name: "integration", include: [integration], exclude: excluded } },
-      { test: { ...common, ...native, name: "system", include: system, exclude: excluded } },
+      { test: { ...common, ...native, name: "system", include: system, exclude: [...isolated, ...excluded] } },
     ],
   },
 });

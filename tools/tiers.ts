@@ -28,6 +28,9 @@ const fromCiOn = [
   "test/tools/{soak,spec,tiers}.test.ts",
 ];
 
+/** Files that CI leaves to the soak: bounds on memory, and kills under the protocols that are no default. */
+const fromSoakOn = ["test/system/million.test.ts", "test/system/kill-at-write/!(2pc|paxos-commit).test.ts"];
+
 /**
  * The files that a run leaves out, as patterns.
  *
@@ -35,5 +38,6 @@ const fromCiOn = [
  */
 export function leftOut(tier: Tier, named: readonly string[]): string[] {
   const namesSoak = named.some((name) => /(^|[\\/])test[\\/]soak([\\/]|$)/.test(name));
-  return [...(tier === "quick" && named.length === 0 ? fromCiOn : []), ...(namesSoak ? [] : [soakOnly])];
+  const later = { quick: fromCiOn, ci: fromSoakOn, soak: [] }[tier];
+  return [...(named.length === 0 ? later : []), ...(namesSoak ? [] : [soakOnly])];
 }

@@ -14,7 +14,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 const small = ["--quick", "--rows", "20000", "--directory", directory];
 
 /** Each way to send transactions. The soak adds the parts that only start the servers with other options. */
-const IN_CI = "streamed,storage,keyed,messages,paxos,fan-out,stubs,library,unary,limits";
+const IN_CI = "streamed,storage,overload,keyed,messages,paxos,fan-out,stubs,library,unary,limits";
 
 interface Report {
   readonly verdict: string;
@@ -120,10 +120,10 @@ test("a committed write that is gone makes the run invalid, and no figure of it 
   expect(figures.map(({ reached }) => reached)).toEqual(figures.map(() => null));
 });
 
-/** A part for each kind of process. */
-const EACH_KIND = "streamed,storage,fan-out,limits";
+/** In the soak a part for each kind of process; otherwise servers and one worker. */
+const EACH_KIND = inSoak ? "streamed,storage,fan-out,limits" : "streamed";
 /** A coordinator, three participants, three servers of the fan-out, four that write alone, client, echo, limits. */
-const PROCESSES = 14;
+const PROCESSES = inSoak ? 14 : 5;
 
 /** As Linux lists them. */
 function childrenOf(parent: number): number[] {
@@ -165,7 +165,7 @@ test.runIf(inCi)("Ctrl-C ends every process and leaves nothing behind", async ()
 test.runIf(inCi)("with PostgreSQL it measures four ways, and compares their answers with the databases", async () => {
   // Not in the test's own folder, which PostgreSQL's user can't enter.
   const { code, stdout, stderr } = await nemconAlone(["bench", "--databases", "postgres", "--quick", "--json"]);
-  expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
+  expect({ code, stderr }, stdout).toEqual({ code: 0, stderr: "" });
   const { verdict, figures, measurements } = JSON.parse(stdout) as Report;
   expect(verdict).toBe("valid");
   expect(figures.map(({ name }) => name)).toEqual(["raw-32", "raw-128", "local-128"]);

@@ -12,14 +12,10 @@ import { Cluster, eventually, type Server } from "./processes.ts";
 import { settingFor } from "./settings.ts";
 import { Stubs } from "./stubs.ts";
 import { transfer, type Transfer } from "./transfers.ts";
-import { byTier, inCi, inSoak } from "../support/counts.ts";
+import { inCi, inSoak } from "../support/counts.ts";
 
 /** operator.test.ts ends branches of `2pc` by hand. */
-const sites = byTier<readonly ProtocolName[]>({
-  quick: ["3pc"],
-  ci: ["2pc-presumed-commit", "3pc"],
-  soak: ["2pc", "2pc-presumed-nothing", "2pc-presumed-commit", "3pc"],
-});
+const sites = inSoak ? (["2pc", "2pc-presumed-nothing", "2pc-presumed-commit", "3pc"] as const) : (["3pc"] as const);
 const accepted = inSoak ? (["paxos-commit", "paxos-commit-fast"] as const) : (["paxos-commit"] as const);
 
 let cluster: Cluster;

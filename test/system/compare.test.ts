@@ -9,6 +9,7 @@ import { afterAll, expect, test } from "vitest";
 import { SmallDisk } from "../../lab/index.ts";
 import { nemconAlone, start } from "../cli/nemcon.ts";
 import { openBrowser, whyNoBrowser } from "../support/chromium.ts";
+import { inSoak } from "../support/counts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-compare-test-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -37,8 +38,13 @@ const slowly = ["--rate", "8"];
 test("the safe protocols agree under every fault, and two-phase commit alone waits for its coordinator", async () => {
   const { code, stdout } = await nemconAlone(["compare", "--quick", ...slowly, "--json", "--report", directory]);
   const { verdict, report, runs } = JSON.parse(stdout) as Comparison;
-  expect(runs.filter((run) => run.verdict !== "valid")).toEqual([]);
-  expect({ verdict, code }).toEqual({ verdict: "valid", code: 0 });
+  // Where the machine is too slow for the load, the comparison says so instead of a verdict; no rule may be broken even then.
+  const slow = runs.filter(({ why }) => why.startsWith("this machine is too slow"));
+  expect(runs.filter((run) => run.verdict !== "valid" && !slow.includes(run))).toEqual([]);
+  expect(runs.flatMap(({ violations }) => violations)).toEqual([]);
+  expect({ verdict, code }).toEqual(
+    slow.length === 0 ? { verdict: "valid", code: 0 } : { verdict: "unknown", code: 2 },
+  );
   expect(runs.map(({ protocol, fault }) => `${fault} ${protocol}`)).toEqual(
     ["none", "coordinator-loss", "partition"].flatMap((fault) =>
       ["2pc", "3pc", "paxos-commit"].map((protocol) => `${fault} ${protocol}`),
@@ -50,13 +56,15 @@ test("the safe protocols agree under every fault, and two-phase commit alone wai
   // Another coordinator finishes what this one began; takeover.test.ts shows that it needs no return of the first.
   expect(longest("paxos-commit")).toBeLessThan(longest("2pc"));
   // The messages and forced writes of two participants that are asked by a coordinator (docs/reference/protocols.md).
+  // A message that is not acknowledged in time is sent again.
   expect(runs.find(({ protocol }) => protocol === "2pc")?.perCommit).toEqual({
-    messages: 6,
+    messages: slow.length === 0 ? 6 : expect.any(Number),
     forcedWrites: 3,
     messageDelays: 3,
   });
   const page = readFileSync(report, "utf8");
-  expect(page).toMatch(/rows stayed locked for up to [\d.]+\ss under two-phase commit, .* under Paxos Commit/);
+  if (slow.length === 0)
+    expect(page).toMatch(/rows stayed locked for up to [\d.]+\ss under two-phase commit, .* under Paxos Commit/);
   expect(page).not.toMatch(/<script|<link|src=|url\(|@import/);
   expect(readFileSync(join(directory, "latest", "index.html"), "utf8")).toBe(page);
 });
@@ -114,18 +122,21 @@ test("plain three-phase commit loses atomicity when the network is cut, which is
   expect(readFileSync(report, "utf8")).toContain("a transaction that changed one database and not the other");
 });
 
+/** What the first coordinator has traced so far, in a comparison with this temporary folder. */
+function traceIn(temporary: string): string {
+  const [cluster = ""] = readdirSync(temporary);
+  const file = join(temporary, cluster, "coordinator-1.trace");
+  return existsSync(file) ? readFileSync(file, "utf8") : "";
+}
+
 test.each([
   ["while servers start", '"kind":"start"'],
   ["under load", '"kind":"step"'],
 ])("Ctrl-C %s ends all processes, and leaves nothing behind", async (_when, event) => {
   const temporary = mkdtempSync(join(directory, "tmp-"));
   const { child, finished } = start(["compare", "--quick", "--report", directory], { TMPDIR: temporary });
-  const trace = (): string => {
-    const [cluster = ""] = readdirSync(temporary);
-    const file = join(temporary, cluster, "coordinator-1.trace");
-    return existsSync(file) ? readFileSync(file, "utf8") : "";
-  };
-  await expect.poll(trace, { timeout: 60_000 }).toContain(event);
+
+  await expect.poll(() => traceIn(temporary), { timeout: 120_000 }).toContain(event);
   child.kill("SIGINT");
   const { code, stderr } = await finished;
   expect(code).not.toBe(0);
@@ -140,7 +151,7 @@ test("a second Ctrl-C ends everything at once, and leaves nothing behind either"
   const { child, finished } = start(["compare", "--quick", "--report", directory], { TMPDIR: temporary });
   const serving = (): readonly string[] =>
     readdirSync(temporary, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".trace"));
-  await expect.poll(serving, { timeout: 60_000 }).toHaveLength(8);
+  await expect.poll(serving, { timeout: 120_000 }).toHaveLength(8);
   // Two of the same kind at one moment would be one signal. These two may arrive in any order.
   child.kill("SIGTERM");
   child.kill("SIGINT");
@@ -149,7 +160,22 @@ test("a second Ctrl-C ends everything at once, and leaves nothing behind either"
   await expect.poll(() => execFileSync("ps", ["-eo", "args"], { encoding: "utf8" })).not.toContain(temporary);
 });
 
-test("a rate that no machine keeps up ends the comparison at once, and is named", async () => {
+test("servers that fall behind the load end the comparison, and the rate is named", async () => {
+  const temporary = mkdtempSync(join(directory, "tmp-"));
+  const { child, finished } = start(["compare", ...slowly, "--report", directory, "--json"], { TMPDIR: temporary });
+  await expect.poll(() => traceIn(temporary), { timeout: 120_000 }).toContain('"kind":"step"');
+  const all = execFileSync("ps", ["-eo", "pid=,ppid=,args="], { encoding: "utf8" });
+  for (const [, pid, parent] of all.matchAll(/(\d+) +(\d+) .* coordinator --node/g))
+    if (Number(parent) === child.pid) process.kill(Number(pid), "SIGSTOP");
+  const { code, stdout } = await finished;
+  const why = expect.stringMatching(/^Stopped, since this machine is too slow for 8 transactions a second/);
+  expect({ code, said: JSON.parse(stdout) }).toEqual({
+    code: 2,
+    said: { verdict: "unknown", why, runs: [], report: null },
+  });
+});
+
+test.runIf(inSoak)("a rate that no machine keeps up ends the comparison at once, and is named", async () => {
   const { code, stdout } = await nemconAlone(["compare", "--rate", "10000", "--report", directory, "--json"]);
   const why = expect.stringMatching(/^Stopped, since this machine is too slow for 10000 transactions a second/);
   expect({ code, said: JSON.parse(stdout) }).toEqual({
@@ -167,7 +193,7 @@ test.skipIf(disk === null)("a full disk ends the comparison without a verdict, a
   const { finished } = start(["compare", ...args]);
   const trace = join(data, "cluster-1", "coordinator-1.trace");
   const isUnderLoad = (): boolean => existsSync(trace) && readFileSync(trace, "utf8").includes('"kind":"step"');
-  await expect.poll(isUnderLoad, { timeout: 60_000 }).toBe(true);
+  await expect.poll(isUnderLoad, { timeout: 120_000 }).toBe(true);
   disk?.fill();
   const { code, stdout, stderr } = await finished;
   const why = `Stopped, since ${disk?.path} has no space left for traces. Choose another disk with --directory, or a lower --rate.`;

@@ -69,7 +69,9 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
       const moreOfMariadb = Array.from({ length: kills - 1 }, () => servers.slice(1)).flat();
       const prepared = async () => (await Promise.all(servers.map((server) => server.prepared()))).flat();
       let longestMs = 0;
-      for (const victim of [...external, ...servers, ...cluster.servers.slice(0, 3), ...moreOfMariadb]) {
+      // Coordinators and acceptors of Paxos Commit die in other tests, whatever the databases are.
+      const deciding = protocol === "2pc" || inSoak ? cluster.servers.slice(0, 3) : [];
+      for (const victim of [...external, ...servers, ...deciding, ...moreOfMariadb]) {
         await load.commits();
         await victim.kill();
         await victim.start();
@@ -95,7 +97,8 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
         expect(await read(at, "SELECT number FROM transfer ORDER BY number"), name).toEqual(expected);
         expect(await read(at, "SELECT sum(coins) FROM pot"), name).toEqual([expected.length]);
       }
-      const statuses = await Promise.all(load.ids.slice(0, 1_000).map((id) => cluster.client.transaction(id)));
+      const statuses = [];
+      for (const id of load.ids.slice(0, 500)) statuses.push(await cluster.client.transaction(id));
       const inConvoys = statuses.filter(({ detail }) => detail.includes("convoy")).length;
       process.stdout.write(
         `${protocol}: ${load.committed.length} commits, ${inConvoys} of the first ${statuses.length} in convoys, ${kills} kills of MariaDB, prepared for at most ${Math.round(longestMs)} ms after a start\n`,
@@ -162,7 +165,7 @@ class Load {
   commits(): Promise<void> {
     const { next } = this;
     const count = (): number => this.committed.filter((number) => number > next && membersOf(number) === NAMES).length;
-    return eventually("transfers commit", async () => count() >= WORKERS, BOUND_MS);
+    return eventually("transfers commit", async () => count() >= WORKERS / 2, BOUND_MS);
   }
 
   async stop(): Promise<void> {

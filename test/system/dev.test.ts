@@ -11,7 +11,7 @@ import { DevBranches } from "../../cli/dev/branches.ts";
 import type { DemoFigures } from "../../cli/dev/demo.ts";
 import { dev, isAlive, main, type Ready } from "./dev.ts";
 import { eventually } from "./processes.ts";
-import { inCi } from "../support/counts.ts";
+import { inCi, inSoak } from "../support/counts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-dev-test-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -22,7 +22,7 @@ interface Money {
   readonly moneyMoved: number;
 }
 
-const seeds = inCi ? ["1", "2"] : ["1"];
+const seeds = inSoak ? ["1", "2"] : ["1"];
 
 test(`the demonstration ends VALID over one directory, with seed ${seeds.join(", then ")}`, async () => {
   for (const seed of seeds) {
@@ -84,22 +84,25 @@ test("data that was deleted is new at the next start, whoever remembers it", asy
   }
 });
 
-test.runIf(inCi).each(["kv-a", "docs/shop.sql"])("the demonstration of %s ends VALID", async (workload) => {
-  const args = ["--once", "--port", "0", "--workload", workload, "--directory", join(directory, basename(workload))];
-  const { ended, line, stderr } = dev(args);
-  await line<Ready>();
-  const { demo } = await line<{ demo: DemoFigures }>();
-  expect(demo.verdict.violations).toEqual([]);
-  expect([demo.workload, demo.verdict.valid, demo.unknown, demo.branchesLeft]).toEqual([
-    basename(workload),
-    true,
-    0,
-    0,
-  ]);
-  expect(demo.committed).toBeGreaterThan(10);
-  expect(demo.verdict.compared).toBe(demo.submitted);
-  expect(await ended, stderr()).toBe(0);
-});
+test.runIf(inCi).each(inSoak ? ["kv-a", "docs/shop.sql"] : ["docs/shop.sql"])(
+  "the demonstration of %s ends VALID",
+  async (workload) => {
+    const args = ["--once", "--port", "0", "--workload", workload, "--directory", join(directory, basename(workload))];
+    const { ended, line, stderr } = dev(args);
+    await line<Ready>();
+    const { demo } = await line<{ demo: DemoFigures }>();
+    expect(demo.verdict.violations).toEqual([]);
+    expect([demo.workload, demo.verdict.valid, demo.unknown, demo.branchesLeft]).toEqual([
+      basename(workload),
+      true,
+      0,
+      0,
+    ]);
+    expect(demo.committed).toBeGreaterThan(10);
+    expect(demo.verdict.compared).toBe(demo.submitted);
+    expect(await ended, stderr()).toBe(0);
+  },
+);
 
 test("a workload that is wrong is told with its line before anything starts", async () => {
   const file = join(directory, "wrong.sql");

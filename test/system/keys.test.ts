@@ -5,7 +5,7 @@ import { connect, type Client, type Outcome } from "../../client/index.ts";
 import { Cluster, eventually, NEVER_MS } from "./processes.ts";
 import { inSoak } from "../support/counts.ts";
 
-const PROTOCOLS = ["2pc", "3pc", "paxos-commit"] as const;
+const PROTOCOLS: readonly string[] = inSoak ? ["2pc", "3pc", "paxos-commit"] : ["2pc", "paxos-commit"];
 const REQUESTS = inSoak ? 500 : 60;
 
 let cluster: Cluster;

@@ -10,10 +10,10 @@ import { holdsAfterRecovery, replayable, tracesOf } from "./checks.ts";
 import { Cluster, type Server } from "./processes.ts";
 import { safeProtocols, settingFor } from "./settings.ts";
 import { anyOne, type Transfer } from "./transfers.ts";
-import { byTier, inSoak } from "../support/counts.ts";
+import { inSoak } from "../support/counts.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
-const kills = Number(process.env["KILLS"] ?? byTier({ quick: 9, ci: 12, soak: 120 }));
+const kills = Number(process.env["KILLS"] ?? (inSoak ? 120 : 9));
 const CONCURRENCY = 16;
 const RUN_MS = 40_000;
 

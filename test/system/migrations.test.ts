@@ -3,8 +3,11 @@
 import SqliteDatabase from "better-sqlite3";
 import { afterEach, expect, test } from "vitest";
 import { Cluster, eventually, progresses } from "./processes.ts";
+import { inSoak } from "../support/counts.ts";
 
 const WORKERS = 24;
+/** Before the change of the table, and after it. */
+const ORDERS = inSoak ? 500 : 2 * WORKERS;
 
 let cluster: Cluster | null = null;
 afterEach(() => cluster?.close());
@@ -54,7 +57,7 @@ test.each([
     await progresses("orders are committed", () => told.committed.size, wanted, 30_000);
   };
   const working = Promise.all(Array.from({ length: WORKERS }, worker));
-  await more(200);
+  await more(ORDERS);
   const held = (): number =>
     database.prepare<[], number>("SELECT count(*) FROM nemcon_held WHERE keys <> '[]'").pluck().get() ?? 0;
   if (hangs !== "not")
@@ -76,7 +79,7 @@ test.each([
   database.exec("ALTER TABLE orders ADD COLUMN note TEXT");
   if (signal !== null) expect(await server!.start()).toBe(true);
   if (isLeft) coordinator.signal("SIGCONT");
-  await more(200);
+  await more(ORDERS);
   over.abort();
   await working;
   await opened.settled();

@@ -1,6 +1,6 @@
 /**
  * Many transactions through real processes, and nothing that grows with their number: memory, journals, logs,
- * the time of a start. 24,000 in CI, 200,000 in the soak; `npm run million` runs a million, and holds starts to a time.
+ * the time of a start. 200,000 in the soak; `npm run million` runs a million, and holds starts to a time.
  * `TRANSACTIONS=…` runs as many.
  */
 

@@ -5,8 +5,9 @@ import { setImmediate } from "node:timers/promises";
 import { afterAll, expect, test } from "vitest";
 import { SeededRandom } from "../../lab/index.ts";
 import { Cluster } from "./processes.ts";
+import { inSoak } from "../support/counts.ts";
 
-const TRANSACTIONS = 600;
+const TRANSACTIONS = inSoak ? 3_000 : 300;
 const WORKERS = 8;
 const ITEMS = 60;
 

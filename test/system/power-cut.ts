@@ -13,6 +13,7 @@ import { replayable } from "./checks.ts";
 import { contradictionsIn } from "./ledgers.ts";
 import { Cluster, eventually, progresses, type Server } from "./processes.ts";
 import { settingFor } from "./settings.ts";
+import { inSoak } from "../support/counts.ts";
 
 export type Victim = "participant" | "coordinator" | "acceptor";
 
@@ -27,7 +28,7 @@ const CLIENTS = 32;
 /** So many transfers are committed before the copy is made, at least. */
 const BEFORE = 50;
 /** And so many after it, at most, before power fails. With `AFTER=12`, often only some peers have seen more than the copy. */
-const AFTER = Number(process.env["AFTER"] ?? 400);
+const AFTER = Number(process.env["AFTER"] ?? (inSoak ? 400 : 100));
 const LIMIT_MS = 30_000;
 /** A database, its log and its witness: the files of one moment. */
 const parts = ["", "-wal", "-witness"];

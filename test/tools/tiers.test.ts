@@ -11,12 +11,13 @@ import { freshDirectory } from "../cli/nemcon.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const quick = ["test/a.test.ts", "test/released/a.test.ts", "test/system/transactions.test.ts"];
-const ci = ["test/released/system/a.test.ts", "test/system/a.test.ts", "test/system/kill-at-write/a.test.ts"];
+const ci = ["test/released/system/a.test.ts", "test/system/a.test.ts", "test/system/kill-at-write/2pc.test.ts"];
+const later = "test/system/kill-at-write/2pc-presumed-commit.test.ts";
 const soak = "test/soak/a.test.ts";
 
 // The path of every program in it contains `test/`, as that of a named file does.
 const clone = join(freshDirectory(afterAll), "latest", "nemcon");
-for (const file of [...quick, ...ci, soak]) {
+for (const file of [...quick, ...ci, later, soak]) {
   mkdirSync(dirname(join(clone, file)), { recursive: true });
   writeFileSync(join(clone, file), "");
 }
