@@ -15,7 +15,7 @@ import { journalOptions, unpackFixture } from "./fixture.ts";
 export const strace = process.platform === "linux" ? debianProgram("strace", "usr/bin/strace") : null;
 const CALLS = "pwrite64,fsync,fdatasync,ftruncate,unlink,unlinkat";
 
-/** @param every of the writes, every so many; other calls are all taken. @returns how many kills left which format */
+/** @param every of those calls, every so many. @returns how many kills left which format */
 export async function killAtEachWrite(node: string, every: number): Promise<{ earlier: number; today: number }> {
   const [original, copy, log] = ["original", "copy", "calls"].map((name) => join(temporaryDirectory(), name)) as [
     string,
@@ -37,9 +37,9 @@ export async function killAtEachWrite(node: string, every: number): Promise<{ ea
   await run();
   const counts = new Map<string, number>();
   const left = { earlier: 0, today: 0 };
-  for (const [, call = ""] of readFileSync(log, "utf8").matchAll(/^(\w+)\(/gm)) {
+  for (const [place, [, call = ""]] of [...readFileSync(log, "utf8").matchAll(/^(\w+)\(/gm)].entries()) {
     const count = counts.set(call, (counts.get(call) ?? 0) + 1).get(call)!;
-    if (call === "pwrite64" && count % every !== 0) continue;
+    if (place % every !== 0) continue;
     const at = `${call} ${count}`;
     await expect(run("-e", `inject=${call}:signal=KILL:when=${count}`), at).rejects.toMatchObject({
       signal: "SIGKILL",

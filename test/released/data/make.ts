@@ -28,6 +28,8 @@ const [name = "", commit = null] = process.argv.slice(2);
 assert(name !== "" && !existsSync(join(fixturesFolder, name)), "name a fixture that does not exist yet");
 /** The first release has only SQLite, and no keys, messages or locks. */
 const isFirst = name === "55c67ae";
+/** From 0.2.0 on, the library of the first release works again, and its ids leave rows of format 3. */
+const earliest = isFirst || name === "c4ef35d" ? null : await releaseOf("55c67ae");
 const PROTOCOLS = ["2pc", "2pc-presumed-nothing", "2pc-presumed-commit", "3pc", "paxos-commit", "paxos-commit-fast"];
 const LONG_MS = 600_000;
 const DAY_MS = 86_400_000;
@@ -58,6 +60,7 @@ const cluster = await ReleaseCluster.open({
   },
 });
 const client: Client = release.connect(cluster.addresses, { defaultTimeoutMs: LONG_MS });
+const earliestClient: Client = earliest?.connect(cluster.addresses, { defaultTimeoutMs: LONG_MS }) ?? client;
 const transactions: FixtureTransaction[] = [];
 let accounts = 0;
 const killed = Promise.withResolvers<void>();
@@ -68,14 +71,14 @@ const signal = (kind: "SIGSTOP" | "SIGCONT", ...names: string[]) => {
 const preparedAt = async (participant: string) =>
   ((await cluster.branches(participant)) ?? []).filter(({ state }) => /prepared|doubt/.test(state));
 
-function submit(protocol: string, participants: readonly string[], key?: string) {
+function submit(protocol: string, participants: readonly string[], key?: string, by = client) {
   const account = (accounts += 1);
   const branches = participants.map((participant) => ({
     participant,
     operations: key === undefined ? work(participant, account) : keyedWork(participant, account, key),
   }));
   const keyed = key === undefined ? {} : { key };
-  const send = (): Promise<Outcome> => client.submit({ protocol, branches, answerWhen: "decided", ...keyed });
+  const send = (): Promise<Outcome> => by.submit({ protocol, branches, answerWhen: "decided", ...keyed });
   return { plan: { protocol, account, participants, ...keyed }, send };
 }
 
@@ -155,6 +158,7 @@ async function leaveInDoubt(): Promise<void> {
     for (const protocol of PROTOCOLS)
       all.push({ voter, ...(await interactive(protocol, [...subjectsOf(protocol), voter])) });
     all.push({ voter, ...submit("paxos-commit", participants) });
+    if (earliest !== null) all.push({ voter, ...submit("paxos-commit", ["sqlite", voter], undefined, earliestClient) });
     all.push({ voter, ...submit("2pc", participants, isFirst ? undefined : `in doubt with ${voter}`) });
   }
   signal("SIGSTOP", ...voters);
@@ -174,6 +178,7 @@ async function leaveInDoubt(): Promise<void> {
   await setTimeout(1_000);
   await cluster.kill();
   client.close();
+  earliestClient.close();
   for (const [at, { voter, plan }] of all.entries()) {
     const { kind, transaction } = await told[at]!;
     const isChosen = voter === "late" && plan.protocol.startsWith("paxos");
@@ -206,6 +211,7 @@ try {
   packFixture(name, directory, { participants, transactions, tokens, servers: dumps, application: prepared });
 } finally {
   client.close();
+  earliestClient.close();
   killed.resolve();
   await cluster.kill();
   application.close();

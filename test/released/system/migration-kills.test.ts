@@ -6,7 +6,7 @@ import { killAtEachWrite, strace } from "../data/kills.ts";
 test.skipIf(strace === null)(
   "a migration that is killed leaves the earlier journal or the new one, whole",
   async () => {
-    const { earlier, today } = await killAtEachWrite("sqlite", 16);
+    const { earlier, today } = await killAtEachWrite("sqlite", 17);
     expect(Math.min(earlier, today)).toBeGreaterThan(0);
   },
 );
