@@ -30,6 +30,7 @@ import { awaitLockOver, listBranchesOver, messagesOver, queryOver, type Relay } 
 import { eventLoopIsBusy, RefusalPace } from "./pace.ts";
 import { Roster } from "./roster.ts";
 import type { Coordinator, CoordinatorNetwork } from "./coordinator.ts";
+import { limits as fixedLimits } from "../runtime/values/index.ts";
 import { EmbeddedCoordinator } from "./embedded.ts";
 
 export interface RunningCoordinator extends RunningNode {
@@ -134,7 +135,7 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
   const served = serveTransactions(coordinator, {
     calendarMs: () => host.ports.clock.calendarMs(),
     scheduler: systemScheduler,
-    operationLimit: limits.operations,
+    operationLimit: operationLimitOf(limits.operations, log),
     nodesOf: (caller) => host.callers.nodesOf(caller),
     query: queryOver(relay),
     awaitLock: awaitLockOver(relay),
@@ -204,6 +205,13 @@ function watch({ log, closing }: NodeHost, coordinator: Coordinator): void {
       clearTimeout(unanswered);
     },
   });
+}
+
+function operationLimitOf(configured: number, log: Log): number {
+  const most = fixedLimits.operationsPerBranch;
+  if (configured > most)
+    log.warn(`limits.operations is ${configured}, and participants take ${most} at most. That is the limit.`);
+  return Math.min(configured, most);
 }
 
 /** Warns if an operator's acceptors are in force instead of the configuration's. */

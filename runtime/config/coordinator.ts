@@ -65,9 +65,11 @@ const admissionLimits = z
       ),
     participants: count(1, 1024).default(limits.participantsPerTransaction).describe("Branches in a transaction."),
     // Participants refuse a branch with more operations than the default, so a higher limit is useless.
-    operations: count(1, limits.operationsPerBranch)
+    operations: count(1, 100_000)
       .default(limits.operationsPerBranch)
-      .describe("Operations in a branch."),
+      .describe(
+        "Operations in a branch. Participants take 1000 at most: a higher number counts as that, with a warning.",
+      ),
     peers,
   })
   .prefault({})

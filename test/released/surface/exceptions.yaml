@@ -27,12 +27,6 @@
     - coordinator > outcomes > maxBytes has changed from 25165824 to 4194304.
 
 - release: 55c67ae
-  part: configuration
-  why: No participant takes more than 1000 operations in a branch. A coordinator refuses a higher limit, and names the key.
-  findings:
-    - coordinator > limits > operations can no longer be number 1..100000.
-
-- release: 55c67ae
   part: proto
   why: >-
     c4ef35d calls field 2 `outcome`, and sets it after a commit, too. Field 3 has its meaning under another name. A client

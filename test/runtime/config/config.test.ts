@@ -72,10 +72,10 @@ describe("a fault is named with its line and column:", () => {
       [":3:25: limits.participants"],
     ],
     [
-      "more operations in a branch than participants take",
+      "too many operations in a branch",
       "coordinator",
-      `${least.coordinator}limits: { operations: 1001 }`,
-      [":3:23: limits.operations: expected a whole number from 1 to 1000, got 1001"],
+      `${least.coordinator}limits: { operations: 100001 }`,
+      [":3:23: limits.operations: expected a whole number from 1 to 100000, got 100001"],
     ],
     [
       "a default protocol that needs acceptors, where there are none",
