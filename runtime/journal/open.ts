@@ -99,13 +99,14 @@ function connectTo({ file, busyMs = BUSY_MS, faults = {} }: JournalOptions): Dat
 
 /** A journal of an earlier release is rewritten only after it was proven complete, and is then proven again. */
 function loadInTodaysFormat(options: JournalOptions): Loaded | null {
-  const { file, acceptWitness = false, hooks: { warn = defaultHooks.warn } = {} } = options;
+  const { file, acceptWitness = false } = options;
+  const hooks = { ...defaultHooks, ...options.hooks };
   const loaded = loadJournal({ ...options, acceptWitness });
   if (loaded === null || loaded.earlierRelease === null) return loaded;
   const { earlierRelease, sizes, end } = loaded;
   const database = connectTo(options);
   try {
-    warn(
+    hooks.warn(
       `${file}: rewriting the journal of release ${earlierRelease} (${sizes.nextSequence - sizes.firstSequence} rows) in today's format, which that release can't read. If this process is stopped meanwhile, the next start begins again (docs/upgrading.md).`,
     );
     const stored = findJournal(database, file);

@@ -6,7 +6,7 @@ import { nemcon, nemconAlone } from "./nemcon.ts";
 
 const groups: readonly string[] = ["tx", "operator"];
 /** What follows the name in sentences, and in the name of a certificate. */
-const verbs: readonly string[] = ["authority", "broke", "has", "needs"];
+const verbs: readonly string[] = ["authority", "broke", "has", "is", "needs", "runs"];
 
 async function helpOf(...words: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await nemcon([...words, "--help"]);
@@ -64,7 +64,7 @@ test("every command that a message or a page names is there", async () => {
   for (const file of files)
     // At the start of a line or a quotation, as one types it.
     for (const [, name = "", next = ""] of readFileSync(new URL(file, root), "utf8").matchAll(
-      /(?:^|[`"'$:(] ?)(?:npx )?nemcon ([a-z-]+)(?: ([a-z][a-z-]+))?(?=[ `"'\n.,)])/gm,
+      /(?:^|[`"'$:(] ?)(?:npx )?nemcon ([a-z][a-z-]*)(?: ([a-z][a-z-]+))?(?=[ `"'\n.,)])/gm,
     )) {
       const command = groups.includes(name) && next !== "" ? `${name} ${next}` : name;
       named += 1;

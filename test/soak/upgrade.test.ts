@@ -11,6 +11,8 @@ import { progresses, type Server } from "../system/processes.ts";
 
 const TABLE = "CREATE TABLE entry (number INTEGER NOT NULL)";
 const LONG_MS = 900_000;
+// The library of 55c67ae goes through a proxy for gRPC, and the tests name one that is not there.
+delete process.env["grpc_proxy"];
 const today = await releaseOf(null);
 
 async function clusterOf(layout: Omit<Layout, "directory">): Promise<ReleaseCluster> {

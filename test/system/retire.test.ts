@@ -145,7 +145,7 @@ test("a coordinator that has never seen the participant refuses it, too, and no 
   for (const server of [coordinator, ...standbys, ...participants.slice(0, 1)])
     await eventually(`${server.name} misses nobody`, async () => (await missed(server)).length === 0);
   const everywhere = await nemcon(["operator", "in-doubt", "--at", coordinator.address, "--json"]);
-  expect(JSON.parse(everywhere.stdout)).toEqual({ transactions: [], unanswered: [] });
+  expect(JSON.parse(everywhere.stdout)).toEqual({ node: "c", role: "coordinator", transactions: [], unanswered: [] });
   await coordinator.kill();
   expect(await refusal(bank)).toMatch(/PARTICIPANT_RETIRED/);
 });

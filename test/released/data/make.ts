@@ -97,7 +97,7 @@ async function interactive(protocol: string, participants: readonly string[]): P
 async function end({ plan, send }: ReturnType<typeof submit>): Promise<void> {
   const outcome = await send();
   assert.equal(outcome.kind, "committed", JSON.stringify(outcome));
-  transactions.push({ ...plan, id: outcome.transaction!, was: "ended", state: "committed", isApplied: true });
+  transactions.push({ ...plan, id: outcome.transaction, was: "ended", state: "committed", isApplied: true });
 }
 
 async function outcomes(): Promise<void> {
