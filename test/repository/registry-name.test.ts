@@ -17,7 +17,7 @@ test.each([
 });
 
 test("no page, help text or message has such a command", () => {
-  const files = execFileSync("git", ["grep", "-lI", "nemcon", "--", ":!test", ":!tools"], {
+  const files = execFileSync("git", ["grep", "-lI", "nemcon", "--", ":!test"], {
     cwd: root,
     encoding: "utf8",
   })

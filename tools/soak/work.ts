@@ -43,7 +43,7 @@ function testFile(file: string, seed: number): Job {
 /** A schedule that breaks a rule is shrunk and shown, with the command that runs it again. */
 function simulation(workload: string, seed: number): Job {
   const args = `simulate --protocol safe --workload ${workload} --seed ${seed} --schedules ${SCHEDULES}`;
-  return { args: ["cli/main.ts", ...args.split(" ")], environment: {}, command: `npx nemcon ${args}` };
+  return { args: ["cli/main.ts", ...args.split(" ")], environment: {}, command: `bin/nemcon.cjs ${args}` };
 }
 
 function configuration(name: string): Job {
