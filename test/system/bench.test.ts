@@ -13,8 +13,8 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const small = ["--quick", "--rows", "20000", "--directory", directory];
 
-/** Each way to send transactions. The soak adds the parts that only start the servers with other options. */
-const IN_CI = "streamed,storage,overload,keyed,messages,paxos,fan-out,stubs,library,unary,limits";
+/** Each way to send transactions. The soak adds more load, and servers with other options. */
+const IN_CI = "streamed,storage,keyed,messages,paxos,fan-out,stubs,library,unary,limits";
 
 interface Report {
   readonly verdict: string;
