@@ -3,7 +3,7 @@
 import { existsSync, realpathSync } from "node:fs";
 import { removeGuards } from "../../participant/index.ts";
 import { exit, NemconError } from "../../runtime/errors/index.ts";
-import { lockJournal } from "../../runtime/journal/index.ts";
+import { checkJournalFormat, lockJournal } from "../../runtime/journal/index.ts";
 import type { Shell } from "../shell.ts";
 import { counted } from "../output.ts";
 
@@ -11,7 +11,7 @@ const BUSY_MS = 10_000;
 
 /**
  * @throws NemconError JOURNAL_LOCKED where a participant serves the database: it would create the triggers again;
- * DATABASE_UNUSABLE
+ * JOURNAL_FORMAT, DATABASE_UNUSABLE
  */
 export function unguard(shell: Shell, named: string): void {
   const { output } = shell;
@@ -21,6 +21,7 @@ export function unguard(shell: Shell, named: string): void {
   // Where there is no lock file, no participant has served this file, and a copy should not get one.
   const lock = existsSync(`${file}-lock`) ? lockJournal(file) : null;
   try {
+    checkJournalFormat(file);
     const triggers = removeGuards(file, BUSY_MS);
     if (output.json) output.document({ database: file, triggers });
     else

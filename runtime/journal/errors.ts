@@ -50,10 +50,12 @@ export function writeFailed(file: string, doing: string, cause: unknown): Nemcon
 }
 
 export function noSpaceToStart(file: string, cause: unknown): NemconError {
+  // The advice of an error that did not know of the full disk would mislead.
+  const first = cause instanceof NemconError ? (cause.cause ?? cause) : cause;
   return journalRefusedError(
     "DISK_FULL",
     file,
-    `the disk has no space for the few pages that a start writes: ${messageOf(cause)}. Nothing was changed. Free space on the disk, then start again.`,
+    `the disk has no space for the few pages that a start writes: ${messageOf(first)}. Nothing is lost. Free space on the disk, then start again.`,
     cause,
   );
 }

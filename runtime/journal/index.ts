@@ -1,11 +1,12 @@
 /** Public API of this folder. */
 
 export { connect } from "./connect.ts";
-export { acceptJournal, describeJournal, nodeIn, type JournalDescription } from "./inspect.ts";
+export { acceptJournal, checkJournalFormat, describeJournal, nodeIn, type JournalDescription } from "./inspect.ts";
 export type { Guard, Hooks, JournalFaults, SqliteJournal } from "./journal.ts";
 export type { ReplayedRow } from "./load.ts";
 export { lockJournal } from "./lock.ts";
-export { journalFile, openJournal, type JournalOptions, type OpenedJournal } from "./open.ts";
+export { earlierSignature } from "./migrations/index.ts";
+export { journalFile, openJournal, startError, type JournalOptions, type OpenedJournal } from "./open.ts";
 export { readReports } from "./reports.ts";
 export {
   damageOf,

@@ -53,6 +53,8 @@ interface Damage {
 export interface JournalDescription {
   readonly file: string;
   readonly format: number | null;
+  /** The release in whose format it is, until its node starts; null: it is in today's. */
+  readonly earlierRelease: string | null;
   readonly cluster: string | null;
   readonly node: string | null;
   readonly role: string | null;
@@ -88,6 +90,7 @@ export function describeJournal(target: string): JournalDescription {
     return {
       file,
       format: meta?.format ?? null,
+      earlierRelease: stored?.earlierRelease ?? null,
       cluster: meta?.cluster ?? null,
       node: meta?.node ?? null,
       role: meta?.role ?? null,
@@ -124,6 +127,11 @@ export function acceptJournal(target: string): Pick<OpenedJournal, "log" | "inca
 export function nodeIn(file: string): NodeId | null {
   if (isEmpty(file)) return null;
   return readOnly({ file, own: false }, (database) => findJournal(database, file)?.meta.node ?? null);
+}
+
+/** For those who change nemcon's part of a database without its journal, which may be damaged. @throws NemconError JOURNAL_FORMAT */
+export function checkJournalFormat(file: string): void {
+  attempt([], () => nodeIn(file));
 }
 
 function existing(target: string): string {

@@ -70,8 +70,13 @@ export function openJournal(asked: JournalOptions): OpenedJournal {
   try {
     return open(asked);
   } catch (thrown) {
-    throw lacksSpace(asked.file, thrown) ? noSpaceToStart(asked.file, thrown) : thrown;
+    throw startError(asked.file, thrown);
   }
+}
+
+/** What a node's start has thrown, or DISK_FULL if that is the cause. @param file the node's journal */
+export function startError(file: string, thrown: unknown): unknown {
+  return lacksSpace(file, thrown) ? noSpaceToStart(file, thrown) : thrown;
 }
 
 function open(asked: JournalOptions): OpenedJournal {

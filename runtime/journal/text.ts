@@ -7,11 +7,14 @@ import type { Witnessed } from "./witness.ts";
 
 /** Returns lines that each end with a line feed. */
 export function journalText(journal: JournalDescription): string {
-  const { file, rows, openTransactions, damages } = journal;
+  const { file, earlierRelease, rows, openTransactions, damages } = journal;
   const lines = [
     `journal  ${file}`,
     `of       ${known(journal.role)} ${known(journal.node)}, cluster ${known(journal.cluster)}`,
     `log      ${known(journal.log)}, incarnation ${known(journal.incarnation)}, format ${known(journal.format)}, made ${known(journal.created)}`,
+    ...(earlierRelease === null
+      ? []
+      : [`release  ${earlierRelease}: its node's next start rewrites it (docs/upgrading.md)`]),
     rows.length === 0
       ? "rows     none"
       : `rows     ${known(journal.firstSequence)} to ${known(journal.lastSequence)}, ${journal.bytes} bytes`,

@@ -12,7 +12,14 @@ import { loadCluster } from "../../runtime/config/cluster.ts";
 import type { Entry } from "../../runtime/engine/index.ts";
 import { loadConfig, silentLog } from "../../runtime/index.ts";
 import { formatOf, readEntries, RowWriter } from "../../runtime/journal/codec.ts";
-import { acceptJournal, describeJournal, nodeIn, openJournal, readCopy } from "../../runtime/journal/index.ts";
+import {
+  acceptJournal,
+  checkJournalFormat,
+  describeJournal,
+  nodeIn,
+  openJournal,
+  readCopy,
+} from "../../runtime/journal/index.ts";
 import { timeOfKey } from "../../runtime/values/keys.ts";
 import { parseTrace } from "../../trace/index.ts";
 import { fingerprint, reader, refusal, tamper, temporaryDirectory } from "../runtime/journal/journals.ts";
@@ -46,7 +53,14 @@ describe("a newer format", () => {
     );
     writeFileSync(`${file}-witness`, "another witness");
     const before = fingerprint(file);
-    for (const read of [() => openJournal(options), describeJournal, acceptJournal, readCopy, nodeIn])
+    for (const read of [
+      () => openJournal(options),
+      describeJournal,
+      acceptJournal,
+      readCopy,
+      nodeIn,
+      checkJournalFormat,
+    ])
       expect(
         refusal(() => read(file)),
         read.name,

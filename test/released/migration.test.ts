@@ -19,7 +19,7 @@ import {
 import { json } from "../../runtime/journal/inspect.ts";
 import { readRow } from "../../runtime/journal/migrations/55c67ae/rows.ts";
 import { findJournal } from "../../runtime/journal/stored.ts";
-import { entryText } from "../../runtime/journal/text.ts";
+import { entryText, journalText } from "../../runtime/journal/text.ts";
 import { fingerprint, opened, reader, refusal, tamper, temporaryDirectory } from "../runtime/journal/journals.ts";
 import { journalOptions, unpackFixture } from "./data/fixture.ts";
 import { APPLIED } from "./data/work.ts";
@@ -47,6 +47,7 @@ test.each(["c", "sqlite", "a1"])(
     const untouched = fingerprint(file);
     const before = describeJournal(file);
     expect([before.damages, nodeIn(file), fingerprint(file)]).toEqual([[], node, untouched]);
+    expect(journalText(before)).toContain("release  55c67ae");
     expect(before.openTransactions.length).toBeGreaterThan(0);
     const entries = entriesIn(file);
     for (let start = 0; start < 2; start += 1) openJournal(options).journal.close();
@@ -57,14 +58,40 @@ test.each(["c", "sqlite", "a1"])(
   },
 );
 
-test("redo gets the signatures that the participant computes, except for a table that was altered since", () => {
+test.each([
+  ["a column that was added before it", "ALTER TABLE ticket ADD COLUMN seat INT DEFAULT 4", "", true],
+  ["a column that was renamed before it", "ALTER TABLE ticket RENAME price TO cost", "", false],
+  [
+    "a renaming that is undone after it",
+    "ALTER TABLE ticket RENAME price TO cost",
+    "ALTER TABLE ticket RENAME cost TO price",
+    true,
+  ],
+  [
+    "the same in a table without rowid",
+    "ALTER TABLE Tag RENAME account TO a",
+    "ALTER TABLE Tag RENAME a TO account",
+    true,
+  ],
+])("whether a prepared branch can commit after the migration: %s", (_, before, after, isApplied) => {
   const { options, file } = released("sqlite");
-  tamper(file, (database) => database.exec("ALTER TABLE ticket RENAME COLUMN price TO cost"));
-  const { journal } = opened(options);
-  const { tables } = readSchema(journal.database);
+  tamper(file, (database) => database.exec(before));
+  openJournal(options).journal.close();
+  tamper(file, (database) => database.exec(after));
+  const copy = readCopy(file);
+  const commits = new Set([copy.prepared[0]!.transaction]);
+  const renewal = { cluster: options.cluster, node: "sqlite", reason: "a drill", before: NOBODY };
+  const tickets = () => reader(file).prepare("SELECT count(*) FROM ticket").pluck().get() as number;
+  const had = tickets();
+  const { damaged } = restoreParticipant(copy, renewal, commits, () => "");
+  expect([damaged.size, had - tickets()]).toEqual(isApplied ? [0, 1] : [1, 0]);
+});
+
+test("redo gets the signatures that the participant computes", () => {
+  const { options, file } = released("sqlite");
+  const { tables } = readSchema(opened(options).journal.database);
   const { signatures } = unpackRedo(readCopy(file).prepared[0]!.redo);
-  const fits = [...signatures].map(([id, signature]) => [id, tables.get(id)?.signature === signature]);
-  expect(Object.fromEntries(fits)).toEqual({ account: true, tag: true, event: true, ticket: false });
+  expect(signatures).toEqual(new Map([...tables].map(([id, { signature }]) => [id, signature])));
 });
 
 test("a peer accepts the rewritten journal, and still refuses one that lacks a row which it has seen", () => {

@@ -6,6 +6,7 @@
 import type { EarlierFormat } from "./earlier-format.ts";
 import { release55c67ae } from "./55c67ae/index.ts";
 
+export { earlierSignature } from "./55c67ae/signature.ts";
 export type { EarlierFormat } from "./earlier-format.ts";
 export { rewriteJournal } from "./rewrite.ts";
 

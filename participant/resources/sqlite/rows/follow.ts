@@ -5,6 +5,7 @@
  */
 
 import SqliteDatabase from "better-sqlite3";
+import { earlierSignature } from "../../../../runtime/journal/index.ts";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { spread } from "./apply.ts";
 import { isUnreadable, Refusal } from "../statements/failure.ts";
@@ -60,7 +61,9 @@ export function adaptToSchema(made: Changes, schema: Schema, rows: Rows): Change
 }
 
 function stepTo(table: Table, signature: string): Step {
-  const [before, now] = [layoutOf(signature), layoutOf(table.signature)];
+  // A branch that an earlier release prepared may know the table by the signature of then.
+  const isSame = signature === earlierSignature(table.declared, table.key.length > 0, table.strict);
+  const [before, now] = [layoutOf(isSame ? table.signature : signature), layoutOf(table.signature)];
   const places = now.columns.map((column) => before.columns.indexOf(column));
   const came = places.filter((place) => place === -1).length;
   const gone = before.columns.filter((column) => !now.columns.includes(column)).length;

@@ -69,6 +69,8 @@ export interface Table {
   readonly refusal: string | null;
   /** What images of its rows mean: the kind of table, and each stored column by its name, type and place in the key (`layoutOf`). */
   readonly signature: string;
+  /** The columns as SQLite lists them. */
+  readonly declared: readonly ColumnRow[];
 }
 
 export interface Schema {
@@ -237,6 +239,7 @@ function readTable(
     triggers,
     refusal: whyRefused(name, rowid, withoutRowid, read, tokens, triggers),
     signature: signatureOf(rows, [withoutRowid, strict, rowidColumn !== null]),
+    declared: rows,
   };
 }
 

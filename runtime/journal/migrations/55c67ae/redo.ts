@@ -3,24 +3,16 @@
  * The signatures of tables are computed here for both versions, since neither may change with the participant's code.
  */
 
-import { createHash } from "node:crypto";
-
 import type Database from "better-sqlite3";
 
 import { Reader, UnreadableBytes, Writer } from "../../../packing/index.ts";
+import { digest, earlierSignature, type ColumnInfo } from "./signature.ts";
 
 const [EARLIER, LATER] = [2, 7];
 /** The start time is not known. With the earliest one, other transactions wait for the branch as for any older one. */
 const BEGAN = 1;
 const NO_FLAGS = 0;
 const NO_OWN_CHANGES = 0;
-
-interface Column {
-  readonly name: string;
-  readonly type: string;
-  readonly pk: number;
-  readonly hidden: number;
-}
 
 /** @param database with the users' tables @returns a function that throws UnreadableBytes */
 export function redoConverter(database: Database.Database): (redo: Uint8Array) => Uint8Array {
@@ -33,7 +25,7 @@ export function redoConverter(database: Database.Database): (redo: Uint8Array) =
     const tables = from.list(() => ({ table: from.text(), signature: from.text() }));
     signatures ??= laterSignatures(database);
     out.byte(LATER).varint(BEGAN).byte(NO_FLAGS).varint(tables.length);
-    // A table that was altered since keeps the earlier signature, which fits no table: nothing is applied to it.
+    // A table that was altered in another way keeps the earlier signature, which fits once that is undone.
     for (const { table, signature } of tables)
       out.text(table).text(signatures.get(`${table} ${signature}`) ?? signature);
     out.raw(redo.subarray(redo.length - from.left)).varint(NO_OWN_CHANGES);
@@ -42,28 +34,24 @@ export function redoConverter(database: Database.Database): (redo: Uint8Array) =
   };
 }
 
-/** By a table's id and its signature of version 2: its signature of version 7. */
+/** By a table's id and a signature of version 2 that it has, or had before columns were added: the one of version 7. */
 function laterSignatures(database: Database.Database): ReadonlyMap<string, string> {
   const tables = database.prepare<[], { name: string; wr: number; strict: number }>(
     "SELECT name, wr, strict FROM pragma_table_list WHERE schema = 'main' AND type = 'table'",
   );
-  const columnsOf = database.prepare<[string], Column>("SELECT * FROM pragma_table_xinfo(?, 'main')");
+  const columnsOf = database.prepare<[string], ColumnInfo>("SELECT * FROM pragma_table_xinfo(?, 'main')");
   const keyIndexOf = database.prepare<[string]>("SELECT 1 FROM pragma_index_list(?, 'main') WHERE origin = 'pk'");
-  return new Map(
-    tables.all().map(({ name, wr, strict }) => {
-      const columns = columnsOf.all(name);
-      const kind = [wr === 1, strict === 1];
-      const earlier = digest([columns.map((each) => [each.name, each.type, each.pk, each.hidden]), ...kind], 22);
-      // Only a key that is the rowid has no index.
-      const isKeyRowid = wr === 0 && columns.some(({ pk }) => pk > 0) && keyIndexOf.get(name) === undefined;
-      const stored = columns
-        .filter(({ hidden }) => hidden < 2)
-        .map((each) => digest([each.name.toLowerCase(), each.type.toUpperCase(), each.pk], 5));
-      return [`${name.toLowerCase()} ${earlier}`, [...[...kind, isKeyRowid].map(Number), ...stored].join("")];
-    }),
-  );
-}
-
-function digest(value: unknown, length: number): string {
-  return createHash("sha256").update(JSON.stringify(value)).digest("base64").slice(0, length);
+  const signatures = new Map<string, string>();
+  for (const { name, wr, strict } of tables.all()) {
+    const columns = columnsOf.all(name);
+    // Only a key that is the rowid has no index.
+    const isKeyRowid = wr === 0 && columns.some(({ pk }) => pk > 0) && keyIndexOf.get(name) === undefined;
+    let later = `${wr}${strict}${Number(isKeyRowid)}`;
+    for (const [at, { name: column, type, pk, hidden }] of columns.entries()) {
+      if (hidden < 2) later += digest([column.toLowerCase(), type.toUpperCase(), pk], 5);
+      const earlier = earlierSignature(columns.slice(0, at + 1), wr === 1, strict === 1);
+      signatures.set(`${name.toLowerCase()} ${earlier}`, later);
+    }
+  }
+  return signatures;
 }
