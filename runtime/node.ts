@@ -8,7 +8,7 @@ import { Callers } from "./callers.ts";
 import { completeConfig, type ConfigInputs, type Configs, type Faults, type Role } from "./config/index.ts";
 import type { Clock, Envelope, Journal, Network, Observer, PeerRole, Random, Scheduler } from "./engine/index.ts";
 import { reasons, type NemconError } from "./errors/index.ts";
-import type { SqliteJournal } from "./journal/index.ts";
+import { startError, type SqliteJournal } from "./journal/index.ts";
 import {
   type Links,
   type AddressedNode,
@@ -309,7 +309,9 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
     };
   } catch (thrown) {
     links?.close();
+    // Before the journal is closed, which frees space.
+    const error = startError(journal.database.name, thrown);
     for (const part of open) part.close();
-    throw thrown;
+    throw error;
   }
 }

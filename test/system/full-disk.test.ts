@@ -1,10 +1,11 @@
 /** A disk with no byte left under a running cluster: what is prepared ends, new work is refused, and all goes on when there is space. */
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { NemconError } from "../../runtime/errors/index.ts";
+import { openJournal } from "../../runtime/journal/index.ts";
 import { readBooks } from "./books.ts";
 import { Cluster, eventually } from "./processes.ts";
 import { SmallDisk } from "../../lab/index.ts";
@@ -125,6 +126,26 @@ test.skipIf(disk === null).each(cases)(
     }
   },
 );
+
+test.skipIf(disk === null)("a first start that has space for its journal only says that the disk is full", async () => {
+  const cluster = await Cluster.open({ within, banks: 1 });
+  const [participant] = cluster.participants;
+  try {
+    const file = cluster.databaseOf(participant!);
+    const self = { cluster: "nemcon", node: participant!.name, role: "participant" } as const;
+    openJournal({ file, own: false, walBytes: 0, ...self }).journal.close();
+    writeFileSync(join(cluster.directory, "spare"), Buffer.alloc(100 * 1024));
+    disk?.fill();
+    rmSync(join(cluster.directory, "spare"));
+    expect(await participant?.start()).toBe(false);
+    expect(cluster.said() + participant?.stdout).toContain("DISK_FULL");
+    disk?.empty();
+    await cluster.start();
+  } finally {
+    disk?.empty();
+    await cluster.close();
+  }
+});
 
 test.skipIf(disk === null)(
   "a coordinator with space refuses what needs the full disks of others, and names one",
