@@ -117,7 +117,7 @@ export class RequestChecks {
       );
     const why =
       group === ""
-        ? `which alone decides it: no acceptors do`
+        ? `which alone can tell its outcome: the id names no acceptors`
         : this.options.groups.of(id) === null
           ? `and ${node} has never had the acceptors that decide it`
           : `which is linked to its acceptors, or keeps an outcome that they have forgotten`;

@@ -8,6 +8,8 @@ import { connect } from "../../client/index.ts";
 import { CoordinatorStub, services, type SubmitStreamRead } from "../../runtime/link/index.ts";
 import { fromServiceError } from "../../runtime/link/status.ts";
 import { unpackResults } from "../../runtime/values/index.ts";
+import { NemconError } from "../../runtime/errors/index.ts";
+import { refusalIn } from "../../service/grpc/index.ts";
 import { Cluster } from "../integration/client/cluster.ts";
 import { TestNode } from "../runtime/link/node.ts";
 
@@ -58,6 +60,14 @@ test.each([
   ["packed operations that are cut short", submitOf(1, PACKED.subarray(0, 20)), "INVALID_REQUEST"],
 ])("%s: refused", async (_, request, reason) => {
   expect(await submit(request)).toMatchObject({ reason });
+});
+
+test("a retry that a restarted coordinator can't answer yet is pending for that library, which then asks again", () => {
+  const early = new NemconError("NOT_CONFIRMED", "It has just started.");
+  expect(refusalIn(1, "c.0001.00000001", early)).toMatchObject({ kind: "unknown", transaction: "c.0001.00000001" });
+  expect(refusalIn(0, "c.0001.00000001", early)).toBe(early);
+  const overloaded = new NemconError("OVERLOADED", "Nothing was begun.");
+  expect(refusalIn(1, "c.0001.00000001", overloaded)).toBe(overloaded);
 });
 
 test("the link of such a server is refused with a reason that stops it, and a sentence that names the upgrade", async () => {

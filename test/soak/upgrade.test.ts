@@ -169,6 +169,26 @@ describe("55c67ae", { timeout: LONG_MS }, () => {
     }
   });
 
+  test("its library learns the outcomes of submits that were under way when the coordinator was killed", async () => {
+    const cluster = await clusterOf(layout);
+    await cluster.start();
+    const client = clientOf(await releaseOf("55c67ae"), cluster);
+    await linked(cluster, client);
+    // While it is suspended, the restarted coordinator's journal is not confirmed.
+    cluster.named("b").signal("SIGSTOP");
+    const submit = (number: number) =>
+      client.submit({ branches: [entry("a", number), entry("b", number)], timeoutMs: 60_000 });
+    const outcome = submit(1);
+    await cluster.until("a has prepared", async () => (await cluster.branches("a"))?.length === 1);
+    await cluster.named("c").kill();
+    await cluster.start(cluster.coordinators);
+    await cluster.until("it is decided", async () => (await cluster.branches("a"))?.length === 0);
+    cluster.named("b").signal("SIGCONT");
+    const { kind } = await outcome;
+    await cluster.settled();
+    expect(kind).toBe(cluster.read("a", "SELECT number FROM entry").length === 1 ? "committed" : "aborted");
+  });
+
   test.each(["a", "c"])("its server %s stops when it dials one of today's, and names the upgrade", async (name) => {
     const cluster = await clusterOf(layout);
     const server = cluster.named(name);

@@ -4,7 +4,7 @@ import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
 import type { OutcomeMessage, SubmitMessage } from "../../../runtime/link/index.ts";
 import { Reader, UnreadableBytes } from "../../../runtime/packing/index.ts";
 import { packResults, readValue, type SqlOperation } from "../../../runtime/values/index.ts";
-import type { TransactionOutcome } from "../../index.ts";
+import { unknown, type TransactionOutcome } from "../../index.ts";
 import { outcomeMessage } from "../messages.ts";
 
 const PACKING = 1;
@@ -37,6 +37,15 @@ export function outcomeMessageIn(packing: number, outcome: TransactionOutcome): 
     packedResults: packResults(results),
   }));
   return { ...outcomeMessage({ ...outcome, results: {} }), branches };
+}
+
+/** That library gives up at a reason that it does not know. After an outcome that is pending, it asks again. */
+export function refusalIn(
+  packing: number | undefined,
+  transaction: string | null,
+  error: NemconError,
+): NemconError | TransactionOutcome<never> {
+  return packing === PACKING && error.reason === "NOT_CONFIRMED" ? unknown(transaction, error.message) : error;
 }
 
 function readStatement(from: Reader): SqlOperation {
