@@ -29,7 +29,7 @@ const fromCiOn = [
 ];
 
 /** Files that CI leaves to the soak: bounds on memory, and kills under the protocols that are no default. */
-const fromSoakOn = ["test/system/million.test.ts", "test/system/kill-at-write/!(2pc|paxos-commit).test.ts"];
+const fromSoakOn = ["test/system/million.test.ts", "test/system/kill-at-write/{2pc-*,3pc,paxos-commit-*}.test.ts"];
 
 /**
  * The files that a run leaves out, as patterns.
