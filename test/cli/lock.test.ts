@@ -100,9 +100,9 @@ test("a transaction of the command aborts if the lock was lost before it", async
   });
 });
 
-test("a command whose lock can't be renewed is ended, with what it has started", async () => {
+test("a command whose lock can't be renewed is ended, with what it has started, also if it ignores SIGTERM", async () => {
   const script = join(directory, "deaf.sh");
-  writeFileSync(script, "(sleep 60; echo left) & echo running; wait; echo over\n");
+  writeFileSync(script, "trap '' TERM; (sleep 60; echo left) & echo running; wait; echo over\n");
   const holder = start([...held("lost", "--keep-ms", "1500"), "--", "sh", script], environment);
   expect(await holder.line()).toBe("running");
   coordinator.child.kill("SIGSTOP");

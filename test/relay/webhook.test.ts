@@ -70,6 +70,11 @@ test.each([
   expect(bodies).toEqual([expect.stringMatching(/^POST .*"id":"7"/)]);
 });
 
+test("Retry-After is in seconds", async () => {
+  answer = { status: 503, headers: { "retry-after": "2" } };
+  await expect(deliver()).rejects.toMatchObject({ retryAfterMs: 2_000 });
+});
+
 test("a receiver that is down is waited for", async () => {
   server.close();
   await expect(deliver()).rejects.toMatchObject({ reason: "PEER_UNREACHABLE", retryable: true });

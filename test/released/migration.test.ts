@@ -3,6 +3,8 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { Groups } from "../../coordinator/groups.ts";
+import { transactionId } from "../../protocols/index.ts";
 import { restoreParticipant } from "../../participant/index.ts";
 import { readSchema } from "../../participant/resources/sqlite/statements/schema.ts";
 import { unpackRedo } from "../../participant/resources/sqlite/rows/redo.ts";
@@ -92,6 +94,15 @@ test("redo gets the signatures that the participant computes", () => {
   const { tables } = readSchema(opened(options).journal.database);
   const { signatures } = unpackRedo(readCopy(file).prepared[0]!.redo);
   expect(signatures).toEqual(new Map([...tables].map(([id, { signature }]) => [id, signature])));
+});
+
+test("each id in doubt has its acceptors, and no id that is given out later has any without naming them", () => {
+  const { fixture, options } = released("c");
+  const { replayed, incarnation } = opened(options);
+  const stored = replayed.flatMap(({ entries }) => entries.filter((entry) => entry.kind === "group"));
+  const groups = new Groups({ allGroups: () => stored, noteGroup: () => undefined }, () => 0);
+  for (const { id } of fixture.transactions) expect(groups.of(id)?.acceptors, id).toEqual(["a1", "a2", "a3"]);
+  expect(groups.of(transactionId("c", incarnation, 1))).toBeNull();
 });
 
 test("a peer accepts the rewritten journal, and still refuses one that lacks a row which it has seen", () => {

@@ -54,6 +54,14 @@ test("operations in packing 1 run, and their results come packed, by a call and 
   expect(cluster.read("bank-a", "SELECT balance FROM account WHERE id = 1")).toEqual([[110]]);
 });
 
+test("a packed statement that expects no row aborts if it changes one", async () => {
+  const expectsNone = Buffer.from(PACKED);
+  // After the text comes the number of expected rows, plus one.
+  expectsNone[PACKED.indexOf("id = ?") + 6] = 1;
+  const answer = await promisify(stub.submit.bind(stub))(submitOf(1, expectsNone));
+  expect(answer?.outcome?.reason).toBe("EXPECTATION_FAILED");
+});
+
 test.each([
   ["a newer packing", submitOf(5), "VERSION_MISMATCH"],
   ["packed operations without their packing", submitOf(0), "INVALID_REQUEST"],

@@ -138,6 +138,19 @@ for (const kind of serverKinds)
       ]);
     });
 
+    test("a row that the application keeps locked is a conflict", async () => {
+      const { client, a } = await twoBanks({ "times.lockWaitMs": "100" });
+      const name = `outside-${a.database}`;
+      // A prepared transaction keeps its locks without a session.
+      const update = "UPDATE account SET balance = 0 WHERE id = 1";
+      await (isPostgres
+        ? a.sql("BEGIN", update, `PREPARE TRANSACTION '${name}'`)
+        : a.sql(`XA START '${name}'`, update, `XA END '${name}'`, `XA PREPARE '${name}'`));
+      const outcome = await client.submit({ branches: [add("a", 1), add("b", 1)] });
+      await server.endByHand(a.database, name, "ROLLBACK");
+      expect(outcome).toMatchObject({ reason: "CONFLICT", participant: "a" });
+    });
+
     test("with locking reads, two transactions can't both change what the other one has read in another database", async () => {
       const { client, a, b } = await twoBanks({ isolation: "locking-reads" });
       const both = [await client.begin(), await client.begin()];

@@ -47,6 +47,19 @@ function restart(host: Host): { before: unknown; after: unknown } {
 }
 
 describe("a journal over its bound", () => {
+  test("counts the age of archived outcomes on over a restart", async () => {
+    const keepMs = 100_000;
+    const world = new World({ retention: { keepMs, maxBytes: MAX_BYTES, sweepMs: 1_000 } });
+    world.startAll();
+    await world.run(2 * keepMs);
+    const first = (await transact(world, 150))[0] ?? "";
+    restart(world.coordinator);
+    await world.run(keepMs / 2);
+    expect(world.coordinator.engine.outcomes.get(first)).toBeDefined();
+    await world.run(keepMs);
+    expect(world.coordinator.engine.outcomes.isForgotten(first)).toBe(true);
+  });
+
   test("stays near the bound, however many transactions there were", async () => {
     const world = small(new Judges());
     world.startAll();

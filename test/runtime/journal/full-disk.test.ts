@@ -3,13 +3,14 @@
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 
-import { afterAll, afterEach, describe, expect, test } from "vitest";
+import { afterAll, afterEach, describe, expect, onTestFinished, test } from "vitest";
 
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { SmallDisk } from "../../../lab/index.ts";
 import { prepared } from "./entries.ts";
 import { coordinatorOptions, opened, reader, refusal, write } from "./journals.ts";
-import { openJournal, type JournalOptions } from "../../../runtime/journal/index.ts";
+import { journalOptions, unpackFixture } from "../../released/data/fixture.ts";
+import { describeJournal, openJournal, type JournalOptions } from "../../../runtime/journal/index.ts";
 
 const MIB = 1024 * 1024;
 
@@ -67,6 +68,27 @@ describe.skipIf(disk === null)("a journal on a small disk", () => {
     disk?.empty();
     const { incarnation, startSequence } = opened(asked);
     expect([incarnation, startSequence]).toEqual([2, 2]);
+  });
+
+  test("a journal of 55c67ae without space to be rewritten is refused for that, and is rewritten when there is", () => {
+    const directory = mkdtempSync(join(disk?.path ?? "", "released-"));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    unpackFixture("55c67ae", directory);
+    const asked = {
+      ...journalOptions(directory, "c"),
+      file: join(directory, "never.db"),
+      own: false,
+      node: "never",
+      role: "participant",
+    } as const;
+    disk?.fill(0.25 * MIB);
+    expect(refusal(() => openJournal(asked))).toMatchObject({
+      reason: "DISK_FULL",
+      message: expect.stringContaining("no space to rewrite") as string,
+    });
+    disk?.empty();
+    expect(describeJournal(asked.file)).toMatchObject({ earlierRelease: "55c67ae", damages: [] });
+    openJournal(asked).journal.close();
   });
 
   test("a start succeeds when there is space, wherever a full disk ended the ones before", () => {
@@ -156,13 +178,15 @@ describe.skipIf(disk === null)("a journal on a small disk", () => {
     for (let sequence = 1; sequence <= 50; sequence += 1) expect(write(journal, sequence)).toBe(sequence);
     onWarning = () => disk?.empty();
     journal.journal.append([{ kind: "dropped", transaction: "waits" }]);
-    let calls = 0;
+    let [calls, rollbacks] = [0, 0];
+    journal.journal.setGuard({ valid: () => true, renew: () => undefined, rolledBack: () => void (rollbacks += 1) });
     const sequence = journal.journal.transact(() => {
       calls += 1;
       return { entries: [prepared(51, 4 * MIB)], force: true };
     });
     expect(sequence).toBe(51);
     expect(calls).toBeGreaterThan(1);
+    expect(rollbacks, "the resource hears of each try that was undone").toBe(calls - 1);
     expect(warnings).toEqual([expect.stringMatching(/waits for space.*Nothing is lost/)]);
     journal.journal.lookAtDisk();
     expect(journal.journal.shortage).toBeNull();

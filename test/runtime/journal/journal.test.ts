@@ -304,6 +304,8 @@ test("a reader that holds the log: one warning with what to do, and the log is u
   const grown = statSync(`${options.file}-wal`).size;
   for (let turn = 0; turn < 300; turn += 1) write(opening, turn);
   expect(statSync(`${options.file}-wal`).size).toBe(grown);
+  const [{ log = 0 } = {}] = other.pragma("wal_checkpoint(PASSIVE)") as { log?: number }[];
+  expect(log * 4096, "checkpoints are as frequent as before").toBeLessThan(2 * 65_536);
   expect(warnings).toHaveLength(1);
 });
 
