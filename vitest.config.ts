@@ -57,8 +57,8 @@ export default defineConfig({
     sequence: { sequencer: ProcessesFirst },
     reporters: ["default", "./tools/tally-reporter.ts"],
     globalSetup: "./tools/bundle-for-tests.ts",
-    // More than there are processors: tests of processes wait much.
-    maxWorkers: "150%",
+    // Tests of processes keep the processors busy: more workers save next to nothing.
+    maxWorkers: "100%",
     projects: [
       {
         test: {
