@@ -3,7 +3,7 @@
 import { execFile } from "node:child_process";
 import { cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
+import { isDeepStrictEqual, promisify } from "node:util";
 import { expect } from "vitest";
 import { describeJournal, openJournal } from "../../../runtime/journal/index.ts";
 import { readOnly } from "../../../runtime/journal/load.ts";
@@ -32,7 +32,7 @@ export async function killAtEachWrite(node: string, every: number): Promise<{ ea
     const program = [process.execPath, join(import.meta.dirname, "open-journal.ts"), copy, node];
     return promisify(execFile)(strace!, ["-o", log, "-e", `trace=${CALLS}`, ...paths, ...words, ...program]);
   };
-  const entriesIn = (journal: string) => JSON.stringify(describeJournal(journal).rows.map(({ entries }) => entries));
+  const entriesIn = (journal: string) => describeJournal(journal).rows.map(({ entries }) => entries);
   const entries = entriesIn(journalOptions(original, node).file);
   await run();
   const counts = new Map<string, number>();
@@ -47,7 +47,7 @@ export async function killAtEachWrite(node: string, every: number): Promise<{ ea
     const release = readOnly(options, (database) => findJournal(database, file)!.earlierRelease);
     left[release === null ? "today" : "earlier"] += 1;
     openJournal(options).journal.close();
-    expect(entriesIn(file) === entries, `the entries after a kill at ${at}`).toBe(true);
+    expect(isDeepStrictEqual(entriesIn(file), entries), `the entries after a kill at ${at}`).toBe(true);
     expect(
       readOnly(options, (database) => database.pragma("integrity_check", { simple: true })),
       at,
