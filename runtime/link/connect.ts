@@ -1,9 +1,10 @@
 /** Opens the connection of a link: by TCP, through a proxy if there is one, and with TLS if this node has a certificate. */
 
 import { once } from "node:events";
-import { request, type IncomingMessage } from "node:http";
+import type { IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
+import { request } from "./node-http.ts";
 import { defaultKeepalive, type Keepalive } from "./options.ts";
 import { hostOf, ownMachine, portOf, type Security } from "./security.ts";
 import { LINK_PREFACE, LinkSocket } from "./socket.ts";

@@ -1,14 +1,9 @@
 /** Connections that speak HTTP/1.1: what a slow or greedy client can take, and how they end at a stop. */
 
-import {
-  createServer,
-  type IncomingMessage,
-  type RequestListener,
-  type Server as HttpServer,
-  type ServerResponse,
-} from "node:http";
+import type { IncomingMessage, RequestListener, Server as HttpServer, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { setImmediate, setTimeout as pause } from "node:timers/promises";
+import { createServer } from "./node-http.ts";
 
 /** The longest times that a request may take to arrive, in milliseconds. */
 const SLOWEST_REQUEST = { headersTimeout: 10_000, requestTimeout: 60_000, connectionsCheckingInterval: 1_000 };
