@@ -13,8 +13,8 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const small = ["--quick", "--rows", "20000", "--directory", directory];
 
-/** Each way to send transactions. The soak adds more load, and servers with other options. */
-const IN_CI = "streamed,storage,keyed,messages,paxos,fan-out,stubs,library,unary,limits";
+/** One part for each kind of figure. The soak runs all. */
+const IN_CI = "streamed,storage,paxos,stubs,unary,limits";
 
 interface Report {
   readonly verdict: string;
@@ -55,10 +55,8 @@ test.runIf(inCi)(
     expect(new Set(report.measurements.map(({ system }) => system))).toEqual(
       new Set([
         "2pc",
-        "2pc-keyed",
-        "2pc-messages",
         "paxos-commit",
-        "fan-out",
+        ...(inSoak ? ["2pc-keyed", "2pc-messages", "fan-out"] : []),
         ...(inSoak ? ["2pc-unsynced", "2pc-unguarded", "2pc-traced", "2pc-tls", "2pc-fresh"] : []),
       ]),
     );

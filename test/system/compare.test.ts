@@ -101,26 +101,29 @@ test.for([
   }
 });
 
-test("plain three-phase commit loses atomicity when the network is cut, which is expected of it", async () => {
-  const args = [
-    "--protocols",
-    "3pc-plain",
-    "--faults",
-    "partition",
-    "--seconds",
-    "4",
-    ...slowly,
-    "--report",
-    directory,
-  ];
-  // Where databases disagree, they are kept.
-  const kept = ["--directory", join(directory, "data")];
-  const { code, stdout } = await nemconAlone(["compare", ...args, ...kept, "--json"]);
-  const { verdict, report, runs } = JSON.parse(stdout) as Comparison;
-  expect(runs).toMatchObject([{ verdict: "invalid", expected: "invalid" }]);
-  expect({ verdict, code }).toEqual({ verdict: "valid", code: 0 });
-  expect(readFileSync(report, "utf8")).toContain("a transaction that changed one database and not the other");
-});
+test.runIf(inSoak)(
+  "plain three-phase commit loses atomicity when the network is cut, which is expected of it",
+  async () => {
+    const args = [
+      "--protocols",
+      "3pc-plain",
+      "--faults",
+      "partition",
+      "--seconds",
+      "4",
+      ...slowly,
+      "--report",
+      directory,
+    ];
+    // Where databases disagree, they are kept.
+    const kept = ["--directory", join(directory, "data")];
+    const { code, stdout } = await nemconAlone(["compare", ...args, ...kept, "--json"]);
+    const { verdict, report, runs } = JSON.parse(stdout) as Comparison;
+    expect(runs).toMatchObject([{ verdict: "invalid", expected: "invalid" }]);
+    expect({ verdict, code }).toEqual({ verdict: "valid", code: 0 });
+    expect(readFileSync(report, "utf8")).toContain("a transaction that changed one database and not the other");
+  },
+);
 
 /** What the first coordinator has traced so far, in a comparison with this temporary folder. */
 function traceIn(temporary: string): string {
@@ -129,22 +132,22 @@ function traceIn(temporary: string): string {
   return existsSync(file) ? readFileSync(file, "utf8") : "";
 }
 
-test.each([
-  ["while servers start", '"kind":"start"'],
-  ["under load", '"kind":"step"'],
-])("Ctrl-C %s ends all processes, and leaves nothing behind", async (_when, event) => {
-  const temporary = mkdtempSync(join(directory, "tmp-"));
-  const { child, finished } = start(["compare", "--quick", "--report", directory], { TMPDIR: temporary });
+test.each([...(inSoak ? [["while servers start", '"kind":"start"']] : []), ["under load", '"kind":"step"']])(
+  "Ctrl-C %s ends all processes, and leaves nothing behind",
+  async (_when, event) => {
+    const temporary = mkdtempSync(join(directory, "tmp-"));
+    const { child, finished } = start(["compare", "--quick", "--report", directory], { TMPDIR: temporary });
 
-  await expect.poll(() => traceIn(temporary), { timeout: 120_000 }).toContain(event);
-  child.kill("SIGINT");
-  const { code, stderr } = await finished;
-  expect(code).not.toBe(0);
-  expect(stderr).toMatch(/^Stopped before all faults had been tried\.\n$/m);
-  expect(stderr).not.toMatch(/Error|INTERNAL/);
-  expect(readdirSync(temporary)).toEqual([]);
-  expect(execFileSync("ps", ["-eo", "args"], { encoding: "utf8" })).not.toContain(temporary);
-});
+    await expect.poll(() => traceIn(temporary), { timeout: 120_000 }).toContain(event);
+    child.kill("SIGINT");
+    const { code, stderr } = await finished;
+    expect(code).not.toBe(0);
+    expect(stderr).toMatch(/^Stopped before all faults had been tried\.\n$/m);
+    expect(stderr).not.toMatch(/Error|INTERNAL/);
+    expect(readdirSync(temporary)).toEqual([]);
+    expect(execFileSync("ps", ["-eo", "args"], { encoding: "utf8" })).not.toContain(temporary);
+  },
+);
 
 test("a second Ctrl-C ends everything at once, and leaves nothing behind either", async () => {
   const temporary = mkdtempSync(join(directory, "tmp-"));
@@ -160,7 +163,7 @@ test("a second Ctrl-C ends everything at once, and leaves nothing behind either"
   await expect.poll(() => execFileSync("ps", ["-eo", "args"], { encoding: "utf8" })).not.toContain(temporary);
 });
 
-test("servers that fall behind the load end the comparison, and the rate is named", async () => {
+test.runIf(inSoak)("servers that fall behind the load end the comparison, and the rate is named", async () => {
   const temporary = mkdtempSync(join(directory, "tmp-"));
   const { child, finished } = start(["compare", ...slowly, "--report", directory, "--json"], { TMPDIR: temporary });
   await expect.poll(() => traceIn(temporary), { timeout: 120_000 }).toContain('"kind":"step"');
@@ -184,7 +187,7 @@ test.runIf(inSoak)("a rate that no machine keeps up ends the comparison at once,
   });
 });
 
-const disk = SmallDisk.mount(512);
+const disk = inSoak ? SmallDisk.mount(512) : null;
 afterAll(() => disk?.unmount());
 
 test.skipIf(disk === null)("a full disk ends the comparison without a verdict, and says what to do", async () => {

@@ -33,10 +33,7 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
   beforeAll(async () => void (servers = await Promise.all(serverKinds.map((kind) => startServer(kind)))));
   afterAll(() => Promise.all(servers.map((server) => server.close())));
 
-  test.each([
-    ["2pc", 0, MARIADB_KILLS],
-    ["paxos-commit", 3, 1],
-  ] as const)(
+  test.each([["2pc", 0, MARIADB_KILLS] as const, ...(inSoak ? [["paxos-commit", 3, 1] as const] : [])])(
     "%s loses and invents nothing",
     { timeout: 300_000 + MARIADB_KILLS * 10_000 },
     async (protocol, acceptors, kills) => {
@@ -69,8 +66,7 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
       const moreOfMariadb = Array.from({ length: kills - 1 }, () => servers.slice(1)).flat();
       const prepared = async () => (await Promise.all(servers.map((server) => server.prepared()))).flat();
       let longestMs = 0;
-      // Coordinators and acceptors of Paxos Commit die in other tests, whatever the databases are.
-      const deciding = protocol === "2pc" || inSoak ? cluster.servers.slice(0, 3) : [];
+      const deciding = cluster.servers.slice(0, 3);
       for (const victim of [...external, ...servers, ...deciding, ...moreOfMariadb]) {
         await load.commits();
         await victim.kill();

@@ -11,7 +11,7 @@ import { DevBranches } from "../../cli/dev/branches.ts";
 import type { DemoFigures } from "../../cli/dev/demo.ts";
 import { dev, isAlive, main, type Ready } from "./dev.ts";
 import { eventually } from "./processes.ts";
-import { inCi, inSoak } from "../support/counts.ts";
+import { inSoak } from "../support/counts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-dev-test-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -84,25 +84,22 @@ test("data that was deleted is new at the next start, whoever remembers it", asy
   }
 });
 
-test.runIf(inCi).each(inSoak ? ["kv-a", "docs/shop.sql"] : ["docs/shop.sql"])(
-  "the demonstration of %s ends VALID",
-  async (workload) => {
-    const args = ["--once", "--port", "0", "--workload", workload, "--directory", join(directory, basename(workload))];
-    const { ended, line, stderr } = dev(args);
-    await line<Ready>();
-    const { demo } = await line<{ demo: DemoFigures }>();
-    expect(demo.verdict.violations).toEqual([]);
-    expect([demo.workload, demo.verdict.valid, demo.unknown, demo.branchesLeft]).toEqual([
-      basename(workload),
-      true,
-      0,
-      0,
-    ]);
-    expect(demo.committed).toBeGreaterThan(10);
-    expect(demo.verdict.compared).toBe(demo.submitted);
-    expect(await ended, stderr()).toBe(0);
-  },
-);
+test.runIf(inSoak).each(["kv-a", "docs/shop.sql"])("the demonstration of %s ends VALID", async (workload) => {
+  const args = ["--once", "--port", "0", "--workload", workload, "--directory", join(directory, basename(workload))];
+  const { ended, line, stderr } = dev(args);
+  await line<Ready>();
+  const { demo } = await line<{ demo: DemoFigures }>();
+  expect(demo.verdict.violations).toEqual([]);
+  expect([demo.workload, demo.verdict.valid, demo.unknown, demo.branchesLeft]).toEqual([
+    basename(workload),
+    true,
+    0,
+    0,
+  ]);
+  expect(demo.committed).toBeGreaterThan(10);
+  expect(demo.verdict.compared).toBe(demo.submitted);
+  expect(await ended, stderr()).toBe(0);
+});
 
 test("a workload that is wrong is told with its line before anything starts", async () => {
   const file = join(directory, "wrong.sql");

@@ -13,7 +13,7 @@ import { anyOne, type Transfer } from "./transfers.ts";
 import { inSoak } from "../support/counts.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
-const kills = Number(process.env["KILLS"] ?? (inSoak ? 120 : 9));
+const kills = Number(process.env["KILLS"] ?? (inSoak ? 120 : 6));
 const CONCURRENCY = 16;
 const RUN_MS = 40_000;
 

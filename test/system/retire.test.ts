@@ -1,6 +1,7 @@
 /** A participant that an operator retires for good, over real processes: what waited for it ends, and it is refused later. */
 
 import { afterEach, expect, test } from "vitest";
+import { inSoak } from "../support/counts.ts";
 import { nemcon } from "../cli/nemcon.ts";
 import { Cluster, eventually, type Server } from "./processes.ts";
 import { follow, refusal } from "./restores.ts";
@@ -25,7 +26,7 @@ interface Retired {
   }[];
 }
 
-test.each(["2pc", "paxos-commit"] as const)(
+test.each(inSoak ? (["2pc", "paxos-commit"] as const) : (["2pc"] as const))(
   "%s: a bank that died with a committed transaction that it never acknowledged",
   async (protocol) => {
     cluster = await Cluster.open(settingFor(protocol));

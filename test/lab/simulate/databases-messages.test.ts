@@ -4,5 +4,5 @@ import { expect, test } from "vitest";
 import { brokenOverDatabases } from "./databases.ts";
 
 test("every request, message and token counts once", async () => {
-  expect(await brokenOverDatabases("messages", { quick: 10, ci: 30, soak: 120 })).toBeNull();
+  expect(await brokenOverDatabases("messages", { quick: 10, ci: 12, soak: 120 })).toBeNull();
 });

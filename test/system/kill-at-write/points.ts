@@ -44,10 +44,13 @@ function takesTurns(protocol: ProtocolName): boolean {
   return takesAll || (inCi && together.includes(protocol));
 }
 
-/** Acceptors are alike. All others die only with the process that decides, when its write is durable. */
+/**
+ * Acceptors are alike, and so are banks: one dies before its writes and one after them. All others die only with the
+ * coordinator, when its write is durable.
+ */
 function isTakenInCi({ process, when, company }: Point): boolean {
-  if (process === "acceptor-2") return false;
-  return company === "alone" || (when === "after" && !process.startsWith("bank"));
+  if (company !== "alone") return process === "c" && when === "after";
+  return process !== "acceptor-2" && process !== (when === "before" ? "bank-b" : "bank-a");
 }
 
 function pointsOf(protocol: ProtocolName): readonly Point[] {

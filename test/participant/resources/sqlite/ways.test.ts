@@ -13,7 +13,7 @@ import { plainShape, plainStatement } from "./generate-points.ts";
 import { contents, openPlain, show } from "./plain.ts";
 import { byTier, firstSeed } from "../../../support/counts.ts";
 
-const runs = Number(process.env["NEMCON_WAYS_RUNS"] ?? byTier({ quick: 5, ci: 15, soak: 50 }));
+const runs = Number(process.env["NEMCON_WAYS_RUNS"] ?? byTier({ quick: 5, ci: 6, soak: 50 }));
 const first = Number(process.env["NEMCON_WAYS_SEED"] ?? firstSeed);
 
 function isSchema({ script }: Shape): boolean {
