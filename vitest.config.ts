@@ -2,6 +2,7 @@
  * Three kinds of tests: unit (values in, values out), integration (one process), system (real processes). Which of their
  * files a run has is in tools/tiers.ts.
  */
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, parseCLI, type TestSpecification } from "vitest/node";
@@ -57,8 +58,8 @@ export default defineConfig({
     sequence: { sequencer: ProcessesFirst },
     reporters: ["default", "./tools/tally-reporter.ts"],
     globalSetup: "./tools/bundle-for-tests.ts",
-    // Tests of processes keep the processors busy: more workers save next to nothing.
-    maxWorkers: "100%",
+    // One more than there are processors, since tests of processes also wait for timeouts.
+    maxWorkers: availableParallelism() + (tier === "quick" ? 0 : 1),
     projects: [
       {
         test: {

@@ -28,8 +28,11 @@ const fromCiOn = [
   "test/tools/{soak,spec,tiers}.test.ts",
 ];
 
-/** Files that CI leaves to the soak: bounds on memory, and kills under the protocols that are no default. */
-const fromSoakOn = ["test/system/million.test.ts", "test/system/kill-at-write/{2pc-*,3pc,paxos-commit-*}.test.ts"];
+/** Files that CI leaves to the soak: bounds on memory, power cuts, and kills under the protocols that are no default. */
+const fromSoakOn = [
+  "test/system/{million,old-copies}.test.ts",
+  "test/system/kill-at-write/{2pc-*,3pc,paxos-commit-*}.test.ts",
+];
 
 /**
  * The files that a run leaves out, as patterns.

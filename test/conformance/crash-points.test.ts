@@ -1,6 +1,6 @@
 /**
  * One crash at every point that there is: before, in and after each write of each node, with the unforced tail
- * kept and lost, and at each millisecond of the run (in CI at every third). Whatever the protocol, the rules hold and everything ends.
+ * kept and lost, and at each millisecond of the run (in CI at every eleventh). Whatever the protocol, the rules hold and everything ends.
  */
 import { describe, expect, test } from "vitest";
 import type { ProtocolName } from "../../protocols/index.ts";
@@ -70,7 +70,7 @@ const LONG_MS = 30_000;
 /** No case has more writes at one node, and none takes longer. */
 const WRITES = 6;
 const LAST_MS = 60;
-const STEP_MS = byTier({ quick: 17, ci: 7, soak: 1 });
+const STEP_MS = byTier({ quick: 17, ci: 11, soak: 1 });
 
 interface Outcome {
   readonly faults: readonly string[];

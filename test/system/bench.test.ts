@@ -13,8 +13,8 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const small = ["--quick", "--rows", "20000", "--directory", directory];
 
-/** One part for each kind of figure. The soak runs all. */
-const IN_CI = "streamed,storage,paxos,stubs,unary,limits";
+/** What the planted baseline needs, and the forced writes. The soak runs all. */
+const IN_CI = "streamed,storage,library,unary,limits";
 
 interface Report {
   readonly verdict: string;
@@ -55,8 +55,7 @@ test.runIf(inCi)(
     expect(new Set(report.measurements.map(({ system }) => system))).toEqual(
       new Set([
         "2pc",
-        "paxos-commit",
-        ...(inSoak ? ["2pc-keyed", "2pc-messages", "fan-out"] : []),
+        ...(inSoak ? ["paxos-commit", "2pc-keyed", "2pc-messages", "fan-out"] : []),
         ...(inSoak ? ["2pc-unsynced", "2pc-unguarded", "2pc-traced", "2pc-tls", "2pc-fresh"] : []),
       ]),
     );
@@ -79,7 +78,7 @@ test.runIf(inCi)(
     };
     const servers = ["bank-a", "bank-b", "bank-c", "client", "coordinator"];
     expect(processesOf("2pc")).toEqual(servers);
-    expect(processesOf("paxos-commit")).toEqual(["acceptor-1", "acceptor-2", "acceptor-3", ...servers]);
+    if (inSoak) expect(processesOf("paxos-commit")).toEqual(["acceptor-1", "acceptor-2", "acceptor-3", ...servers]);
     const [streamed] = report.measurements;
     // A participant forces a yes and a commit, the coordinator a decision: group commit makes them fewer.
     const [{ forcedWrites } = { forcedWrites: {} }] = report.storage;
@@ -89,10 +88,11 @@ test.runIf(inCi)(
     }
     expect(report.limits).toHaveLength(1);
 
-    expect(report.figures.find(({ name }) => name === "paxos")).toMatchObject({
-      reached: expect.any(Boolean),
-      invalid: null,
-    });
+    if (inSoak)
+      expect(report.figures.find(({ name }) => name === "paxos")).toMatchObject({
+        reached: expect.any(Boolean),
+        invalid: null,
+      });
 
     const unary = report.figures.find(({ name }) => name === "unary");
     expect(unary).toMatchObject({ reached: null, invalid: expect.stringContaining("too slow to compare with") });
@@ -160,7 +160,7 @@ test.runIf(inCi)("Ctrl-C ends every process and leaves nothing behind", async ()
   expect(readdirSync(directory).filter((name) => name.startsWith("nemcon-bench-"))).toEqual([]);
 });
 
-test.runIf(inCi)("with PostgreSQL it measures four ways, and compares their answers with the databases", async () => {
+test.runIf(inSoak)("with PostgreSQL it measures four ways, and compares their answers with the databases", async () => {
   // Not in the test's own folder, which PostgreSQL's user can't enter.
   const { code, stdout, stderr } = await nemconAlone(["bench", "--databases", "postgres", "--quick", "--json"]);
   expect({ code, stderr }, stdout).toEqual({ code: 0, stderr: "" });

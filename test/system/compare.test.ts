@@ -35,8 +35,19 @@ const OUTAGE_MS = 5_000;
 /** A rate that a busy machine keeps up, too: otherwise the comparison ends without a verdict. */
 const slowly = ["--rate", "8"];
 
+const faults = ["none", "coordinator-loss", ...(inSoak ? ["partition"] : [])];
+const fewer = inSoak ? [] : ["--faults", faults.join()];
+
 test("the safe protocols agree under every fault, and two-phase commit alone waits for its coordinator", async () => {
-  const { code, stdout } = await nemconAlone(["compare", "--quick", ...slowly, "--json", "--report", directory]);
+  const { code, stdout } = await nemconAlone([
+    "compare",
+    "--quick",
+    ...slowly,
+    ...fewer,
+    "--json",
+    "--report",
+    directory,
+  ]);
   const { verdict, report, runs } = JSON.parse(stdout) as Comparison;
   // Where the machine is too slow for the load, the comparison says so instead of a verdict; no rule may be broken even then.
   const slow = runs.filter(({ why }) => why.startsWith("this machine is too slow"));
@@ -46,9 +57,7 @@ test("the safe protocols agree under every fault, and two-phase commit alone wai
     slow.length === 0 ? { verdict: "valid", code: 0 } : { verdict: "unknown", code: 2 },
   );
   expect(runs.map(({ protocol, fault }) => `${fault} ${protocol}`)).toEqual(
-    ["none", "coordinator-loss", "partition"].flatMap((fault) =>
-      ["2pc", "3pc", "paxos-commit"].map((protocol) => `${fault} ${protocol}`),
-    ),
+    faults.flatMap((fault) => ["2pc", "3pc", "paxos-commit"].map((protocol) => `${fault} ${protocol}`)),
   );
   const longest = (protocol: string): number =>
     runs.find((run) => run.protocol === protocol && run.fault === "coordinator-loss")?.inDoubtMs.max ?? Number.NaN;

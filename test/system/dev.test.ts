@@ -22,10 +22,9 @@ interface Money {
   readonly moneyMoved: number;
 }
 
-const seeds = inSoak ? ["1", "2"] : ["1"];
-
-test(`the demonstration ends VALID over one directory, with seed ${seeds.join(", then ")}`, async () => {
-  for (const seed of seeds) {
+// CI sees a demonstration end VALID in dev-orders.test.ts.
+test.runIf(inSoak)("the demonstration ends VALID over one directory, with seed 1, then 2", async () => {
+  for (const seed of ["1", "2"]) {
     const { ended, line, stderr } = dev([
       "--once",
       "--port",

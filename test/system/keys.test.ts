@@ -5,7 +5,7 @@ import { connect, type Client, type Outcome } from "../../client/index.ts";
 import { Cluster, eventually, NEVER_MS } from "./processes.ts";
 import { inSoak } from "../support/counts.ts";
 
-const PROTOCOLS: readonly string[] = inSoak ? ["2pc", "3pc", "paxos-commit"] : ["2pc", "paxos-commit"];
+const PROTOCOLS: readonly string[] = inSoak ? ["2pc", "3pc", "paxos-commit"] : ["2pc"];
 const REQUESTS = inSoak ? 500 : 60;
 
 let cluster: Cluster;

@@ -13,12 +13,12 @@ import { anyOne, type Transfer } from "./transfers.ts";
 import { inSoak } from "../support/counts.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
-const kills = Number(process.env["KILLS"] ?? (inSoak ? 120 : 6));
+const kills = Number(process.env["KILLS"] ?? (inSoak ? 120 : 4));
 const CONCURRENCY = 16;
 const RUN_MS = 40_000;
 
-/** All safe ones in the soak, else one of each family. */
-const protocols = safeProtocols(inSoak ? null : ["2pc", "3pc", "paxos-commit"]);
+/** All safe ones in the soak, else two; other tests kill at random under 2pc. */
+const protocols = safeProtocols(inSoak ? null : ["3pc", "paxos-commit"]);
 const each = Math.ceil(kills / protocols.length);
 
 let cluster: Cluster;

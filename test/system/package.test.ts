@@ -24,6 +24,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { freePorts } from "../../cli/ports.ts";
 import { connect } from "../../client/index.ts";
+import { inSoak } from "../support/counts.ts";
 import { dev, type Ready } from "./dev.ts";
 import { build, isIgnored, type BuiltImage } from "./image.ts";
 
@@ -56,11 +57,14 @@ beforeAll(async () => {
 
 const isInstalled = (program: string): boolean => spawnSync(program, ["--version"]).error === undefined;
 
-test.runIf(["python3", "curl"].every(isInstalled))("the example runs in a project as npm makes it", async () => {
-  writeFileSync(join(directory, "package.json"), '{"type": "commonjs"}');
-  cpSync(join(nemcon, "examples", "shop"), join(directory, "shop"), { recursive: true });
-  expect((await run(process.execPath, ["shop/run.mts"], { cwd: directory })).stdout).toContain("It adds up");
-});
+test.runIf(inSoak && ["python3", "curl"].every(isInstalled))(
+  "the example runs in a project as npm makes it",
+  async () => {
+    writeFileSync(join(directory, "package.json"), '{"type": "commonjs"}');
+    cpSync(join(nemcon, "examples", "shop"), join(directory, "shop"), { recursive: true });
+    expect((await run(process.execPath, ["shop/run.mts"], { cwd: directory })).stdout).toContain("It adds up");
+  },
+);
 
 test("a project that installs the package has the command and the library", async () => {
   const command = join(nemcon, "bin", "nemcon.cjs");
