@@ -74,7 +74,13 @@ export class Supervisor {
 
   constructor(events: SupervisorEvents) {
     this.events = events;
+    // Before others delete the servers' files: a server that is starting would make its folder again.
+    process.prependListener("exit", this.killAll);
   }
+
+  private readonly killAll = (): void => {
+    for (const { child } of this.servers.values()) child?.kill("SIGKILL");
+  };
 
   /** Starts a server; resolves with its pid when it serves. @throws NemconError where it ends before that */
   start(spec: ServerSpec): Promise<number> {
@@ -181,6 +187,7 @@ export class Supervisor {
         server.log.flush();
       }),
     );
+    process.off("exit", this.killAll);
   }
 
   private launch(server: Supervised): Promise<number> {
