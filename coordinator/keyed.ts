@@ -143,6 +143,8 @@ class SharedRequest implements KeyedSubmission {
   private callers: readonly KeyedCaller[] = [];
   private request: KeyedRequest | null = null;
   private triedUntilMs = 0;
+  /** Callers that came after participants were last asked for the key. It may have been used in between. */
+  private readonly newcomers = new Set<KeyedCaller>();
 
   /** @param over called when all callers are answered */
   constructor(options: KeyedOptions, payload: Uint8Array, over: () => void) {
@@ -163,6 +165,7 @@ class SharedRequest implements KeyedSubmission {
     const { clock, voteMs } = this.options;
     const untilMs = clock.nowMs() + Math.min(call.patienceMs, call.timeoutMs || voteMs);
     const caller = { call, tell, untilMs };
+    this.newcomers.add(caller);
     this.callers = this.isOver ? [caller] : [...this.callers, caller].toSorted((a, b) => b.untilMs - a.untilMs);
   }
 
@@ -171,7 +174,10 @@ class SharedRequest implements KeyedSubmission {
     const [first] = this.callers;
     if (first === undefined) return;
     this.triedUntilMs = first.untilMs;
-    this.request = new KeyedRequest(this.options, first, this.payload, (answer, id) => this.answered(answer, id));
+    this.request = new KeyedRequest(this.options, first, this.payload, {
+      tell: (answer, id) => this.answered(answer, id),
+      onRecall: () => this.newcomers.clear(),
+    });
     this.request.begin();
   }
 
@@ -179,14 +185,22 @@ class SharedRequest implements KeyedSubmission {
     const { callers, triedUntilMs } = this;
     // Callers that came later may have more time than the one that it was tried for.
     const isLate = answer.outcome === "aborted" && LATE.has(answer.reason);
-    this.callers = isLate ? callers.filter(({ untilMs }) => untilMs > triedUntilMs + PAUSE_MS.first) : [];
-    for (const caller of callers) if (!this.callers.includes(caller)) caller.tell(answer, transaction);
+    const isDenial =
+      answer.outcome === "forgotten" || (answer.outcome === "aborted" && answer.reason !== "KEY_IN_PROGRESS");
+    const unproven = new Set(isDenial ? this.newcomers : []);
+    const nowMs = this.options.clock.nowMs();
+    this.callers = callers.filter(
+      (caller) =>
+        (isLate && caller.untilMs > triedUntilMs + PAUSE_MS.first) || (unproven.has(caller) && caller.untilMs > nowMs),
+    );
+    const tell = (caller: KeyedCaller): void => caller.tell(unproven.has(caller) ? NOT_ASKED : answer, transaction);
+    for (const caller of callers) if (!this.callers.includes(caller)) tell(caller);
     try {
       this.begin();
     } catch (thrown) {
       // Such as an overload: the answer that is known tells more.
       if (!NemconError.is(thrown)) throw thrown;
-      for (const { tell } of this.callers) tell(answer, transaction);
+      for (const caller of this.callers) tell(caller);
       this.callers = [];
     }
     if (this.isOver) this.over();
@@ -196,22 +210,38 @@ class SharedRequest implements KeyedSubmission {
 /** Reasons for an abort that a caller with more time need not accept. */
 const LATE: ReadonlySet<AbortReason> = new Set<AbortReason>(["KEY_IN_PROGRESS", "TIMEOUT"]);
 
+const NOT_ASKED: Answer = {
+  outcome: "aborted",
+  reason: "KEY_IN_PROGRESS",
+  detail:
+    "It is not known yet whether an earlier request with this key was carried out. Send it again, with the same key.",
+  participant: null,
+};
+
+interface RequestEvents {
+  readonly tell: TellOutcome;
+  /** Participants are asked for the key now. */
+  readonly onRecall: () => void;
+}
+
 /** One request, tried until its key is free, its answer is known, or its time is over. */
 class KeyedRequest implements KeyedSubmission {
   private readonly options: KeyedOptions;
   private readonly call: KeyedCall;
   private readonly payload: Uint8Array;
   private readonly tell: TellOutcome;
+  private readonly onRecall: () => void;
   private readonly untilMs: number;
   private readonly sinceMs: number;
   private pauseMs: number = PAUSE_MS.first;
   transaction: TransactionId = "";
 
-  constructor(options: KeyedOptions, { call, untilMs }: KeyedCaller, payload: Uint8Array, tell: TellOutcome) {
+  constructor(options: KeyedOptions, { call, untilMs }: KeyedCaller, payload: Uint8Array, events: RequestEvents) {
     this.options = options;
     this.call = call;
     this.payload = payload;
-    this.tell = tell;
+    this.tell = events.tell;
+    this.onRecall = events.onRecall;
     this.untilMs = untilMs;
     this.sinceMs = options.clock.nowMs();
   }
@@ -293,6 +323,7 @@ class KeyedRequest implements KeyedSubmission {
 
   private recall(done: (recalled: Recalled) => void): void {
     const { payload, call, participants, options } = this;
+    this.onRecall();
     recallAt(options.runner, { key: call.key, payload }, participants, this.leftMs, done);
   }
 
