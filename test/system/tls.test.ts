@@ -195,16 +195,17 @@ describe.each(Object.entries(granted))("%s has the rights %j", (name, own) => {
       securityOf({ tls: tlsOf(name), plaintext: "refused" }),
     );
     const client = new GrpcClient(coordinator.address, credentials, { ...channelOptions, ...options });
-    const isRefused = (path: string): Promise<boolean> =>
+    const expected = Object.values(rightsOfMethods).map((needed) => !needed.some((right) => own.includes(right)));
+    const isRefused = (path: string, at: number): Promise<boolean> =>
       new Promise((resolve) => {
-        const deadline = { deadline: Date.now() + 500 };
+        // A stream that is let in does not end by itself.
+        const deadline = expected[at] === true ? {} : { deadline: Date.now() + 2_000 };
         const bytes = (value: Buffer): Buffer => value;
         client.makeUnaryRequest(path, bytes, bytes, Buffer.alloc(0), deadline, (error) =>
           resolve(error?.code === status.PERMISSION_DENIED),
         );
       });
     const refused = await Promise.all(Object.keys(rightsOfMethods).map(isRefused));
-    const expected = Object.values(rightsOfMethods).map((needed) => !needed.some((right) => own.includes(right)));
     client.close();
     expect(refused).toEqual(expected);
   });
