@@ -10,7 +10,12 @@ export function makeDirectory(directory: string): void {
   const wanted = resolve(directory);
   try {
     for (const folder of missing(wanted)) {
-      mkdirSync(folder, { mode: 0o700 });
+      try {
+        mkdirSync(folder, { mode: 0o700 });
+      } catch (error) {
+        // Another server has made it at the same moment.
+        if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
+      }
       syncDirectory(dirname(folder));
     }
     // Fails here if a file with that name exists instead of a directory.
