@@ -48,7 +48,7 @@ export interface ExternalResourceOptions<Call extends ResourceCall> {
   readonly onOutsideWrite: (transaction: TransactionId, detail: string) => void;
   /** The database has stopped answering, and why; null: it answers again. */
   readonly onAvailability?: (why: string | null) => void;
-  /** A commit or an abort is repeated although the database is available. */
+  /** A request is repeated although the database is available. */
   readonly onRetry?: (message: string) => void;
 }
 
@@ -66,8 +66,11 @@ interface Branch<Call> {
 export const LATER: Later = { kind: "later" };
 /** How often the database is asked for its prepared branches, in milliseconds. */
 const SCAN_MS = 1_000;
-/** The pause before a request is repeated, in milliseconds. */
+/** The pause before a request is repeated, in milliseconds. For a commit or an abort it doubles, up to the second one. */
 const RETRY_MS = 200;
+const LONGEST_RETRY_MS = 5_000;
+/** While so many commits and aborts wait to be repeated, no new branch begins. */
+const MOST_REPEATED = 100;
 
 export class ExternalResource<Call extends ResourceCall = ResourceCall> implements Resource {
   readonly sharesLog = false;
@@ -84,7 +87,10 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
    * recording it, and its coordinator may ask for the same branch again.
    */
   private beforeScan: TransactionId[] | null = [];
+  /** Why the last scan got no list; null: it got one. */
   private unavailable: string | null = null;
+  /** The branches whose commit or abort has failed, each with what repeats it at once. */
+  private readonly repeated = new Map<TransactionId, () => void>();
   private readonly timers = new Set<{ cancel(): void }>();
   private isClosed = false;
 
@@ -112,8 +118,9 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
 
   private executeOne(call: Call): ResourceResult | Later {
     const { transaction, request } = call;
+    const closed = this.branches.has(transaction) && this.beforeScan === null ? null : this.whyClosed();
+    if (closed !== null) return refusal(call, { reason: "RESOURCE_FAILED", detail: closed });
     if (this.beforeScan !== null) {
-      if (this.unavailable !== null) return refusal(call, { reason: "RESOURCE_FAILED", detail: this.unavailable });
       this.beforeScan.push(transaction);
       return LATER;
     }
@@ -131,6 +138,13 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     if (result.vote === "no") this.detach(transaction, "abort");
     else this.remove(transaction);
     return result;
+  }
+
+  /** Why no branch can begin; null: one can. Each that began would add an abort to repeat. */
+  private whyClosed(): string | null {
+    const { size } = this.repeated;
+    if (this.unavailable !== null || size < MOST_REPEATED) return this.unavailable;
+    return `The database is not available: it has not confirmed the end of ${size} branches.`;
   }
 
   apply(calls: readonly ResourceCall[]): (ResourceResult | Later | null)[] {
@@ -205,15 +219,26 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     this.host?.ready(transaction);
   }
 
-  private async end(transaction: TransactionId, branch: Branch<Call>, decision: Decision): Promise<void> {
+  private async end(
+    transaction: TransactionId,
+    branch: Branch<Call>,
+    decision: Decision,
+    pauseMs = RETRY_MS,
+  ): Promise<void> {
     let ending: BranchEnding;
     try {
       ending = await this.options.database.end(transaction, decision);
+      this.repeated.delete(transaction);
     } catch (error) {
       if (this.unavailable === null && !this.isClosed)
         this.options.onRetry?.(`A branch's ${decision} is repeated until it is confirmed. ${unavailable(error)}`);
-      this.after(RETRY_MS, () => void this.end(transaction, branch, decision));
-      return;
+      let isDue = true;
+      const repeat = (): void => {
+        if (isDue) void this.end(transaction, branch, decision, Math.min(2 * pauseMs, LONGEST_RETRY_MS));
+        isDue = false;
+      };
+      this.repeated.set(transaction, repeat);
+      return this.after(pauseMs, repeat);
     }
     if (branch.isDetached) {
       this.remove(transaction);
@@ -239,15 +264,24 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
         if (!this.branches.has(transaction) && !this.endedLately.has(transaction)) this.endOrphan(transaction);
       this.wakeEarlyBranches();
       this.beforeScan = null;
-      if (this.host?.isJournalConfirmed() === true)
-        await database.forget(() => new Set([...(this.host?.openIds() ?? []), ...this.branches.keys()]));
+      if (this.unavailable !== null) for (const repeat of this.repeated.values()) repeat();
     } catch (error) {
       why = unavailable(error);
       this.wakeEarlyBranches();
     }
     if (why !== this.unavailable && !this.isClosed) onAvailability?.(why);
     this.unavailable = why;
+    if (why === null && this.host?.isJournalConfirmed() === true) await this.forgetEnded();
     this.after(why === null ? SCAN_MS : RETRY_MS, () => void this.scan());
+  }
+
+  private async forgetEnded(): Promise<void> {
+    const { database, onRetry } = this.options;
+    try {
+      await database.forget(() => new Set([...(this.host?.openIds() ?? []), ...this.branches.keys()]));
+    } catch (error) {
+      if (!this.isClosed) onRetry?.(`The marks of ended branches are deleted later. ${unavailable(error)}`);
+    }
   }
 
   private wakeEarlyBranches(): void {
