@@ -1,7 +1,7 @@
 /** A client of one or several coordinators. */
 
 import { checkFunction, checkName, checkTime, NemconError } from "../runtime/errors/index.ts";
-import { resultFrom, toSqlOperation, type Parameters, type Result } from "../runtime/values/index.ts";
+import { toSqlOperation, type Parameters, type Result } from "../runtime/values/index.ts";
 import type { TlsFiles } from "../runtime/link/index.ts";
 import { hasTelemetry } from "../runtime/spans/index.ts";
 import { timeForServer } from "../service/grpc/index.ts";
@@ -16,6 +16,7 @@ import { withLock, type HeldLock, type LockOptions, type LockSurroundings } from
 import { outcomeOf, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./pace.ts";
 import { activeTraceparent, inSpan } from "./spans.ts";
+import { resultReader, type ResultOptions, type ResultReader } from "./results.ts";
 import type { SubmissionResult } from "./submission.ts";
 import { systemTime, type Time } from "./time.ts";
 import {
@@ -34,7 +35,7 @@ import { toBranchOperation, type Operation } from "./values.ts";
 import { watch } from "./watch.ts";
 import { workOf } from "./work.ts";
 
-export interface ConnectOptions {
+export interface ConnectOptions extends ResultOptions {
   /** The timeout of calls without `timeoutMs`, in milliseconds. Default 10,000. */
   readonly defaultTimeoutMs?: number;
   /**
@@ -50,8 +51,6 @@ export interface ConnectOptions {
   readonly retryBudget?: BudgetOptions;
   /** The most submits that wait for an answer of one coordinator; others wait in the client. Default 1,024. */
   readonly inFlight?: number;
-  /** true: every INTEGER is returned as a bigint. Default: only those that a number can't hold exactly. */
-  readonly bigint?: boolean;
 }
 
 export interface SubmitOptions extends CallOptions {
@@ -107,7 +106,7 @@ export class Client {
   private readonly coordinators: Coordinators;
   private readonly budget: RetryBudget;
   private readonly defaultTimeoutMs: number;
-  private readonly bigints: boolean;
+  private readonly read: ResultReader;
   private readonly protocol: string;
   private readonly time: Time;
   private readonly closed = new AbortController();
@@ -118,11 +117,11 @@ export class Client {
     options: ConnectOptions = {},
     { dial, time }: Surroundings = { dial: grpcDial(), time: systemTime },
   ) {
-    const { defaultTimeoutMs, retryBudget, inFlight, bigint, protocol = "" } = options;
+    const { defaultTimeoutMs, retryBudget, inFlight, protocol = "" } = options;
     this.time = time;
     this.budget = new RetryBudget(retryBudget ?? defaultBudget, () => time.nowMs());
     this.defaultTimeoutMs = defaultTimeoutMs ?? DEFAULT_TIMEOUT_MS;
-    this.bigints = bigint ?? false;
+    this.read = resultReader(options);
     this.protocol = protocol;
     this.coordinators = new Coordinators(addresses, {
       budget: this.budget,
@@ -190,7 +189,7 @@ export class Client {
       } else if (isOfRestart(abortReasonOf(answer)) || isAway || (isForNow(answer) && this.budget.withdraw())) {
         failures += 1;
         const retryAfterMs = answer.kind === "refused" ? answer.error.retryAfterMs : null;
-        if (answer.kind === "outcome") last = outcomeOf(answer.outcome, this.bigints);
+        if (answer.kind === "outcome") last = outcomeOf(answer.outcome, this.read);
         const hasSlept = await sleptOrCancelled(deadline, pauseMs(failures, retryAfterMs, this.time.random()));
         // An abort that is known is a better answer than another try that ends as unknown.
         if (hasSlept && (answer.kind === "refused" || deadline.leftMs >= LAST_TRY_MS)) continue;
@@ -202,7 +201,7 @@ export class Client {
       if (answer.kind === "unknown" && answer.transaction === null && refused !== null) throw refused;
       if (answer.kind === "refused") throw answer.error;
       if (answer.kind === "unknown") return unknown(answer.transaction, answer.detail);
-      return outcomeOf(answer.outcome, this.bigints, work.branches);
+      return outcomeOf(answer.outcome, this.read, work.branches);
     }
   }
 
@@ -300,7 +299,7 @@ export class Client {
       deadline,
       null,
     );
-    return resultFrom(answer, this.bigints);
+    return this.read(answer);
   }
 
   /**
@@ -384,7 +383,7 @@ export class Client {
     whole: Deadline | null,
     { since, forUpdate }: Earlier,
   ): Promise<{ readonly transaction: Transaction; readonly began: number }> {
-    const { coordinators, defaultTimeoutMs, bigints, time } = this;
+    const { coordinators, defaultTimeoutMs, read, time } = this;
     if (given !== undefined) checkName(given, "An idempotency key");
     const key = given ?? "";
     const request = () => ({
@@ -407,14 +406,14 @@ export class Client {
       coordinator: from,
       time,
       defaultTimeoutMs,
-      bigints,
+      read,
       deadline: whole,
       forUpdate,
       initiator,
       isKeyed: key !== "",
     };
     const { used, began } = answer;
-    const before = used === null ? null : outcomeOf(used, bigints);
+    const before = used === null ? null : outcomeOf(used, read);
     return { transaction: new Transaction(before?.transaction ?? answer.transaction, context, before), began };
   }
 

@@ -45,7 +45,7 @@ function addressesGiven(): readonly string[] {
 }
 
 export { NemconError } from "../runtime/errors/index.ts";
-export { newKey, Real, real, Result } from "../runtime/values/index.ts";
+export { Decimal, decimal, newKey, Real, real, Result } from "../runtime/values/index.ts";
 export type { Expectation, Parameter, Parameters, SqlStatement, Value } from "../runtime/values/index.ts";
 export type { BudgetOptions } from "./budget.ts";
 export type { BeginOptions, Client, ConnectOptions, SubmitOptions, TransactOptions } from "./client.ts";

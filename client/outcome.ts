@@ -7,7 +7,8 @@ import {
   type CommittedOutcome,
   type TransactionOutcome,
 } from "../service/index.ts";
-import { resultFrom, type OperationResult, type Result } from "../runtime/values/index.ts";
+import type { OperationResult, Result } from "../runtime/values/index.ts";
+import type { ResultReader } from "./results.ts";
 
 export type Committed = CommittedOutcome<readonly Result[]>;
 export type Outcome = TransactionOutcome<readonly Result[]>;
@@ -40,14 +41,13 @@ export class AlreadyCommitted extends Error {
 }
 
 /**
- * @param bigints whether every INTEGER is returned as a bigint
  * @param branches those of the request, in whose order the results are to be
  */
 export function outcomeOf(
   outcome: TransactionOutcome,
-  bigints: boolean,
+  read: ResultReader,
   branches: readonly { readonly participant: string }[] = [],
 ): Outcome {
-  const change = (results: readonly OperationResult[]) => results.map((result) => resultFrom(result, bigints));
+  const change = (results: readonly OperationResult[]) => results.map(read);
   return withResults(outcome, change, branches);
 }

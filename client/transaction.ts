@@ -3,7 +3,7 @@
 import { checkName, NemconError, type Reason } from "../runtime/errors/index.ts";
 import {
   limits,
-  resultFrom,
+  toSqlOperation,
   type BranchOperation,
   type Parameters,
   type Result,
@@ -15,6 +15,7 @@ import type { KnownCoordinator, Coordinators } from "./coordinators.ts";
 import { Deadline } from "./deadline.ts";
 import { AlreadyCommitted, outcomeOf, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./pace.ts";
+import type { ResultReader } from "./results.ts";
 import { inSpan } from "./spans.ts";
 import type { Time } from "./time.ts";
 import {
@@ -43,7 +44,7 @@ export interface TransactionContext {
   readonly coordinator: KnownCoordinator;
   readonly time: Time;
   readonly defaultTimeoutMs: number;
-  readonly bigints: boolean;
+  readonly read: ResultReader;
   /** The deadline of the whole transaction, which also limits each call; null: none. */
   readonly deadline: Deadline | null;
   /** An earlier attempt ended in a conflict, so each statement locks rows that it reads as if it wrote them. */
@@ -145,11 +146,12 @@ export class Transaction {
   /** @throws NemconError INVALID_REQUEST if the participant has no name */
   on(participant: string): Branch {
     checkName(participant, "The participant of a branch");
-    const run: Branch["run"] = async (operation, { timeoutMs, signal, last = false } = {}) => {
+    const send = async (convert: () => BranchOperation, options: CallOptions & LastOption = {}): Promise<Result> => {
+      const { timeoutMs, signal, last = false } = options;
       this.checkOpen();
       if (this.ending !== null || this.over !== null || this.last !== "open")
         throw new NemconError("NOT_ACTIVE", `${this.id} takes no more work: its commit has started.`);
-      const converted = toBranchOperation(operation);
+      const converted = convert();
       const deadline = this.deadline(timeoutMs, signal);
       const execute = (): Promise<Result> => this.execute(participant, converted, deadline, last);
       const before = this.tails.get(participant);
@@ -158,11 +160,13 @@ export class Transaction {
       this.tails.set(participant, this.finished(result));
       return result;
     };
+    const run: Branch["run"] = (operation, options) => send(() => toBranchOperation(operation), options);
     return {
       run,
       sql: (sql, parameters = [], { expect, forUpdate = false, ...options } = {}) => {
-        const statement = { sql, parameters, forUpdate: forUpdate || this.context.forUpdate };
-        return run(expect === undefined ? statement : { ...statement, expect }, options);
+        const statement = { sql, parameters, forUpdate, ...(expect && { expect }) };
+        if (forUpdate || !this.context.forUpdate) return run(statement, options);
+        return send(() => ({ ...toSqlOperation(statement), forUpdate: true, isLockOptional: true }), options);
       },
       call: (operation, given = {}, options = {}) => run({ call: operation, arguments: given }, options),
       send: async (topic, body, { key = "", delayMs = 0, ...options } = {}) => {
@@ -286,7 +290,7 @@ export class Transaction {
     deadline: Deadline,
     last: boolean,
   ): Promise<Result> {
-    const { coordinators, coordinator, bigints } = this.context;
+    const { coordinators, coordinator, read } = this.context;
     const { endpoint } = coordinator;
     for (let failures = 1; ; failures += 1) {
       this.checkOpen();
@@ -298,11 +302,11 @@ export class Transaction {
         const timeoutMs = timeForServer(deadline.leftMs);
         const request = { transaction: this.id, participant, operations: [operation], timeoutMs, last };
         const { results, outcome } = await transactions.execute(deadline, request);
-        if (outcome !== null) this.ended(outcomeOf(outcome, bigints));
+        if (outcome !== null) this.ended(outcomeOf(outcome, read));
         this.checkOpen();
         const [result] = results;
         if (result === undefined) throw new NemconError("INTERNAL", `${participant} answered without a result.`);
-        return resultFrom(result, bigints);
+        return read(result);
       } catch (thrown) {
         if (thrown instanceof TransactionAborted) throw thrown;
         if (!NemconError.is(thrown)) {
@@ -347,7 +351,7 @@ export class Transaction {
     for (let failures = 1; ; failures += 1) {
       try {
         const outcome = await call(await deadline.race(endpoint.connected(), endpoint.address));
-        if (outcome.kind !== "unknown") return outcomeOf(outcome, this.context.bigints);
+        if (outcome.kind !== "unknown") return outcomeOf(outcome, this.context.read);
       } catch (thrown) {
         if (!NemconError.is(thrown)) throw thrown;
         const isRefused = !(thrown.retryable || fateUnknown.has(thrown.reason));
@@ -356,7 +360,7 @@ export class Transaction {
         trouble = thrown.message;
         if (!thrown.retryable) return unknown(this.id, trouble);
         const outcome = endpoint.isDown ? await coordinators.askOthers(endpoint, this.id, deadline) : null;
-        if (outcome !== null) return outcomeOf(outcome, this.context.bigints);
+        if (outcome !== null) return outcomeOf(outcome, this.context.read);
       }
       if (!(await deadline.sleep(pauseMs(failures, null, time.random())))) return unknown(this.id, trouble);
     }

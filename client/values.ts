@@ -3,7 +3,7 @@
 import { checkName, checkTime, NemconError } from "../runtime/errors/index.ts";
 import {
   toSqlOperation,
-  toSqlValue,
+  toParameterValue,
   type BranchOperation,
   type FailOperation,
   type FenceOperation,
@@ -11,9 +11,9 @@ import {
   type LeaseOperation,
   type MessageOperation,
   type Parameter,
+  type ParameterValue,
   type ParkedOperation,
   type SqlStatement,
-  type SqlValue,
   type TakeOperation,
 } from "../runtime/values/index.ts";
 
@@ -60,8 +60,11 @@ export function toBranchOperation(operation: Operation): BranchOperation {
   if ("call" in operation) {
     const { call: name, arguments: given = {} } = operation;
     checkName(name, "The operation of a call");
-    const values = Object.entries(given).map(([argument, value]) => [argument, toSqlValue(value, argument, name)]);
-    return { kind: "call", name, arguments: Object.fromEntries(values) as Record<string, SqlValue> };
+    const values = Object.entries(given).map(([argument, value]) => [
+      argument,
+      toParameterValue(value, argument, name),
+    ]);
+    return { kind: "call", name, arguments: Object.fromEntries(values) as Record<string, ParameterValue> };
   }
   if ("message" in operation) {
     const { topic, key = "", body, delayMs = 0 } = operation.message;

@@ -1,7 +1,7 @@
 /** Forwards requests to participants over their links, so that a participant may be behind a firewall. */
 
 import type { NodeId } from "../protocols/index.ts";
-import { NemconError } from "../runtime/errors/index.ts";
+import { NemconError, sqlDetailsIn } from "../runtime/errors/index.ts";
 import {
   batchFromProto,
   identityOf,
@@ -33,7 +33,12 @@ const { Query, ListBranches, AwaitLock } = services.participant;
 export function queryOver(relay: Relay): LocalOptions["query"] {
   return async (node, participant, operation, timeoutMs, client) => {
     const payload = Query.requestSerialize({ participant, sql: sqlToProto(operation), timeoutMs });
-    const { result } = Query.responseDeserialize(Buffer.from(await relay(node, "query", payload, timeoutMs, client)));
+    const answer = await relay(node, "query", payload, timeoutMs, client).catch((thrown: unknown) => {
+      // A link carries an error's reason and message, and not its details.
+      if (!NemconError.is(thrown, "QUERY_FAILED")) throw thrown;
+      throw new NemconError(thrown.reason, thrown.message, { details: sqlDetailsIn(thrown.message) });
+    });
+    const { result } = Query.responseDeserialize(Buffer.from(answer));
     if (result !== null) return resultFromProto(result);
     throw new NemconError("INTERNAL", `${participant} answered without a result.`);
   };

@@ -271,6 +271,7 @@ export class TransactionRunner {
     this.sessions.begin(id, protocol, {
       timeoutMs,
       began,
+      isRetry: since !== 0,
       openMs,
       key,
       client,

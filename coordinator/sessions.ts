@@ -16,7 +16,7 @@ import {
   type TransactionId,
 } from "../protocols/index.ts";
 import type { Clock, Envelope, Scheduler } from "../runtime/engine/index.ts";
-import { NemconError } from "../runtime/errors/index.ts";
+import { NemconError, sqlDetailsIn } from "../runtime/errors/index.ts";
 import { hasHeading, withCaller, withHeading, type TransactionKey } from "../runtime/values/index.ts";
 import { Shares } from "./shares.ts";
 
@@ -60,6 +60,8 @@ export interface Session {
   readonly sinceMs: number;
   /** Determines which transaction waits for the other's locks (runtime/engine/begin-order.ts). */
   readonly began: number;
+  /** It does the work of an earlier transaction again. */
+  readonly isRetry: boolean;
   readonly branches: Map<NodeId, Branch>;
   /** Its idempotency key; null: none. */
   readonly key: TransactionKey | null;
@@ -75,6 +77,7 @@ export interface Session {
 }
 
 export interface SessionOptions extends Pick<Session, "timeoutMs" | "began"> {
+  readonly isRetry?: boolean;
   readonly initiator?: NodeId | null;
   /** How long the transaction may stay open, in milliseconds; 0: no limit except the idle timeout. */
   readonly openMs?: number;
@@ -119,11 +122,17 @@ export class Sessions {
     return this.open.size;
   }
 
-  begin(
-    id: TransactionId,
-    protocol: ProtocolName,
-    { timeoutMs, began, initiator = null, openMs = 0, key = null, client = "", caller = "" }: SessionOptions,
-  ): Session {
+  begin(id: TransactionId, protocol: ProtocolName, options: SessionOptions): Session {
+    const {
+      timeoutMs,
+      began,
+      isRetry = false,
+      initiator = null,
+      openMs = 0,
+      key = null,
+      client = "",
+      caller = "",
+    } = options;
     const { clock, scheduler } = this.ports;
     const session: Session = {
       id,
@@ -132,6 +141,7 @@ export class Sessions {
       initiator,
       sinceMs: clock.calendarMs(),
       began,
+      isRetry,
       branches: new Map(),
       key,
       client,
@@ -199,9 +209,8 @@ export class Sessions {
     this.work(session, participant, work, timeoutMs, (worked) => {
       if (worked.kind !== "failed") return resolve(worked);
       const { reason: abortReason, detail } = worked;
-      reject(
-        new NemconError("OPERATION_FAILED", `${participant}: ${detail}`, { details: { abortReason, participant } }),
-      );
+      const details = { abortReason, participant, ...sqlDetailsIn(detail) };
+      reject(new NemconError("OPERATION_FAILED", `${participant}: ${detail}`, { details }));
     });
     return promise;
   }

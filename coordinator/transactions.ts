@@ -158,8 +158,10 @@ export class LocalTransactions implements TransactionService {
     const { promise: hurried, resolve } = Promise.withResolvers<null>();
     const hurry = (): void => resolve(null);
     this.waiting.add(hurry);
-    const { runner } = this.coordinator;
-    const working = runner.execute(transaction, participant, this.workOf(request), timeoutMs, last);
+    const { runner, sessions } = this.coordinator;
+    const isRetry = sessions.get(transaction)?.isRetry === true;
+    const operations = isRetry ? request.operations.map(withOptionalLock) : request.operations;
+    const working = runner.execute(transaction, participant, this.workOf({ participant, operations }), timeoutMs, last);
     const executed = await Promise.race([working, hurried]).finally(() => this.waiting.delete(hurry));
     if (executed === null) return { results: [], outcome: unknown(transaction, UNDECIDED) };
     switch (executed.kind) {
@@ -366,4 +368,9 @@ function keyOf({ caller }: Pick<TransactionKey, "caller">, key: string): Transac
 function committedWith({ transaction, results, value }: UsedKey): TransactionOutcome {
   const outcome = unpacked(outcomeOf(transaction, { outcome: "committed", results, heuristic: false }));
   return value === "" || outcome.kind !== "committed" ? outcome : { ...outcome, returned: value };
+}
+
+/** In a retry, libraries before 0.3.0 ask for a lock with every statement, and do not say that they can do without. */
+function withOptionalLock(operation: BranchOperation): BranchOperation {
+  return operation.kind === "sql" && operation.forUpdate === true ? { isLockOptional: true, ...operation } : operation;
 }

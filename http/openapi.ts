@@ -31,11 +31,17 @@ const states = [
 
 /** What answers contain (service/json.ts). */
 const answers: Readonly<Record<string, Schema>> = {
-  result: object({
-    rowsAffected: number,
-    columns: texts,
-    rows: { type: "array", items: { type: "array", items: ref("value") } },
-  }),
+  result: object(
+    {
+      rowsAffected: number,
+      columns: texts,
+      types: { ...texts, description: "The type of each column, as PostgreSQL, MariaDB or MySQL names it." },
+      rows: { type: "array", items: { type: "array", items: ref("value") } },
+      unlocked: { type: "boolean", description: "The statement was to lock rows, and the database had no such lock." },
+    },
+    "types",
+    "unlocked",
+  ),
   outcome: object(
     {
       transaction: { type: ["string", "null"] },
@@ -47,6 +53,9 @@ const answers: Readonly<Record<string, Schema>> = {
         type: "boolean",
         description: "After an abort: the same transaction may commit if it is run again.",
       },
+      sqlState: { ...text, description: "Where a database server refused a statement, such as 23505." },
+      errorNumber: { ...number, description: "Of that error at MariaDB and MySQL." },
+      constraint: { ...text, description: "The constraint or unique index that the statement violated." },
       heuristic: { type: "boolean" },
       branches: {
         type: "array",
@@ -58,6 +67,9 @@ const answers: Readonly<Record<string, Schema>> = {
     "detail",
     "participant",
     "retryable",
+    "sqlState",
+    "errorNumber",
+    "constraint",
     "heuristic",
     "branches",
   ),

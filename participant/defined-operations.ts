@@ -11,11 +11,14 @@ import { z } from "zod";
 import { withoutFileFormat, NemconError, suggestion } from "../runtime/errors/index.ts";
 import type { OperationGroup } from "../runtime/index.ts";
 import {
+  mistakeInText,
+  parameterToJson,
   valueFrom,
   type BranchOperation,
   type BranchWork,
   type CallOperation,
   type ForgetOperation,
+  type ParameterValue,
   type SqlValue,
 } from "../runtime/values/index.ts";
 import { isMistake, runFunction, type OperationFunction } from "./operation-functions.ts";
@@ -28,10 +31,11 @@ import type {
   ResolvedWork,
 } from "./tables/index.ts";
 
-const types = ["integer", "number", "text", "blob"] as const;
+const types = ["integer", "number", "text", "blob", "boolean", "decimal", "timestamp", "json", "array"] as const;
+/** Those of a function, which runs beside SQLite. */
+const plainTypes = ["integer", "number", "text", "blob"] as const;
 type ArgumentType = (typeof types)[number];
 
-const typeOf = z.enum(types, { error: `expected ${types.join(", ")}` });
 const text = z.string({ error: "expected a statement" }).min(1, "expected a statement");
 const statement = z.union(
   [
@@ -47,16 +51,17 @@ const statement = z.union(
   ],
   { error: "expected SQL, or an object with sql, and perhaps rows, otherwise and forUpdate" },
 );
-const argumentTypes = z.record(z.string().regex(/^\w+$/, "expected a name"), typeOf).default({});
+const argumentsOf = <Type extends ArgumentType>(known: readonly Type[]) =>
+  z.record(z.string().regex(/^\w+$/, "expected a name"), z.enum(known, `expected ${known.join(", ")}`)).default({});
 const definition = z.strictObject({
-  arguments: argumentTypes,
+  arguments: argumentsOf(types),
   statements: z.array(statement, { error: "expected a list of statements" }).min(1, "expected at least one statement"),
 });
 const definitions = z.record(z.string(), definition, { error: "expected operations by their names" });
 const functions = z.record(
   z.string(),
   z.strictObject({
-    arguments: argumentTypes,
+    arguments: argumentsOf(plainTypes),
     run: z
       .custom<OperationFunction["run"]>((value) => typeof value === "function", "expected a function")
       .refine(
@@ -78,7 +83,7 @@ const groupOf: Readonly<Record<Exclude<BranchOperation["kind"], "call">, Operati
   fence: "locks",
 };
 
-type Values = Readonly<Record<string, SqlValue>>;
+type Values = Readonly<Record<string, ParameterValue>>;
 
 interface Definition {
   readonly arguments: ReadonlyMap<string, ArgumentType>;
@@ -176,7 +181,7 @@ export class DefinedOperations {
       const names = [...defined.arguments.keys()].join(", ");
       return refusal(`${place} has no argument ${unknown}; ${names === "" ? "it has none" : `there is ${names}`}.`);
     }
-    const values: Record<string, SqlValue> = {};
+    const values: Record<string, ParameterValue> = {};
     for (const [argument, type] of defined.arguments) {
       const value = Object.hasOwn(given, argument) ? given[argument] : undefined;
       const converted = value === undefined ? null : valueAs(type, value);
@@ -227,7 +232,9 @@ function refusal(detail: string): RefusedOperation {
 }
 
 /** @returns null: it is of another type */
-function valueAs(type: ArgumentType, value: SqlValue): SqlValue {
+function valueAs(type: ArgumentType, given: ParameterValue): ParameterValue {
+  // Where a number is expected, a boolean is 0 or 1.
+  const value = typeof given === "boolean" && (type === "integer" || type === "number") ? BigInt(given) : given;
   switch (type) {
     case "integer":
       return typeof value === "bigint" ? value : null;
@@ -237,17 +244,34 @@ function valueAs(type: ArgumentType, value: SqlValue): SqlValue {
       return typeof value === "string" ? value : null;
     case "blob":
       return value instanceof Uint8Array ? value : null;
+    case "boolean":
+      // Libraries before 0.3.0 send a boolean as an integer.
+      return typeof value === "boolean" ? value : value === 0n || value === 1n ? value === 1n : null;
+    case "decimal":
+    case "timestamp": {
+      const typed = typeof value === "object" ? value : { type, text: String(value) };
+      return typed !== null && "text" in typed && typed.type === type && mistakeInText(typed) === null ? typed : null;
+    }
+    case "json":
+      if (value === null || value instanceof Uint8Array) return null;
+      if (typeof value === "object" && value.type === type) return value;
+      return { type, text: typeof value === "bigint" ? String(value) : JSON.stringify(parameterToJson(value)) };
+    case "array":
+      return typeof value === "object" && value !== null && "items" in value ? value : null;
     default:
       return type satisfies never;
   }
 }
 
 /** Never the value itself: the reason for an abort is stored, and other callers can read it. */
-function kindOf(value: SqlValue | undefined): string {
+function kindOf(value: ParameterValue | undefined): string {
   if (value === undefined) return "nothing";
   if (value === null) return "null";
   if (value instanceof Uint8Array) return "a blob";
   if (typeof value === "string") return "a text";
+  if (typeof value === "boolean") return "a boolean";
+  if (typeof value === "object")
+    return value.type === "array" ? "an array" : value.type === "json" ? "JSON" : `a ${value.type}`;
   return typeof value === "bigint" ? "an integer" : "a floating-point number";
 }
 
@@ -262,7 +286,7 @@ function definitionsOf(
     Object.entries(data).map(([name, operation]) => {
       const operations: Definition["operations"] = (place, values) => {
         const own = Object.fromEntries(
-          Object.entries(values).map(([argument, value]) => [argument, valueFrom(value, false)]),
+          Object.entries(values).map(([argument, value]) => [argument, valueFrom(value as SqlValue, false)]),
         );
         const run: FunctionOperation["run"] = (execute) => {
           try {

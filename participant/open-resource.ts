@@ -14,6 +14,7 @@ import { JournalTables } from "./resources/external/journal-tables.ts";
 import { WithOwnTables } from "./resources/external/own-tables.ts";
 import { ExternalResource } from "./resources/external/resource.ts";
 import { SqlDatabase } from "./resources/external/sql-database.ts";
+import type { SqlServer, SqlServerOptions } from "./resources/external/sql-server.ts";
 import { namesIn } from "./resources/external/sql-text.ts";
 import { HttpApplication } from "./resources/http/index.ts";
 import * as mariadb from "./resources/mariadb/index.ts";
@@ -51,7 +52,7 @@ export function journalOf({ database: file, directory }: ParticipantConfig): Nod
 export function parameterNamesFor({ database }: ParticipantConfig): ((sql: string) => string[]) | undefined {
   const kind = databaseKindOf(database);
   if (kind !== "postgres" && kind !== "mariadb") return undefined;
-  return (sql) => namesIn(kind === "postgres" ? postgres.piecesOf(sql) : mariadb.piecesOf(sql));
+  return (sql) => namesIn(kind === "postgres" ? postgres.piecesOf(sql) : mariadb.splitterFor()(sql));
 }
 
 /** @throws NemconError DATABASE_UNUSABLE, CONFIG_INVALID */
@@ -142,16 +143,21 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
 
 function externalDatabase(
   { logId, onFatal }: NodeHost,
-  { cluster, node: service, database: url, isolation, connections, times }: ParticipantConfig,
+  config: ParticipantConfig,
   journal: JournalTables,
   warn: (message: string) => void,
 ): SqlDatabase | HttpApplication {
+  const { cluster, node: service, database: url, isolation, connections, times } = config;
   const kind = databaseKindOf(url);
   const common = { url, service, owner: hashOf(cluster, service, logId), warn };
   if (kind === "http") return new HttpApplication(common);
   const options = { ...common, ...times, lockName: hashOf(cluster, service), isolation, connections };
-  const server = kind === "postgres" ? postgres.postgresServer(options) : mariadb.mariadbServer(options);
-  return new SqlDatabase({ ...options, server, journal, onMisconfigured: onFatal });
+  return new SqlDatabase({ ...options, server: sqlServerOf(options), journal, onMisconfigured: onFatal });
+}
+
+/** @throws NemconError CONFIG_INVALID if the address has a part that can't be honoured */
+export function sqlServerOf(options: SqlServerOptions): SqlServer {
+  return databaseKindOf(options.url) === "postgres" ? postgres.postgresServer(options) : mariadb.mariadbServer(options);
 }
 
 function hashOf(...names: readonly string[]): string {

@@ -7,8 +7,7 @@ import {
   toSqlOperation,
   toSqlValue,
   type OperationResult,
-  type Parameter,
-  type Parameters,
+  type PlainParameter,
   type SqlOperation,
   type SqlStatement,
   type Value,
@@ -36,12 +35,12 @@ export interface OperationBranch {
    */
   readonly sql: (
     statement: string,
-    parameters?: Parameters,
+    parameters?: readonly PlainParameter[] | Row,
     options?: Pick<SqlStatement, "expect" | "forUpdate">,
   ) => Result;
 }
 
-type Row = Readonly<Record<string, Parameter>>;
+type Row = Readonly<Record<string, PlainParameter>>;
 
 export interface OperationFunction<Types extends ArgumentTypes = ArgumentTypes> {
   /** The type of each argument. Default: there is none. */

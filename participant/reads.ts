@@ -1,6 +1,6 @@
 /** Answers queries of committed data, requests for messages and for the open branches, from clients or relayed by a coordinator. */
 
-import { NemconError } from "../runtime/errors/index.ts";
+import { NemconError, sqlDetailsIn } from "../runtime/errors/index.ts";
 import {
   batchToProto,
   parkedToProto,
@@ -175,6 +175,6 @@ function readError({ reason, message }: Refusal): NemconError {
     case "TIMEOUT":
       return new NemconError("DEADLINE_EXCEEDED", message);
     default:
-      return new NemconError("QUERY_FAILED", message);
+      return new NemconError("QUERY_FAILED", message, { details: sqlDetailsIn(message) });
   }
 }

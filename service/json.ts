@@ -11,10 +11,12 @@ import type { TransactionStatus } from "./transactions.ts";
 export { valueToJson, type Json };
 
 export function resultsToJson(results: readonly OperationResult[]): Json {
-  return results.map(({ rowsAffected, columns, rows }) => ({
+  return results.map(({ rowsAffected, columns, rows, types, unlocked }) => ({
     rowsAffected,
     columns,
+    ...(types && { types }),
     rows: rows.map((row) => row.map(valueToJson)),
+    ...(unlocked && { unlocked }),
   }));
 }
 
@@ -36,8 +38,16 @@ export function outcomeToJson(outcome: TransactionOutcome): Readonly<Record<stri
       };
     }
     case "aborted": {
-      const { reason, detail, participant, retryable } = outcome;
-      return { ...json, ...whyJson(reason, detail), ...(participant === null ? {} : { participant }), retryable };
+      const { reason, detail, participant, retryable, sqlState, errorNumber, constraint } = outcome;
+      return {
+        ...json,
+        ...whyJson(reason, detail),
+        ...(participant === null ? {} : { participant }),
+        retryable,
+        ...(sqlState !== undefined && { sqlState }),
+        ...(errorNumber !== undefined && { errorNumber }),
+        ...(constraint !== undefined && { constraint }),
+      };
     }
     case "unknown":
       return { ...json, ...whyJson("", outcome.detail) };

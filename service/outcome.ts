@@ -1,7 +1,7 @@
 /** The outcome of a transaction: a union on `kind`, so that the compiler checks that a `switch` handles every case. */
 
 import type { AbortReason } from "../protocols/index.ts";
-import { aborts, NemconError, shorten } from "../runtime/errors/index.ts";
+import { aborts, NemconError, shorten, sqlFailureIn, type SqlFailure } from "../runtime/errors/index.ts";
 import type { OperationResult } from "../runtime/values/index.ts";
 
 /** Every participant committed its branch. */
@@ -22,8 +22,8 @@ export interface CommittedOutcome<R = readonly OperationResult[]> {
   readonly returned?: string;
 }
 
-/** No participant changed anything. */
-export interface Aborted {
+/** No participant changed anything. Where a database server refused a statement, its codes are fields too. */
+export interface Aborted extends SqlFailure {
   readonly kind: "aborted";
   readonly transaction: string;
   /** docs/reference/errors.md explains each reason and what to do. */
@@ -65,7 +65,9 @@ export function aborted(
   participant: string | null = null,
 ): Aborted {
   // A newer coordinator may give a reason that is not known here.
-  return { kind: "aborted", transaction, reason, detail, participant, retryable: aborts[reason]?.retryable ?? false };
+  const retryable = aborts[reason]?.retryable ?? false;
+  const codes = reason === "VOTED_NO" ? {} : sqlFailureIn(detail);
+  return { kind: "aborted", transaction, reason, detail, participant, retryable, ...codes };
 }
 
 export function unknown(transaction: string | null, detail: string): Unknown {

@@ -31,6 +31,9 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory '*'
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - name: Install the servers and tools, and pass CI first
         run: bash .ci/run
       # A failure prints its seed and the command that repeats it.

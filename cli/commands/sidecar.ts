@@ -2,7 +2,7 @@
 
 import { parse } from "node:path";
 import type { Command } from "commander";
-import { isUrl } from "../../runtime/values/index.ts";
+import { isUrl, splitAddress } from "../../runtime/values/index.ts";
 import { usage } from "../arguments.ts";
 import { configFrom, withConfigOptions } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
@@ -22,7 +22,7 @@ export function define(command: Command, shell: Shell): void {
     const { database = process.env["NEMCON_DATABASE"] } = command.opts<{ readonly database?: string }>();
     const config = configFrom(command, "participant", {
       ...usual,
-      ...(database && { node: parse(isUrl(database) ? (URL.parse(database)?.pathname ?? "") : database).name }),
+      ...(database && { node: parse(isUrl(database) ? (splitAddress(database)?.database ?? "") : database).name }),
     });
     const { runBeside } = await import("../sidecar/run.ts");
     await runBeside(shell, config, program, args);

@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 import { NemconError } from "../errors/index.ts";
-import { databaseKindOf, isUrl } from "../values/index.ts";
+import { databaseKindOf, isUrl, splitAddress } from "../values/index.ts";
 import { readAddress } from "./address.ts";
 
 /** The longest wait that a timer of Node.js supports, rounded down to days. */
@@ -117,7 +117,7 @@ export function databaseAddress(): z.ZodString {
   const error = "a path, or an address like postgres://user@host/name, mariadb://user@host/name or http://host/path";
   const isValid = (text: string): boolean => {
     const kind = databaseKindOf(text);
-    return kind === "sqlite" ? !isUrl(text) : kind !== "mariadb" || new URL(text).pathname.length > 1;
+    return kind === "sqlite" ? !isUrl(text) : kind === "http" ? URL.canParse(text) : splitAddress(text) !== null;
   };
   return z
     .string({ error })

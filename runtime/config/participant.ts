@@ -87,7 +87,7 @@ export const participantSchema = z
     connections: count(1, 1_000)
       .default(16)
       .describe("PostgreSQL, MariaDB: how many branches work at once, each on a connection of its own."),
-    isolation: oneOf(["read-committed", "repeatable-read", "locking-reads"])
+    isolation: oneOf(["read-committed", "repeatable-read", "locking-reads", "serializable"])
       .default("repeatable-read")
       .describe("PostgreSQL, MariaDB: how branches are isolated from other transactions (docs/databases.md)."),
     coordinators: addresses().describe("The coordinators to connect to, host:port each."),

@@ -7,5 +7,6 @@ export { errorDomain, NemconError, type ErrorOptions } from "./error.ts";
 export { isReason, reasons, type Reason, type ReasonEntry } from "./reasons.ts";
 export { checkFileFormat, newerFormatText, withoutFileFormat, WRITTEN_BY_NEWER } from "./newer-format.ts";
 export { troubleWithNode } from "./node.ts";
+export { sqlDetailsIn, sqlFailureIn, sqlFailureText, type SqlFailure } from "./sql-failure.ts";
 export { shorten } from "./shorten.ts";
 export { suggestion } from "./suggest.ts";

@@ -2,13 +2,17 @@
 
 import { SEQUENCE_WIDTH } from "../../protocols/index.ts";
 import { NemconError } from "../errors/index.ts";
-import type {
-  BranchOperation,
-  ConsumerLane,
-  OperationResult,
-  ParkedOperation,
-  SqlOperation,
-  SqlValue,
+import {
+  isList,
+  limits,
+  mistakeInText,
+  type BranchOperation,
+  type ConsumerLane,
+  type OperationResult,
+  type ParameterValue,
+  type ParkedOperation,
+  type SqlOperation,
+  type SqlValue,
 } from "../values/index.ts";
 import type { ConsumerLane__Output } from "./gen/nemcon/v1/ConsumerLane.ts";
 import type { Operation as ProtoOperation, Operation__Output } from "./gen/nemcon/v1/Operation.ts";
@@ -41,8 +45,9 @@ const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
 /** @throws NemconError INVALID_REQUEST for an integer of more than 64 bits, or for NaN, which SQLite can't store */
-export function valueToProto(value: SqlValue): ProtoValue {
+export function valueToProto(value: ParameterValue): ProtoValue {
   if (value === null) return { null: true };
+  if (typeof value === "boolean") return { boolean: value, integer: Number(value) };
   if (typeof value === "bigint") {
     if (value < INT64_MIN || value > INT64_MAX)
       throw new NemconError("INVALID_REQUEST", `The integer ${value} has more than 64 bits.`);
@@ -51,7 +56,25 @@ export function valueToProto(value: SqlValue): ProtoValue {
     return { integer: Number.isSafeInteger(number) ? number : value.toString() };
   }
   if (typeof value === "number") return { real: value };
-  return typeof value === "string" ? { text: value } : { blob: value };
+  if (typeof value === "string") return { text: value };
+  if (value instanceof Uint8Array) return { blob: value };
+  return value.type === "array" ? { array: { values: value.items.map(valueToProto) } } : { [value.type]: value.text };
+}
+
+/** @param depth how many arrays are around it @throws NemconError INVALID_REQUEST */
+function parameterFromProto(value: Value__Output, depth = 0): ParameterValue {
+  const { kind, boolean } = value;
+  if (typeof boolean === "boolean") return boolean;
+  if (kind === "array") {
+    if (depth === limits.arrayDepth)
+      throw new NemconError("INVALID_REQUEST", `A parameter is an array that is nested more than ${depth} deep.`);
+    return { type: kind, items: (value.array?.values ?? []).map((item) => parameterFromProto(item, depth + 1)) };
+  }
+  if (kind !== "decimal" && kind !== "timestamp" && kind !== "json") return valueFromProto(value);
+  const typed = { type: kind, text: value[kind] ?? "" };
+  const mistake = mistakeInText(typed);
+  if (mistake !== null) throw new NemconError("INVALID_REQUEST", `A parameter of the kind ${kind}: ${mistake}.`);
+  return typed;
 }
 
 /** @throws NemconError INVALID_REQUEST if no kind of value is set */
@@ -68,7 +91,15 @@ export function valueFromProto(value: Value__Output): SqlValue {
     case "blob":
       return value.blob ?? new Uint8Array(0);
     case undefined:
-      throw new NemconError("INVALID_REQUEST", "A parameter has no value: set null, integer, real, text or blob.");
+      throw new NemconError(
+        "INVALID_REQUEST",
+        "A parameter has no value: set null, integer, real, text, blob, boolean, decimal, timestamp, json or array.",
+      );
+    case "decimal":
+    case "timestamp":
+    case "json":
+    case "array":
+      throw new NemconError("INVALID_REQUEST", `Only a parameter can be of the kind ${value.kind}.`);
     default:
       throw new NemconError("INVALID_REQUEST", `No kind of value is called ${String(value.kind satisfies never)}.`);
   }
@@ -113,18 +144,20 @@ export function operationToProto(operation: BranchOperation): ProtoOperation {
   }
 }
 
-export function sqlToProto({ statement, parameters, expectRows, forUpdate = false }: SqlOperation): ProtoSql {
+export function sqlToProto(operation: SqlOperation): ProtoSql {
+  const { statement, parameters, expectRows, forUpdate = false, isLockOptional = false } = operation;
   const sql: ProtoSql = { statement, expect: expectRows === null ? null : { rows: expectRows }, forUpdate };
+  if (forUpdate) sql.lockOptional = isLockOptional;
   if (isList(parameters)) return { ...sql, parameters: parameters.map(valueToProto) };
   return { ...sql, namedParameters: namedToProto(parameters) };
 }
 
-function namedToProto(values: Readonly<Record<string, SqlValue>>): Record<string, ProtoValue> {
+function namedToProto(values: Readonly<Record<string, ParameterValue>>): Record<string, ProtoValue> {
   return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, valueToProto(value)]));
 }
 
-function namedFromProto(values: Readonly<Record<string, Value__Output>>): Record<string, SqlValue> {
-  return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, valueFromProto(value)]));
+function namedFromProto(values: Readonly<Record<string, Value__Output>>): Record<string, ParameterValue> {
+  return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, parameterFromProto(value)]));
 }
 
 /** @throws NemconError INVALID_REQUEST */
@@ -176,7 +209,7 @@ export function laneFrom(from: ConsumerLane__Output | null): ConsumerLane {
 
 /** @throws NemconError INVALID_REQUEST */
 export function sqlFromProto(message: SqlOperation__Output): SqlOperation {
-  const { statement, parameters, namedParameters, expect, forUpdate } = message;
+  const { statement, parameters, namedParameters, expect, forUpdate, lockOptional } = message;
   const named = Object.entries(namedParameters);
   if (named.length > 0 && parameters.length > 0) {
     throw new NemconError(
@@ -188,20 +221,22 @@ export function sqlFromProto(message: SqlOperation__Output): SqlOperation {
   return {
     kind: "sql",
     statement,
-    parameters: named.length > 0 ? namedFromProto(namedParameters) : parameters.map(valueFromProto),
+    parameters:
+      named.length > 0 ? namedFromProto(namedParameters) : parameters.map((value) => parameterFromProto(value)),
     expectRows: rows === undefined || rows === null ? null : Number(rows),
     ...(forUpdate ? { forUpdate } : {}),
+    ...(forUpdate && typeof lockOptional === "boolean" && { isLockOptional: lockOptional }),
   };
 }
 
-export function resultToProto({ rowsAffected, columns, rows }: OperationResult): ProtoResult {
-  return { rowsAffected, columns: [...columns], rows: rows.map((row) => ({ values: row.map(valueToProto) })) };
+export function resultToProto({ rowsAffected, columns, rows, types = [], unlocked }: OperationResult): ProtoResult {
+  const own = rows.map((row) => ({ values: row.map(valueToProto) }));
+  return { rowsAffected, columns: [...columns], rows: own, types: [...types], ...(unlocked && { unlocked }) };
 }
 
-export function resultFromProto({ rowsAffected, columns, rows }: OperationResult__Output): OperationResult {
-  return { rowsAffected: Number(rowsAffected), columns, rows: rows.map((row) => row.values.map(valueFromProto)) };
-}
-
-function isList(parameters: SqlOperation["parameters"]): parameters is readonly SqlValue[] {
-  return Array.isArray(parameters);
+export function resultFromProto(result: OperationResult__Output): OperationResult {
+  const { rowsAffected, columns, types, unlocked } = result;
+  const rows = result.rows.map((row) => row.values.map(valueFromProto));
+  const notes = { ...(types.length > 0 && { types }), ...(unlocked && { unlocked }) };
+  return { rowsAffected: Number(rowsAffected), columns, rows, ...notes };
 }

@@ -1,11 +1,13 @@
 /** Public API: SQL values, operations and results, as programs write them, and in bytes. */
 
-export { databaseKindOf, isUrl, withoutPassword } from "./database-address.ts";
+export { databaseKindOf, isUrl, splitAddress, withoutPassword, type AddressParts } from "./database-address.ts";
 export * from "./javascript.ts";
-export { isTooDeep, TOO_DEEP, valueToJson, type Json } from "./json.ts";
+export { isTooDeep, TOO_DEEP, parameterToJson, valueToJson, type Json } from "./json.ts";
 export { newKey, timeOfKey } from "./keys.ts";
 export * from "./messages.ts";
 export { inNameOrder } from "./name-order.ts";
+export { isList } from "./notes.ts";
+export { mistakeInText, wallClockOf } from "./typed.ts";
 export * from "./values.ts";
 export {
   countOperations,

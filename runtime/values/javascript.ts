@@ -1,7 +1,9 @@
 /** SQL values and results as JavaScript programs write and read them. */
 
 import { checkName, NemconError } from "../errors/index.ts";
-import type { OperationResult, SqlOperation, SqlValue } from "./values.ts";
+import { isList } from "./notes.ts";
+import { mistakeInText, timestampOf } from "./typed.ts";
+import { limits, type OperationResult, type ParameterValue, type SqlOperation, type SqlValue } from "./values.ts";
 
 /** A number that is stored as REAL even if it is whole: `real(1)`. */
 export class Real {
@@ -17,8 +19,25 @@ export function real(value: number): Real {
   return new Real(value);
 }
 
-/** A parameter's value. A safe integer becomes INTEGER, other numbers REAL, a boolean 0 or 1; a bigint fits 64 bits. */
-export type Parameter = null | boolean | number | bigint | string | Uint8Array | Real;
+/** A number with exactly these digits: `decimal("12.50")`. */
+export class Decimal {
+  readonly digits: string;
+
+  constructor(digits: string) {
+    this.digits = digits;
+  }
+}
+
+/** Marks a text as a number. MariaDB and SQLite would calculate with a text as a floating-point number, or not at all. */
+export function decimal(digits: string): Decimal {
+  return new Decimal(digits);
+}
+
+/** A value that every database takes. A safe integer becomes INTEGER, other numbers REAL; a bigint fits 64 bits. */
+export type PlainParameter = null | boolean | number | bigint | string | Uint8Array | Real;
+
+/** A parameter's value. Dates, arrays and other objects mean what they mean to the database's driver (docs/databases.md). */
+export type Parameter = PlainParameter | Decimal | Date | object;
 
 /** A list for `?`, or an object for `:name`, whose keys have no colon. */
 export type Parameters = readonly Parameter[] | Readonly<Record<string, Parameter>>;
@@ -50,20 +69,34 @@ export class Result {
   readonly columns: readonly string[];
   /** Values in the order of `columns`. */
   readonly rows: readonly (readonly Value[])[];
+  /** The type of each column, as PostgreSQL, MariaDB or MySQL names it. SQLite and applications name none. */
+  declare readonly types?: readonly string[];
+  /** The statement was to lock what it reads, and the database had no such lock to give, as for a sum. */
+  declare readonly unlocked?: true;
 
-  constructor(rowsAffected: number, columns: readonly string[], rows: readonly (readonly Value[])[]) {
+  constructor(
+    rowsAffected: number,
+    columns: readonly string[],
+    rows: readonly (readonly Value[])[],
+    more: Pick<Result, "types" | "unlocked"> = {},
+  ) {
     this.rowsAffected = rowsAffected;
     this.columns = columns;
     this.rows = rows;
+    if (more.types !== undefined) this.types = more.types;
+    if (more.unlocked === true) this.unlocked = true;
   }
 
   /** The rows as objects. If two columns have the same name, the last one counts. */
-  objects(): Record<string, Value>[] {
+  objects(): Record<string, Value>[];
+  /** @typeParam Row what the caller knows of them; it is not checked */
+  objects<Row extends object>(): Row[];
+  objects(): object[] {
     return this.rows.map((row) => Object.fromEntries(this.columns.map((column, at) => [column, row[at] ?? null])));
   }
 }
 
-/** @throws NemconError INVALID_REQUEST for a value that SQLite can't store */
+/** @throws NemconError INVALID_REQUEST for what is no SQL value */
 export function toSqlOperation({ sql, parameters = [], expect, forUpdate = false }: SqlStatement): SqlOperation {
   checkName(sql, "A statement");
   const expectRows = expect?.rows ?? null;
@@ -73,40 +106,84 @@ export function toSqlOperation({ sql, parameters = [], expect, forUpdate = false
     : { kind: "sql", statement: sql, parameters: values, expectRows };
 }
 
-export function resultFrom({ rowsAffected, columns, rows }: OperationResult, bigints: boolean): Result {
+export function resultFrom(result: OperationResult, bigints: boolean): Result {
+  const { rowsAffected, columns, rows } = result;
   // No new array for the many statements that return no rows.
   const own = rows.length === 0 ? rows : rows.map((row) => row.map((value) => valueFrom(value, bigints)));
-  return new Result(rowsAffected, columns, own);
+  return new Result(rowsAffected, columns, own, result);
 }
 
 function toSqlParameters(sql: string, parameters: Parameters): SqlOperation["parameters"] {
   if (isList(parameters)) {
-    const values = Array<SqlValue>(parameters.length);
-    for (let at = 0; at < values.length; at += 1) values[at] = toSqlValue(parameters[at] as Parameter, at + 1, sql);
+    const values = Array<ParameterValue>(parameters.length);
+    for (let at = 0; at < values.length; at += 1)
+      values[at] = toParameterValue(parameters[at] as Parameter, at + 1, sql);
     return values;
   }
   const named = Object.entries(parameters);
-  return Object.fromEntries(named.map(([name, value]) => [name, toSqlValue(value, name, sql)]));
+  return Object.fromEntries(named.map(([name, value]) => [name, toParameterValue(value, name, sql)]));
 }
 
-function isList(parameters: Parameters): parameters is readonly Parameter[] {
-  return Array.isArray(parameters);
+/**
+ * @param which the parameter's number, from 1, or its name
+ * @param depth how many arrays are around it
+ * @throws NemconError INVALID_REQUEST
+ */
+export function toParameterValue(value: Parameter, which: number | string, sql: string, depth = 0): ParameterValue {
+  if (typeof value === "boolean") return value;
+  if (typeof value !== "object" || value === null || value instanceof Uint8Array || value instanceof Real)
+    return toSqlValue(value, which, sql);
+  if (Array.isArray(value)) {
+    if (depth === limits.arrayDepth) throw noValue(which, sql, `an array that is nested more than ${depth} deep`);
+    const items = Array.from(value as (Parameter | undefined)[], (item = null) =>
+      toParameterValue(item, which, sql, depth + 1),
+    );
+    return { type: "array", items };
+  }
+  if (value instanceof Date) {
+    if (Number.isNaN(value.getTime())) throw noValue(which, sql, "an invalid date");
+    return { type: "timestamp", text: timestampOf(value) };
+  }
+  // node-postgres lets a class say how it is sent, as that of its intervals does.
+  if ("toPostgres" in value && typeof value.toPostgres === "function")
+    return toSqlValue((value as { toPostgres(): PlainParameter }).toPostgres(), which, sql);
+  const typed =
+    value instanceof Decimal
+      ? ({ type: "decimal", text: value.digits } as const)
+      : ({ type: "json", text: jsonOf(value, which, sql) } as const);
+  const mistake = mistakeInText(typed);
+  if (mistake === null) return typed;
+  throw new NemconError("INVALID_REQUEST", `Parameter ${which} of "${sql}": ${mistake}.`);
 }
 
-/** @param which the parameter's number, from 1, or its name */
-export function toSqlValue(value: Parameter, which: number | string, sql: string): SqlValue {
+function jsonOf(value: object, which: number | string, sql: string): string {
+  // JSON would be {} for a Map, a promise, an ArrayBuffer and the like.
+  const kind = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  if (kind !== "Object" && !("toJSON" in value)) throw noValue(which, sql, `an object of the class ${kind}`);
+  try {
+    return JSON.stringify(value);
+  } catch (cause) {
+    throw new NemconError("INVALID_REQUEST", `Parameter ${which} of "${sql}" can't be written as JSON.`, { cause });
+  }
+}
+
+/** A boolean becomes 0 or 1. @param which the parameter's number, from 1, or its name */
+export function toSqlValue(value: PlainParameter, which: number | string, sql: string): SqlValue {
   if (typeof value === "number" && Number.isSafeInteger(value)) return BigInt(value);
   const plain = value instanceof Real ? value.value : value;
   if (typeof plain === "boolean") return plain ? 1n : 0n;
   if (typeof plain === "bigint" && BigInt.asIntN(64, plain) !== plain)
     throw new NemconError(
       "INVALID_REQUEST",
-      `Parameter ${which} of "${sql}" is ${plain}, which has more than 64 bits.`,
+      `Parameter ${which} of "${sql}" is ${plain}, which has more than 64 bits. Send it as decimal("${plain}").`,
     );
   const known = plain === null || plain instanceof Uint8Array || ["number", "bigint", "string"].includes(typeof plain);
   if (known && !Number.isNaN(plain)) return plain;
-  const what = known ? "NaN" : typeof plain;
-  throw new NemconError("INVALID_REQUEST", `Parameter ${which} of "${sql}" is ${what}, which is no SQL value.`);
+  throw noValue(which, sql, known ? "NaN" : typeof plain);
+}
+
+function noValue(which: number | string, sql: string, what: string): NemconError {
+  return new NemconError("INVALID_REQUEST", `Parameter ${which} of "${sql}" is ${what}, which is no SQL value.`);
 }
 
 export function valueFrom(value: SqlValue, bigints: boolean): Value {

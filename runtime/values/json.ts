@@ -1,6 +1,6 @@
-/** How deep JSON may be nested. */
+/** Values as JSON, and how deep JSON may be nested. */
 
-import { limits, type SqlValue } from "./values.ts";
+import { limits, type ParameterValue, type SqlValue } from "./values.ts";
 
 /** Programs that read JSON by recursion would run out of stack where it is nested without a limit. */
 export function isTooDeep(json: string): boolean {
@@ -38,4 +38,12 @@ export function valueToJson(value: SqlValue): Json {
     return Number.isInteger(value) ? { real: value } : value;
   }
   return { blob: Buffer.from(value).toString("base64") };
+}
+
+/** A parameter for a reader that knows what type it expects: decimals and timestamps are their texts. */
+export function parameterToJson(value: ParameterValue): Json {
+  if (typeof value === "boolean") return value;
+  if (value === null || typeof value !== "object" || value instanceof Uint8Array) return valueToJson(value);
+  if (value.type === "array") return value.items.map(parameterToJson);
+  return value.type === "json" ? (JSON.parse(value.text) as Json) : value.text;
 }

@@ -4,18 +4,19 @@
  */
 
 import { UnreadableBytes } from "../packing/index.ts";
-import { isPositional, packWork, unpackWork } from "./packed.ts";
-import type { BranchOperation, SqlValue } from "./values.ts";
+import { packWithoutNotes, positionalPart, unpackWork } from "./packed.ts";
+import type { BranchOperation, ParameterValue } from "./values.ts";
 
 /** Of ECMAScript 2026, which the compiler's library does not have yet. */
 const { rawJSON: rawJson } = JSON as typeof JSON & { readonly rawJSON: (text: string) => unknown };
 
-/** Packed work without a heading, the same for any order of its names. Work that can't be read stays as it is. */
+/**
+ * Packed work without a heading, the same for any order of its names. It has no notes, since a request may be sent again
+ * by a release that writes none. Work that can't be read stays as it is.
+ */
 export function inNameOrder(work: Uint8Array): Uint8Array {
   try {
-    if (isPositional(work)) return work;
-    const { operations } = unpackWork(work);
-    return operations.some(hasNames) ? packWork(operations.map(operationInOrder)) : work;
+    return positionalPart(work) ?? packWithoutNotes(unpackWork(work).operations.map(operationInOrder));
   } catch (thrown) {
     // The participant refuses it.
     if (thrown instanceof UnreadableBytes) return work;
@@ -23,18 +24,12 @@ export function inNameOrder(work: Uint8Array): Uint8Array {
   }
 }
 
-function hasNames(operation: BranchOperation): boolean {
-  return operation.kind === "sql"
-    ? !Array.isArray(operation.parameters)
-    : operation.kind === "call" || operation.kind === "message";
-}
-
 function operationInOrder(operation: BranchOperation): BranchOperation {
   switch (operation.kind) {
     case "sql": {
       const { parameters } = operation;
       if (Array.isArray(parameters)) return operation;
-      return { ...operation, parameters: inOrder(parameters as Readonly<Record<string, SqlValue>>) };
+      return { ...operation, parameters: inOrder(parameters as Readonly<Record<string, ParameterValue>>) };
     }
     case "call":
       return { ...operation, arguments: inOrder(operation.arguments) };

@@ -1,21 +1,30 @@
 /** The binary encoding of a branch's operations and results. State machines, journals and links do not look into it. */
 
 import { Reader, UnreadableBytes, Writer } from "../packing/index.ts";
-import type {
-  BranchOperation,
-  BranchWork,
-  ConsumerLane,
-  OperationResult,
-  ParkedOperation,
-  SqlOperation,
-  SqlValue,
-  WorkHeading,
+import { withResultNotes, withWorkNotes, writeResultNotes, writeWorkNotes } from "./notes.ts";
+import { mistakeInText } from "./typed.ts";
+import {
+  limits,
+  type BranchOperation,
+  type BranchWork,
+  type ConsumerLane,
+  type OperationResult,
+  type ParameterValue,
+  type ParkedOperation,
+  type SqlOperation,
+  type SqlValue,
+  type WorkHeading,
 } from "./values.ts";
 
-/** The version of the encoding, named in messages of the public API. Links have it covered by their frame version. */
+/**
+ * The version of the encoding that every node reads, as messages of the public API name it. Packing 5 adds the notes,
+ * which a reader of 4 skips, and the tags of `typedTags`, for which it refuses the work (docs/reference/formats.md).
+ */
 export const PACKING = 4;
 
 const tag = { null: 0, integer: 1, real: 2, text: 3, blob: 4 } as const;
+/** Only of parameters. A length follows each, as it does a text. A boolean has its tag only within an array. */
+const typedTags = { decimal: 5, timestamp: 6, json: 7, array: 8, boolean: 9 } as const;
 
 /** Writes a value with its type in front. Resources use it for redo images, too. */
 export function writeValue(out: Writer, value: SqlValue): void {
@@ -27,8 +36,7 @@ export function writeValue(out: Writer, value: SqlValue): void {
 }
 
 /** @throws UnreadableBytes */
-export function readValue(from: Reader): SqlValue {
-  const kind = from.byte();
+export function readValue(from: Reader, kind = from.byte()): SqlValue {
   switch (kind) {
     case tag.null:
       return null;
@@ -45,6 +53,35 @@ export function readValue(from: Reader): SqlValue {
   }
 }
 
+function writeParameter(to: Writer, value: ParameterValue, isItem = false): void {
+  if (typeof value === "boolean") {
+    if (isItem) to.byte(typedTags.boolean).byte(Number(value));
+    else writeValue(to, value ? 1n : 0n);
+  } else if (value === null || typeof value !== "object" || value instanceof Uint8Array) writeValue(to, value);
+  else if (value.type === "array") {
+    const items = new Writer(64).varint(value.items.length);
+    for (const item of value.items) writeParameter(items, item, true);
+    to.byte(typedTags.array).bytes(items.take());
+  } else to.byte(typedTags[value.type]).text(value.text);
+}
+
+/** @param depth how many arrays are around it @throws UnreadableBytes */
+function readParameter(from: Reader, depth = 0): ParameterValue {
+  const kind = from.byte();
+  if (kind <= tag.blob) return readValue(from, kind);
+  if (kind === typedTags.boolean && depth > 0) return from.byte() === 1;
+  if (kind === typedTags.array && depth < limits.arrayDepth) {
+    const items = new Reader(from.bytes());
+    return { type: "array", items: items.list(() => readParameter(items, depth + 1)) };
+  }
+  const type = (["decimal", "timestamp", "json"] as const).find((name) => typedTags[name] === kind);
+  if (type === undefined) throw new UnreadableBytes(`no parameter here has the tag ${kind}`);
+  const value = { type, text: from.text() };
+  const mistake = mistakeInText(value);
+  if (mistake !== null) throw new UnreadableBytes(mistake);
+  return value;
+}
+
 /** One writer for the whole process, since packing is synchronous and returns a copy. */
 const out = new Writer(4096);
 
@@ -59,10 +96,20 @@ const operations = { sql: 0, message: 1, take: 2, fail: 3, lease: 4, fence: 5, p
 const fates = { again: 1, done: 2, failed: 3 } as const;
 
 export function packWork(work: readonly BranchOperation[]): Buffer {
+  writeWork(work);
+  writeWorkNotes(out, work);
+  return out.take();
+}
+
+export function packWithoutNotes(work: readonly BranchOperation[]): Buffer {
+  writeWork(work);
+  return out.take();
+}
+
+function writeWork(work: readonly BranchOperation[]): void {
   out.clear();
   out.byte(headings.none).varint(work.length);
   for (const operation of work) writeOperation(operation);
-  return out.take();
 }
 
 /** Puts a heading in front of packed work that has none. */
@@ -167,19 +214,19 @@ function writeStatement({ statement, parameters, expectRows, forUpdate = false }
   out.varint((expectRows === null ? 0 : expectRows + 1) * 2 + (forUpdate ? 1 : 0));
   if (Array.isArray(parameters)) {
     out.byte(0).varint(parameters.length);
-    for (const value of parameters as readonly SqlValue[]) writeValue(out, value);
+    for (const value of parameters as readonly ParameterValue[]) writeParameter(out, value);
     return;
   }
   out.byte(1);
-  writeNamed(parameters as Readonly<Record<string, SqlValue>>);
+  writeNamed(parameters as Readonly<Record<string, ParameterValue>>);
 }
 
-function writeNamed(values: Readonly<Record<string, SqlValue>>): void {
+function writeNamed(values: Readonly<Record<string, ParameterValue>>): void {
   const named = Object.entries(values);
   out.varint(named.length);
   for (const [name, value] of named) {
     out.text(name);
-    writeValue(out, value);
+    writeParameter(out, value);
   }
 }
 
@@ -194,22 +241,26 @@ export function countOperations(bytes: Uint8Array): number {
   }
 }
 
-/** Whether packed work has only statements with lists of parameters, and no heading. @throws UnreadableBytes */
-export function isPositional(bytes: Uint8Array): boolean {
+/**
+ * Packed work without its notes, if it has only statements with lists of parameters, and no heading; otherwise null.
+ *
+ * @throws UnreadableBytes
+ */
+export function positionalPart(bytes: Uint8Array): Uint8Array | null {
   const from = new Reader(bytes);
-  if (from.byte() !== headings.none) return false;
+  if (from.byte() !== headings.none) return null;
   for (let left = from.varint(); left > 0; left -= 1) {
-    if (from.byte() !== operations.sql) return false;
+    if (from.byte() !== operations.sql) return null;
     // As `readStatement` reads them: the text, the demands, whether parameters have names.
     from.skip(from.varint());
     from.varint();
-    if (from.byte() === 1) return false;
+    if (from.byte() === 1) return null;
     for (let values = from.varint(); values > 0; values -= 1) {
       const kind = from.byte();
       if (kind !== tag.null) from.skip(kind === tag.integer || kind === tag.real ? 8 : from.varint());
     }
   }
-  return true;
+  return from.done ? bytes : bytes.subarray(0, bytes.length - from.left);
 }
 
 /** @throws UnreadableBytes */
@@ -220,7 +271,9 @@ export function unpackWork(bytes: Uint8Array): BranchWork {
     from.byte();
     caller = from.text();
   }
-  return { caller, heading: readHeading(from), operations: from.list(() => readOperation(from)) };
+  const heading = readHeading(from);
+  const all = from.list(() => readOperation(from));
+  return { caller, heading, operations: from.done ? all : withWorkNotes(from, all) };
 }
 
 function readHeading(from: Reader): WorkHeading {
@@ -287,8 +340,8 @@ function readLane(from: Reader): ConsumerLane {
   return { topic: from.text(), consumer: from.text(), lane: from.varint(), lanes: from.varint() };
 }
 
-function readNamed(from: Reader): Record<string, SqlValue> {
-  return Object.fromEntries(from.list(() => [from.text(), readValue(from)] as const));
+function readNamed(from: Reader): Record<string, ParameterValue> {
+  return Object.fromEntries(from.list(() => [from.text(), readParameter(from)] as const));
 }
 
 function readStatement(from: Reader): SqlOperation {
@@ -296,9 +349,9 @@ function readStatement(from: Reader): SqlOperation {
   const demands = from.varint();
   const expect = Math.floor(demands / 2);
   const named = from.byte() === 1;
-  const parameters = named ? readNamed(from) : from.list(() => readValue(from));
+  const parameters = named ? readNamed(from) : from.list(() => readParameter(from));
   const operation = { kind: "sql", statement, parameters, expectRows: expect === 0 ? null : expect - 1 } as const;
-  return demands % 2 === 1 ? { ...operation, forUpdate: true } : operation;
+  return demands % 2 === 1 ? { ...operation, forUpdate: true, isLockOptional: true } : operation;
 }
 
 const NONE: readonly never[] = [];
@@ -318,6 +371,7 @@ export function packResults(results: readonly OperationResult[]): Buffer {
     out.varint(result.rows.length);
     for (const row of result.rows) for (const value of row) writeValue(out, value);
   }
+  writeResultNotes(out, results);
   return out.take();
 }
 
@@ -333,7 +387,8 @@ export function unpackResults(bytes: Uint8Array): readonly OperationResult[] {
     return ONE_ROW;
   }
   const from = new Reader(bytes);
-  return from.list(() => readResult(from));
+  const results = from.list(() => readResult(from));
+  return from.done ? results : withResultNotes(from, results);
 }
 
 function readResult(from: Reader): OperationResult {

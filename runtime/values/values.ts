@@ -3,22 +3,37 @@
 /** Integers are always bigint, so that all 64 bits are kept and 1 differs from 1.0. */
 export type SqlValue = null | bigint | number | string | Uint8Array;
 
+/** A parameter whose text each database takes in a form of its own (typed.ts). */
+export interface TypedText {
+  readonly type: "decimal" | "timestamp" | "json";
+  readonly text: string;
+}
+
+/** What callers can send. Results have only `SqlValue`s, with the names of their types. */
+export type ParameterValue =
+  | SqlValue
+  | boolean
+  | TypedText
+  | { readonly type: "array"; readonly items: readonly ParameterValue[] };
+
 export interface SqlOperation {
   readonly kind: "sql";
   readonly statement: string;
   /** Values by position, or by name without the leading sign. */
-  readonly parameters: readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
+  readonly parameters: readonly ParameterValue[] | Readonly<Record<string, ParameterValue>>;
   /** If another number of rows is changed (or returned, by a query), the branch votes no; null: any number. */
   readonly expectRows: number | null;
   /** true: rows that are read are locked as if they were written, so that other such reads wait. Default: false. */
   readonly forUpdate?: boolean;
+  /** true: where the database has no such lock to give, the statement runs without it. Default: it is refused. */
+  readonly isLockOptional?: boolean;
 }
 
 /** Runs an operation that the participant's owner has defined (docs/defined-operations.md). */
 export interface CallOperation {
   readonly kind: "call";
   readonly name: string;
-  readonly arguments: Readonly<Record<string, SqlValue>>;
+  readonly arguments: Readonly<Record<string, ParameterValue>>;
 }
 
 /** Adds a message to a topic of the participant. It can be read as soon as the transaction has committed. */
@@ -148,6 +163,10 @@ export interface OperationResult {
   readonly rowsAffected: number;
   readonly columns: readonly string[];
   readonly rows: readonly (readonly SqlValue[])[];
+  /** The type of each column, as a database server names it. Absent: each value has its own, as in SQLite. */
+  readonly types?: readonly string[];
+  /** The statement was to lock what it reads, and the database had no such lock to give. */
+  readonly unlocked?: true;
 }
 
 /** Limits of requests and results. docs/reference/limits.md says what happens above each. */
@@ -171,6 +190,8 @@ export const limits = {
   itemsPerPage: 1_000,
   /** How deep the JSON of a request or a message may be nested. */
   jsonDepth: 100,
+  /** How deep an array that is a parameter may be nested: as in PostgreSQL. */
+  arrayDepth: 6,
   /** The longest JSON value that is stored with a key, in characters. */
   keyValueLength: 64 * 1024,
 } as const;

@@ -5,7 +5,16 @@
 
 import { z } from "zod";
 import { NemconError, suggestion } from "../../runtime/errors/index.ts";
-import type { BranchOperation, CallOperation, SqlOperation, TableOperation } from "../../runtime/values/index.ts";
+import {
+  limits,
+  mistakeInText,
+  type BranchOperation,
+  type CallOperation,
+  type ParameterValue,
+  type SqlOperation,
+  type TableOperation,
+  type TypedText,
+} from "../../runtime/values/index.ts";
 import { syntaxMistake } from "./syntax.ts";
 
 /** A whole transaction, as `nemcon tx submit` reads it. */
@@ -103,8 +112,15 @@ const sqlNumber = number
     error: (issue) => (typeof issue.input === "number" ? TOO_LARGE : notInteger.error(issue)),
   });
 
+function typedText(type: TypedText["type"], written: z.ZodType<string>) {
+  return written
+    .transform((given): TypedText => ({ type, text: given }))
+    .refine((typed) => mistakeInText(typed) === null, { error: ({ input }) => mistakeInText(input as TypedText) ?? "" })
+    .optional();
+}
+
 /** Values that JSON has no form for, or another one. */
-const typedValue = fields({
+const typedValues = {
   integer: z
     .string('write the integer as text: {"integer":"1"}')
     .regex(/^-?\d+$/, expected("a whole number"))
@@ -122,22 +138,45 @@ const typedValue = fields({
     .base64(expected("base64 with padding"))
     .transform((base64) => new Uint8Array(Buffer.from(base64, "base64")))
     .optional(),
-})
-  .refine((typed) => Object.keys(typed).length === 1)
-  .meta({ minProperties: 1, maxProperties: 1 })
-  .transform(({ integer, real, blob }) => integer ?? real ?? blob ?? null);
+};
 
-const notValue = expected('null, text, a number, {"integer":"1"}, {"real":1} or {"blob":"AA=="}');
+const typedParameters = {
+  ...typedValues,
+  decimal: typedText("decimal", z.string('write the decimal as text: {"decimal":"12.50"}')),
+  timestamp: typedText("timestamp", z.string(expected("text"))),
+  json: typedText("json", z.custom((json) => json !== undefined).transform(toText)),
+};
 
-const value = z
-  .union([z.null(), anyText, sqlNumber, typedValue], {
-    error: (issue) =>
-      typeof issue.input === "boolean" ? `SQLite has no booleans: write ${issue.input ? 1 : 0}` : notValue.error(issue),
-  })
-  .meta({ id: "value" });
+function oneKeyOf(shape: Readonly<Record<string, z.ZodType<ParameterValue | undefined>>>) {
+  return fields(shape)
+    .refine((typed) => Object.keys(typed).length === 1)
+    .meta({ minProperties: 1, maxProperties: 1 })
+    .transform((typed) => Object.values(typed)[0] ?? null);
+}
+
+const notValue = expected(
+  'null, true, false, text, a number, a list, {"json":{"a":1}}, {"decimal":"1.50"}, {"timestamp":"2026-01-31T12:00:00Z"}, {"integer":"1"}, {"real":1} or {"blob":"AA=="}',
+);
+
+function depthOf(item: ParameterValue): number {
+  if (typeof item !== "object" || item === null || !("items" in item)) return 0;
+  return 1 + item.items.reduce((most: number, each) => Math.max(most, depthOf(each)), 0);
+}
+
+const array = z
+  .array(z.lazy((): z.ZodType<ParameterValue> => parameter))
+  .transform((items): ParameterValue => ({ type: "array", items }));
+
+const parameter: z.ZodType<ParameterValue> = z
+  .union([z.null(), z.boolean(), anyText, sqlNumber, oneKeyOf(typedParameters), array], notValue)
+  .refine((given) => depthOf(given) <= limits.arrayDepth, `lists are nested ${limits.arrayDepth} deep at most`)
+  .meta({ id: "parameter" });
+
+/** What results hold. */
+const value = z.union([z.null(), anyText, sqlNumber, oneKeyOf(typedValues)]).meta({ id: "value" });
 
 const parameters = z.union(
-  [z.array(value), z.record(z.string(), value)],
+  [z.array(parameter), z.record(z.string(), parameter)],
   expected("a list, or an object for named parameters"),
 );
 
@@ -188,7 +227,7 @@ const statement = {
 
 const call = {
   call: text.optional(),
-  arguments: z.record(z.string(), value, expected("the arguments by name")).optional(),
+  arguments: z.record(z.string(), parameter, expected("the arguments by name")).optional(),
 };
 
 const kinds = ["sql", "call", ...Object.keys(tableOperations)];
@@ -360,7 +399,7 @@ export function readParameters(json: string, source: string): SqlOperation["para
  * @throws INVALID_REQUEST
  */
 export function readArguments(json: string, source: string): CallOperation["arguments"] {
-  return read(z.record(z.string(), value, expected("an object with the arguments")), json, source, source);
+  return read(z.record(z.string(), parameter, expected("an object with the arguments")), json, source, source);
 }
 
 /**
@@ -384,7 +423,7 @@ export function transactionSchema(): Readonly<Record<string, unknown>> {
  */
 export function documentSchemas(place: (name: string) => string): Readonly<Record<string, unknown>> {
   const schemas = z.registry<{ id: string }>();
-  const all = { transaction, begin, work, commit, operation, value };
+  const all = { transaction, begin, work, commit, operation, parameter, value };
   for (const [id, schema] of Object.entries(all)) schemas.add(schema, { id });
   const made = z.toJSONSchema(schemas, { io: "input", unrepresentable: "any", uri: place }).schemas;
   // Their place in the document is what names them.

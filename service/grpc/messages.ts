@@ -28,13 +28,14 @@ export function outcomeMessage(outcome: TransactionOutcome): OutcomeMessage {
       };
     }
     case "aborted": {
-      const { reason, detail, participant } = outcome;
+      const { reason, detail, participant, sqlState, errorNumber = 0, constraint = "" } = outcome;
       return {
         transaction: outcome.transaction,
         kind: "OUTCOME_KIND_ABORTED",
         reason,
         detail,
         participant: participant ?? "",
+        ...(sqlState !== undefined && { sqlState, errorNumber, constraint }),
       };
     }
     case "forgotten": {

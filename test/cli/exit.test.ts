@@ -41,10 +41,10 @@ const rows: readonly Row[] = [
   [["tx", "submit", "no-such-file.json"], 64, "USAGE", /no-such-file\.json cannot be read/],
   [["tx", "submit", "--on", "bank-a"], 64, "USAGE", /after "bank-a" the statement is missing/],
   [
-    ["tx", "submit", "--on", "a", "x", "--parameters", "[true]"],
+    ["tx", "submit", "--on", "a", "x", "--parameters", '[{"decimal":"1,5"}]'],
     64,
     "INVALID_REQUEST",
-    /--parameters\[0\]: SQLite has no booleans/,
+    /--parameters\[0\].decimal: expected a decimal/,
   ],
   [["tx", "submit", "--parameters", "[]"], 64, "USAGE", /must come after --on/],
   [["tx", "watch", "--coordinator", "127.0.0.1:1"], 75, "COORDINATOR_UNREACHABLE", /127\.0\.0\.1:1/],

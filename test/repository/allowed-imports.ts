@@ -178,6 +178,8 @@ function cycles(imports: ReadonlyMap<string, string[]>): string[] {
     for (const target of imports.get(file) ?? []) visit(target, [...path, file]);
     done.add(file);
   };
+  // The generated types refer to each other where a message holds itself, as an array of values does.
+  for (const file of imports.keys()) if (file.includes("/gen/")) done.add(file);
   for (const file of imports.keys()) visit(file, []);
   return found;
 }

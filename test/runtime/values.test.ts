@@ -24,8 +24,8 @@ describe("a parameter", () => {
     ["a number past the safe integers is REAL, as it may not be exact", 2 ** 60, { real: 2 ** 60 }],
     ["infinity is REAL", Infinity, { real: Infinity }],
     ["a bigint keeps all 64 bits", -(2n ** 63n), { integer: "-9223372036854775808" }],
-    ["true is 1", true, { integer: 1 }],
-    ["false is 0", false, { integer: 0 }],
+    ["true is also 1, for earlier releases", true, { boolean: true, integer: 1 }],
+    ["false is also 0", false, { boolean: false, integer: 0 }],
     ["null is NULL", null, { null: true }],
     ["a string is TEXT", "x", { text: "x" }],
     ["bytes are a BLOB", new Uint8Array([1]), { blob: new Uint8Array([1]) }],
@@ -42,9 +42,9 @@ describe("a parameter", () => {
     ["undefined", undefined],
     ["NaN", NaN],
     ["NaN as REAL", real(NaN)],
-    ["a date", new Date(0)],
+    ["an invalid date", new Date(NaN)],
     ["an integer of 65 bits", 2n ** 63n],
-  ])("is refused where SQLite can't hold it: %s", (_what, value) => {
+  ])("is refused where no database can hold it: %s", (_what, value) => {
     expect(() => sent(value as Parameter)).toThrow(NemconError);
   });
 });
@@ -55,7 +55,13 @@ function back(value: SqlValue, bigints: boolean): Value | undefined {
   const { rows = [] } = resultToProto({ rowsAffected: 1, columns: ["v"], rows: [[value]] });
   const [sentValue] = rows[0]?.values ?? [];
   const kind = Object.keys(sentValue ?? {})[0];
-  const message = { rowsAffected: "1", columns: ["v"], rows: [{ values: [{ ...sentValue, kind }] }] };
+  const message = {
+    rowsAffected: "1",
+    columns: ["v"],
+    types: [],
+    unlocked: false,
+    rows: [{ values: [{ ...sentValue, kind }] }],
+  };
   return resultFrom(resultFromProto(message as ResultMessage), bigints).rows[0]?.[0];
 }
 

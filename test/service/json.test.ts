@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { NemconError } from "../../runtime/errors/index.ts";
-import type { SqlOperation, SqlValue } from "../../runtime/values/index.ts";
+import type { ParameterValue, SqlOperation, SqlValue } from "../../runtime/values/index.ts";
 import {
   readParameters,
   readTransaction,
@@ -91,7 +91,7 @@ test("every transaction comes back as it was", () => {
 });
 
 describe("a value", () => {
-  test.each<[json: string, value: SqlValue]>([
+  test.each<[json: string, value: ParameterValue]>([
     ["1", 1n],
     ["-9007199254740993", -9007199254740993n],
     ["9223372036854775807", 2n ** 63n - 1n],
@@ -104,12 +104,20 @@ describe("a value", () => {
     ['"1"', "1"],
     ['{"blob":"AP8="}', new Uint8Array([0, 255])],
     ["null", null],
+    ["false", false],
+    [
+      '[1,{"json":{"a":9007199254740993}}]',
+      { type: "array", items: [1n, { type: "json", text: '{"a":9007199254740993}' }] },
+    ],
+    ['{"json":null}', { type: "json", text: "null" }],
   ])("%s is read whole", (json, expected) => {
     expect(readParameters(`[${json}]`, "value")).toStrictEqual([expected]);
   });
 
   test.each<[json: string, why: RegExp]>([
-    ["true", /no booleans: write 1/],
+    ['{"timestamp":"yesterday"}', /expected a timestamp/],
+    ['{"decimal":1.5}', /write the decimal as text/],
+    ["[[[[[[[1]]]]]]]", /nested 6 deep at most/],
     ["1e400", /too large for a number/],
     ['{"__proto__":1}', /can't be a key/],
     ["9223372036854775808", /expected an integer that fits into 64 bits/],
@@ -119,9 +127,8 @@ describe("a value", () => {
     ['{"blob":"AP8"}', /expected base64/],
     ['{"blob":"A*=="}', /expected base64/],
     ['{"real":"big"}', /expected a number, Infinity/],
-    ['{"real":1,"integer":"1"}', /expected null, text/],
-    ["{}", /expected null, text/],
-    ["[1]", /expected null, text, a number, \{"integer":"1"\}/],
+    ['{"real":1,"integer":"1"}', /expected null, true, false, text/],
+    ["{}", /expected null, true, false, text/],
     ['{"intger":"1"}', /value\[0\]\.intger: unknown key; did you mean integer\?/],
     ['"\\ud800"', /surrogate/],
   ])("%s is refused", (json, why) => {
@@ -141,12 +148,12 @@ describe("a document is refused with its place:", () => {
       /branches\[0\]\.operations\[0\]\.sq: unknown key; did you mean sql\?/,
     ],
     [
-      '{"branches":[{"participant":"a","operations":[{"sql":"x","parameters":[true]}]}]}',
-      /operations\[0\]\.parameters\[0\]: SQLite has no booleans/,
+      '{"branches":[{"participant":"a","operations":[{"sql":"x","parameters":[{"a":1}]}]}]}',
+      /operations\[0\]\.parameters\[0\]\.a: unknown key; there is .*json/,
     ],
     [
-      '{"branches":[{"participant":"a","operations":[{"sql":"x","parameters":{"n":[]}}]}]}',
-      /operations\[0\]\.parameters\.n: expected null, text/,
+      '{"branches":[{"participant":"a","operations":[{"sql":"x","parameters":{"n":{}}}]}]}',
+      /operations\[0\]\.parameters\.n: expected null, true/,
     ],
     [
       '{"branches":[{"participant":"a","operations":[{"sql":"x","expect":{"rows":-1}}]}]}',

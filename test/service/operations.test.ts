@@ -38,6 +38,7 @@ test.each(operations.map(([operation, json]) => [operation.kind, operation, json
     expect(readTransaction(JSON.stringify(document), "document").branches[0]?.operations).toEqual([operation]);
     const { requestSerialize, requestDeserialize } = services.participant.Execute;
     const read = requestDeserialize(requestSerialize({ operations: [operationToProto(operation)] }));
-    expect(operationsFromProto(read.operations, "shop")).toEqual([operation]);
+    const said = "forUpdate" in operation ? { isLockOptional: false } : {};
+    expect(operationsFromProto(read.operations, "shop")).toEqual([{ ...operation, ...said }]);
   },
 );

@@ -2,21 +2,32 @@
 
 import { execFile, execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
-import { delimiter, join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { createConnection } from "mariadb";
 import { Client } from "pg";
 import { freePorts } from "../../cli/ports.ts";
 import { PostgresProcess, postgresPrograms } from "../../lab/bench/postgres/server.ts";
+import { condaPrograms, serversFolder } from "./conda.ts";
 import { inCi } from "./counts.ts";
 
+/** One of each dialect. */
 export const serverKinds = ["postgres", "mariadb"] as const;
-export type ServerKind = (typeof serverKinds)[number];
+/** postgres is Debian's, and newest-postgres that of conda-forge. */
+export const allServerKinds = [...serverKinds, "mysql", "newest-postgres"] as const;
+export type ServerKind = (typeof allServerKinds)[number];
+
+export const isPostgres = (kind: ServerKind): boolean => kind.endsWith("postgres");
+type Settings = Readonly<Record<string, string | number>>;
 
 export interface DatabaseServer {
-  urlOf(database: string): string;
+  readonly port: number;
+  /** The folder with its data. MariaDB and MySQL have their socket there, as `socket`. */
+  readonly directory: string;
+  /** @param account `user` or `user:password`; default: the administrator */
+  urlOf(database: string, account?: string): string;
   /** Runs statements as the server's administrator. @returns the rows of the last one, each value as text */
   sql(database: string, ...statements: readonly string[]): Promise<string[][]>;
   create(database: string, ...statements: readonly string[]): Promise<void>;
@@ -35,16 +46,20 @@ const mariadbd = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin"]
 
 /** Whether tests that need such a server have to be skipped. */
 export function isMissing(kind: ServerKind): boolean {
-  return !inCi && (kind === "postgres" ? postgresPrograms() === null : mariadbd === undefined);
+  return !inCi && programsOf(kind) === null;
 }
 
-/** @param settings of PostgreSQL */
-export async function startServer(
-  kind: ServerKind,
-  settings: Readonly<Record<string, string | number>> = {},
-): Promise<DatabaseServer> {
+function programsOf(kind: ServerKind): string | null {
+  if (kind === "mariadb") return mariadbd === undefined ? null : dirname(mariadbd);
+  return kind === "postgres" ? postgresPrograms() : condaPrograms(kind === "mysql" ? "mysql-server" : "postgresql");
+}
+
+/** @param settings as the server takes them on its command line */
+export async function startServer(kind: ServerKind, settings: Settings = {}): Promise<DatabaseServer> {
+  const programs = programsOf(kind);
+  if (programs === null) throw new Error(`The server ${kind} is not installed. bash .ci/run installs it.`);
   const [port = 0] = await freePorts(1);
-  const parts = kind === "postgres" ? postgres(port, settings) : await mariadb(port);
+  const parts = isPostgres(kind) ? postgres(programs, port, settings) : await mariadb(kind, programs, port, settings);
   await parts.start();
   return {
     ...parts,
@@ -57,9 +72,10 @@ export async function startServer(
 
 const asText = (rows: readonly (readonly unknown[])[]): string[][] => rows.map((row) => row.map(String));
 
-function postgres(port: number, settings: Readonly<Record<string, string | number>>): Omit<DatabaseServer, "create"> {
-  const server = new PostgresProcess(postgresPrograms() ?? "", port);
-  const urlOf = (database: string): string => server.url.replace(/postgres$/, database);
+function postgres(programs: string, port: number, settings: Settings): Omit<DatabaseServer, "create"> {
+  const server = new PostgresProcess(programs, port);
+  const urlOf = (database: string, account = "postgres"): string =>
+    `postgres://${account}@127.0.0.1:${port}/${database}`;
   const sql: DatabaseServer["sql"] = async (database, ...statements) => {
     const client = new Client(urlOf(database)).on("error", () => undefined);
     await client.connect();
@@ -72,6 +88,8 @@ function postgres(port: number, settings: Readonly<Record<string, string | numbe
     }
   };
   return {
+    port,
+    directory: server.directory,
     urlOf,
     sql,
     prepared: async () => (await sql("", "SELECT gid FROM pg_prepared_xacts")).flat(),
@@ -90,21 +108,36 @@ function postgres(port: number, settings: Readonly<Record<string, string | numbe
   };
 }
 
-async function mariadb(port: number): Promise<Omit<DatabaseServer, "create">> {
-  const directory = mkdtempSync(join(tmpdir(), "nemcon-mariadb-"));
-  const common = [
-    "--no-defaults",
-    `--datadir=${directory}`,
-    `--tmpdir=${directory}`,
-    `--user=${userInfo().username}`,
-    "--innodb-log-file-size=16M",
-  ];
-  await promisify(execFile)("mariadb-install-db", [
-    ...common,
-    "--auth-root-authentication-method=normal",
-    "--skip-test-db",
-    "--skip-name-resolve",
-  ]);
+const run = promisify(execFile);
+
+function optionsFor(kind: ServerKind, directory: string): string[] {
+  const log = kind === "mysql" ? ["--innodb-redo-log-capacity=8M", "--mysqlx=OFF"] : ["--innodb-log-file-size=16M"];
+  return ["--no-defaults", `--datadir=${directory}`, `--tmpdir=${tmpdir()}`, `--user=${userInfo().username}`, ...log];
+}
+
+/** MySQL takes seconds to make a data folder, so one is kept to copy. */
+async function emptyMysql(program: string): Promise<string> {
+  const kept = join(serversFolder, "mysql-server", "empty");
+  if (existsSync(kept)) return kept;
+  const own = mkdtempSync(`${kept}-`);
+  await run(program, [...optionsFor("mysql", own), "--initialize-insecure"]);
+  if (existsSync(kept)) rmSync(own, { recursive: true });
+  else renameSync(own, kept);
+  return kept;
+}
+
+async function mariadb(
+  kind: ServerKind,
+  programs: string,
+  port: number,
+  settings: Settings,
+): Promise<Omit<DatabaseServer, "create">> {
+  const directory = mkdtempSync(join(tmpdir(), `nemcon-${kind}-`));
+  const program = join(programs, kind === "mysql" ? "mysqld" : "mariadbd");
+  const common = [...optionsFor(kind, directory), `--tmpdir=${directory}`];
+  const installing = ["--auth-root-authentication-method=normal", "--skip-test-db", "--skip-name-resolve"];
+  if (kind === "mysql") cpSync(await emptyMysql(program), directory, { recursive: true });
+  else await run("mariadb-install-db", [...common, ...installing]);
   let child: ChildProcess | null = null;
   const sql: DatabaseServer["sql"] = async (database, ...statements) => {
     const connection = await createConnection({
@@ -129,7 +162,9 @@ async function mariadb(port: number): Promise<Omit<DatabaseServer, "create">> {
     child = null;
   };
   return {
-    urlOf: (database) => `mariadb://root@127.0.0.1:${port}/${database}`,
+    port,
+    directory,
+    urlOf: (database, account = "root") => `${kind}://${account}@127.0.0.1:${port}/${database}`,
     sql,
     prepared: async () => (await sql("", "XA RECOVER")).map((row) => row[3] ?? ""),
     endByHand: (database, name, how) => sql(database, `XA ${how} '${name.slice(0, 64)}', '${name.slice(64)}'`),
@@ -139,15 +174,17 @@ async function mariadb(port: number): Promise<Omit<DatabaseServer, "create">> {
           `--port=${port}`,
           "--bind-address=127.0.0.1",
           `--socket=${join(directory, "socket")}`,
-          "--skip-name-resolve",
+          // MySQL's administrator is root@localhost only.
+          ...(kind === "mysql" ? [] : ["--skip-name-resolve"]),
+          ...Object.entries(settings).map(([name, value]) => `--${name}=${value}`),
         ];
-        child = spawn(mariadbd ?? "mariadbd", [...common, ...network], { stdio: ["ignore", "ignore", "pipe"] });
+        child = spawn(program, [...common, ...network], { stdio: ["ignore", "ignore", "pipe"] });
         let said = "";
         child.stderr?.setEncoding("utf8").on("data", (text: string) => {
           said = said.slice(-2_000) + text;
           if (said.includes("ready for connections")) resolve();
         });
-        child.once("error", reject).once("close", () => reject(new Error(`MariaDB did not start: ${said}`)));
+        child.once("error", reject).once("close", () => reject(new Error(`${kind} did not start: ${said}`)));
       }),
     kill,
     close: async () => {

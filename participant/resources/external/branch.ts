@@ -23,6 +23,8 @@ export interface DatabaseCall extends ResourceCall {
   readonly operations: readonly ExternalOperation[];
   /** For a convoy: how many of the operations are each member's. */
   readonly convoy?: readonly number[] | undefined;
+  /** How many changes to nemcon's own tables the branch has before this call, and with it. */
+  readonly ownChanges?: { readonly before: number; readonly after: number };
 }
 
 export interface ExternalBranch extends BeginRecord {

@@ -26,17 +26,17 @@ export function plainWork(statements: readonly CallerStatement[]): ServerWork {
 
 /** @param counts how many of the statements are each member's @throws Refusal */
 export function convoyWork(
-  { convoy: { before, between } }: SqlServer,
+  { convoy }: SqlServer,
   given: readonly CallerStatement[],
   counts: readonly number[],
 ): ServerWork {
   const unfit = given.find(({ verb, changesSession }) => changesSession || !VERBS.has(verb));
   if (unfit !== undefined) throw noConvoy(`a member's ${unfit.verb} could affect the other members`);
-  const left = [...given];
-  const statements = counts.flatMap((count, at) => [
-    ...(at === 0 ? before : between),
-    ...left.splice(0, count).map((each, place) => (place === 0 ? { ...each, isFirstOfMember: true } : each)),
-  ]);
+  const [left, { before }] = [[...given], convoy];
+  const statements = counts.flatMap((count, at) => {
+    const own = left.splice(0, count).map((each, place) => (place === 0 ? { ...each, isFirstOfMember: true } : each));
+    return [...(at === 0 ? before : convoy.between(own)), ...own];
+  });
   return {
     statements,
     results: (all) => {

@@ -24,6 +24,20 @@ export function driverTooOld(name: string, oldest: string): NemconError {
   );
 }
 
+export function noTls(): NemconError {
+  const message =
+    "The database's address demands TLS, and the server has none. Turn it on there, or take it out of the address (docs/databases.md).";
+  return new NemconError("DATABASE_UNUSABLE", message);
+}
+
+/** @param authority the parameter that names one @param trusting the parameter that takes any certificate */
+export function untrusted(why: string, authority: string, trusting: string): NemconError {
+  return new NemconError(
+    "DATABASE_UNUSABLE",
+    `The database server's certificate is not trusted: ${why}. Name its authority in the address with ${authority}, and the host as the certificate does; or take any certificate with ${trusting} (docs/databases.md).`,
+  );
+}
+
 /** The server is there, and does not let the participant in. */
 export function refusedByServer(why: string): NemconError {
   return new NemconError(

@@ -109,7 +109,8 @@ export class WithOwnTables implements Resource {
     const asks = operations.length > 0 || (request.act === "prepare" && branch.isInDatabase);
     branch.isInDatabase ||= asks;
     branch.isConvoy = convoy !== undefined;
-    const answer = asks ? (this.options.external.execute([{ ...call, operations, convoy }])[0] ?? null) : null;
+    const ownChanges = { before: branch.changes.length, after: done.changes.length };
+    const [answer = null] = asks ? this.options.external.execute([{ ...call, operations, convoy, ownChanges }]) : [];
     branch.running = answer?.kind === "later" ? running : null;
     if (answer !== null && !("result" in answer)) return answer;
     const result = this.take(branch, done, answer?.result ?? NO_RESULTS);

@@ -3,17 +3,21 @@
  * server, that sessions of earlier processes have ended, and that journal and database belong together (protocols §A.15).
  */
 
+import { randomUUID } from "node:crypto";
 import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
 import { Refusal } from "../sqlite/index.ts";
 import { ServerConnection } from "./connections.ts";
 import type { JournalTables } from "./journal-tables.ts";
-import { statement, type RunStatements, type SqlServer } from "./sql-server.ts";
+import { statement, type ConnectionUse, type RunStatements, type SqlServer } from "./sql-server.ts";
 
 export interface OwnershipOptions {
   readonly server: SqlServer;
   /** Only letters, digits, `_` and `-`, like `service`: both are written into statements. */
   readonly owner: string;
   readonly service: string;
+  /** Only one process may hold the lock of this name. */
+  readonly lockName: string;
+  readonly warn: (message: string) => void;
   readonly journal: Pick<JournalTables, "generation" | "saveGeneration">;
   /** The first connection has failed in a way that waiting does not mend. */
   readonly onMisconfigured: (error: NemconError) => void;
@@ -28,7 +32,11 @@ const SERVER_FORMAT = 1;
 export class Ownership {
   /** Why the server can't prepare transactions; null: it can. Known once a connection was made. */
   cannotPrepare: string | null = null;
+  /** Whether the generation was raised since the lock was taken. */
+  hasAdvanced = false;
   private readonly options: OwnershipOptions;
+  /** The name of a second lock of the holder. A connection that sees it has reached the same server and database. */
+  private beacon = "";
   /** The connection that holds the lock. */
   private holder: ServerConnection | null = null;
   private claiming: Promise<ServerConnection> | null = null;
@@ -40,33 +48,57 @@ export class Ownership {
     this.options = options;
   }
 
-  /** Runs short statements on the connection that holds the lock. */
-  readonly run: RunStatements = async (...statements) => {
-    if (this.holder?.isOpen !== true) this.claiming ??= this.claim().finally(() => (this.claiming = null));
-    const holder = (await this.claiming) ?? this.holder;
-    if (holder === null) throw new Error("there is no connection");
-    return holder.run(...statements);
-  };
+  /** The connection that holds the lock. It is for short statements. */
+  async held(): Promise<ServerConnection> {
+    if (this.holder?.isOpen === true) return this.holder;
+    return (this.claiming ??= this.claim().finally(() => (this.claiming = null)));
+  }
 
-  async connect(purpose: "branches" | "other"): Promise<ServerConnection> {
-    // The server may have been replaced since the last look, before the connection with the lock has noticed it.
-    await this.run(statement("SELECT 1"));
-    return this.open(purpose);
+  readonly run: RunStatements = async (...statements) => (await this.held()).run(...statements);
+
+  /** @throws Error if the address leads to another server than that of the connection with the lock */
+  async connect(purpose: ConnectionUse): Promise<ServerConnection> {
+    const holder = await this.held();
+    const connection = await this.open(purpose);
+    try {
+      if (await this.options.server.isLocked(connection.run, this.beacon)) return connection;
+      // Fails if the server has restarted, and the connection with the lock has not noticed it yet.
+      await holder.run(statement("SELECT 1"));
+      throw new Error(
+        `its address now leads to another server, which may be an older copy, while ${this.options.service} is still connected to the first. To move, stop the first server, or restart the participant.`,
+      );
+    } catch (error) {
+      connection.close();
+      throw error;
+    }
   }
 
   /** Ends sessions whose connection was lost, and compares the generations. @throws Error if they differ */
   async check(): Promise<void> {
-    await this.endLostSessions(this.run);
-    await this.compare(this.run);
+    const holder = await this.held();
+    // A pooler can begin to share sessions while its connections stay open.
+    if (Number((await holder.run(this.options.server.sessionId)).rows[0]?.[0]) !== holder.id) {
+      this.closeAll();
+      throw new Error("a connection has got another session, as from a pooler in transaction mode.");
+    }
+    await this.endLostSessions(holder.run);
+    await this.compare(holder.run);
   }
 
-  /** To be called after commits: a copy of the database from before them is noticed from now on. */
-  async advance(run = this.run): Promise<void> {
+  /**
+   * To be called after commits: a copy of the database from before them is noticed from now on. Not before a peer has
+   * confirmed the journal: an older copy of it would raise the generation past that of the true one.
+   */
+  async advance(): Promise<void> {
     const { server, owner, journal } = this.options;
     const next = journal.generation + 1;
     const where = `owner = '${owner}' AND generation IN (${next - 1}, ${next})`;
-    await run(statement(`UPDATE ${server.tables.nodes} SET generation = ${next} WHERE ${where}`));
+    const { rowsAffected } = await this.run(
+      statement(`UPDATE ${server.tables.nodes} SET generation = ${next} WHERE ${where}`),
+    );
+    if (rowsAffected !== 1) throw new Error(`its generation in ${server.tables.nodes} has changed.`);
     if (!this.isClosed) journal.saveGeneration(next);
+    this.hasAdvanced = true;
   }
 
   close(): void {
@@ -78,7 +110,7 @@ export class Ownership {
     for (const connection of this.connections) connection.close();
   }
 
-  private async open(purpose: "branches" | "other"): Promise<ServerConnection> {
+  private async open(purpose: ConnectionUse): Promise<ServerConnection> {
     const connection = this.isClosed ? null : new ServerConnection(await this.options.server.connect(purpose));
     if (connection === null || this.isClosed) {
       connection?.close();
@@ -89,13 +121,14 @@ export class Ownership {
   }
 
   private async claim(): Promise<ServerConnection> {
-    const { server, service, onMisconfigured } = this.options;
+    const { server, service, lockName, onMisconfigured } = this.options;
     this.closeAll();
     try {
-      const holder = await this.open("other");
+      const holder = await this.open("own");
       const { run, id } = holder;
+      const cannotPrepare = await this.inspect(run);
       await this.endLostSessions(run);
-      if (!(await server.lock(run)))
+      if (!(await server.lock(run, lockName)))
         throw new Error(
           `another process serves ${service} on it. Stop that process; if its machine is gone, end its sessions on the server.`,
         );
@@ -103,16 +136,27 @@ export class Ownership {
       await this.terminate(run, earlier);
       if (earlier.length > 0 && (await server.sessions(run)).some((session) => session !== id))
         throw new Error(`earlier sessions of ${service} have not ended yet.`);
-      this.cannotPrepare = await server.setUp(run);
+      await server.setUp(run);
       await this.checkFormat(run);
       await this.compare(run);
-      await this.advance(run);
+      this.beacon = randomUUID();
+      await server.lock(run, this.beacon);
+      [this.cannotPrepare, this.hasAdvanced] = [cannotPrepare, false];
       return (this.holder = holder);
     } catch (error) {
       this.closeAll();
       if (error instanceof NemconError && this.holder === null && !this.isClosed) onMisconfigured(error);
       throw error;
     }
+  }
+
+  /** @returns why the server can't prepare @throws NemconError if it is of no use as it is */
+  private async inspect(run: RunStatements): Promise<string | null> {
+    const { findings, cannotPrepare } = await this.options.server.inspect(run);
+    const failures = findings.filter(({ verdict }) => verdict === "failed").map(({ detail }) => detail);
+    if (failures.length > 0) throw new NemconError("DATABASE_UNUSABLE", failures.join(" "));
+    for (const { verdict, detail } of findings) if (verdict === "warning") this.options.warn(detail);
+    return cannotPrepare;
   }
 
   private async endLostSessions(run: RunStatements): Promise<void> {
@@ -131,7 +175,7 @@ export class Ownership {
 
   private async terminate(run: RunStatements, sessions: readonly number[]): Promise<void> {
     for (const session of sessions)
-      await run(this.options.server.terminate(session)).catch((error: unknown) => {
+      await run(...this.options.server.terminate(session)).catch((error: unknown) => {
         // The session has ended by itself meanwhile.
         if (!(error instanceof Refusal)) throw error;
       });

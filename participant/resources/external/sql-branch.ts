@@ -7,11 +7,20 @@ import { limits, packResults, type OperationResult } from "../../../runtime/valu
 import type { DefinedStatement } from "../../tables/index.ts";
 import { Refusal, unmetBy } from "../sqlite/index.ts";
 import type { DatabaseCall } from "./branch.ts";
-import { OWN_STATEMENT_MS, type ConnectionPool, type ServerConnection } from "./connections.ts";
+import { OWN_STATEMENT_MS, type ServerConnection } from "./connections.ts";
 import { convoyWork, MEMBER_MS, plainWork, SLOW_CONVOY } from "./convoy.ts";
 import type { Ownership } from "./ownership.ts";
+import type { ConnectionPool } from "./pool.ts";
 import { refusal, type BranchEnding, type BranchFailure } from "./resource.ts";
-import { statement, type CallerStatement, type ServerStatement, type SqlServer } from "./sql-server.ts";
+import { Savepoints } from "./savepoints.ts";
+import {
+  amended,
+  ServerRefusal,
+  statement,
+  type CallerStatement,
+  type ServerStatement,
+  type SqlServer,
+} from "./sql-server.ts";
 
 export interface SqlBranchSetting {
   readonly server: SqlServer;
@@ -20,8 +29,6 @@ export interface SqlBranchSetting {
   readonly lockWaitMs: number;
   readonly statementMs: number;
   readonly convoyMs: number;
-  /** A caller's statement in the server's form, with the clause that locks what it reads. @throws Refusal */
-  readonly translate: (operation: DefinedStatement) => CallerStatement | Promise<CallerStatement>;
 }
 
 const MOST = { rows: limits.rowsPerResult, bytes: limits.resultBytesPerBranch };
@@ -46,6 +53,9 @@ export class SqlBranch implements LockHolder {
   private state: "none" | "open" | "prepared" | "unknown" = "none";
   /** The number of the last call's savepoint. With one name for all, a failure could undo the call before. */
   private savepoint = 0;
+  /** Whether the next call releases that savepoint. It must not where that would release one of the caller's, too. */
+  private isReleasable = false;
+  private readonly callersSavepoints = new Savepoints();
   private isExecuting = false;
   /** The branch was asked to prepare and stays open instead, as the last resource (protocols §A.16). */
   private isLast = false;
@@ -65,7 +75,7 @@ export class SqlBranch implements LockHolder {
     const { request } = call;
     this.isExecuting = true;
     try {
-      const result = packResults(await this.runUntilSerialized(call));
+      const result = packResults(await this.runUntilTaken(call));
       this.checkStopped();
       if (request.act === "work") return { kind: "worked", item: request.item, ok: true, result };
       this.phase = "work" in request && request.work !== null ? "voted-at-once" : "voted";
@@ -81,26 +91,37 @@ export class SqlBranch implements LockHolder {
     }
   }
 
-  /** Nobody has seen anything of a branch's first call, so that call can run again on a newer snapshot. */
-  private async runUntilSerialized(call: DatabaseCall): Promise<OperationResult[]> {
-    const untilMs = this.state === "none" ? performance.now() + this.setting.lockWaitMs : 0;
+  /**
+   * Runs a call again where the server takes a statement only in another form. And nobody has seen anything of a branch's
+   * first call, so that call can run again on a newer snapshot.
+   */
+  private async runUntilTaken(call: DatabaseCall): Promise<OperationResult[]> {
+    const { server, lockWaitMs } = this.setting;
+    const operations = call.operations.filter((operation) => operation.kind === "sql");
+    let statements = operations.map((operation) => server.translate(operation, "branches"));
+    const acts = statements.flatMap(({ savepoint }) => savepoint ?? []);
+    this.callersSavepoints.check(acts, call.ownChanges ?? { before: 0, after: 0 });
+    const isFirst = this.state === "none";
+    const untilMs = isFirst ? performance.now() + lockWaitMs : 0;
     for (;;)
       try {
-        return await this.run(call);
+        return await this.run(call, operations, statements);
       } catch (error) {
-        const mayRepeat =
-          error instanceof Refusal && error.code === SERIALIZATION_FAILURE && performance.now() < untilMs;
-        if (!mayRepeat) throw error;
-        await this.rollBack();
-        if (this.state !== "none") throw error;
+        const others = amended(statements, error);
+        const isStale = error instanceof Refusal && error.code === SERIALIZATION_FAILURE && performance.now() < untilMs;
+        if (others === null && !isStale) throw error;
+        if (isFirst) await this.rollBack();
+        if (isFirst ? this.state !== "none" : this.connection?.isOpen !== true) throw error;
+        statements = others ?? statements;
       }
   }
 
-  private async run({ request, operations: given, convoy }: DatabaseCall): Promise<OperationResult[]> {
-    const { server, statementMs, translate } = this.setting;
-    const operations = given.filter((operation) => operation.kind === "sql");
-    const statements: CallerStatement[] = [];
-    for (const operation of operations) statements.push(await translate(operation));
+  private async run(
+    { request, convoy }: DatabaseCall,
+    operations: readonly DefinedStatement[],
+    statements: readonly CallerStatement[],
+  ): Promise<OperationResult[]> {
+    const { server, statementMs } = this.setting;
     const work = convoy === undefined ? plainWork(statements) : convoyWork(server, statements, convoy);
     this.checkStopped();
     const isWork = request.act === "work";
@@ -113,13 +134,17 @@ export class SqlBranch implements LockHolder {
       throw new Refusal("CANNOT_PREPARE", cannotPrepare);
     this.isLast = votes && cannotPrepare !== null;
     const prepares = votes && !this.isLast;
-    const before = this.statementsBefore(isWork);
+    const looksBack = this.state === "open" && statements[0]?.looksBack === true;
+    const mayRepeat = this.state === "open" && statements.some(({ instead }) => instead !== undefined);
+    const isUndoable = (isWork || mayRepeat) && !looksBack;
+    const before = looksBack ? [] : this.statementsBefore(isUndoable);
+    this.isReleasable = isUndoable && statements.every(({ savepoint }) => savepoint === null);
     const after = isWork
       ? []
       : [...server.mark(this.name, this.transaction), ...(prepares ? [server.prepare(this.name)] : [])];
     this.state = "open";
     this.running = { sinceMs: performance.now(), isAtOnce: !isWork };
-    const late = convoy && setTimeout(() => this.stop(SLOW_CONVOY), this.setting.convoyMs + MEMBER_MS * convoy.length);
+    const late = this.limitTime(convoy);
     try {
       const all = await connection.runAll(
         [...before, ...work.statements, ...after],
@@ -129,10 +154,12 @@ export class SqlBranch implements LockHolder {
       if (prepares) this.prepared();
       return resultsOf(operations, statements, work.results(all.slice(before.length)));
     } catch (error) {
-      if (isWork)
+      if (isUndoable && this.state === "open")
         await connection
           .run(statement(`ROLLBACK TO SAVEPOINT nemcon_${this.savepoint}`))
           .catch(() => connection.close());
+      // Without a savepoint nothing undoes the statements before the one that has failed.
+      if (looksBack && !(error instanceof ServerRefusal && error.statement === statements[0])) connection.close();
       throw error;
     } finally {
       clearTimeout(late);
@@ -140,14 +167,20 @@ export class SqlBranch implements LockHolder {
     }
   }
 
-  /** Each call of an interactive transaction has a savepoint, so that the branch can go on after a call has failed. */
-  private statementsBefore(isWork: boolean): readonly ServerStatement[] {
-    const before =
-      this.state === "none"
-        ? this.setting.server.begin(this.name)
-        : [statement(`RELEASE SAVEPOINT nemcon_${this.savepoint}`)];
+  private limitTime(convoy: DatabaseCall["convoy"]): NodeJS.Timeout | undefined {
+    const { server, statementMs, convoyMs } = this.setting;
+    if (convoy !== undefined) return setTimeout(() => this.stop(SLOW_CONVOY), convoyMs + MEMBER_MS * convoy.length);
+    if (server.limitsStatements) return undefined;
+    const detail = `The statements ran for longer than the participant's times.statementMs, ${statementMs} ms.`;
+    return setTimeout(() => this.stop({ reason: "TIMEOUT", detail }), statementMs);
+  }
+
+  /** @param isUndoable the call gets a savepoint, so that the branch can go on after it has failed */
+  private statementsBefore(isUndoable: boolean): readonly ServerStatement[] {
+    const release = this.isReleasable ? [statement(`RELEASE SAVEPOINT nemcon_${this.savepoint}`)] : [];
+    const before = this.state === "none" ? this.setting.server.begin(this.name) : release;
     this.savepoint += 1;
-    return isWork ? [...before, statement(`SAVEPOINT nemcon_${this.savepoint}`)] : before;
+    return isUndoable ? [...before, statement(`SAVEPOINT nemcon_${this.savepoint}`)] : before;
   }
 
   /** Interactive transactions can wait for each other's connections at two participants, so their wait is limited. */
@@ -182,7 +215,7 @@ export class SqlBranch implements LockHolder {
     const { ownership, server } = this.setting;
     if (!this.isExecuting && this.state === "open") void this.rollBack();
     else if (this.running !== null && connection !== null)
-      this.cancelling = ownership.run(server.cancel(connection.id)).catch(() => connection.close());
+      this.cancelling = ownership.run(...server.cancel(connection.id)).catch(() => connection.close());
   }
 
   private checkStopped(): void {
@@ -240,11 +273,15 @@ export function resultsOf(
   statements: readonly CallerStatement[],
   results: readonly OperationResult[],
 ): OperationResult[] {
+  // The result of an owner's operation stands for all of its statements.
+  const isUnlocked = (at: number): boolean =>
+    statements[at]?.isUnlocked === true || (operations[at - 1]?.isPart === true && isUnlocked(at - 1));
   return operations.flatMap((operation, at) => {
     const result = results[at];
     assert(result !== undefined, "each statement has a result");
     const unmet = unmetBy(statements[at]?.verb === "SELECT" ? "select" : "update", result.rowsAffected, operation);
     if (unmet !== null) throw new Refusal("EXPECTATION_FAILED", unmet);
-    return operation.isPart === true ? [] : result;
+    if (operation.isPart === true) return [];
+    return isUnlocked(at) ? { ...result, unlocked: true } : result;
   });
 }

@@ -1,11 +1,14 @@
 /** What differs between SQL servers: resources/postgres and resources/mariadb implement this, and sql-database.ts uses it. */
 
-import type { Decision, TransactionId } from "../../../protocols/index.ts";
-import type { OperationResult, SqlOperation, SqlValue } from "../../../runtime/values/index.ts";
+import type { AbortReason, Decision, TransactionId } from "../../../protocols/index.ts";
+import { sqlFailureText, type SqlFailure } from "../../../runtime/errors/index.ts";
+import type { OperationResult, ParameterValue, SqlOperation } from "../../../runtime/values/index.ts";
+import { Refusal } from "../sqlite/index.ts";
+import type { SavepointAct } from "./savepoints.ts";
 
 export interface ServerStatement {
   readonly text: string;
-  readonly values: readonly SqlValue[];
+  readonly values: readonly ParameterValue[];
   /** Whether the server may keep its plan: the text comes again, and no change of a table can change what it means. */
   readonly isReused: boolean;
   /**
@@ -13,6 +16,8 @@ export interface ServerStatement {
    * on settings, which any earlier statement of a member may have changed.
    */
   readonly isFirstOfMember?: boolean;
+  /** What the server must say that it has done, where it says so. */
+  readonly tag?: string;
 }
 
 export interface CallerStatement extends ServerStatement {
@@ -20,11 +25,41 @@ export interface CallerStatement extends ServerStatement {
   readonly verb: string;
   /** Whether it may leave a lock or a variable in the session, which then serves no other transaction. */
   readonly changesSession: boolean;
+  /** It was to lock what it reads, and does not. */
+  readonly isUnlocked: boolean;
+  readonly savepoint: SavepointAct | null;
+  /** It asks what the statement before it did, so nemcon sends none in between. If it fails, the server undoes it. */
+  readonly looksBack?: boolean;
+  /** Another form to try where the server refuses this one. @returns null: the failure is the answer */
+  readonly instead?: (failure: ServerRefusal) => CallerStatement | null;
+}
+
+export function isCallers(each: ServerStatement): each is CallerStatement {
+  return "verb" in each;
 }
 
 /** A statement of nemcon's own. */
-export function statement(text: string, ...values: readonly SqlValue[]): ServerStatement {
+export function statement(text: string, ...values: readonly ParameterValue[]): ServerStatement {
   return { text, values, isReused: false };
+}
+
+/** The server has answered a statement with an error, and the session goes on. */
+export class ServerRefusal extends Refusal {
+  readonly statement: ServerStatement | undefined;
+  readonly errorNumber: number | undefined;
+
+  constructor(reason: AbortReason, message: string, failure: SqlFailure, refused: ServerStatement | undefined) {
+    super(reason, sqlFailureText(message, failure), failure.sqlState);
+    this.statement = refused;
+    this.errorNumber = failure.errorNumber;
+  }
+}
+
+/** The statements in the form to try after this error; null: there is none. */
+export function amended(statements: readonly CallerStatement[], error: unknown): CallerStatement[] | null {
+  if (!(error instanceof ServerRefusal)) return null;
+  const others = statements.map((each) => (each.text === error.statement?.text ? each.instead?.(error) : null));
+  return others.some(Boolean) ? statements.map((each, at) => others[at] ?? each) : null;
 }
 
 export interface ResultLimits {
@@ -49,6 +84,8 @@ export interface DriverConnection {
    * @throws Refusal if a statement has failed; any other error leaves unknown what the server has done
    */
   run(statements: readonly ServerStatement[], most: ResultLimits): Promise<OperationResult[]>;
+  /** Makes the session as it was when it was new. Absent: the statements that end a branch's work do that. */
+  readonly reset?: () => Promise<void>;
   readonly isOpen: boolean;
   /** Closes the socket at once. */
   close(): void;
@@ -57,13 +94,14 @@ export interface DriverConnection {
 /** Runs statements on one connection. @returns the result of the last statement */
 export type RunStatements = (...statements: readonly ServerStatement[]) => Promise<OperationResult>;
 
+/** own: only nemcon's statements run on it. */
+export type ConnectionUse = "branches" | "queries" | "own";
+
 export interface SqlServerOptions {
   readonly url: string;
-  /** A hash of cluster and participant: only one process may serve under it. */
-  readonly lockName: string;
   /** A hash of cluster, participant and journal, in the names of sessions, branches and marks. */
   readonly owner: string;
-  readonly isolation: "read-committed" | "repeatable-read" | "locking-reads";
+  readonly isolation: "read-committed" | "repeatable-read" | "locking-reads" | "serializable";
   readonly connections: number;
   readonly lockWaitMs: number;
   readonly statementMs: number;
@@ -76,35 +114,62 @@ export interface ServerLockWait {
   readonly holder: number | string;
 }
 
+/** What a look at the server has shown. A participant does not start after one that has `failed`. */
+export interface Finding {
+  readonly name: "version" | "rights" | "prepared transactions" | "durability" | "pooler" | "settings" | "address";
+  readonly verdict: "ok" | "warning" | "failed";
+  /** With the statement that mends it. */
+  readonly detail: string;
+}
+
+export interface Inspection {
+  readonly findings: readonly Finding[];
+  /** Why the server can't prepare transactions; null: it can. */
+  readonly cannotPrepare: string | null;
+}
+
 export interface SqlServer {
   /** Whether only the session that prepared a branch can end it, for as long as that session lives. */
   readonly pinsBranches: boolean;
+  /** Whether the server ends every statement after `statementMs` by itself. */
+  readonly limitsStatements: boolean;
   /** How often `lockWaits` has news, in milliseconds. */
   readonly lockLookMs: number;
-  /** What a SELECT ends with in order to lock what it reads; empty: nothing. */
-  readonly readLock: string;
   /** The names of nemcon's two tables. */
   readonly tables: { readonly marks: string; readonly nodes: string };
   /** @throws NemconError if no later attempt can succeed before somebody corrects the address or the rights */
-  connect(purpose: "branches" | "other"): Promise<DriverConnection>;
-  /** Puts a statement into the server's form. @throws Refusal if it could end the branch, or its parameters do not fit */
-  translate(operation: Pick<SqlOperation, "statement" | "parameters">): CallerStatement;
+  connect(purpose: ConnectionUse): Promise<DriverConnection>;
+  /**
+   * Puts a statement into the server's form, with the clause that locks what it reads.
+   *
+   * @throws Refusal if it could end the branch, its parameters do not fit, or it can't have the lock that it asks for
+   */
+  translate(operation: SqlOperation, purpose: "branches" | "queries"): CallerStatement;
 
-  /** Takes the lock of this participant's name, until the session ends. @returns false: another session has it */
-  lock(run: RunStatements): Promise<boolean>;
-  /** Creates nemcon's tables, and looks at the server's settings. @returns why it can't prepare; null: it can */
-  setUp(run: RunStatements): Promise<string | null>;
+  /** Looks at the server's version, settings and rights, and changes nothing there. Later connections follow it. */
+  inspect(run: RunStatements): Promise<Inspection>;
+  /** Creates nemcon's tables if they are missing. */
+  setUp(run: RunStatements): Promise<void>;
+  /** Takes a lock of this name in this database, until the session ends. @returns false: another session has it */
+  lock(run: RunStatements, name: string): Promise<boolean>;
+  /** Whether another session holds the lock. */
+  isLocked(run: RunStatements, name: string): Promise<boolean>;
+  /** The server's number for the session in which this runs. */
+  readonly sessionId: ServerStatement;
   /** The sessions of this owner, also those of earlier processes. */
   sessions(run: RunStatements): Promise<number[]>;
   /** The names of all prepared branches. */
   prepared(run: RunStatements): Promise<string[]>;
   lockWaits(run: RunStatements): Promise<ServerLockWait[]>;
-  cancel(session: number): ServerStatement;
-  terminate(session: number): ServerStatement;
+  cancel(session: number): readonly ServerStatement[];
+  terminate(session: number): readonly ServerStatement[];
 
   begin(name: string): readonly ServerStatement[];
   /** What keeps the members of a convoy apart. A row from a statement of `before` is the reason why nothing can. */
-  readonly convoy: { readonly before: readonly ServerStatement[]; readonly between: readonly ServerStatement[] };
+  readonly convoy: {
+    readonly before: readonly ServerStatement[];
+    between(next: readonly CallerStatement[]): readonly ServerStatement[];
+  };
   /** Ends the branch's work by inserting its mark. */
   mark(name: string, transaction: TransactionId): readonly ServerStatement[];
   prepare(name: string): ServerStatement;
@@ -116,5 +181,5 @@ export interface SqlServer {
   /** Inserts a mark unless it is there. Waits for a branch that has inserted it and has not ended. */
   probeMark(transaction: TransactionId): ServerStatement;
   deleteMarks(transactions: readonly TransactionId[]): ServerStatement;
-  readonly beginQuery: readonly ServerStatement[];
+  beginQuery(): readonly ServerStatement[];
 }

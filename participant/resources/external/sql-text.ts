@@ -1,27 +1,50 @@
-/** Callers' SQL in the form that a server binds: `?` and `:name` become its own placeholders. */
+/** Callers' SQL in the form that a server takes: `?` and `:name` become its placeholders or values, and a SELECT gets its lock. */
 
-import type { SqlOperation, SqlValue } from "../../../runtime/values/index.ts";
-import { isList, Refusal } from "../sqlite/index.ts";
+import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
+import { Refusal } from "../sqlite/index.ts";
 
-/** A piece of SQL outside of strings, quoted names and comments. */
+/** A word, a parameter, a parenthesis or a semicolon, outside of strings, quoted names and comments. */
 export interface SqlPiece {
   readonly text: string;
   readonly start: number;
 }
 
-export const isSqlWord = ({ text }: SqlPiece): boolean => /^[A-Za-z_]/.test(text);
+/** Text in place of a part of a statement. */
+export interface SqlEdit {
+  readonly start: number;
+  readonly end: number;
+  readonly text: string;
+}
+
+/** A statement's words and signs in upper case, with a space before and after each. */
+export interface SqlOutline {
+  readonly pieces: readonly SqlPiece[];
+  /** The first word; empty: there is none. */
+  readonly verb: string;
+  readonly all: string;
+  /** Those outside of parentheses. */
+  readonly outer: string;
+}
 
 const REMEMBERED = { texts: 256, length: 4_096 } as const;
 
 /** Splits a text once, since the same few come again and again. */
-export function remembered(split: (sql: string) => readonly SqlPiece[]): (sql: string) => readonly SqlPiece[] {
-  const known = new Map<string, readonly SqlPiece[]>();
+export function outlines(split: (sql: string) => readonly SqlPiece[]): (sql: string) => SqlOutline {
+  const known = new Map<string, SqlOutline>();
   return (sql) => {
-    const pieces = known.get(sql) ?? split(sql);
+    const outline = known.get(sql) ?? outlineOf(split(sql));
     if (known.size > REMEMBERED.texts) known.clear();
-    if (sql.length <= REMEMBERED.length) known.set(sql, pieces);
-    return pieces;
+    if (sql.length <= REMEMBERED.length) known.set(sql, outline);
+    return outline;
   };
+}
+
+function outlineOf(pieces: readonly SqlPiece[]): SqlOutline {
+  const words = pieces.map(({ text }) => text.toUpperCase());
+  let depth = 0;
+  const outer = words.filter((word) => (word === "(" ? depth++ : word === ")" ? --depth : depth) === 0);
+  const verb = words.find((word) => word !== "(" && word !== ";") ?? "";
+  return { pieces, verb, all: ` ${words.join(" ")} `, outer: ` ${outer.join(" ")} ` };
 }
 
 /** The names of a statement's parameters, each once. */
@@ -29,32 +52,64 @@ export function namesIn(pieces: readonly SqlPiece[]): string[] {
   return [...new Set(pieces.filter(({ text }) => /^:\w/.test(text)).map(({ text }) => text.slice(1)))];
 }
 
-/**
- * @param placeholder the server's text for the value with this number, from 1
- * @throws Refusal STATEMENT_FAILED if the values do not fit the statement
- */
-export function withPlaceholders(
-  { statement, parameters }: Pick<SqlOperation, "statement" | "parameters">,
+/** Each parameter of the statement with its value. @throws Refusal STATEMENT_FAILED if the values do not fit */
+export function placesOf(
+  parameters: SqlOperation["parameters"],
   pieces: readonly SqlPiece[],
-  placeholder: (number: number) => string,
-): { text: string; values: SqlValue[] } {
+): { start: number; end: number; value: ParameterValue }[] {
   const places = pieces.filter(({ text }) => (isList(parameters) ? text === "?" : /^:\w/.test(text)));
-  const values = isList(parameters) ? [...parameters] : places.map(({ text }) => valueOf(parameters, text.slice(1)));
+  const values = isList(parameters) ? parameters : places.map(({ text }) => valueOf(parameters, text.slice(1)));
   if (values.length !== places.length)
     throw failed(
       `The statement has ${places.length} parameter(s) and ${values.length} value(s) came with it. Send one value for each.`,
     );
-  const spare = isList(parameters) ? [] : Object.keys(parameters).filter((name) => !namesIn(places).includes(name));
-  if (spare.length > 0) throw failed(`The statement has no parameter named ${spare.join(", ")}.`);
-  let [text, from] = ["", 0];
-  for (const [at, place] of places.entries()) {
-    text += statement.slice(from, place.start) + placeholder(at + 1);
-    from = place.start + place.text.length;
+  if (!isList(parameters)) {
+    const names = new Set(namesIn(places));
+    const spare = Object.keys(parameters).filter((name) => !names.has(name));
+    if (spare.length > 0) throw failed(`The statement has no parameter named ${spare.join(", ")}.`);
   }
-  return { text: text + statement.slice(from), values };
+  return places.map(({ text, start }, at) => ({ start, end: start + text.length, value: values[at] ?? null }));
 }
 
-function valueOf(parameters: Readonly<Record<string, SqlValue>>, name: string): SqlValue {
+/** @param edits of which none overlaps another */
+export function edited(sql: string, edits: readonly SqlEdit[]): string {
+  let [text, from] = ["", 0];
+  for (const edit of edits.toSorted((a, b) => a.start - b.start)) {
+    text += sql.slice(from, edit.start) + edit.text;
+    from = edit.end;
+  }
+  return text + sql.slice(from);
+}
+
+/** Adds a clause at the end: before semicolons, and on a line of its own, since a comment may be before it. */
+export function endingWith(clause: string, sql: string, { pieces }: SqlOutline): SqlEdit {
+  const start = pieces[pieces.findLastIndex(({ text }) => text !== ";") + 1]?.start ?? sql.length;
+  return { start, end: start, text: `\n${clause}` };
+}
+
+const OWN_LOCK = / FOR (NO KEY )?UPDATE /;
+
+/**
+ * What `forUpdate` means for a statement. add: FOR UPDATE at its end. none: it reads no table, changes rows, or has that
+ * clause. impossible: the server would take the clause, and leave rows without a lock.
+ *
+ * @param isOutOfReach whether the clause at the end misses a part of the statement on this kind of server
+ */
+export function lockFor({ verb, all, outer }: SqlOutline, isOutOfReach: boolean): "add" | "none" | "impossible" {
+  if (!["SELECT", "WITH", "TABLE"].includes(verb) || OWN_LOCK.test(outer)) return "none";
+  const onlySubqueriesRead = verb === "SELECT" && !outer.includes(" FROM ") && / \( SELECT .* FROM /.test(all);
+  if (verb !== "WITH" && !onlySubqueriesRead && !isOutOfReach) return "add";
+  return / (INSERT INTO|UPDATE|DELETE FROM|MERGE INTO) /.test(all) ? "none" : "impossible";
+}
+
+export function noLock(): Refusal {
+  return new Refusal(
+    "STATEMENT_REFUSED",
+    "forUpdate would not lock the rows that this statement reads in a WITH query, a subquery or a UNION. Write FOR UPDATE into each part that is to lock, or leave forUpdate out.",
+  );
+}
+
+function valueOf(parameters: Readonly<Record<string, ParameterValue>>, name: string): ParameterValue {
   if (!Object.hasOwn(parameters, name)) throw failed(`No value came for the parameter :${name}.`);
   return parameters[name] ?? null;
 }

@@ -2,8 +2,8 @@
 
 import { z } from "zod";
 import {
+  parameterToJson,
   toSqlValue,
-  valueToJson,
   type CallOperation,
   type Json,
   type OperationResult,
@@ -29,7 +29,7 @@ export const branchesAnswer = z.array(z.object({ transaction: z.string(), branch
 export function callToJson({ name, arguments: given }: CallOperation): Json {
   return {
     call: name,
-    arguments: Object.fromEntries(Object.entries(given).map(([each, value]) => [each, valueToJson(value)])),
+    arguments: Object.fromEntries(Object.entries(given).map(([each, value]) => [each, parameterToJson(value)])),
   };
 }
 

@@ -1,4 +1,4 @@
 /** Public API: MariaDB as an external database. */
 
 export { mariadbServer } from "./resource.ts";
-export { piecesOf } from "./statements.ts";
+export { splitterFor } from "./statements.ts";

@@ -1,54 +1,70 @@
 /** MariaDB and MySQL, by XA (protocols §A.14). */
 
-import { refusedByServer } from "../external/driver.ts";
-import { statement, type RunStatements, type SqlServer, type SqlServerOptions } from "../external/sql-server.ts";
+import { statement, type ConnectionUse, type SqlServer, type SqlServerOptions } from "../external/sql-server.ts";
 import { Refusal } from "../sqlite/index.ts";
-import { connect } from "./connection.ts";
-import { translate } from "./statements.ts";
+import { readAddress } from "./address.ts";
+import { findingsIn, isMysql, lockWaitsOf, rightsOf, TABLES, variablesOf } from "./inspect.ts";
+import { connect, type SessionFacts } from "./session.ts";
+import { translatorFor } from "./statements.ts";
 
-const TABLES = [
-  "nemcon_marks (owner CHAR(22), id VARCHAR(100), PRIMARY KEY (owner, id))",
-  "nemcon_nodes (owner CHAR(22) PRIMARY KEY, participant VARCHAR(100) NOT NULL, generation BIGINT NOT NULL)",
-].map((table) =>
-  statement(`CREATE TABLE IF NOT EXISTS ${table} ENGINE = InnoDB CHARACTER SET ascii COLLATE ascii_bin`),
-);
-const LOCK_WAITS = `
-  SELECT waiter.trx_mysql_thread_id, holder.trx_mysql_thread_id FROM information_schema.innodb_lock_waits
-  JOIN information_schema.innodb_trx waiter ON waiter.trx_id = requesting_trx_id
-  JOIN information_schema.innodb_trx holder ON holder.trx_id = blocking_trx_id`;
+/** nemcon's own statements mean the same under any settings of the server. */
+const OWN_SETTINGS = [
+  "sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION'",
+  "sql_safe_updates = 0",
+  "sql_big_selects = 1",
+  "sql_select_limit = 18446744073709551615",
+];
 
-export function mariadbServer({ url, owner, lockName, isolation, lockWaitMs, warn }: SqlServerOptions): SqlServer {
+/** @throws NemconError CONFIG_INVALID */
+export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOptions): SqlServer {
+  const address = readAddress(url);
   // Sessions have no name. Each takes a lock that names its owner and its number.
   const sessionLock = (id: string): string => `CONCAT('nemcon ${owner} ', ${id})`;
+  const lockOf = (name: string): string => `CONCAT('nemcon ${name} ', CRC32(DATABASE()))`;
   const waitSeconds = Math.max(1, Math.ceil(lockWaitMs / 1000));
+  let latest: SessionFacts = { isMysql: false, sqlMode: "" };
+  /** Where a string ends depends on the mode. So callers' sessions all get the one by which their statements are read. */
+  let callers = { sqlMode: "", translate: translatorFor() };
+  const assignmentsFor = (purpose: ConnectionUse, facts: SessionFacts): string[] => {
+    if (purpose === "own") latest = facts;
+    // Under MariaDB's REPEATABLE READ a transaction that reads and then writes loses updates. SERIALIZABLE locks what it reads.
+    const level = purpose === "branches" && isolation !== "read-committed" ? "SERIALIZABLE" : "READ-COMMITTED";
+    return [
+      `SESSION ${facts.isMysql ? "transaction_isolation" : "tx_isolation"} = '${level}'`,
+      "autocommit = 1",
+      "completion_type = 'NO_CHAIN'",
+      `innodb_lock_wait_timeout = ${waitSeconds}`,
+      `lock_wait_timeout = ${waitSeconds}`,
+      ...(purpose === "own" ? OWN_SETTINGS : [`sql_mode = '${callers.sqlMode}'`]),
+      `@nemcon = GET_LOCK(${sessionLock("CONNECTION_ID()")}, 0)`,
+    ];
+  };
   return {
     pinsBranches: true,
+    // MySQL limits only SELECTs, and MariaDB's limit leaves procedures out.
+    limitsStatements: false,
     // The server renews its tables of locks only if nobody has read them for a tenth of a second.
     lockLookMs: 110,
-    readLock: "",
     tables: { marks: "nemcon_marks", nodes: "nemcon_nodes" },
-    connect: (purpose) => {
-      // Under MariaDB's REPEATABLE READ a transaction that reads and then writes loses updates. SERIALIZABLE locks what it reads.
-      const level = purpose === "branches" && isolation !== "read-committed" ? "SERIALIZABLE" : "READ COMMITTED";
-      return connect(url, [
-        `SET SESSION TRANSACTION ISOLATION LEVEL ${level}`,
-        `SET autocommit = 1, innodb_lock_wait_timeout = ${waitSeconds}, lock_wait_timeout = ${waitSeconds}`,
-        `DO GET_LOCK(${sessionLock("CONNECTION_ID()")}, 0)`,
-      ]);
-    },
-    translate,
-    lock: async (run) => {
-      // This session is used every second. If its machine is gone, the server ends it after half a minute.
-      const { rows } = await run(
-        statement("SET wait_timeout = 30"),
-        statement(`SELECT GET_LOCK(CONCAT('nemcon ${lockName} ', CRC32(DATABASE())), 0)`),
-      );
-      return rows[0]?.[0] === 1n;
+    connect: (purpose) => connect(address, (facts) => assignmentsFor(purpose, facts)),
+    translate: (operation, purpose) =>
+      callers.translate(operation, purpose === "branches" && isolation === "read-committed"),
+    inspect: async (run) => {
+      callers = { sqlMode: latest.sqlMode, translate: translatorFor(latest.sqlMode) };
+      const variables = await variablesOf(run);
+      const unused = address.warnings.map((detail) => ({ name: "address", verdict: "warning", detail }) as const);
+      const findings = [...findingsIn(variables), ...(await rightsOf(run, isMysql(variables))), ...unused];
+      return { findings, cannotPrepare: null };
     },
     setUp: async (run) => {
-      await setUp(run, warn);
-      return null;
+      // This session is used every second. If its machine is gone, the server ends it after half a minute.
+      const { rows } = await run(statement("SET wait_timeout = 30"), statement("SHOW TABLES LIKE 'nemcon\\_nodes'"));
+      if (rows.length === 0) await run(...TABLES.map((text) => statement(text)));
     },
+    lock: async (run, name) => (await run(statement(`SELECT GET_LOCK(${lockOf(name)}, 0)`))).rows[0]?.[0] === 1n,
+    isLocked: async (run, name) =>
+      (await run(statement(`SELECT IS_FREE_LOCK(${lockOf(name)}) LIMIT 1`))).rows[0]?.[0] === 0n,
+    sessionId: statement("SELECT CONNECTION_ID()"),
     sessions: async (run) => {
       const { rows } = await run(
         statement(`SELECT id FROM information_schema.processlist WHERE IS_USED_LOCK(${sessionLock("id")}) = id`),
@@ -57,25 +73,19 @@ export function mariadbServer({ url, owner, lockName, isolation, lockWaitMs, war
     },
     prepared: async (run) => (await run(statement("XA RECOVER"))).rows.map((row) => String(row[3])),
     lockWaits: async (run) => {
-      try {
-        return (await run(statement(LOCK_WAITS))).rows.map(([waiter, holder]) => ({
-          waiter: Number(waiter),
-          holder: Number(holder),
-        }));
-      } catch (error) {
-        if (!(error instanceof Refusal)) throw error;
-        warn(
-          `Deadlocks over several databases last for times.lockWaitMs, since the server does not tell who waits for whom: ${error.message}`,
-        );
-        return [];
-      }
+      const { rows } = await run(statement(lockWaitsOf(latest.isMysql)));
+      return rows.map(([waiter, holder]) => ({ waiter: Number(waiter), holder: Number(holder) }));
     },
-    cancel: (session) => statement(`KILL QUERY ${session}`),
-    terminate: (session) => statement(`KILL CONNECTION ${session}`),
+    cancel: (session) => [statement(`KILL QUERY ${session}`)],
+    terminate: (session) => [statement(`KILL CONNECTION ${session}`)],
     begin: (name) => [statement(`XA START ${xid(name)}`)],
-    convoy: { before: [], between: [] },
+    convoy: {
+      before: [],
+      between: (next) =>
+        next.some(({ text }) => /LAST_INSERT_ID|ROW_COUNT/i.test(text)) ? [statement("DO LAST_INSERT_ID(0)")] : [],
+    },
     mark: (name, transaction) => [
-      statement("INSERT INTO nemcon_marks VALUES (?, ?)", owner, transaction),
+      statement(`INSERT INTO nemcon_marks VALUES ('${owner}', ${hex(transaction)})`),
       statement(`XA END ${xid(name)}`),
     ],
     prepare: (name) => statement(`XA PREPARE ${xid(name)}`),
@@ -95,7 +105,7 @@ export function mariadbServer({ url, owner, lockName, isolation, lockWaitMs, war
         throw error;
       }
     },
-    probeMark: (transaction) => statement("INSERT IGNORE INTO nemcon_marks VALUES (?, ?)", owner, transaction),
+    probeMark: (transaction) => statement(`INSERT IGNORE INTO nemcon_marks VALUES ('${owner}', ${hex(transaction)})`),
     // Row by row through the key: a scan of the table would wait for the marks of prepared branches.
     deleteMarks: (transactions) => {
       const ids = transactions.map((id) => `SELECT _ascii ${hex(id)} COLLATE ascii_bin AS id`).join(" UNION ALL ");
@@ -103,34 +113,8 @@ export function mariadbServer({ url, owner, lockName, isolation, lockWaitMs, war
         `DELETE marks FROM (${ids}) ended STRAIGHT_JOIN nemcon_marks marks FORCE INDEX (PRIMARY) ON marks.owner = '${owner}' AND marks.id = ended.id`,
       );
     },
-    beginQuery: [statement("START TRANSACTION READ ONLY")],
+    beginQuery: () => [statement("START TRANSACTION READ ONLY")],
   };
-}
-
-async function setUp(run: RunStatements, warn: SqlServerOptions["warn"]): Promise<void> {
-  const [[version, flushes] = []] = (await run(statement("SELECT VERSION(), @@innodb_flush_log_at_trx_commit"))).rows;
-  if (/^(5\.|10\.[0-4]\.)/.test(String(version)))
-    throw refusedByServer(
-      `its version ${String(version)} can lose prepared transactions, and MariaDB 10.5 or MySQL 8 is needed`,
-    );
-  if (flushes === 0n || flushes === 2n)
-    warn(
-      `The server has innodb_flush_log_at_trx_commit = ${flushes}: a crash can lose prepared and committed branches. Set it to 1.`,
-    );
-  const { rows } = await run(
-    statement(
-      "SELECT table_name, engine FROM information_schema.tables WHERE table_schema = DATABASE() AND engine IS NOT NULL",
-    ),
-  );
-  const unsafe = rows.filter(([, engine]) => engine !== "InnoDB").map(([name]) => String(name));
-  if (unsafe.length > 0)
-    warn(`Changes to ${unsafe.join(", ")} are not atomic: only tables with ENGINE = InnoDB can be rolled back.`);
-  if (rows.some(([name]) => name === "nemcon_nodes")) return;
-  await run(...TABLES).catch((error: unknown) => {
-    throw error instanceof Refusal && error.code === "42000"
-      ? refusedByServer("its user may not create the tables nemcon_marks and nemcon_nodes")
-      : error;
-  });
 }
 
 /** The two parts of an xid hold 64 bytes each, and XA RECOVER lists them joined. */

@@ -1,40 +1,103 @@
 /** Callers' statements for MariaDB and MySQL. */
 
 import type { SqlOperation } from "../../../runtime/values/index.ts";
+import { savepointIn } from "../external/savepoints.ts";
 import type { CallerStatement } from "../external/sql-server.ts";
-import { isSqlWord, remembered, withPlaceholders, type SqlPiece } from "../external/sql-text.ts";
+import {
+  edited,
+  endingWith,
+  lockFor,
+  noLock,
+  outlines,
+  placesOf,
+  type SqlEdit,
+  type SqlOutline,
+  type SqlPiece,
+} from "../external/sql-text.ts";
 import { Refusal } from "../sqlite/index.ts";
+import { literalOf } from "./values.ts";
 
-const PIECE = new RegExp(
-  [
-    // The server runs what stands in a comment that begins with an exclamation mark.
-    String.raw`(?<piece>/\*M?!|[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*|[?@]|:[A-Za-z_]\w*)`,
-    String.raw`(?:--(?=[\0- \x7f])|#)[^\n]*|/\*[^]*?(?:\*/|$)`,
-    String.raw`'(?:[^'\\]|\\[^])*'?|"(?:[^"\\]|\\[^])*"?|\x60[^\x60]*\x60?`,
-  ].join("|"),
-  "g",
-);
-
-export function piecesOf(sql: string): SqlPiece[] {
-  return [...sql.matchAll(PIECE)]
-    .filter(({ groups }) => groups?.["piece"] !== undefined)
-    .map((match) => ({ text: match[0], start: match.index }));
+/** @param sqlMode the session's, which says where a string ends */
+export function splitterFor(sqlMode = ""): (sql: string) => SqlPiece[] {
+  const quoted = (quote: string, escapes: boolean): string =>
+    escapes ? String.raw`${quote}(?:[^${quote}\\]|\\[^])*${quote}?` : `${quote}[^${quote}]*${quote}?`;
+  const escapes = !sqlMode.includes("NO_BACKSLASH_ESCAPES");
+  const piece = new RegExp(
+    [
+      // The server runs what stands in a comment that begins with an exclamation mark.
+      String.raw`(?<piece>/\*M?!|[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*|[?@();]|:[A-Za-z_]\w*)`,
+      String.raw`(?:--(?=[\0- \x7f]|$)|#)[^\n]*|/\*[^]*?(?:\*/|$)`,
+      quoted("'", escapes),
+      quoted('"', escapes && !sqlMode.includes("ANSI_QUOTES")),
+      quoted("`", false),
+      ...(sqlMode.includes("MSSQL") ? [String.raw`\[[^\]]*\]?`] : []),
+    ].join("|"),
+    "g",
+  );
+  return (sql) =>
+    [...sql.matchAll(piece)]
+      .filter(({ groups }) => groups?.["piece"] !== undefined)
+      .map((match) => ({ text: match[0], start: match.index }));
 }
 
 /** Other statements commit by themselves, could end the branch, or change the session. */
 const VERBS = ["SELECT", "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH", "VALUES", "CALL", "SHOW"];
+/** The clause has no place in the statement, or the user has no right to lock. */
+const NO_LOCK = new Set([1064, 1142, 1143, 1221]);
 
-const recentPieces = remembered(piecesOf);
+/** @param losesSharedLocks the server frees them when it prepares the branch, so that exclusive ones are taken in their place */
+export function translatorFor(sqlMode = ""): (operation: SqlOperation, losesSharedLocks?: boolean) => CallerStatement {
+  const outlineOf = outlines(splitterFor(sqlMode));
+  return ({ statement: sql, parameters, forUpdate = false, isLockOptional = false }, losesSharedLocks = false) => {
+    const outline = outlineOf(sql);
+    const { pieces, verb, all, outer } = outline;
+    const savepoint = savepointIn(sql, pieces);
+    if (savepoint === null && !VERBS.includes(verb))
+      throw new Refusal(
+        "STATEMENT_REFUSED",
+        `A statement of a branch begins with one of ${VERBS.join(", ")}, or is about a savepoint: MariaDB can't prepare others. Change tables outside of nemcon.`,
+      );
+    const quoting = all.includes(" /*") ? "hex" : sqlMode.includes("NO_BACKSLASH_ESCAPES") ? "quotes" : "backslashes";
+    const edits = placesOf(parameters, pieces).map(({ start, end, value }) => {
+      // A value must not run into its neighbours, as in LIMIT? or ?'a'.
+      const [before, after] = [sql[start - 1], sql[end]].map((letter = "") =>
+        /[\w$.'"?:@]|[^\0-\x7f]/.test(letter) ? " " : "",
+      );
+      return { start, end, text: `${before}${literalOf(value, quoting)}${after}` };
+    });
+    if (forUpdate || losesSharedLocks) edits.push(...exclusiveLocksIn(outline));
+    const changesSession = / (@|GET_LOCK) /.test(all);
+    const plain = {
+      text: edited(sql, edits),
+      values: [],
+      isReused: false,
+      verb,
+      changesSession,
+      looksBack: all.includes(" ROW_COUNT ( ) "),
+      savepoint,
+      isUnlocked: false,
+    };
+    if (!forUpdate || / (LOCK IN SHARE MODE|FOR SHARE) /.test(outer)) return plain;
+    const lock = lockFor(outline, / (UNION|EXCEPT|INTERSECT) /.test(outer) || / (FROM|JOIN) (\( )+SELECT /.test(all));
+    const unlocked = { ...plain, isUnlocked: true };
+    if (lock === "impossible" && !isLockOptional) throw noLock();
+    if (lock !== "add") return lock === "none" ? plain : unlocked;
+    const locking = { ...plain, text: edited(sql, [...edits, endingWith("FOR UPDATE", sql, outline)]) };
+    return isLockOptional
+      ? { ...locking, instead: ({ errorNumber = 0 }) => (NO_LOCK.has(errorNumber) ? unlocked : null) }
+      : locking;
+  };
+}
 
-export function translate(operation: Pick<SqlOperation, "statement" | "parameters">): CallerStatement {
-  const pieces = recentPieces(operation.statement);
-  const [first] = pieces;
-  const verb = first !== undefined && isSqlWord(first) ? first.text.toUpperCase() : "";
-  if (!VERBS.includes(verb))
-    throw new Refusal(
-      "STATEMENT_REFUSED",
-      `A statement of a branch begins with one of ${VERBS.join(", ")}: MariaDB can't prepare others. Change tables outside of nemcon.`,
-    );
-  const changesSession = pieces.some(({ text }) => /^(@|GET_LOCK)$/i.test(text));
-  return { ...withPlaceholders(operation, pieces, () => "?"), verb, isReused: true, changesSession };
+/** FOR UPDATE in place of each clause that takes shared locks. */
+function exclusiveLocksIn({ pieces, all }: SqlOutline): SqlEdit[] {
+  if (!all.includes(" SHARE ")) return [];
+  return pieces.flatMap(({ start }, at) =>
+    ["LOCK IN SHARE MODE", "FOR SHARE"].flatMap((clause) => {
+      const words = pieces.slice(at, at + clause.split(" ").length);
+      const last = words.at(-1);
+      const isClause = last !== undefined && words.map(({ text }) => text.toUpperCase()).join(" ") === clause;
+      return isClause ? { start, end: last.start + last.text.length, text: "FOR UPDATE" } : [];
+    }),
+  );
 }

@@ -1,58 +1,71 @@
 /** A connection to PostgreSQL. All statements of a call leave together, with one Sync: one round trip from BEGIN to PREPARE. */
 
+import { hash } from "node:crypto";
 import type { Client, Connection, DatabaseError, FieldDef, Submittable } from "pg";
 import type { AbortReason } from "../../../protocols/index.ts";
 import type { OperationResult, SqlValue } from "../../../runtime/values/index.ts";
-import { CONNECT_MS, driverTooOld, loadDriver, refusedByServer } from "../external/driver.ts";
 import {
+  isCallers,
   mostWireBytes,
+  ServerRefusal,
+  statement,
   type DriverConnection,
   type ResultLimits,
   type ServerStatement,
 } from "../external/sql-server.ts";
 import { countRow, Refusal, resultsTooLarge } from "../sqlite/index.ts";
+import type { PostgresSession } from "./connect.ts";
+import { parameterOf, valueOf } from "./values.ts";
 
-export async function connect(url: string, warn: (message: string) => void): Promise<DriverConnection> {
-  // Before 8.15 the driver has only a default export.
-  const { Client } = (await loadDriver("pg", () => import("pg"))).default;
-  const client = new Client({ connectionString: url, connectionTimeoutMillis: CONNECT_MS, keepAlive: true });
-  // Before 8.2 the driver has a parser of its own, with which a pipeline gets no results.
-  if ("parseMessage" in client.connection) throw driverTooOld("pg", "8.2");
-  const connection = new PostgresConnection(client, warn);
-  const late = setTimeout(() => connection.close(), 2 * CONNECT_MS);
-  try {
-    await client.connect();
-    connection.id = (await client.query<{ id: number }>("SELECT pg_backend_pid() AS id")).rows[0]?.id ?? 0;
-    return connection;
-  } catch (error) {
-    connection.close();
-    const { code = "", message } = error as DatabaseError;
-    throw /^(28|3D|42501)/.test(code) || message.startsWith("SASL") ? refusedByServer(message) : error;
-  } finally {
-    clearTimeout(late);
-  }
-}
+/** The names of types by their numbers. One that is not PostgreSQL's own has its schema in front. */
+export type TypeNames = Map<string, string>;
 
-class PostgresConnection implements DriverConnection {
-  id = 0;
+const TYPE_NAMES = `
+  SELECT type.oid::text, CASE nspname WHEN 'pg_catalog' THEN '' ELSE nspname || '.' END || typname
+  FROM pg_catalog.pg_type type JOIN pg_catalog.pg_namespace space ON space.oid = typnamespace WHERE type.oid = ANY ($1)`;
+
+export class PostgresConnection implements DriverConnection {
+  readonly id: number;
   isOpen = true;
   private readonly client: Client;
+  private readonly typeNames: TypeNames;
   private readonly warn: (message: string) => void;
   /** By text: the name under which the session keeps its plan. */
   private readonly plans = new Map<string, string>();
   private current: Pipeline | null = null;
 
-  constructor(client: Client, warn: (message: string) => void) {
+  constructor({ client, id }: PostgresSession, typeNames: TypeNames, warn: (message: string) => void) {
+    this.id = id;
     this.client = client;
+    this.typeNames = typeNames;
     this.warn = warn;
     client.on("error", () => this.close());
-    client.once("connect", () =>
-      client.connection.stream.on("data", ({ length }: Buffer) => this.current?.countBytes(length)),
-    );
+    client.connection.stream.on("data", ({ length }: Buffer) => this.current?.countBytes(length));
     client.on("notice", (notice) => this.current?.handleNotice(notice));
   }
 
   async run(statements: readonly ServerStatement[], most: ResultLimits): Promise<OperationResult[]> {
+    const results = await this.send(statements, most);
+    const { typeNames } = this;
+    const unknown = results.flatMap(({ types = [] }) => types.filter((type) => !typeNames.has(type)));
+    if (unknown.length > 0) await this.learnTypes([...new Set(unknown)]);
+    return results.map((result) =>
+      result.types === undefined
+        ? result
+        : { ...result, types: result.types.map((type) => typeNames.get(type) ?? type) },
+    );
+  }
+
+  private async learnTypes(types: readonly string[]): Promise<void> {
+    const most = { rows: types.length, bytes: Number.POSITIVE_INFINITY };
+    const [names] = await this.send([statement(TYPE_NAMES, { type: "array", items: types })], most).catch(
+      // No Refusal: the statements before it have not failed, and may have prepared the branch.
+      (error: Error) => Promise.reject(new Error(error.message)),
+    );
+    for (const [type, name] of names?.rows ?? []) this.typeNames.set(String(type), String(name));
+  }
+
+  private async send(statements: readonly ServerStatement[], most: ResultLimits): Promise<OperationResult[]> {
     this.current = this.client.query(new Pipeline(statements, most, this.plans, () => this.close()));
     try {
       return await this.current.done.promise;
@@ -104,14 +117,18 @@ class Pipeline implements Submittable {
     connection.stream.cork();
     for (const { text, values, isReused, isFirstOfMember = false } of this.statements) {
       const named = isReused ? plans : isFirstOfMember ? shared : null;
-      const name = named === null ? "" : (named.get(text) ?? `nemcon_${isReused ? "" : "member_"}${named.size}`);
+      // A name that outlasts the pipeline follows from the text: in no session can it stand for another statement.
+      const name =
+        named === null
+          ? ""
+          : (named.get(text) ?? `nemcon_${isReused ? hash("sha256", text).slice(0, 24) : `member_${named.size}`}`);
       if (named === null ? text !== unnamed : !named.has(text)) {
         if (named !== null) connection.close({ type: "S", name }, true);
         connection.parse({ name, text, types: [] }, true);
         named?.set(text, name);
       }
       unnamed = named === null ? text : "";
-      connection.bind({ statement: name, values: values.map(textOf) }, true);
+      connection.bind({ statement: name, values: values.map(parameterOf) }, true);
       if (!isReused) connection.describe({ type: "P" }, true);
       connection.execute(null, true);
     }
@@ -143,11 +160,18 @@ class Pipeline implements Submittable {
   }
 
   handleCommandComplete({ text: tag }: { readonly text: string }): void {
+    const { fields, rows } = this;
+    const sent = this.statements[this.results.length];
     // In a transaction that has failed, PREPARE and COMMIT roll back without an error (protocols §A.13).
-    if (tag === "ROLLBACK" && this.statements[this.results.length]?.text.startsWith("ROLLBACK") !== true)
-      this.done.reject(new Error("it has rolled the transaction back"));
-    const rowsAffected = Number(/\d+$/.exec(tag)?.[0] ?? this.rows.length);
-    this.results.push({ rowsAffected, columns: this.fields.map(({ name }) => name), rows: this.rows });
+    if (sent === undefined || tag !== (sent.tag ?? tag))
+      this.done.reject(new Error(`it has answered ${tag} in place of ${sent?.tag ?? "nothing"}`));
+    const result = {
+      rowsAffected: Number(/\d+$/.exec(tag)?.[0] ?? rows.length),
+      columns: fields.map(({ name }) => name),
+      rows,
+    };
+    const hasTypes = fields.length > 0 && sent !== undefined && isCallers(sent);
+    this.results.push(hasTypes ? { ...result, types: fields.map(({ dataTypeID }) => String(dataTypeID)) } : result);
     [this.fields, this.rows] = [[], []];
   }
 
@@ -167,18 +191,19 @@ class Pipeline implements Submittable {
   }
 
   handleError(error: Partial<DatabaseError> & Error): void {
-    const { severity, code = "", message, detail, hint } = error;
+    const { severity, code = "", message, detail, hint, constraint } = error;
     // Classes 57P and 08 end the session, except for a wrong number of parameters.
     const isLost = severity === undefined || severity === "FATAL" || severity === "PANIC" || /^(57P|080)/.test(code);
-    this.done.reject(
-      isLost
-        ? error
-        : new Refusal(reasonOf(code), [`${message} (${code}).`, detail, hint].filter(Boolean).join(" "), code),
-    );
+    if (isLost) return this.done.reject(error);
+    const text = [`${message} (${code}).`, detail, hint].filter(Boolean).join(" ");
+    const failure = { sqlState: code, ...(constraint !== undefined && { constraint }) };
+    this.done.reject(new ServerRefusal(reasonOf(code), text, failure, this.statements[this.results.length]));
   }
 
   handleReadyForQuery(): void {
-    this.done.resolve(this.results);
+    const [{ length: answered }, { length: sent }] = [this.results, this.statements];
+    if (answered === sent) this.done.resolve(this.results);
+    else this.done.reject(new Error(`it has answered ${answered} of ${sent} statements`));
   }
 }
 
@@ -189,32 +214,4 @@ function reasonOf(code: string): AbortReason {
   if (code === "53100") return "DISK_FULL";
   if (code.startsWith("54")) return "LIMIT_EXCEEDED";
   return /^(53|58|XX)/.test(code) ? "RESOURCE_FAILED" : "STATEMENT_FAILED";
-}
-
-/** Parameters are sent as text, and the server gives each the type that its place needs. */
-function textOf(value: SqlValue): string | null {
-  if (value instanceof Uint8Array) return `\\x${Buffer.from(value).toString("hex")}`;
-  return value === null ? null : String(value);
-}
-
-const types = { boolean: 16, bytea: 17, int8: 20, int2: 21, int4: 23, float4: 700, float8: 701 } as const;
-
-/** Types without an exact counterpart, such as numeric and timestamp, stay text. */
-function valueOf(text: string | null, type: number): SqlValue {
-  if (text === null) return null;
-  switch (type) {
-    case types.boolean:
-      return text === "t" ? 1n : 0n;
-    case types.bytea:
-      return Buffer.from(text.slice(2), "hex");
-    case types.int2:
-    case types.int4:
-    case types.int8:
-      return BigInt(text);
-    case types.float4:
-    case types.float8:
-      return text === "NaN" ? text : Number(text);
-    default:
-      return text;
-  }
 }

@@ -1,76 +1,106 @@
 /** PostgreSQL, by PREPARE TRANSACTION (protocols §A.13). */
 
-import { refusedByServer } from "../external/driver.ts";
+import { ServerConnection } from "../external/connections.ts";
 import {
   statement,
+  type DriverConnection,
+  type Finding,
+  type ConnectionUse,
   type RunStatements,
   type ServerStatement,
   type SqlServer,
   type SqlServerOptions,
 } from "../external/sql-server.ts";
+import { refusedByServer } from "../external/driver.ts";
 import { Refusal } from "../sqlite/index.ts";
-import { connect } from "./connection.ts";
-import { translate } from "./statements.ts";
+import { readAddress } from "./address.ts";
+import { Connector } from "./connect.ts";
+import { PostgresConnection, type TypeNames } from "./connection.ts";
+import { findingsIn, NO_PREPARE, poolerOf, rightsOf, SESSION_ID, settingsOf, TABLES } from "./inspect.ts";
+import { Translator } from "./statements.ts";
 
-const TABLES = [
-  "CREATE TABLE IF NOT EXISTS nemcon.marks (owner text, id text, PRIMARY KEY (owner, id))",
-  "CREATE TABLE IF NOT EXISTS nemcon.nodes (owner text PRIMARY KEY, participant text NOT NULL, generation bigint NOT NULL)",
-];
 const MARK = "INSERT INTO nemcon.marks VALUES ($1, $2)";
-const RESET_USER = [reused("RESET SESSION AUTHORIZATION"), reused("RESET ROLE")];
-/**
- * Undoes what a caller's statements may have done. Only the role that has prepared a transaction may end it; a commit has
- * to be durable; and a temporary table would hide a table of the same name from the session's later branches.
- */
-const AFTER_WORK = [...RESET_USER, reused("RESET synchronous_commit"), reused("DISCARD TEMP")];
-/** A member inherits no setting and no role. What is deferred would be checked, or fire, after the later members. */
-const CONVOY = {
-  before: [
-    reused("SELECT tgrelid::regclass || ' has a deferrable constraint' FROM pg_trigger WHERE tgdeferrable LIMIT 1"),
-  ],
-  between: [reused("RESET ALL"), ...RESET_USER],
-};
-const NO_PREPARE =
-  "PostgreSQL has max_prepared_transactions = 0: a transaction can include one such database under 2pc, and none under 3pc or paxos-commit, the default where there are acceptors. Name the protocol 2pc. To lift the limit, run ALTER SYSTEM SET max_prepared_transactions = 1024, and restart the server (docs/databases.md).";
+/** Only the role that has prepared a transaction may end it; a commit has to be durable; no later branch inherits a setting. */
+const RESET = [reused("RESET ALL"), reused("RESET SESSION AUTHORIZATION"), reused("RESET ROLE")];
+/** What is deferred is checked, and fires, with the caller's role and settings. */
+const FIRE_DEFERRED = reused("SET CONSTRAINTS ALL IMMEDIATE");
+/** A temporary table would hide a table of the same name from the session's later branches. */
+const DISCARD = reused("DISCARD TEMP");
+/** In a convoy, what is deferred would be checked, or fire, after the later members. */
+const DEFERRABLE = reused(
+  "SELECT tgrelid::regclass || ' has a deferrable constraint' FROM pg_trigger WHERE tgdeferrable LIMIT 1",
+);
+/** Only the role that has logged in may signal its sessions, and not one that ALTER ROLE … SET role has given it. */
+const AS_LOGIN = statement("SELECT set_config('role', 'none', true)");
+const OWN_ISOLATION = `SELECT set_config('nemcon.isolation', current_setting('default_transaction_isolation'), false),
+  set_config('default_transaction_isolation', 'read committed', false)`;
 /** A prepared holder has no session: it is found by its transaction's number. */
 const LOCK_WAITS = `
   SELECT locks.pid, unnest(pg_blocking_pids(locks.pid)), prepared.gid FROM pg_locks locks
   LEFT JOIN pg_prepared_xacts prepared ON prepared.transaction = locks.transactionid WHERE NOT locks.granted`;
 
+/** @throws NemconError CONFIG_INVALID */
 export function postgresServer(options: SqlServerOptions): SqlServer {
-  const { owner, lockName, isolation, warn } = options;
-  // RESET ALL: an earlier branch may have changed the session by set_config.
-  const begin = [
-    reused("RESET ALL"),
-    reused(`BEGIN ISOLATION LEVEL ${isolation === "read-committed" ? "READ COMMITTED" : "REPEATABLE READ"}`),
-  ];
-  let isAsynchronous = false;
+  const { owner, isolation, warn } = options;
+  const address = readAddress(options.url);
+  const [connector, translator] = [new Connector(address), new Translator()];
+  const typeNames: TypeNames = new Map();
+  const server = { isAsynchronous: false, isSerializable: false, isProxied: false };
+  /** Sets a session's settings again after RESET ALL, where they did not come with its start. */
+  let setAgain: readonly ServerStatement[] = [];
+  const connect = async (purpose: ConnectionUse): Promise<DriverConnection> => {
+    const name = `nemcon ${owner}`;
+    const settings = { ...address.settings, ...sessionSettings(options, purpose, server.isAsynchronous) };
+    const session = await connector.open({ name, settings });
+    const connection = new PostgresConnection(session, typeNames, warn);
+    server.isProxied = session.isProxied;
+    const late = session.hasSettings ? [] : [setting({ ...settings, application_name: name, client_encoding: "UTF8" })];
+    if (purpose === "branches" && late.length > 0) setAgain = late;
+    // nemcon's own statements must not fail for their isolation, nor make a serializable branch fail.
+    const own = purpose === "own" ? [statement(OWN_ISOLATION)] : [];
+    if (late.length + own.length > 0)
+      await new ServerConnection(connection).run(...late, ...own).catch((error: unknown) => {
+        connection.close();
+        throw error instanceof Refusal ? refusedByServer(`a setting in the address fails: ${error.message}`) : error;
+      });
+    return connection;
+  };
+  const pooler = async (run: RunStatements): Promise<Finding> => {
+    const other = new ServerConnection(await connect("own"));
+    return poolerOf(run, other.run).finally(() => other.close());
+  };
+  const isSerializable = (): boolean =>
+    isolation === "serializable" || (server.isSerializable && isolation !== "read-committed");
+  const usualLevel = isolation === "read-committed" ? "READ COMMITTED" : "REPEATABLE READ";
   return {
     pinsBranches: false,
+    limitsStatements: true,
     lockLookMs: 30,
-    readLock: isolation === "locking-reads" ? "FOR SHARE" : "",
     tables: { marks: "nemcon.marks", nodes: "nemcon.nodes" },
-    connect: () => connect(withSettings(options, isAsynchronous), warn),
-    translate,
-    lock: async (run) =>
-      (await run(statement("SELECT pg_try_advisory_lock(hashtextextended($1, 0))", lockName))).rows[0]?.[0] === 1n,
-    setUp: async (run) => {
-      const setting = async (name: string) => (await run(statement(`SHOW ${name}`))).rows[0]?.[0];
-      if ((await setting("synchronous_commit")) === "off") {
-        isAsynchronous = true;
-        await run(statement("SET synchronous_commit = on"));
-      }
-      await createTables(run);
-      if ((await setting("fsync")) === "off")
-        warn("PostgreSQL has fsync = off: a power cut can lose prepared and committed branches.");
-      const slots = Number(await setting("max_prepared_transactions"));
-      if (slots === 0) warn(NO_PREPARE);
-      else if (slots < 4 * options.connections)
-        warn(
-          `PostgreSQL has max_prepared_transactions = ${slots}. Transactions abort if more are under way: set it to ${4 * options.connections} or more.`,
-        );
-      return slots === 0 ? NO_PREPARE : null;
+    connect,
+    translate: (operation, purpose) =>
+      translator.translate(operation, purpose === "branches" && isolation === "locking-reads"),
+    inspect: async (run) => {
+      const shared = server.isProxied ? [await pooler(run)] : [];
+      if (shared[0]?.verdict === "failed") return { findings: shared, cannotPrepare: null };
+      const settings = await settingsOf(run);
+      typeNames.clear();
+      server.isSerializable = settings["nemcon.isolation"] === "serializable";
+      server.isAsynchronous ||= settings.synchronous_commit === "off";
+      if (server.isAsynchronous) await run(statement("SET synchronous_commit = on"));
+      const unused = address.warnings.map((detail) => ({ name: "address", verdict: "warning", detail }) as const);
+      return {
+        findings: [...findingsIn(settings, options), await rightsOf(run), ...shared, ...unused],
+        cannotPrepare: settings.max_prepared_transactions === "0" ? NO_PREPARE : null,
+      };
     },
+    setUp: createTables,
+    lock: async (run, name) =>
+      (await run(statement("SELECT pg_try_advisory_lock(hashtextextended($1, 0))", name))).rows[0]?.[0] === 1n,
+    isLocked: async (run, name) =>
+      (await run(statement("SELECT pg_try_advisory_xact_lock_shared(hashtextextended($1, 0))", name))).rows[0]?.[0] ===
+      0n,
+    sessionId: SESSION_ID,
     sessions: async (run) => {
       const { rows } = await run(
         statement("SELECT pid FROM pg_stat_activity WHERE application_name = $1", `nemcon ${owner}`),
@@ -88,17 +118,25 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
         holder: typeof gid === "string" ? gid : Number(holder),
       }));
     },
-    cancel: (session) => statement(`SELECT pg_cancel_backend(${session})`),
-    terminate: (session) => statement(`SELECT pg_terminate_backend(${session})`),
-    begin: () => begin,
-    convoy: CONVOY,
-    mark: (_, transaction) => [...AFTER_WORK, reused(MARK, owner, transaction)],
-    prepare: (name) => statement(`PREPARE TRANSACTION ${literal(name)}`),
-    commitOnePhase: () => reused("COMMIT"),
+    cancel: (session) => [AS_LOGIN, statement(`SELECT pg_cancel_backend(${session})`)],
+    terminate: (session) => [AS_LOGIN, statement(`SELECT pg_terminate_backend(${session})`)],
+    begin: () => [tagged("BEGIN", reused(`BEGIN ISOLATION LEVEL ${isSerializable() ? "SERIALIZABLE" : usualLevel}`))],
+    convoy: { before: [DEFERRABLE], between: () => [...RESET, ...setAgain] },
+    // A rollback takes back what the branch has set. A commit would keep it, so it is undone before.
+    mark: (_, transaction) => [
+      FIRE_DEFERRED,
+      ...RESET,
+      ...setAgain,
+      DISCARD,
+      tagged("INSERT 0 1", reused(MARK, owner, transaction)),
+    ],
+    prepare: (name) => tagged("PREPARE TRANSACTION", statement(`PREPARE TRANSACTION ${literal(name)}`)),
+    commitOnePhase: () => tagged("COMMIT", reused("COMMIT")),
     rollBack: async (run) => void (await run(statement("ROLLBACK"))),
     finish: async (run, name, decision) => {
       try {
-        await run(statement(`${decision === "commit" ? "COMMIT" : "ROLLBACK"} PREPARED ${literal(name)}`));
+        const verb = decision === "commit" ? "COMMIT PREPARED" : "ROLLBACK PREPARED";
+        await run(tagged(verb, statement(`${verb} ${literal(name)}`)));
         return true;
       } catch (error) {
         if (error instanceof Refusal && error.code === "42704") return false;
@@ -108,48 +146,50 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
     probeMark: (transaction) => statement(`${MARK} ON CONFLICT DO NOTHING`, owner, transaction),
     deleteMarks: (transactions) =>
       statement(`DELETE FROM nemcon.marks WHERE owner = $1 AND id IN (${transactions.map(literal).join()})`, owner),
-    beginQuery: [reused("BEGIN READ ONLY")],
+    beginQuery: () => [reused(isSerializable() ? "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY" : "BEGIN READ ONLY")],
   };
 }
 
-/** The address with the settings of a session, to which RESET ALL goes back. */
-function withSettings({ url, owner, lockWaitMs, statementMs }: SqlServerOptions, isAsynchronous: boolean): string {
-  const settings = {
-    lock_timeout: Math.max(1, lockWaitMs),
-    statement_timeout: statementMs,
-    standard_conforming_strings: "on",
-    bytea_output: "hex",
-    extra_float_digits: 3,
+function sessionSettings(
+  { lockWaitMs, statementMs }: SqlServerOptions,
+  purpose: ConnectionUse,
+  isAsynchronous: boolean,
+): Record<string, string> {
+  return {
+    lock_timeout: String(Math.max(1, lockWaitMs)),
+    statement_timeout: String(statementMs),
+    // Callers' statements are split into words by this rule.
+    ...(purpose !== "own" && { standard_conforming_strings: "on" }),
+    extra_float_digits: "3",
     // The server ends the sessions of a machine that is gone after half a minute, and with them their locks.
-    tcp_keepalives_idle: 15,
-    tcp_keepalives_interval: 5,
-    tcp_keepalives_count: 3,
+    tcp_keepalives_idle: "15",
+    tcp_keepalives_interval: "5",
+    tcp_keepalives_count: "3",
     ...(isAsynchronous && { synchronous_commit: "on" }),
   };
-  const address = new URL(url);
-  const flags = Object.entries(settings).map(([name, value]) => `-c ${name}=${value}`);
-  address.searchParams.set("options", [address.searchParams.get("options") ?? "", ...flags].join(" "));
-  address.searchParams.set("application_name", `nemcon ${owner}`);
-  return address.href;
+}
+
+function setting(settings: Readonly<Record<string, string>>): ServerStatement {
+  const calls = Object.entries(settings).map(
+    ([name, value]) => `set_config(${literal(name)}, ${literal(value)}, false)`,
+  );
+  return reused(`SELECT ${calls.join(", ")}`);
 }
 
 /** Needs no right to create what is there already. */
 async function createTables(run: RunStatements): Promise<void> {
-  try {
-    const [[schema, nodes] = []] = (
-      await run(statement("SELECT to_regnamespace('nemcon'), to_regclass('nemcon.nodes')"))
-    ).rows;
-    if (schema === null) await run(statement("CREATE SCHEMA nemcon"));
-    if (nodes === null) await run(...TABLES.map((text) => statement(text)));
-  } catch (error) {
-    throw error instanceof Refusal && error.code === "42501"
-      ? refusedByServer("its user may not create the schema nemcon and tables in it")
-      : error;
-  }
+  const exist = statement("SELECT to_regnamespace('nemcon'), to_regclass('nemcon.marks'), to_regclass('nemcon.nodes')");
+  const [[schema, ...tables] = []] = (await run(exist)).rows;
+  const texts = [...(schema === null ? ["CREATE SCHEMA nemcon"] : []), ...(tables.includes(null) ? TABLES : [])];
+  if (texts.length > 0) await run(...texts.map((text) => statement(text)));
 }
 
 function reused(text: string, ...values: readonly string[]): ServerStatement {
   return { text, values, isReused: true };
+}
+
+function tagged(tag: string, { text, values, isReused }: ServerStatement): ServerStatement {
+  return { text, values, isReused, tag };
 }
 
 function literal(text: string): string {

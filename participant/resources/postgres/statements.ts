@@ -1,9 +1,10 @@
 /** Callers' statements for PostgreSQL. */
 
-import type { SqlOperation } from "../../../runtime/values/index.ts";
-import type { CallerStatement } from "../external/sql-server.ts";
-import { isSqlWord, remembered, withPlaceholders, type SqlPiece } from "../external/sql-text.ts";
-import { isList, Refusal } from "../sqlite/index.ts";
+import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
+import { savepointIn } from "../external/savepoints.ts";
+import type { CallerStatement, ServerRefusal } from "../external/sql-server.ts";
+import { edited, endingWith, lockFor, noLock, outlines, placesOf, type SqlPiece } from "../external/sql-text.ts";
+import { Refusal } from "../sqlite/index.ts";
 
 const PIECE = new RegExp(
   [
@@ -13,7 +14,7 @@ const PIECE = new RegExp(
     String.raw`(?<tag>\$(?:[A-Za-z_]\w*)?\$)[^]*?(?:\k<tag>|$)`,
     String.raw`(?<comment>/\*)`,
     // The colon of a slice, as in list[1:n], follows a word or a number.
-    String.raw`(?<piece>[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*|\$\d+|\?|(?<!\w):[A-Za-z_]\w*)`,
+    String.raw`(?<piece>[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*|\$\d+|[?();]|(?<!\w):[A-Za-z_]\w*)`,
   ].join("|"),
   "g",
 );
@@ -40,33 +41,85 @@ function endOfComment(sql: string, from: number): number {
 
 /** These would end the branch, outlast it in the session, or need a stream. The server runs one statement of a text only. */
 const REFUSED =
-  /^(ABORT|BEGIN|COMMIT|COPY|DEALLOCATE|DECLARE|DISCARD|END|EXECUTE|LISTEN|PREPARE|RELEASE|RESET|ROLLBACK|SAVEPOINT|START|SET(?! LOCAL$| CONSTRAINTS$)) /;
+  /^(?: [(;])* (ABORT|BEGIN|COMMIT|COPY|DEALLOCATE|DECLARE|DISCARD|END|EXECUTE|LISTEN|PREPARE|RELEASE|RESET|ROLLBACK|SAVEPOINT|START|SET(?! LOCAL | CONSTRAINTS )) /;
 /** The protocol counts parameters in 16 bits. */
 const MOST_VALUES = 65_535;
+const MOST_UNLOCKABLE = 1_000;
 
-const recentPieces = remembered(piecesOf);
+const outlineOf = outlines(piecesOf);
 
-export function translate(operation: Pick<SqlOperation, "statement" | "parameters">): CallerStatement {
-  const { statement, parameters } = operation;
-  const pieces = recentPieces(statement);
-  const [verb = "", second = ""] = pieces
-    .values()
-    .filter(isSqlWord)
-    .map(({ text }) => text.toUpperCase());
-  if (verb === "" || statement.includes("\0"))
-    throw new Refusal("STATEMENT_FAILED", "The statement is empty, or has a NUL character.");
-  if (REFUSED.test(`${verb} ${second}`))
-    throw new Refusal(
-      "STATEMENT_REFUSED",
-      `${verb} is not allowed in a branch: the participant begins and ends the transaction, and other transactions use the same session.${verb === "SET" ? " Use SET LOCAL." : ""}`,
-    );
-  // Beside $1, or without values, a question mark is an operator of jsonb.
-  const isNative = isList(parameters) && (parameters.length === 0 || pieces.some(({ text }) => text.startsWith("$")));
-  const bound = isNative
-    ? { text: statement, values: parameters }
-    : withPlaceholders(operation, pieces, (number) => ` $${number} `);
-  if (bound.values.length > MOST_VALUES)
-    throw new Refusal("LIMIT_EXCEEDED", `A statement has at most ${MOST_VALUES} parameters.`);
-  // A plan that is kept converts its parameters to the old type of a column after ALTER TABLE, and so stores wrong values.
-  return { ...bound, verb, isReused: false, changesSession: /advisory_lock/i.test(statement) };
+export class Translator {
+  /** By SELECT with FOR UPDATE: why the server takes none of this form. So it is tried only once. */
+  private readonly unlockable = new Map<string, ServerRefusal>();
+
+  /** @param sharesLocks whether a SELECT that asks for no lock gets FOR SHARE */
+  translate(operation: SqlOperation, sharesLocks = false): CallerStatement {
+    const { statement: sql, parameters, forUpdate = false, isLockOptional = false } = operation;
+    const outline = outlineOf(sql);
+    const { pieces, verb, all } = outline;
+    if (verb === "" || sql.includes("\0"))
+      throw new Refusal("STATEMENT_FAILED", "The statement is empty, or has a NUL character.");
+    const savepoint = savepointIn(sql, pieces);
+    if (savepoint === null && REFUSED.test(all))
+      throw new Refusal(
+        "STATEMENT_REFUSED",
+        `${verb} is not allowed in a branch: the participant begins and ends the transaction, and other transactions use the same session.${verb === "SET" ? " Use SET LOCAL." : ""}`,
+      );
+    // Beside $1, or without values, a question mark is an operator of jsonb.
+    const isNative = isList(parameters) && (parameters.length === 0 || all.includes(" $"));
+    const places = isNative ? [] : placesOf(parameters, pieces);
+    const values = isNative ? parameters : places.map(({ value }) => value);
+    if (values.length > MOST_VALUES)
+      throw new Refusal("LIMIT_EXCEEDED", `A statement has at most ${MOST_VALUES} parameters.`);
+    const edits = places.map(({ start, end }, at) => ({ start, end, text: ` $${at + 1} ` }));
+    const changesSession = /advisory_lock/i.test(sql);
+    const ending = (clause: string, isUnlocked = false): CallerStatement => {
+      const text = edited(sql, clause === "" ? edits : [...edits, endingWith(clause, sql, outline)]);
+      // A plan that is kept converts its parameters to the old type of a column after ALTER TABLE, and so stores wrong values.
+      return withNumbersInstead({ text, values, isReused: false, verb, changesSession, savepoint, isUnlocked });
+    };
+    if (!forUpdate && !sharesLocks) return ending("");
+    const lock = lockFor(outline, false);
+    if (lock === "impossible" && forUpdate && !isLockOptional) throw noLock();
+    if (lock !== "add") return ending("", lock === "impossible");
+    if (!forUpdate) return ending("FOR SHARE");
+    const locking = ending("FOR UPDATE");
+    const withoutLock = (failure: ServerRefusal): CallerStatement | null => {
+      if (!mayRunUnlocked(failure, isLockOptional, all)) return null;
+      return sharesLocks ? ending("FOR SHARE") : ending("", true);
+    };
+    const known = this.unlockable.get(locking.text);
+    return (known && withoutLock(known)) ?? this.orElse(locking, withoutLock);
+  }
+
+  private orElse(locking: CallerStatement, other: NonNullable<CallerStatement["instead"]>): CallerStatement {
+    const instead: CallerStatement["instead"] = (failure) => {
+      if (this.unlockable.size >= MOST_UNLOCKABLE) this.unlockable.clear();
+      if (isOfForm(failure)) this.unlockable.set(locking.text, failure);
+      const withNumbers = locking.instead?.(failure);
+      return withNumbers ? this.orElse(withNumbers, other) : other(failure);
+    };
+    return { ...locking, instead };
+  }
+}
+
+/** The server locks no rows of a statement of this form. Its message has the words of SQL in every language. */
+function isOfForm({ code, message }: ServerRefusal): boolean {
+  return code === "0A000" && message.includes("FOR UPDATE");
+}
+
+/** A lock that is required is done without only for aggregates and outer joins, as docs/databases.md says. */
+function mayRunUnlocked(failure: ServerRefusal, isOptional: boolean, words: string): boolean {
+  // A view that can't be locked, or no right to lock.
+  if (isOptional) return isOfForm(failure) || failure.code === "42809" || failure.code === "42501";
+  return isOfForm(failure) && !/DISTINCT|UNION/.test(failure.message) && !words.includes(" OVER ");
+}
+
+/** Programs may store booleans in columns of numbers, as in SQLite. The server refuses the words there, and gets 1 and 0. */
+function withNumbersInstead(given: CallerStatement): CallerStatement {
+  if (!given.values.some((value) => typeof value === "boolean")) return given;
+  const numberOf = (value: ParameterValue): ParameterValue => (typeof value === "boolean" ? BigInt(value) : value);
+  const instead: CallerStatement["instead"] = ({ code, message }) =>
+    code === "22P02" && /\W(true|false)\W/.test(message) ? { ...given, values: given.values.map(numberOf) } : null;
+  return { ...given, instead };
 }

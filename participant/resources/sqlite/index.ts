@@ -6,7 +6,6 @@ export { countRow, resultsTooLarge } from "./prepare/run.ts";
 export { removeGuards } from "./rows/guard-triggers.ts";
 export { QueryProcesses } from "./query-processes.ts";
 export { Refusal } from "./statements/failure.ts";
-export { isList } from "./statements/parameters.ts";
 export { tokensOf } from "./statements/tokens.ts";
 export { StatementWatch } from "./statement-watch.ts";
 export { openSqliteResource, type SqliteResource, type SqliteResourceOptions } from "./resource.ts";

@@ -3,12 +3,14 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { pino } from "pino";
 import { expect, onTestFinished } from "vitest";
 import { connect, type Client } from "../../../client/index.ts";
 import { serveCoordinator, type RunningCoordinator } from "../../../coordinator/index.ts";
 import { serveParticipant, type RunningParticipant } from "../../../participant/index.ts";
 import { loadConfig, silentLog } from "../../../runtime/index.ts";
+import { ParticipantStub } from "../../../runtime/link/index.ts";
 import type { DatabaseServer } from "../../support/database-servers.ts";
 import { eventually } from "../../system/processes.ts";
 import { Application } from "./application.ts";
@@ -60,6 +62,31 @@ export class ExternalCluster {
 
   /** Starts a participant, or starts it again, and waits for its link. */
   async serve(node: string, more: Flags = {}): Promise<void> {
+    await this.launch(node, more, {});
+    await until(`${node} is linked`, () => this.coordinator.coordinator.linkedParticipants().includes(node));
+  }
+
+  /** Starts a participant that finds no coordinator. */
+  serveUnlinked(node: string, more: Flags = {}): Promise<RunningParticipant> {
+    return this.launch(node, more, { coordinators: "127.0.0.1:9" });
+  }
+
+  /** Returns when the participant at this address has read its database. */
+  async queryAt(address: string): Promise<void> {
+    const stub = new ParticipantStub(address);
+    await promisify(stub.Query.bind(stub))({ sql: { statement: "SELECT 1" } }).finally(() => stub.close());
+  }
+
+  /** Submits statements. @returns the rows of the last one @throws if the transaction does not commit */
+  async rows(participant: string, ...statements: readonly string[]) {
+    const outcome = await this.client.submit({
+      branches: [{ participant, operations: statements.map((sql) => ({ sql })) }],
+    });
+    if (outcome.kind !== "committed") throw new Error(JSON.stringify(outcome));
+    return outcome.results[participant]?.at(-1)?.rows;
+  }
+
+  private async launch(node: string, more: Flags, once: Flags): Promise<RunningParticipant> {
     const flags = {
       node,
       directory: join(this.directory, node),
@@ -73,11 +100,10 @@ export class ExternalCluster {
     const onFatal = (error: Error): never => {
       throw new Error(`fatal: ${error.message}`);
     };
-    this.running.set(
-      node,
-      await serveParticipant(loadConfig("participant", { file: null, environment: {}, flags }), { log, onFatal }),
-    );
-    await until(`${node} is linked`, () => this.coordinator.coordinator.linkedParticipants().includes(node));
+    const config = loadConfig("participant", { file: null, environment: {}, flags: { ...flags, ...once } });
+    const running = await serveParticipant(config, { log, onFatal });
+    this.running.set(node, running);
+    return running;
   }
 
   async stop(node: string): Promise<void> {
@@ -86,10 +112,13 @@ export class ExternalCluster {
   }
 
   /** A participant on a new database with two accounts. */
-  async bank(server: DatabaseServer, node: string, more: Flags = {}) {
+  async bank(server: DatabaseServer, node: string, more: Flags | ((database: string) => Flags) = {}) {
     const database = `bank_${(databases += 1)}`;
     await server.create(database, ...ACCOUNTS);
-    await this.serve(node, { database: server.urlOf(database), ...more });
+    await this.serve(node, {
+      database: server.urlOf(database),
+      ...(typeof more === "function" ? more(database) : more),
+    });
     await this.client.query(node, "SELECT 1");
     const sql = (...statements: readonly string[]) => server.sql(database, ...statements);
     const balances = async (): Promise<number[]> => {

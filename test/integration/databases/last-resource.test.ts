@@ -31,7 +31,10 @@ describe.skipIf(isMissing("postgres"))("with max_prepared_transactions = 0", () 
     const atCommit = (statement: string) =>
       last.sql(
         `CREATE FUNCTION at_commit() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 AS $$ BEGIN ${statement}; RETURN NULL; END $$`,
-        "CREATE CONSTRAINT TRIGGER at_commit AFTER UPDATE ON account INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION at_commit()",
+        // The participant fires what is deferred before it inserts the mark, so that insert defers it again.
+        "CREATE FUNCTION defer() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN SET CONSTRAINTS ALL DEFERRED; RETURN NEW; END $$",
+        "CREATE TRIGGER defer BEFORE INSERT ON nemcon.marks FOR EACH ROW EXECUTE FUNCTION defer()",
+        "CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON nemcon.marks INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION at_commit()",
       );
     return { cluster, last, data, atCommit };
   }

@@ -1,12 +1,19 @@
 /** What can go wrong between a journal and a database server that commits outside of it (protocols §A.15). */
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
+import { inSoak } from "../../support/counts.ts";
+import {
+  allServerKinds,
+  isMissing,
+  isPostgres,
+  startServer,
+  type DatabaseServer,
+} from "../../support/database-servers.ts";
 import { add, ExternalCluster, until } from "./cluster.ts";
 
-for (const kind of serverKinds)
+for (const kind of allServerKinds.filter((each) => inSoak || each !== "newest-postgres"))
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
-    const nodes = kind === "postgres" ? "nemcon.nodes" : "nemcon_nodes";
+    const nodes = isPostgres(kind) ? "nemcon.nodes" : "nemcon_nodes";
     let server: DatabaseServer;
     beforeAll(async () => void (server = await startServer(kind)));
     afterAll(() => server.close());
@@ -108,7 +115,7 @@ for (const kind of serverKinds)
       const name = `'nc1:${(await bank.sql(`SELECT owner FROM ${nodes}`)).join()}:c.0001.0000zzzz'`;
       const change = "UPDATE account SET balance = 0";
       await bank.sql(
-        ...(kind === "postgres"
+        ...(isPostgres(kind)
           ? ["BEGIN", change, `PREPARE TRANSACTION ${name}`]
           : [`XA START ${name}`, change, `XA END ${name}`, `XA PREPARE ${name}`]),
       );
@@ -131,7 +138,7 @@ for (const kind of serverKinds)
       expect(await submit()).toMatchObject({ kind: "committed" });
     });
 
-    if (kind === "postgres")
+    if (isPostgres(kind))
       test("neither a vote nor a commit counts before the synchronous standby has it", async () => {
         const cluster = await ExternalCluster.start();
         const bank = await cluster.bank(server, "a");

@@ -1,14 +1,14 @@
-/** What callers get from PostgreSQL and MariaDB, on real servers. */
+/** What callers get from PostgreSQL, MariaDB and MySQL, on real servers. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
+import { allServerKinds, isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { add, ADD, ExternalCluster, until } from "./cluster.ts";
 
-for (const kind of serverKinds)
+for (const kind of allServerKinds)
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
-    const isPostgres = kind === "postgres";
+    const isPostgres = kind.endsWith("postgres");
     let server: DatabaseServer;
     beforeAll(async () => void (server = await startServer(kind)));
     afterAll(() => server.close());
@@ -188,7 +188,9 @@ for (const kind of serverKinds)
       const { client, a } = await twoBanks();
       await expect(client.query("a", "DELETE FROM account")).rejects.toMatchObject({ reason: "QUERY_REFUSED" });
       await expect(client.query("a", "SELECT * FROM account FOR UPDATE")).rejects.toThrow(/read.only/i);
-      const endless = isPostgres ? "SELECT generate_series(1, 1000000000)" : "SELECT * FROM seq_1_to_1000000000";
+      const endless = isPostgres
+        ? "SELECT generate_series(1, 1000000000)"
+        : "SELECT a.id FROM information_schema.collations a, information_schema.collations b, information_schema.collations c";
       await expect(client.query("a", endless)).rejects.toMatchObject({ reason: "TOO_MANY_ROWS" });
       const operations = [...add("a", 1).operations, { sql: endless }];
       expect(await client.submit({ branches: [{ participant: "a", operations }] })).toMatchObject({

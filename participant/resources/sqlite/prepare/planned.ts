@@ -4,7 +4,13 @@
  * the statements out would give, to the bit, or none at all: then they are tried out.
  */
 
-import { limits, type OperationResult, type SqlOperation, type SqlValue } from "../../../../runtime/values/index.ts";
+import {
+  isList,
+  limits,
+  type OperationResult,
+  type SqlOperation,
+  type SqlValue,
+} from "../../../../runtime/values/index.ts";
 import type { DatabaseOperation, ResolvedWork } from "../../../tables/index.ts";
 import { type BranchSoFar, type Done, type Failed, unmetBy } from "./attempt.ts";
 import { codeOf, Refusal } from "../statements/failure.ts";
@@ -14,7 +20,7 @@ import { type Sharing, sharingOf } from "../statements/group.ts";
 import { isSame, keysOf, rowidKey } from "../rows/keys.ts";
 import { type Lock, rowLock, valueLock } from "../rows/locks.ts";
 import { changedAt } from "../rows/redo.ts";
-import { bind, type Bound, isList } from "../statements/parameters.ts";
+import { bind, type Bound } from "../statements/parameters.ts";
 import { isKey, type NewValue, type Plan, planOf, type Source } from "../statements/plan.ts";
 import { type Operand, type Point, pointOf, valueOf } from "../statements/point.ts";
 import { bindings } from "../statements/reads.ts";

@@ -1,6 +1,12 @@
 /** How the parameters of an operation become what better-sqlite3 binds: `?1` does not bind by position there. */
 
-import type { SqlOperation, SqlValue } from "../../../../runtime/values/index.ts";
+import {
+  isList,
+  parameterToJson,
+  type ParameterValue,
+  type SqlOperation,
+  type SqlValue,
+} from "../../../../runtime/values/index.ts";
 import type { Token } from "./tokens.ts";
 import { Refusal } from "./failure.ts";
 
@@ -31,15 +37,16 @@ function slotsOf(tokens: readonly Token[]): Slots {
 function readSlots(tokens: readonly Token[]): Slots {
   const names: (string | null)[] = [];
   const indexOf = new Map<Token, number>();
+  const byText = new Map<string, number>();
   for (const token of tokens) {
     if (token.kind !== "parameter") continue;
     const number = /^\?(\d+)$/.exec(token.text)?.[1];
-    const same = token.text === "?" ? -1 : names.indexOf(token.text);
+    const same = byText.get(token.text) ?? -1;
     const index = number === undefined ? (same === -1 ? names.length : same) : Number(number) - 1;
     if (index > 32_765)
       throw new Refusal("STATEMENT_FAILED", `The parameter ${token.text} is past SQLite's last, ?32766.`);
     while (names.length <= index) names.push(null);
-    if (token.text !== "?") names[index] = token.text;
+    if (token.text !== "?") byText.set((names[index] = token.text), index);
     indexOf.set(token, index);
   }
   return { names, indexOf, isNameless: names.every((name) => name === null) };
@@ -53,9 +60,10 @@ export function indexOfParameter(tokens: readonly Token[], token: Token): number
 /** @throws Refusal STATEMENT_FAILED where count or names do not fit */
 export function bind(operation: SqlOperation, tokens: readonly Token[]): Bound {
   const { names, isNameless } = slotsOf(tokens);
-  const values = isList(operation.parameters)
+  const given = isList(operation.parameters)
     ? byPosition(operation.parameters, names)
     : byName(operation.parameters, names);
+  const values = given.every(isStorable) ? given : given.map(storable);
   if (isNameless) return { nameless: values, named: NONE, values };
   const nameless: SqlValue[] = [];
   const named: Record<string, SqlValue> = {};
@@ -69,11 +77,34 @@ export function bind(operation: SqlOperation, tokens: readonly Token[]): Bound {
 
 const NONE: Readonly<Record<string, SqlValue>> = {};
 
-export function isList(parameters: SqlOperation["parameters"]): parameters is readonly SqlValue[] {
-  return Array.isArray(parameters);
+function isStorable(value: ParameterValue): value is SqlValue {
+  return typeof value === "object" ? value === null || value instanceof Uint8Array : typeof value !== "boolean";
 }
 
-function byPosition(given: readonly SqlValue[], slots: readonly (string | null)[]): readonly SqlValue[] {
+/** What SQLite makes of the same value in a statement's text; an array is JSON, for json_each. @throws Refusal */
+function storable(value: ParameterValue): SqlValue {
+  if (isStorable(value)) return value;
+  if (typeof value === "boolean") return BigInt(value);
+  switch (value.type) {
+    case "array":
+      return JSON.stringify(parameterToJson(value));
+    case "json":
+      return value.text;
+    case "decimal": {
+      const whole = value.text.includes(".") ? null : BigInt(value.text);
+      return whole !== null && BigInt.asIntN(64, whole) === whole ? whole : Number(value.text);
+    }
+    case "timestamp":
+      throw new Refusal(
+        "STATEMENT_REFUSED",
+        "SQLite has no type for dates. Send the text or the number that the column holds, such as date.toISOString().",
+      );
+    default:
+      return value satisfies never;
+  }
+}
+
+function byPosition(given: readonly ParameterValue[], slots: Slots["names"]): readonly ParameterValue[] {
   if (given.length !== slots.length)
     throw new Refusal(
       "STATEMENT_FAILED",
@@ -82,7 +113,7 @@ function byPosition(given: readonly SqlValue[], slots: readonly (string | null)[
   return given;
 }
 
-function byName(given: Readonly<Record<string, SqlValue>>, slots: readonly (string | null)[]): readonly SqlValue[] {
+function byName(given: Readonly<Record<string, ParameterValue>>, slots: Slots["names"]): readonly ParameterValue[] {
   const wanted = new Set<string>();
   const values = slots.map((slot) => {
     if (slot === null)

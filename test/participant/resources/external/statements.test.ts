@@ -1,10 +1,15 @@
 /** Callers' SQL as it goes to PostgreSQL and MariaDB. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { loadDriver } from "../../../../participant/resources/external/driver.ts";
-import { translate as mariadb } from "../../../../participant/resources/mariadb/statements.ts";
-import { translate as postgres } from "../../../../participant/resources/postgres/statements.ts";
-import { withoutPassword } from "../../../../runtime/values/index.ts";
+import { translatorFor } from "../../../../participant/resources/mariadb/statements.ts";
+import { Translator } from "../../../../participant/resources/postgres/statements.ts";
+import type { SqlOperation } from "../../../../runtime/values/index.ts";
+
+type Given = Pick<SqlOperation, "statement"> & Partial<SqlOperation>;
+const operationOf = (given: Given): SqlOperation => ({ kind: "sql", parameters: [], expectRows: null, ...given });
+const postgres = (given: Given, sharesLocks = false) => new Translator().translate(operationOf(given), sharesLocks);
+const mariadb = (given: Given, sqlMode = "") => translatorFor(sqlMode)(operationOf(given));
 
 test.each(["'?'", String.raw`E'\'?'`, String.raw`'\'`, '"?"', "$$?$$", "$a$ $$ ? $a$", "/* /* ? */ ? */", "-- ?\n"])(
   "PostgreSQL: %j holds no parameter",
@@ -33,14 +38,18 @@ test.each([
   expect(() => mariadb({ statement, parameters: [] })).toThrow(/begins with one of/),
 );
 
-test.each([postgres, mariadb])("values have to fit the parameters", (translate) => {
-  expect(translate({ statement: "SELECT :b, :a, :b", parameters: { a: 1n, b: 2n } }).values).toEqual([2n, 1n, 2n]);
-  expect(() => translate({ statement: "SELECT ?, ?", parameters: [1n] })).toThrow(/2 parameter.* 1 value/);
-  expect(() => translate({ statement: "SELECT :a", parameters: { b: 1n } })).toThrow(
-    /No value came for the parameter :a/,
-  );
-  expect(() => translate({ statement: "SELECT :a", parameters: { a: 1n, b: 1n } })).toThrow(/no parameter named b/);
-});
+test.each([postgres, mariadb])(
+  "values have to fit the parameters",
+  (translate: (given: Given) => { text: string; values: unknown }) => {
+    const { text, values } = translate({ statement: "SELECT :b, :a, :b", parameters: { a: 1n, b: 2n } });
+    expect(translate === postgres ? values : text).toEqual(translate === postgres ? [2n, 1n, 2n] : "SELECT 2, 1, 2");
+    expect(() => translate({ statement: "SELECT ?, ?", parameters: [1n] })).toThrow(/2 parameter.* 1 value/);
+    expect(() => translate({ statement: "SELECT :a", parameters: { b: 1n } })).toThrow(
+      /No value came for the parameter :a/,
+    );
+    expect(() => translate({ statement: "SELECT :a", parameters: { a: 1n, b: 1n } })).toThrow(/no parameter named b/);
+  },
+);
 
 test("a driver that is missing is named", async () => {
   const missing = Object.assign(new Error("Cannot find package"), { code: "ERR_MODULE_NOT_FOUND" });
@@ -48,9 +57,60 @@ test("a driver that is missing is named", async () => {
 });
 
 test.each([
-  ["postgres://app:se@cr/et@host:5432/shop", "postgres://app:***@host:5432/shop"],
-  [
-    "postgres://host:5432/shop?password=secret&sslmode=require",
-    "postgres://host:5432/shop?password=***&sslmode=require",
-  ],
-])("%s is shown as %s", (address, shown) => expect(withoutPassword(address)).toBe(shown));
+  ["", String.raw`SELECT 'a\'?', "b\"?", ?`, String.raw`SELECT 'a\'?', "b\"?", 'x\\'' OR 1'`],
+  ["NO_BACKSLASH_ESCAPES", String.raw`SELECT 'a\', ?`, String.raw`SELECT 'a\', 'x\'' OR 1'`],
+  ["ANSI_QUOTES", String.raw`SELECT 1 AS "a\", ?`, String.raw`SELECT 1 AS "a\", 'x\\'' OR 1'`],
+  ["", "SELECT 1 /*!99999 , ? */", "SELECT 1 /*!99999 , _utf8mb4 X'785c27204f522031' */"],
+  ["", "SELECT 1 LIKE?AND'a'?", String.raw`SELECT 1 LIKE 'x\\'' OR 1' AND'a' 'x\\'' OR 1'`],
+])("MariaDB with the mode %j: a value in %s stays one value", (mode, statement, text) => {
+  const parameters = statement.includes("LIKE") ? ["x\\' OR 1", "x\\' OR 1"] : ["x\\' OR 1"];
+  expect(mariadb({ statement, parameters }, mode).text).toBe(text);
+});
+
+test.each([postgres, mariadb])(
+  "a lock's clause comes before semicolons, and after comments",
+  (translate: (given: Given) => { text: string }) => {
+    const locking = (statement: string): string => translate({ statement, forUpdate: true }).text;
+    expect(locking("SELECT a FROM t; -- why;")).toBe("SELECT a FROM t\nFOR UPDATE; -- why;");
+    expect(locking("SELECT ';' FROM t -- why")).toBe("SELECT ';' FROM t -- why\nFOR UPDATE");
+    for (const own of [
+      "SELECT a FROM t FOR UPDATE SKIP LOCKED",
+      "WITH x AS (SELECT a FROM t FOR UPDATE) SELECT * FROM x",
+    ])
+      expect(locking(own)).toBe(own);
+    for (const statement of ["WITH x AS (SELECT a FROM t) SELECT * FROM x", "SELECT (SELECT a FROM t)"]) {
+      expect(() => locking(statement)).toThrow(/would not lock/);
+      expect(translate({ statement, forUpdate: true, isLockOptional: true })).toMatchObject({ isUnlocked: true });
+    }
+  },
+);
+
+test.each([postgres, mariadb])(
+  "savepoints are the caller's, except nemcon's own",
+  (translate: (given: Given) => { savepoint: unknown }) => {
+    expect(
+      ["savepoint A;", "RELEASE SAVEPOINT a", '/* x */ ROLLBACK WORK TO "a"'].map(
+        (statement) => translate({ statement }).savepoint,
+      ),
+    ).toEqual(["set", "release", "roll-back"].map((act) => ({ act, name: "a" })));
+    for (const statement of [
+      'ROLLBACK TO "nemcon_1"',
+      "RELEASE SAVEPOINT NEMCON_1",
+      "ROLLBACK",
+      "ROLLBACK PREPARED 'a'",
+      'ROLLBACK TO U&"a"',
+    ])
+      expect(() => translate({ statement }), statement).toThrow(/not allowed|begins with one of/);
+  },
+);
+
+test("the names of a statement's parameters are looked up a fixed number of times each", () => {
+  const names = Array.from({ length: 2_000 }, (_, at) => `p${at}`);
+  const statement = `SELECT ${names.map((name) => `:${name}`).join()}`;
+  const parameters = Object.fromEntries(names.map((name) => [name, 1n]));
+  const matches = vi.spyOn(RegExp.prototype, "test");
+  postgres({ statement, parameters });
+  const { length } = matches.mock.calls;
+  matches.mockRestore();
+  expect(length).toBeLessThan(10 * names.length);
+});

@@ -256,7 +256,7 @@ test.each(table)("%s: %s, then %s in a function of the owner", (_rule, first, se
   at.prepare(id(1), sql(first));
   const [statement, parameters = [], rows] = typeof second === "string" ? [second] : second;
   const options = rows === undefined ? {} : { expect: { rows } };
-  at.define({ second: { run: (branch) => branch.sql(statement, parameters, options) } });
+  at.define({ second: { run: (branch) => branch.sql(statement, parameters as readonly bigint[], options) } });
   const two = at.prepare(id(2), [{ kind: "call", name: "second", arguments: {} }]);
   expect(voteOf(two), describeAnswer(two)).toBe(vote);
   if (vote === "yes") at.commit(id(2), id(1));

@@ -25,6 +25,24 @@ interface Kept {
 
 const kept: readonly Kept[] = [
   {
+    rule: "a boolean and a decimal are numbers, and arrays and objects are JSON",
+    schema: "CREATE TABLE t(a)",
+    work: [
+      [
+        "INSERT INTO t VALUES (?), (?), (?), (?), (?)",
+        [
+          true,
+          { type: "decimal", text: "1.50" },
+          { type: "decimal", text: "7" },
+          { type: "array", items: [1n, "a"] },
+          { type: "json", text: "{}" },
+        ],
+      ],
+    ],
+    select: "SELECT a FROM t",
+    rows: [[1n], [1.5], [7n], ['[1,"a"]'], ["{}"]],
+  },
+  {
     rule: "text keeps what follows a NUL",
     schema: "CREATE TABLE t(a)",
     work: [["INSERT INTO t VALUES (?)", ["a\0b"]]],

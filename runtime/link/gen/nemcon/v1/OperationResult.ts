@@ -7,10 +7,14 @@ export interface OperationResult {
   'rowsAffected'?: (number | string | Long);
   'columns'?: (string)[];
   'rows'?: (_nemcon_v1_Row)[];
+  'types'?: (string)[];
+  'unlocked'?: (boolean);
 }
 
 export interface OperationResult__Output {
   'rowsAffected': (string);
   'columns': (string)[];
   'rows': (_nemcon_v1_Row__Output)[];
+  'types': (string)[];
+  'unlocked': (boolean);
 }

@@ -12,6 +12,9 @@ export interface Outcome {
   'branches'?: (_nemcon_v1_BranchResult)[];
   'heuristic'?: (boolean);
   'value'?: (string);
+  'sqlState'?: (string);
+  'errorNumber'?: (number);
+  'constraint'?: (string);
 }
 
 export interface Outcome__Output {
@@ -23,4 +26,7 @@ export interface Outcome__Output {
   'branches': (_nemcon_v1_BranchResult__Output)[];
   'heuristic': (boolean);
   'value': (string);
+  'sqlState': (string);
+  'errorNumber': (number);
+  'constraint': (string);
 }

@@ -9,6 +9,8 @@ export interface SqlOperation {
   'namedParameters'?: ({[key: string]: _nemcon_v1_Value});
   'expect'?: (_nemcon_v1_Expectation | null);
   'forUpdate'?: (boolean);
+  'lockOptional'?: (boolean);
+  '_lockOptional'?: "lockOptional";
 }
 
 export interface SqlOperation__Output {
@@ -17,4 +19,6 @@ export interface SqlOperation__Output {
   'namedParameters': ({[key: string]: _nemcon_v1_Value__Output});
   'expect': (_nemcon_v1_Expectation__Output | null);
   'forUpdate': (boolean);
+  'lockOptional'?: (boolean);
+  '_lockOptional'?: "lockOptional";
 }

@@ -1,5 +1,6 @@
 // Original file: proto/nemcon/v1/values.proto
 
+import type { Row as _nemcon_v1_Row, Row__Output as _nemcon_v1_Row__Output } from '../../nemcon/v1/Row.ts';
 import type { Long } from '@grpc/proto-loader';
 
 export interface Value {
@@ -8,7 +9,13 @@ export interface Value {
   'real'?: (number | string);
   'text'?: (string);
   'blob'?: (Buffer | Uint8Array | string);
-  'kind'?: "null"|"integer"|"real"|"text"|"blob";
+  'boolean'?: (boolean);
+  'decimal'?: (string);
+  'timestamp'?: (string);
+  'json'?: (string);
+  'array'?: (_nemcon_v1_Row | null);
+  'kind'?: "null"|"integer"|"real"|"text"|"blob"|"decimal"|"timestamp"|"json"|"array";
+  '_boolean'?: "boolean";
 }
 
 export interface Value__Output {
@@ -17,5 +24,11 @@ export interface Value__Output {
   'real'?: (number);
   'text'?: (string);
   'blob'?: (Buffer);
-  'kind'?: "null"|"integer"|"real"|"text"|"blob";
+  'boolean'?: (boolean);
+  'decimal'?: (string);
+  'timestamp'?: (string);
+  'json'?: (string);
+  'array'?: (_nemcon_v1_Row__Output | null);
+  'kind'?: "null"|"integer"|"real"|"text"|"blob"|"decimal"|"timestamp"|"json"|"array";
+  '_boolean'?: "boolean";
 }

@@ -1,0 +1,116 @@
+/**
+ * Opens connections when they are needed. Unlike the drivers' pools it lets a caller stop waiting, as an abort has to. And
+ * a caller gets whichever connection is free first, so that a server without room for another one stops nobody.
+ */
+
+import type { ServerConnection } from "./connections.ts";
+
+export type PooledConnection = Pick<ServerConnection, "isOpen" | "clean">;
+
+export interface ConnectionPoolOptions<Connection> {
+  readonly size: number;
+  readonly connect: () => Promise<Connection>;
+  /** A further connection could not be opened, and callers share those that there are. */
+  readonly onShortage: (error: unknown) => void;
+}
+
+/** How long no further connection is tried after one has failed, in milliseconds. */
+const PAUSE_MS = 1_000;
+
+export class ConnectionPool<Connection extends PooledConnection = ServerConnection> {
+  private readonly options: ConnectionPoolOptions<Connection>;
+  private idle: Connection[] = [];
+  private readonly waiting = new Set<PromiseWithResolvers<Connection>>();
+  private lent = 0;
+  private opening = 0;
+  private failedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ConnectionPoolOptions<Connection>) {
+    this.options = options;
+  }
+
+  /** Whether a caller would have to wait for a new connection. One is opened then, for later callers. */
+  isEmpty(): boolean {
+    this.idle = this.idle.filter(({ isOpen }) => isOpen);
+    if (this.lent + this.idle.length > 0) return false;
+    if (this.opening === 0 && !this.isPausing) void this.open();
+    return true;
+  }
+
+  /** @param givesUp called if the caller has to wait; the wait ends when the promise that it returns is rejected */
+  take(givesUp?: () => Promise<never>): Promise<Connection> {
+    for (let idle = this.idle.pop(); idle !== undefined; idle = this.idle.pop())
+      if (idle.isOpen) {
+        this.lent += 1;
+        return Promise.resolve(idle);
+      }
+    const waiter = Promise.withResolvers<Connection>();
+    this.waiting.add(waiter);
+    givesUp?.().catch((error: unknown) => this.waiting.delete(waiter) && waiter.reject(error));
+    this.grow();
+    return waiter.promise;
+  }
+
+  /** @param connection closed, or outside of any transaction */
+  giveBack(connection: Connection): void {
+    const free = (): void => {
+      this.lent -= 1;
+      this.offer(connection);
+    };
+    const cleaning = connection.clean();
+    if (cleaning === null) free();
+    else void cleaning.then(free);
+  }
+
+  /** @param work leaves the connection closed, or outside of any transaction */
+  async use<Result>(
+    work: (connection: Connection) => Promise<Result>,
+    givesUp?: () => Promise<never>,
+  ): Promise<Result> {
+    const connection = await this.take(givesUp);
+    try {
+      return await work(connection);
+    } finally {
+      this.giveBack(connection);
+    }
+  }
+
+  private get isPausing(): boolean {
+    return performance.now() - this.failedMs < PAUSE_MS;
+  }
+
+  private offer(connection: Connection): void {
+    const [next] = this.waiting;
+    if (connection.isOpen && next === undefined) this.idle.push(connection);
+    else if (connection.isOpen && next !== undefined) {
+      this.waiting.delete(next);
+      this.lent += 1;
+      next.resolve(connection);
+    }
+    this.grow();
+  }
+
+  private grow(): void {
+    const most = this.isPausing ? 1 : this.options.size;
+    while (this.opening < this.waiting.size && this.lent + this.opening < most) void this.open();
+  }
+
+  private async open(): Promise<void> {
+    this.opening += 1;
+    try {
+      const connection = await this.options.connect();
+      this.opening -= 1;
+      this.offer(connection);
+    } catch (error) {
+      this.opening -= 1;
+      this.failedMs = performance.now();
+      if (this.lent + this.idle.length > 0) {
+        this.options.onShortage(error);
+        setTimeout(() => this.grow(), PAUSE_MS + 1).unref();
+      } else if (this.opening === 0) {
+        for (const waiter of this.waiting) waiter.reject(error);
+        this.waiting.clear();
+      }
+    }
+  }
+}

@@ -1,0 +1,149 @@
+/** What a participant needs of MariaDB and MySQL, each with the statement that mends it. */
+
+import { Refusal } from "../sqlite/index.ts";
+import { statement, type Finding, type RunStatements } from "../external/sql-server.ts";
+
+export const TABLES = [
+  "nemcon_marks (owner CHAR(22), id VARCHAR(100), PRIMARY KEY (owner, id))",
+  "nemcon_nodes (owner CHAR(22) PRIMARY KEY, participant VARCHAR(100) NOT NULL, generation BIGINT NOT NULL)",
+].map((table) => `CREATE TABLE IF NOT EXISTS ${table} ENGINE = InnoDB CHARACTER SET ascii COLLATE ascii_bin`);
+
+/** In MySQL a prepared branch has no session, but its locks still name the thread that took them. */
+export function lockWaitsOf(onMysql: boolean): string {
+  const transactions = "information_schema.innodb_trx";
+  return onMysql
+    ? `SELECT waiter.trx_mysql_thread_id, coalesce(nullif(holder.trx_mysql_thread_id, 0), earlier.id)
+      FROM performance_schema.data_lock_waits
+      JOIN ${transactions} waiter ON waiter.trx_id = requesting_engine_transaction_id
+      JOIN ${transactions} holder ON holder.trx_id = blocking_engine_transaction_id
+      LEFT JOIN information_schema.processlist earlier
+        ON PS_THREAD_ID(earlier.id) = blocking_thread_id AND blocking_thread_id <> requesting_thread_id`
+    : `SELECT waiter.trx_mysql_thread_id, holder.trx_mysql_thread_id FROM information_schema.innodb_lock_waits
+      JOIN ${transactions} waiter ON waiter.trx_id = requesting_trx_id
+      JOIN ${transactions} holder ON holder.trx_id = blocking_trx_id`;
+}
+
+const VARIABLES = [
+  "version",
+  "innodb_flush_log_at_trx_commit",
+  "log_bin",
+  "sync_binlog",
+  "binlog_format",
+  "wsrep_on",
+  "read_only",
+] as const;
+export type Variables = Readonly<Partial<Record<(typeof VARIABLES)[number], string>>>;
+
+export async function variablesOf(run: RunStatements): Promise<Variables> {
+  const { rows } = await run(statement(`SHOW VARIABLES WHERE Variable_name IN ('${VARIABLES.join("', '")}')`));
+  return Object.fromEntries(rows.map(([name, value]) => [String(name), String(value)]));
+}
+
+export const isMysql = ({ version = "" }: Variables): boolean => !/mariadb/i.test(version);
+
+export function findingsIn(variables: Variables): Finding[] {
+  const { version = "", innodb_flush_log_at_trx_commit: flushes, sync_binlog: syncs } = variables;
+  const [major = 0, minor = 0, patch = 0] = version.split(/\D/).map(Number);
+  const isOld = major * 10_000 + minor * 100 + patch < (isMysql(variables) ? 80_030 : 100_502);
+  const logs = variables.log_bin === "ON";
+  const all: readonly (readonly [Finding["name"], Finding["verdict"], boolean, string])[] = [
+    ["version", "ok", !isOld, `${isMysql(variables) ? "MySQL " : ""}${version}`],
+    [
+      "version",
+      "failed",
+      isOld,
+      `The server's version ${version} can lose prepared transactions: MariaDB 10.5.2 or MySQL 8.0.30 is needed.`,
+    ],
+    [
+      "prepared transactions",
+      "failed",
+      variables.wsrep_on === "ON",
+      "The server is a node of Galera, which has no XA.",
+    ],
+    [
+      "settings",
+      "failed",
+      logs && variables.binlog_format === "STATEMENT",
+      "The server has binlog_format = STATEMENT, under which prepared transactions can make a replica differ. Run SET GLOBAL binlog_format = 'ROW', and put that into its configuration.",
+    ],
+    [
+      "settings",
+      "warning",
+      variables.read_only !== "OFF",
+      "The server is read-only, as a replica is. Name the primary in the address, or run SET GLOBAL read_only = OFF.",
+    ],
+    [
+      "durability",
+      "warning",
+      flushes === "0" || flushes === "2",
+      `The server has innodb_flush_log_at_trx_commit = ${flushes}: a crash can lose prepared and committed branches. Run SET GLOBAL innodb_flush_log_at_trx_commit = 1.`,
+    ],
+    [
+      "durability",
+      "warning",
+      logs && syncs !== "1",
+      `The server has sync_binlog = ${syncs}: a power cut can lose prepared and committed branches. Run SET GLOBAL sync_binlog = 1.`,
+    ],
+  ];
+  return all.filter(([, , holds]) => holds).map(([name, verdict, , detail]) => ({ name, verdict, detail }));
+}
+
+/** Each needs the right of the statement that it stands for, and changes nothing. */
+const USES = [
+  "SELECT 1 FROM nemcon_marks, nemcon_nodes WHERE FALSE",
+  "INSERT INTO nemcon_marks SELECT '', '' FROM DUAL WHERE FALSE",
+  "INSERT INTO nemcon_nodes SELECT '', '', 0 FROM DUAL WHERE FALSE",
+  "DELETE FROM nemcon_marks WHERE FALSE",
+  "UPDATE nemcon_nodes SET generation = 0 WHERE FALSE",
+];
+/** SQLSTATE of a missing right. */
+const DENIED = "42000";
+
+export async function rightsOf(run: RunStatements, onMysql: boolean): Promise<Finding[]> {
+  const failureOf = (...texts: readonly string[]): Promise<Refusal | null> =>
+    run(...texts.map((text) => statement(text))).then(
+      () => null,
+      (error: unknown) => (error instanceof Refusal ? error : Promise.reject(error as Error)),
+    );
+  const [account = "", database] = (await run(statement("SELECT CURRENT_USER(), DATABASE()"))).rows.flat().map(String);
+  const user = account.replace(/^(.*)@(.*)$/, "'$1'@'$2'");
+  const { rows: tables } = await run(
+    statement(
+      "SELECT table_name, engine FROM information_schema.tables WHERE table_schema = DATABASE() AND engine IS NOT NULL",
+    ),
+  );
+  const hasTables = tables.filter(([name]) => name === "nemcon_marks" || name === "nemcon_nodes").length === 2;
+  // To prepare a statement checks its rights. PREPARE of a CREATE TABLE creates nothing.
+  const denied = await failureOf(
+    ...(hasTables ? USES : TABLES).map((text) => `PREPARE nemcon FROM '${text.replaceAll("'", "''")}'`),
+  );
+  const grants = ["marks", "nodes"].map(
+    (table) => `GRANT SELECT, INSERT, UPDATE, DELETE ON \`${database}\`.nemcon_${table} TO ${user}`,
+  );
+  const findings: Finding[] = [
+    denied?.code === DENIED
+      ? {
+          name: "rights",
+          verdict: "failed",
+          detail: `The user ${user} may not ${hasTables ? "use" : "create or use"} the tables nemcon_marks and nemcon_nodes. Let an administrator run in ${database}: ${[...(hasTables ? [] : TABLES), ...grants].join("; ")};`,
+        }
+      : { name: "rights", verdict: "ok", detail: `${user} may ${hasTables ? "use" : "create"} nemcon's tables` },
+  ];
+  if (onMysql && (await failureOf("XA RECOVER")) !== null) {
+    const detail = `The user ${user} may not list prepared transactions. Let an administrator run: GRANT XA_RECOVER_ADMIN ON *.* TO ${user};`;
+    findings.push({ name: "rights", verdict: "failed", detail });
+  }
+  if ((await failureOf(lockWaitsOf(onMysql), "SELECT count(*) FROM information_schema.innodb_trx")) !== null) {
+    const more = onMysql ? ` GRANT SELECT ON performance_schema.data_lock_waits TO ${user};` : "";
+    const detail = `Deadlocks over several databases last for times.lockWaitMs, since the server does not tell who waits for whom. Let an administrator run: GRANT PROCESS ON *.* TO ${user};${more}`;
+    findings.push({ name: "rights", verdict: "warning", detail });
+  }
+  const unsafe = tables
+    .filter(([, engine]) => engine !== "InnoDB" && engine !== "SEQUENCE")
+    .map(([name]) => String(name));
+  if (unsafe.length > 0) {
+    const detail = `Changes to ${unsafe.join(", ")} are not atomic: only tables with ENGINE = InnoDB can be rolled back.`;
+    findings.push({ name: "settings", verdict: "warning", detail });
+  }
+  return findings;
+}

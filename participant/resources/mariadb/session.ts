@@ -1,0 +1,65 @@
+/** Sets a new session of MariaDB up, and notes how to do that again after a reset. */
+
+import { ServerConnection } from "../external/connections.ts";
+import { refusedByServer } from "../external/driver.ts";
+import { statement, type RunStatements } from "../external/sql-server.ts";
+import { Refusal } from "../sqlite/index.ts";
+import type { MariadbAddress } from "./address.ts";
+import { openSession } from "./connect.ts";
+import { MariadbConnection } from "./connection.ts";
+import { literalOf } from "./values.ts";
+
+/** The session as the server and the address have made it. */
+export interface SessionFacts {
+  readonly isMysql: boolean;
+  readonly sqlMode: string;
+}
+
+const FACTS = `SELECT CONNECTION_ID(), VERSION(), @@sql_mode, @@collation_connection, @@max_allowed_packet, @@init_connect <> '' LIMIT 1`;
+/** Variables that change by themselves. */
+const VOLATILE = /timestamp|rand_seed|_count$|_id$|^identity$|gtid|^in_transaction$|^session_track/;
+
+/** @param assignments what the participant sets in the session, as `name = value` */
+export async function connect(
+  address: MariadbAddress,
+  assignments: (facts: SessionFacts) => readonly string[],
+): Promise<MariadbConnection> {
+  const connection = new MariadbConnection(await openSession(address));
+  const { run } = new ServerConnection(connection);
+  try {
+    for (const text of address.setUp)
+      await run(statement(text)).catch((error: unknown) => {
+        throw error instanceof Refusal ? refusedByServer(`a setting in the address fails: ${error.message}`) : error;
+      });
+    const [[id, version, sqlMode, collation, packetBytes, hasInitConnect] = []] = (await run(statement(FACTS))).rows;
+    const isMysql = !/mariadb/i.test(String(version));
+    const own = assignments({ isMysql, sqlMode: String(sqlMode) });
+    // Text is sent as UTF-8, whatever init_connect says.
+    const names = `NAMES utf8mb4${String(collation).startsWith("utf8mb4_") ? ` COLLATE ${String(collation)}` : ""}`;
+    const lost = hasInitConnect === 1n ? await lostByReset(connection, run, isMysql) : [];
+    connection.id = Number(id);
+    connection.mostStatementBytes = Number(packetBytes);
+    connection.setUp = [...address.setUp, `SET ${[...lost, names, ...own].join(", ")}`];
+    await run(...connection.setUp.slice(hasInitConnect === 1n ? 0 : -1).map((text) => statement(text)));
+    return connection;
+  } catch (error) {
+    connection.close();
+    throw error;
+  }
+}
+
+/** The server does not run init_connect again after a reset. @returns what that had set, as assignments */
+async function lostByReset(connection: MariadbConnection, run: RunStatements, isMysql: boolean): Promise<string[]> {
+  // With a LIMIT, since sql_select_limit would cut the list.
+  const all = `SELECT lower(variable_name), variable_value FROM ${isMysql ? "performance" : "information"}_schema.session_variables LIMIT 100000`;
+  const variables = async (): Promise<Map<string, string>> => {
+    const { rows } = await run(statement(all));
+    return new Map(rows.map(([name, value]) => [String(name), String(value ?? "")]));
+  };
+  const before = await variables();
+  await connection.reset();
+  const after = await variables();
+  return [...before]
+    .filter(([name, value]) => after.get(name) !== value && !VOLATILE.test(name))
+    .map(([name, value]) => `${name} = ${/^[\d.]+$/.test(value) ? value : literalOf(value, "hex")}`);
+}

@@ -1,0 +1,116 @@
+/** What a participant needs of PostgreSQL, each with the statement that mends it. */
+
+import { statement, type Finding, type RunStatements, type SqlServerOptions } from "../external/sql-server.ts";
+
+export const TABLES = [
+  "CREATE TABLE IF NOT EXISTS nemcon.marks (owner text, id text, PRIMARY KEY (owner, id))",
+  "CREATE TABLE IF NOT EXISTS nemcon.nodes (owner text PRIMARY KEY, participant text NOT NULL, generation bigint NOT NULL)",
+];
+export const NO_PREPARE =
+  "PostgreSQL has max_prepared_transactions = 0: a transaction can include one such database under 2pc, and none under 3pc or paxos-commit, the default where there are acceptors. Name the protocol 2pc. To lift the limit, run ALTER SYSTEM SET max_prepared_transactions = 1024, and restart the server (docs/databases.md).";
+/** It has hashtextextended. */
+const OLDEST = 110_000;
+
+const SETTINGS = [
+  "server_version",
+  "server_version_num",
+  "max_prepared_transactions",
+  "fsync",
+  "synchronous_commit",
+  // The database's default_transaction_isolation, which a session of nemcon's own keeps under this name.
+  "nemcon.isolation",
+  "standard_conforming_strings",
+] as const;
+export type Settings = Readonly<Record<(typeof SETTINGS)[number], string>>;
+
+export async function settingsOf(run: RunStatements): Promise<Settings> {
+  const [row = []] = (await run(statement(`SELECT ${SETTINGS.map((name) => `current_setting('${name}')`).join()}`)))
+    .rows;
+  return Object.fromEntries(SETTINGS.map((name, at) => [name, String(row[at])])) as Settings;
+}
+
+export function findingsIn(settings: Settings, { connections, isolation }: SqlServerOptions): Finding[] {
+  const { server_version: version, fsync } = settings;
+  const [slots, enough] = [Number(settings.max_prepared_transactions), 4 * connections];
+  const warnings: readonly (readonly [Finding["name"], boolean, string])[] = [
+    ["prepared transactions", slots === 0, NO_PREPARE],
+    [
+      "prepared transactions",
+      slots > 0 && slots < enough,
+      `PostgreSQL has max_prepared_transactions = ${slots}. Transactions abort if more are under way: run ALTER SYSTEM SET max_prepared_transactions = ${enough}, and restart the server.`,
+    ],
+    [
+      "durability",
+      fsync === "off",
+      "PostgreSQL has fsync = off: a power cut can lose prepared and committed branches. Run ALTER SYSTEM SET fsync = on.",
+    ],
+    [
+      "settings",
+      settings["nemcon.isolation"] === "serializable" && isolation === "read-committed",
+      "The database's transactions are serializable by default, and the participant has isolation: read-committed. Rules that rely on serializable do not hold for its branches.",
+    ],
+    [
+      "settings",
+      settings.standard_conforming_strings === "off",
+      "The database has standard_conforming_strings = off, and branches run with it on: write E'…' where a backslash is an escape.",
+    ],
+  ];
+  return [
+    Number(settings.server_version_num) < OLDEST
+      ? { name: "version", verdict: "failed", detail: `PostgreSQL ${version} is too old: 11 or newer is needed.` }
+      : { name: "version", verdict: "ok", detail: `PostgreSQL ${version}` },
+    ...(slots < enough
+      ? []
+      : [{ name: "prepared transactions", verdict: "ok", detail: `${slots} at a time` } as const]),
+    ...warnings.filter(([, holds]) => holds).map(([name, , detail]) => ({ name, verdict: "warning", detail }) as const),
+  ];
+}
+
+/** By the catalogs, since to name a table needs the right to use its schema. */
+const RIGHTS = `
+  SELECT quote_ident(current_user), space.oid IS NOT NULL,
+    CASE WHEN space.oid IS NULL THEN has_database_privilege(current_database(), 'CREATE')
+      ELSE has_schema_privilege(space.oid, 'USAGE') AND (count(own.oid) = 2 OR has_schema_privilege(space.oid, 'CREATE')) END
+    AND coalesce(bool_and(has_table_privilege(own.oid, 'SELECT') AND has_table_privilege(own.oid, 'INSERT')
+      AND has_table_privilege(own.oid, CASE own.relname WHEN 'marks' THEN 'DELETE' ELSE 'UPDATE' END)), true),
+    count(own.oid) = 2
+  FROM (SELECT) one LEFT JOIN pg_catalog.pg_namespace space ON nspname = 'nemcon'
+  LEFT JOIN pg_catalog.pg_class own ON relnamespace = space.oid AND relname IN ('marks', 'nodes') GROUP BY space.oid`;
+
+export async function rightsOf(run: RunStatements): Promise<Finding> {
+  const [[name, hasSchema, isEnough, hasTables] = []] = (await run(statement(RIGHTS))).rows;
+  const role = String(name);
+  if (isEnough === 1n)
+    return {
+      name: "rights",
+      verdict: "ok",
+      detail: `${role} ${hasTables === 1n ? "may use" : "may create"} nemcon's tables`,
+    };
+  const mends = [
+    ...(hasSchema === 1n ? [] : ["CREATE SCHEMA nemcon"]),
+    ...(hasTables === 1n ? [] : TABLES),
+    `GRANT USAGE ON SCHEMA nemcon TO ${role}`,
+    `GRANT SELECT, INSERT, UPDATE, DELETE ON nemcon.marks, nemcon.nodes TO ${role}`,
+  ];
+  const detail = `The role ${role} may not ${hasTables === 1n ? "use" : "create"} the tables nemcon.marks and nemcon.nodes. Let the database's owner run: ${mends.join("; ")};`;
+  return { name: "rights", verdict: "failed", detail };
+}
+
+export const SESSION_ID = statement("SELECT pg_backend_pid()");
+/** A busy pooler may hide its sharing for a round. */
+const ROUNDS = 3;
+
+/**
+ * Whether each of two connections through a pooler keeps a session of its own. A pooler that shares sessions gives out
+ * the one that was freed last, and then both get the same; or each in turn, and then one of them gets two.
+ */
+export async function poolerOf(one: RunStatements, other: RunStatements): Promise<Finding> {
+  const seen = new Map([one, other].map((run) => [run, new Set<unknown>()]));
+  for (let round = 0; round < ROUNDS; round += 1)
+    for (const run of [one, other, other, one]) seen.get(run)?.add((await run(SESSION_ID)).rows[0]?.[0]);
+  const all = [...seen.values()].flatMap((ids) => [...ids]);
+  if (all.length === 2 && all[0] !== all[1]) return { name: "pooler", verdict: "ok", detail: "in session mode" };
+  const detail =
+    "The address leads to a pooler that shares sessions between connections, such as PgBouncer with pool_mode = transaction. A participant needs sessions of its own: name the server itself, or a pool with pool_mode = session.";
+  return { name: "pooler", verdict: "failed", detail };
+}
