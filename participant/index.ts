@@ -13,6 +13,7 @@ export {
   type OperationBranch,
   type OperationFunction,
 } from "./operation-functions.ts";
+export { examineDatabase, examineOperations, type Examination } from "./examine.ts";
 export { restoreParticipant, type Restored } from "./restore.ts";
 export {
   prepareParticipant,

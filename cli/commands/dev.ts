@@ -3,7 +3,7 @@
 import { basename } from "node:path";
 import { Option, type Command } from "commander";
 import { exit } from "../../runtime/errors/index.ts";
-import { withoutPassword } from "../../runtime/values/index.ts";
+import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
 import { count, port, positive, usage } from "../arguments.ts";
 import type { DevLayout } from "../dev/cluster.ts";
 import type { DemoFigures } from "../dev/demo.ts";
@@ -100,6 +100,9 @@ async function dev(options: DevOptions, shell: Shell): Promise<void> {
     throw usage(
       "The demonstration uses its own banks: leave --participant out, or give your own transactions with --workload.",
     );
+  const forCoordinators = own.some(({ file }) => isUrl(file))
+    ? await (await import("../dev/servers.ts")).examineServers(own, (text) => output.note(text))
+    : [];
   // The demonstration counts the money in new banks.
   const where = directory ?? (isDemo ? null : takeProjectDirectory());
   const layout = await layOut({ directory: where, coordinators, participants, own, acceptors, port: first });
@@ -125,13 +128,10 @@ async function dev(options: DevOptions, shell: Shell): Promise<void> {
   };
   const page = options.once === true ? null : await DevPage.prepare(layout, first);
   const start = async () => {
-    const started = await startCluster(
-      layout,
-      options.allowUnsafe === true,
-      events,
-      signal,
-      (name) => page?.argumentsFor(name) ?? [],
-    );
+    const started = await startCluster(layout, options.allowUnsafe === true, events, signal, (name) => [
+      ...(page?.argumentsFor(name) ?? []),
+      ...(layout.coordinators.some((each) => each.name === name) ? forCoordinators : []),
+    ]);
     await linked(layout, signal);
     return started;
   };

@@ -3,9 +3,11 @@
 import { Option, type Command } from "commander";
 import { exit } from "../../runtime/errors/index.ts";
 import { roles, type Role } from "../../runtime/index.ts";
+import { isUrl } from "../../runtime/values/index.ts";
 import { usage } from "../arguments.ts";
 import { verdictOf, type Check } from "../doctor/check.ts";
-import { checkConfig, checkDirectory, checkMachine, damageExit } from "../doctor/data.ts";
+import { checkConfig, checkDatabase, checkDirectory, checkMachine, damageExit } from "../doctor/data.ts";
+import { checkParticipant, configFor } from "../doctor/database.ts";
 import { checkDatabaseModule, checkNode, checkPorts } from "../doctor/installation.ts";
 import type { Json } from "../../service/index.ts";
 import type { Output } from "../output.ts";
@@ -16,6 +18,7 @@ interface Options {
   readonly role?: Role;
   readonly machine?: string;
   readonly directory?: string;
+  readonly database?: string;
   readonly journal?: string;
   readonly accept?: boolean;
 }
@@ -33,17 +36,19 @@ function print(checks: readonly Check[], output: Output): void {
     output.answer(`${output.style(styles[verdict], verdict.padEnd(7))}  ${name.padEnd(width)}  ${detail}`);
 }
 
-async function examine({ config, role, machine, directory }: Options, shell: Shell): Promise<void> {
+async function examine({ config, role, machine, directory, database }: Options, shell: Shell): Promise<void> {
   if (config !== undefined && (role === undefined) === (machine === undefined))
     throw usage(`--config needs --role: ${roles.join(" or ")}; or --machine, for the file of a cluster.`);
   const module = checkDatabaseModule();
   const checks = [checkNode(process.version), module];
-  if (config === undefined && directory === undefined) checks.push(...(await checkPorts()));
+  if ([config, directory, database].every((each) => each === undefined)) checks.push(...(await checkPorts()));
   // A database module that doesn't work may end this process, so no journal is opened with it.
   if (module.verdict !== "failed") {
     if (config !== undefined && role !== undefined) checks.push(...(await checkConfig(role, config)));
     if (config !== undefined && machine !== undefined) checks.push(...(await checkMachine(config, machine)));
     if (directory !== undefined) checks.push(...(await checkDirectory(directory)));
+    if (database !== undefined)
+      checks.push(...(await (isUrl(database) ? checkParticipant(configFor(database)) : checkDatabase(database))));
   }
   print(checks, shell.output);
   shell.exitCode = verdictOf(checks);
@@ -71,11 +76,12 @@ async function accept(target: string, shell: Shell): Promise<void> {
 
 export function define(command: Command, shell: Shell): void {
   command
-    .description("Finds problems in this installation, a configuration, a data directory or a journal.")
+    .description("Finds problems in this installation, a configuration, a database, a data directory or a journal.")
     .option("--config <file>", "check a configuration file and the files that it names; needs --role, or --machine")
     .addOption(new Option("--role <role>", "the role of the server that --config belongs to").choices(roles))
     .option("--machine <name>", "the machine to check, where --config is the file of a cluster (nemcon serve)")
     .option("--directory <directory>", "check a data directory")
+    .option("--database <address>", "connect to a database, and check its version, settings and rights")
     .option("--journal <directory>", "print and verify the journal in a data directory or in a participant's database")
     .option(
       "--accept",
@@ -90,6 +96,10 @@ export function define(command: Command, shell: Shell): void {
   withExamples(command, [
     ["nemcon doctor", "check Node, the database module and the default ports"],
     ["nemcon doctor --config bank-a.yaml --role participant", "check a configuration, and the database that it names"],
+    [
+      "nemcon doctor --database postgres://app@127.0.0.1/shop",
+      "say what a participant would miss there, and what mends it",
+    ],
     ["nemcon doctor --config cluster.yaml --machine m1", "check all that this machine is to run"],
     ["nemcon doctor --journal data/coordinator-1", "print every row of a journal; exit code 70 if it is damaged"],
     ["nemcon doctor --journal bank-a.db --json", "print a participant's journal as JSON"],

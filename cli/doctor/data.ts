@@ -7,6 +7,7 @@ import { loadCluster, loadConfig, readCallers, type Configs, type Role } from ".
 import { isUrl } from "../../runtime/values/index.ts";
 import type { JournalDescription } from "../../runtime/journal/index.ts";
 import { failed, failedBy, ok, warning, type Check } from "./check.ts";
+import { checkParticipant } from "./database.ts";
 import { checkPort } from "./installation.ts";
 import { counted } from "../output.ts";
 
@@ -46,11 +47,12 @@ async function checkNodes(configs: readonly Configs[Role][]): Promise<readonly C
   const data = configs.map((config) =>
     "database" in config && !isUrl(config.database) ? checkDatabase(config.database) : checkDirectory(config.directory),
   );
+  const served = configs.filter((config) => "database" in config).map(checkParticipant);
   const names = configs.map(({ node }) => node);
   return [
     ...(await checkSecurity(first, names)),
     await checkPort("listen", first.listen),
-    ...(await Promise.all(data)).flat(),
+    ...(await Promise.all([...data, ...served])).flat(),
   ];
 }
 
@@ -102,7 +104,7 @@ export async function checkDirectory(directory: string): Promise<readonly Check[
   return existsSync(journal) ? [...folder, await checkJournal(journal)] : [...folder, ok("journal", "none yet")];
 }
 
-async function checkDatabase(database: string): Promise<readonly Check[]> {
+export async function checkDatabase(database: string): Promise<readonly Check[]> {
   const folder = checkFolder("directory", dirname(database));
   if (!existsSync(database)) {
     const detail = `There is no ${database}: create it with its tables first`;

@@ -1,0 +1,41 @@
+/** Checks the server or the application that a participant serves, and its file of operations. */
+
+import { exit } from "../../runtime/errors/index.ts";
+import { loadConfig, type ParticipantConfig } from "../../runtime/index.ts";
+import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
+import { failed, failedBy, ok, warning, type Check } from "./check.ts";
+
+/** That of a participant of which nothing is said but its database. @throws NemconError CONFIG_INVALID */
+export function configFor(database: string): ParticipantConfig {
+  const flags = { node: "participant", database, coordinators: "127.0.0.1:7410" };
+  return loadConfig("participant", { file: null, environment: process.env, flags });
+}
+
+export async function checkParticipant(config: ParticipantConfig): Promise<readonly Check[]> {
+  const { examineDatabase, examineOperations } = await import("../../participant/index.ts");
+  const checks: Check[] = [];
+  if (config.operations !== "")
+    try {
+      examineOperations(config);
+      checks.push(ok("operations", config.operations));
+    } catch (error) {
+      checks.push(failedBy("operations", error));
+    }
+  if (!isUrl(config.database)) return checks;
+  try {
+    const { findings, unreachable } = await examineDatabase(config);
+    return [
+      ...checks,
+      unreachable === null
+        ? ok("database", `${withoutPassword(config.database)} answers`)
+        : failed("database", unreachable),
+      ...findings.map(({ name, verdict, detail }) =>
+        verdict === "failed"
+          ? failed(name, detail, exit.configuration)
+          : (verdict === "ok" ? ok : warning)(name, detail),
+      ),
+    ];
+  } catch (error) {
+    return [...checks, failedBy("database", error)];
+  }
+}

@@ -1,0 +1,43 @@
+/** Looks at what a participant needs, without starting one and without changing its database. */
+
+import { NemconError } from "../runtime/errors/index.ts";
+import type { ParticipantConfig } from "../runtime/index.ts";
+import { databaseKindOf } from "../runtime/values/index.ts";
+import { DefinedOperations } from "./defined-operations.ts";
+import { parameterNamesFor, sqlServerOf } from "./open-resource.ts";
+import { ServerConnection } from "./resources/external/connections.ts";
+import { unavailable } from "./resources/external/resource.ts";
+import type { Inspection } from "./resources/external/sql-server.ts";
+import { HttpApplication } from "./resources/http/index.ts";
+
+export interface Examination extends Inspection {
+  /** Why the database gave no answer, which may pass; null: it has answered. */
+  readonly unreachable: string | null;
+}
+
+/** No participant has this owner, so none takes these sessions for its own. */
+const OWNER = "doctor";
+
+/** Connects to the server or the application of a participant. @throws NemconError if it will not let one in */
+export async function examineDatabase(config: ParticipantConfig): Promise<Examination> {
+  const { database: url, node: service, isolation, connections, times } = config;
+  const common = { url, service, owner: OWNER, warn: () => undefined };
+  try {
+    if (databaseKindOf(url) === "http") {
+      await new HttpApplication(common).prepared();
+      return { findings: [], cannotPrepare: null, unreachable: null };
+    }
+    const server = sqlServerOf({ ...common, ...times, isolation, connections });
+    const connection = new ServerConnection(await server.connect("own"));
+    return { ...(await server.inspect(connection.run).finally(() => connection.close())), unreachable: null };
+  } catch (error) {
+    if (error instanceof NemconError) throw error;
+    return { findings: [], cannotPrepare: null, unreachable: unavailable(error) };
+  }
+}
+
+/** @throws NemconError if a participant would not start with its file of operations */
+export function examineOperations(config: ParticipantConfig): void {
+  const { node: participant, operations: file, sql } = config;
+  void new DefinedOperations({ participant, file, sql, parameterNames: parameterNamesFor(config) });
+}

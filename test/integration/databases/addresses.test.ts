@@ -1,0 +1,235 @@
+/** What an address and a server's settings ask for is honoured on real servers, or refused by name. */
+
+import { chmodSync, chownSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { makeCertificates } from "../../../cli/certificates/make.ts";
+import { nemcon } from "../../cli/nemcon.ts";
+import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
+import { dev, type Ready } from "../../system/dev.ts";
+import { ExternalCluster } from "./cluster.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "nemcon-addresses-"));
+const [authority, certificate, key] = ["authority.pem", "db.pem", "db.key"].map((name) => join(directory, name)) as [
+  string,
+  string,
+  string,
+];
+beforeAll(async () => {
+  await makeCertificates(directory, [{ name: "db", hosts: ["127.0.0.1"], isNode: true }], { days: 2, renew: false });
+  // PostgreSQL runs as nobody where the tests run as root, and takes only a key of its own.
+  chmodSync(directory, 0o755);
+  if (process.getuid?.() === 0) chownSync(key, 65_534, 65_534);
+});
+afterAll(() => rmSync(directory, { recursive: true }));
+
+/** The rows of a statement at a participant on this address; or why it does not start. */
+async function through(address: string, sql: string): Promise<unknown> {
+  const cluster = await ExternalCluster.start();
+  await cluster.serve("a", { database: address });
+  const answer = await cluster.rows("a", sql).catch((error: Error) => error.message);
+  await cluster.stop("a");
+  return answer;
+}
+
+async function doctor(...args: readonly string[]) {
+  const { code, stdout } = await nemcon(["doctor", ...args, "--json"]);
+  const { checks } = JSON.parse(stdout) as { checks: { name: string; verdict: string; detail: string }[] };
+  const troubles = checks.filter(({ verdict }) => verdict !== "ok");
+  /** The statements that it gives to an administrator. */
+  const mends = troubles.flatMap(
+    ({ detail }) => /Let .*? run(?: in \w+)?: (.*);$/.exec(detail)?.[1]?.split("; ") ?? [],
+  );
+  return { code, mends, said: troubles.map(({ name, verdict, detail }) => `${verdict} ${name}: ${detail}`).join("\n") };
+}
+
+describe.skipIf(isMissing("postgres"))("PostgreSQL", () => {
+  let server: DatabaseServer;
+  let stock: DatabaseServer;
+  const hasTls = "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()";
+  beforeAll(async () => {
+    const hba = join(directory, "hba.conf");
+    writeFileSync(hba, "local all all trust\nhost all postgres all trust\nhost all all all scram-sha-256\n");
+    [server, stock] = await Promise.all([
+      startServer("postgres", {
+        ssl: "on",
+        ssl_cert_file: certificate,
+        ssl_key_file: key,
+        hba_file: hba,
+        unix_socket_directories: ".",
+      }),
+      startServer("postgres", { max_prepared_transactions: 0 }),
+    ]);
+    await server.sql("", "CREATE ROLE app LOGIN SUPERUSER PASSWORD '50%off'", "CREATE ROLE plain LOGIN PASSWORD 'x'");
+  });
+  afterAll(() => Promise.all([server.close(), stock.close()]));
+
+  test("TLS is used and checked as the address says", async () => {
+    const [url, plain] = [server.urlOf("postgres", "app:50%off"), stock.urlOf("postgres")];
+    const byName = url.replace("127.0.0.1", "db.invalid");
+    for (const address of [
+      `${url}?sslmode=prefer`,
+      `${url}?sslmode=no-verify&channel_binding=require`,
+      `${url}?sslmode=verify-full&sslrootcert=${authority}`,
+      `${byName}?hostaddr=127.0.0.1&sslmode=verify-ca&sslrootcert=${authority}`,
+    ])
+      expect(await through(address, hasTls), address).toEqual([[1]]);
+    expect(await through(`${plain}?sslmode=prefer`, hasTls)).toEqual([[0]]);
+    for (const [address, why] of [
+      [`${url}?sslmode=require`, "sslrootcert=FILE"],
+      [`${byName}?hostaddr=127.0.0.1&sslmode=verify-full&sslrootcert=${authority}`, "not trusted"],
+      [`${plain}?sslmode=no-verify`, "the server has none"],
+      [`${url}?channel_binding=require`, "channel_binding=require"],
+      [`${server.urlOf("postgres")}?sslmode=no-verify&channel_binding=require`, "channel_binding=require"],
+    ] as const)
+      expect(await through(address, hasTls), address).toContain(why);
+  });
+
+  test("a socket, several hosts of which one takes writes, and a schema", async () => {
+    const where = "SELECT current_setting('port')::int, current_schema()::text";
+    for (const each of [server, stock]) await each.create("twin", "CREATE SCHEMA tenant");
+    await stock.sql("", "ALTER DATABASE twin SET default_transaction_read_only = on");
+    for (const address of [
+      `postgres://app@/twin?host=${server.directory}&port=${server.port}&schema=tenant`,
+      `postgres://postgres@127.0.0.1:9,127.0.0.1:${stock.port},127.0.0.1:${server.port}/twin?options=-c search_path=tenant`,
+    ])
+      expect(await through(address, where), address).toEqual([[server.port, "tenant"]]);
+  });
+
+  test("doctor and dev name what is missing, and the statements that they give mend it", async () => {
+    await server.create("locked", "SELECT 1");
+    const url = server.urlOf("locked", "plain:x");
+    const refused = await nemcon([
+      "dev",
+      "--port",
+      "0",
+      "--participant",
+      `a=${url}`,
+      "--directory",
+      join(directory, "no"),
+    ]);
+    expect(refused).toMatchObject({ code: 78, stderr: expect.stringContaining("a: The role plain may not create") });
+    const { code, mends } = await doctor("--database", url);
+    expect(code).toBe(78);
+    await server.sql("locked", ...mends);
+    expect(await doctor("--database", url)).toMatchObject({ code: 0, said: "" });
+    expect(await through(url, "SELECT 1")).toEqual([[1]]);
+
+    const [config, operations] = [join(directory, "a.yaml"), join(directory, "operations.yaml")];
+    writeFileSync(operations, "pay: { statements: ['SELECT :amount'] }");
+    const database = server.urlOf("locked", "plain:wrong");
+    writeFileSync(
+      config,
+      JSON.stringify({
+        node: "a",
+        listen: "127.0.0.1:0",
+        directory,
+        coordinators: ["127.0.0.1:9"],
+        database,
+        operations,
+      }),
+    );
+    const { said } = await doctor("--config", config, "--role", "participant");
+    expect(said).toMatch(
+      /failed operations: .*:amount, which is no argument.*\nfailed database: .*password authentication failed/,
+    );
+    expect(said).not.toContain("wrong");
+  });
+
+  test("dev commits over one stock PostgreSQL, and says at once what two need", async () => {
+    for (const name of ["one", "two"]) await stock.create(name, "CREATE TABLE t (n INT)");
+    const schema = join(directory, "own.sql");
+    writeFileSync(schema, "CREATE TABLE t (n INTEGER)");
+    const own = [`own=${schema}`, `one=${stock.urlOf("one")}`, `two=${stock.urlOf("two")}`].flatMap((each) => [
+      "--participant",
+      each,
+    ]);
+    const { child, ended, line, stderr } = dev([
+      "--port",
+      "0",
+      "--coordinators",
+      "1",
+      "--acceptors",
+      "1",
+      "--directory",
+      join(directory, "dev"),
+      ...own,
+    ]);
+    const { coordinators } = await line<Ready>();
+    const on = ["own", "one"].flatMap((name) => ["--on", name, "INSERT INTO t VALUES (1)"]);
+    expect(await nemcon(["tx", "submit", "--coordinator", coordinators.join(), ...on])).toMatchObject({ code: 0 });
+    child.kill("SIGTERM");
+    await ended;
+    expect(stderr()).toMatch(/one and two have .* ALTER SYSTEM SET max_prepared_transactions/);
+  });
+});
+
+for (const kind of ["mariadb", "mysql"] as const)
+  describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
+    let server: DatabaseServer;
+    const status = kind === "mysql" ? "performance_schema" : "information_schema";
+    const hasTls = `SELECT variable_value <> '' FROM ${status}.session_status WHERE variable_name = 'Ssl_cipher'`;
+    const global = async (name: string, value: string): Promise<void> => {
+      await server.sql("", `SET GLOBAL ${name} = ${value}`);
+      onTestFinished(async () => void (await server.sql("", `SET GLOBAL ${name} = DEFAULT`)));
+    };
+    beforeAll(async () => {
+      server = await startServer(kind, { "ssl-cert": certificate, "ssl-key": key, "log-bin": "log", "sync-binlog": 1 });
+      await server.create("shop", "CREATE USER app IDENTIFIED BY 'p@ss'", "GRANT ALL ON shop.* TO app");
+      await server.sql("", `GRANT PROCESS${kind === "mysql" ? ", XA_RECOVER_ADMIN" : ""} ON *.* TO app`);
+    });
+    afterAll(() => server.close());
+
+    test("a password works over TCP, TLS and a socket, also one that the server has not seen since its start", async () => {
+      const url = server.urlOf("shop", "app:p@ss");
+      for (const [query, isEncrypted] of [
+        ["", 0],
+        [`socket=${join(server.directory, "socket")}`, 0],
+        ["ssl-mode=REQUIRED", 1],
+        [`ssl-mode=VERIFY_IDENTITY&ssl-ca=${authority}`, 1],
+      ] as const) {
+        // Empties MySQL's cache of passwords, as a restart does.
+        await server.sql("", "FLUSH PRIVILEGES");
+        expect(await through(`${url}?${query}`, hasTls), query).toEqual([[isEncrypted]]);
+      }
+      expect(await through(`${url}?ssl=1`, hasTls)).toContain("ssl-ca=FILE");
+    });
+
+    test("what init_connect and the address set holds in every branch, beside settings that hinder nemcon's own statements", async () => {
+      await server.create("tuned", "GRANT ALL ON tuned.* TO app");
+      await global("init_connect", "'SET group_concat_max_len = 77, lc_time_names = de_DE'");
+      await global("sql_select_limit", "1");
+      await global("sql_safe_updates", "1");
+      await global("completion_type", "'CHAIN'");
+      const cluster = await ExternalCluster.start();
+      const database = `${server.urlOf("tuned", "app:p@ss")}?time_zone=%2B09:00&sql_mode=ANSI`;
+      await cluster.serve("a", { database, connections: "1" });
+      const settings = `SELECT @@group_concat_max_len, @@lc_time_names, @@time_zone, 'a' || 'b' AS "x"`;
+      for (const _ of [1, 2]) expect(await cluster.rows("a", settings)).toEqual([[77, "de_DE", "+09:00", "ab"]]);
+      await expect.poll(() => server.sql("tuned", "SELECT count(*) FROM nemcon_marks")).toEqual([["0"]]);
+    });
+
+    test("doctor names what is missing, and the statements that it gives mend it", async () => {
+      await server.create("locked", "CREATE USER plain", "GRANT SELECT ON locked.* TO plain");
+      const url = server.urlOf("locked", "plain");
+      const { code, mends, said } = await doctor("--database", url);
+      expect([code, said.includes("XA_RECOVER_ADMIN")]).toEqual([78, kind === "mysql"]);
+      await server.sql("locked", ...mends);
+      expect(await doctor("--database", url)).toMatchObject({ code: 0, said: "" });
+      expect(await through(url, "SELECT 1")).toEqual([[1]]);
+      await global("binlog_format", "'STATEMENT'");
+      expect(await through(url, "SELECT 1")).toContain("SET GLOBAL binlog_format = 'ROW'");
+    });
+  });
+
+test.skipIf(isMissing("mariadb"))(
+  "MariaDB without TLS is refused by an address that demands it, and taken by one that prefers it",
+  async () => {
+    const server = await startServer("mariadb");
+    onTestFinished(() => server.close());
+    await server.create("shop", "SELECT 1");
+    expect(await through(`${server.urlOf("shop")}?ssl-mode=REQUIRED`, "SELECT 1")).toContain("the server has none");
+    expect(await through(`${server.urlOf("shop")}?ssl-mode=PREFERRED`, "SELECT 1")).toEqual([[1]]);
+  },
+);
