@@ -38,6 +38,11 @@ const entry = (participant: string, number: number) => ({
   participant,
   operations: [{ sql: "INSERT INTO entry VALUES (?)", parameters: [number] }],
 });
+/** With a boolean and a result, for which releases from 0.3.0 on write notes. */
+const noted = (participant: string, number: number) => ({
+  participant,
+  operations: [...entry(participant, number).operations, { sql: "SELECT ? = (1 = 1)", parameters: [true] }],
+});
 
 test.skipIf(serverKinds.some(isMissing))(
   "a cluster of c4ef35d is upgraded node by node under load, and taken back: every answer is true",
@@ -58,7 +63,7 @@ test.skipIf(serverKinds.some(isMissing))(
     const send = (number: number, library = (number >> 2) & 1) =>
       clients[library]!.submit({
         protocol: protocolOf(number),
-        branches: cluster.participants.map(({ name }) => entry(name, number)),
+        branches: cluster.participants.map(({ name }) => noted(name, number)),
         ...(hasKey(number) && { key: `request-${number}` }),
       }).catch(() => null);
     /** By request; null: it was refused. */

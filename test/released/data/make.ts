@@ -22,7 +22,7 @@ import { ReleaseCluster } from "./cluster.ts";
 import { fixturesFolder, packFixture, type FixtureTransaction } from "./fixture.ts";
 import { releaseOf } from "./release.ts";
 import { dumpDatabase, type ServerDump } from "./server-dump.ts";
-import { keyedWork, SCHEMA, SQLITE_SCHEMA, work } from "./work.ts";
+import { keyedWork, READING, SCHEMA, SQLITE_SCHEMA, work } from "./work.ts";
 
 const [name = "", commit = null] = process.argv.slice(2);
 assert(name !== "" && !existsSync(join(fixturesFolder, name)), "name a fixture that does not exist yet");
@@ -30,6 +30,7 @@ assert(name !== "" && !existsSync(join(fixturesFolder, name)), "name a fixture t
 const isFirst = name === "55c67ae";
 /** From 0.2.0 on, the library of the first release works again, and its ids leave rows of format 3. */
 const earliest = isFirst || name === "c4ef35d" ? null : await releaseOf("55c67ae");
+const keyEnding = earliest === null || name === "0.2.0" ? "" : READING;
 const PROTOCOLS = ["2pc", "2pc-presumed-nothing", "2pc-presumed-commit", "3pc", "paxos-commit", "paxos-commit-fast"];
 const LONG_MS = 600_000;
 const DAY_MS = 86_400_000;
@@ -159,7 +160,7 @@ async function leaveInDoubt(): Promise<void> {
       all.push({ voter, ...(await interactive(protocol, [...subjectsOf(protocol), voter])) });
     all.push({ voter, ...submit("paxos-commit", participants) });
     if (earliest !== null) all.push({ voter, ...submit("paxos-commit", ["sqlite", voter], undefined, earliestClient) });
-    all.push({ voter, ...submit("2pc", participants, isFirst ? undefined : `in doubt with ${voter}`) });
+    all.push({ voter, ...submit("2pc", participants, isFirst ? undefined : `in doubt with ${voter}${keyEnding}`) });
   }
   signal("SIGSTOP", ...voters);
   const told = all.map(({ send }) => send());
@@ -198,7 +199,7 @@ try {
   await outcomes();
   const tokens: Record<string, number> = {};
   for (const at of isFirst ? [] : subjects) tokens[at] = await messagesAndLock(at);
-  if (!isFirst) await end(submit("2pc", [...subjects, "early"], "ended"));
+  if (!isFirst) await end(submit("2pc", [...subjects, "early"], `ended${keyEnding}`));
   await heuristic();
   // What the release itself says of them is what later ones have to say.
   for (const [at, each] of transactions.entries())

@@ -26,8 +26,13 @@ export const APPLIED = {
   ticket: "SELECT id FROM account EXCEPT SELECT account FROM ticket",
 };
 
+/** What the keys of fixtures end with from 0.3.0 on. Their requests also read, so that results are stored with notes. */
+export const READING = ", reading";
+
 export function keyedWork(participant: string, account: number, key: string): Operation[] {
-  return [...work(participant, account), { message: { topic: "events", body: key, key: "one lane" } }];
+  const reads = key.endsWith(READING) && participant !== "application";
+  const read = reads ? [{ sql: "SELECT balance FROM account WHERE id = ? AND ?", parameters: [account, true] }] : [];
+  return [...work(participant, account), ...read, { message: { topic: "events", body: key, key: "one lane" } }];
 }
 
 export function work(participant: string, account: number): Operation[] {
