@@ -3,6 +3,7 @@
 import SqliteDatabase from "better-sqlite3";
 import type Database from "better-sqlite3";
 import { Capture } from "./prepare/capture.ts";
+import { Reentry } from "./prepare/reentry.ts";
 import { GUARDS, hasGuards } from "./rows/guard-triggers.ts";
 import { Analyst } from "./statements/reads.ts";
 import { Rows } from "./rows/rows.ts";
@@ -17,6 +18,7 @@ export interface WorkConnection {
   /** On another: sees what is committed. */
   readonly committed: Rows;
   readonly capture: Capture;
+  readonly reentry: Reentry;
   readonly analyst: Analyst;
   /** @throws SQLite's error where another program keeps the file locked */
   begin(): void;
@@ -38,9 +40,6 @@ export function openWorkConnection(file: string, busyMs: number): WorkConnection
   const db = new SqliteDatabase(file, { timeout: busyMs });
   const plain = new SqliteDatabase(file, { timeout: busyMs });
   try {
-    // A branch's own locks say what it may write; here the guards would refuse what it holds itself.
-    for (const each of [db, plain]) if (hasGuards(each)) hideTriggers(each, GUARDS);
-    plain.pragma("query_only = ON");
     for (const pragma of [
       "foreign_keys = ON",
       // Without it, rows that REPLACE deletes fire no trigger and would be missed.
@@ -51,8 +50,13 @@ export function openWorkConnection(file: string, busyMs: number): WorkConnection
       "temp_store = MEMORY",
     ])
       db.pragma(pragma);
+    // A branch's own locks say what it may write; here the guards would refuse what it holds itself.
+    if (hasGuards(plain)) hideTriggers(plain, GUARDS);
+    plain.pragma("query_only = ON");
     plain.pragma("foreign_keys = OFF");
     const schema = readSchema(plain);
+    const reentry = new Reentry(db, schema);
+    if (hasGuards(db) || reentry.isNeeded) hideTriggers(db, GUARDS, () => reentry.rewrite());
     const capture = new Capture(db, schema);
     // An insert here sets what last_insert_rowid() says.
     db.exec("CREATE TEMP TABLE nemcon_last(id INTEGER PRIMARY KEY)");
@@ -68,6 +72,7 @@ export function openWorkConnection(file: string, busyMs: number): WorkConnection
       rows: new Rows(db),
       committed: new Rows(plain),
       capture,
+      reentry,
       analyst: new Analyst(plain, db, schema),
       begin: () => {
         begin.run();

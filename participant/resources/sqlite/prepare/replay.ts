@@ -1,6 +1,5 @@
 /** The changes of an interactive branch so far, put back on the work connection before its next statements. */
 
-import type Database from "better-sqlite3";
 import { GUARDS } from "../rows/guard-triggers.ts";
 import { counted, writeImages } from "../rows/images.ts";
 import type { Changes } from "../rows/redo.ts";
@@ -88,13 +87,13 @@ function withBareSchema(work: WorkConnection, tables: readonly Table[], write: (
         restore.run(entry.rowid, entry.type, entry.name, entry.tbl_name, entry.rootpage, entry.sql);
       else rewrite.run(entry.sql, entry.rowid);
     }
-    readAnew(db);
+    readAnew(work);
   } catch (error) {
     // Or the connection would go on with a schema that lacks triggers which the file has.
     db.exec("ROLLBACK TO nemcon_branch");
     db.pragma("writable_schema = ON");
     db.exec(`DELETE FROM main.sqlite_schema WHERE ${GUARDS}`);
-    readAnew(db);
+    readAnew(work);
     throw error;
   } finally {
     db.pragma("writable_schema = OFF");
@@ -103,7 +102,8 @@ function withBareSchema(work: WorkConnection, tables: readonly Table[], write: (
 }
 
 /** SQLite reads the schema when a statement needs it next: here, before what was deleted from it is rolled back. */
-function readAnew(db: Database.Database): void {
+function readAnew({ db, reentry }: WorkConnection): void {
+  reentry.rewrite();
   db.pragma("writable_schema = RESET");
   db.prepare("SELECT 1 FROM main.sqlite_schema LIMIT 1").get();
 }

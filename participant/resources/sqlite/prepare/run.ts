@@ -30,6 +30,7 @@ export function run(
 ): OperationResult {
   const prepared = work.rows.prepare(operation.statement);
   const parameters = bindings(bound);
+  work.reentry.reset();
   if (!prepared.reader) {
     const { changes } = prepared.run(...parameters);
     stillInside(work);

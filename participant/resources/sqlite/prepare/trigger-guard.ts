@@ -31,15 +31,17 @@ export function guardTriggers(db: Database.Database): TriggerGuard {
  * transaction that is rolled back, knows none of them from then on, until the schema version changes.
  *
  * @param which a condition on `sqlite_schema`
+ * @param rewrite changes `sqlite_schema` further, for this connection alone
  * @returns the schema version until which it holds
  * @throws SQLite's error where another program keeps the file locked
  */
-export function hideTriggers(db: Database.Database, which: string): number {
+export function hideTriggers(db: Database.Database, which: string, rewrite?: () => void): number {
   db.unsafeMode(true);
   try {
     db.exec("BEGIN IMMEDIATE");
     db.pragma("writable_schema = ON");
     db.exec(`DELETE FROM main.sqlite_schema WHERE ${which}`);
+    rewrite?.();
     db.pragma("writable_schema = RESET");
     // The schema is read again when a statement needs it, which must be before the triggers come back.
     db.prepare("SELECT 1 FROM main.sqlite_schema LIMIT 1").get();

@@ -65,6 +65,8 @@ export function randomShape(dice: Dice, explicit = false): Shape {
   }
   script.push("CREATE TABLE log(id INTEGER PRIMARY KEY, what, value)");
   for (const table of tables) script.push(...extras(dice, table));
+  // No setting of plain SQLite has both: see `openPlain`.
+  if (!hasDeleteTrigger(script.join())) for (const table of tables) script.push(...stamps(dice, table));
   const drawsAtRandom = /\bid INTEGER PRIMARY KEY(?! AUTOINCREMENT)/.test(script.slice(0, count).join());
   return { largest: drawsAtRandom ? 2n ** 62n : 2n ** 63n - 1n, script: script.join(";\n"), tables };
 }
@@ -190,6 +192,23 @@ function extras(dice: Dice, { name, columns }: TableShape): string[] {
       `CREATE TRIGGER ${name}_instead INSTEAD OF INSERT ON ${name}_view BEGIN INSERT INTO ${name}(${columns.join(", ")}) VALUES (${columns.map((column) => `new.${column}`).join(", ")}); END`,
     );
   return made;
+}
+
+export function hasDeleteTrigger(script: string): boolean {
+  return /(BEFORE|AFTER) DELETE ON/.test(script);
+}
+
+/** Triggers that write to their own row. They count, so that a firing too many shows. */
+function stamps(dice: Dice, { name, key }: TableShape): string[] {
+  if (!dice.chance(0.25)) return [];
+  const own = (key.length === 0 ? ["rowid"] : key).map((column) => `${column} = new.${column}`).join(" AND ");
+  const stamp = `BEGIN UPDATE ${name} SET stamp = stamp + 1 WHERE ${own}; END`;
+  const when = dice.one(["", "", "WHEN new.stamp = old.stamp", "WHEN new.stamp < 3"]);
+  return [
+    `ALTER TABLE ${name} ADD COLUMN stamp INTEGER DEFAULT 0`,
+    `CREATE TRIGGER ${name}_updated AFTER UPDATE ON ${name} ${when} ${stamp}`,
+    ...(dice.chance(0.5) ? [`CREATE TRIGGER ${name}_created AFTER INSERT ON ${name} ${stamp}`] : []),
+  ];
 }
 
 const odd: readonly SqlValue[] = [

@@ -3,13 +3,16 @@
 import { isUtf8 } from "node:buffer";
 import SqliteDatabase from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
-import type { RandomStatement } from "./generate.ts";
+import { hasDeleteTrigger, type RandomStatement } from "./generate.ts";
 
-/** Plain SQLite under the settings that docs/sqlite.md promises. */
+/**
+ * Plain SQLite under the settings that docs/sqlite.md promises. `recursive_triggers` is on only where a row that REPLACE
+ * deletes has a trigger to fire: with it, a trigger that stamps its own row would never end.
+ */
 export function openPlain(script: string): SqliteDatabase.Database {
   const plain = new SqliteDatabase(":memory:");
   plain.pragma("foreign_keys = ON");
-  plain.pragma("recursive_triggers = ON");
+  if (hasDeleteTrigger(script)) plain.pragma("recursive_triggers = ON");
   plain.exec(script);
   return plain;
 }
