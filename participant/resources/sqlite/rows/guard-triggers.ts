@@ -18,7 +18,7 @@ import {
   schemaVersion,
   type Table,
 } from "../statements/schema.ts";
-import { quoteName } from "../statements/tokens.ts";
+import { isSymbol, nameOf, quoteName, tokensOf } from "../statements/tokens.ts";
 
 /** What an application is told. SQLite takes no expression here before 3.47, so it names no row. */
 function refusal(table: string): string {
@@ -106,7 +106,7 @@ function triggersOf(schema: Schema): Map<string, string> {
       const name = `nemcon_guard_${when}_${event}_${table.id}`.toLowerCase();
       triggers.set(
         name,
-        `CREATE TRIGGER ${quoteName(name)} ${when} ${event} ON ${quoteName(table.name)} WHEN ${conditions.join(" OR ")} BEGIN SELECT RAISE(ABORT, ${quoteText(refusal(table.name))}); END`,
+        `CREATE TRIGGER ${quoteName(name)} ${when} ${event} ON ${quoteName(table.name)} WHEN ${outlivingColumns(table, conditions.join(" OR "))} BEGIN SELECT RAISE(ABORT, ${quoteText(refusal(table.name))}); END`,
       );
     };
     const [old, next] = [heldRow(table, "OLD"), heldRow(table, "NEW")];
@@ -119,6 +119,24 @@ function triggersOf(schema: Schema): Map<string, string> {
     add("BEFORE", "DELETE", [old, ...neededKeys(table, false)]);
   }
   return triggers;
+}
+
+/**
+ * SQLite refuses DROP COLUMN if a trigger is left with a name that it can't resolve. So the condition becomes a subquery
+ * of one that has NULLs under the same names. SQLite resolves a name from the inside out, and tries the trigger's own OLD
+ * and NEW at the innermost level: a NULL is found only once its column is gone, and equals nothing that is held.
+ */
+function outlivingColumns(table: Table, condition: string): string {
+  const tokens = tokensOf(condition);
+  const rows = ["old", "new", "r"].flatMap((row) => {
+    const named = tokens.filter((_, at) => isSymbol(tokens[at - 1], ".") && nameOf(tokens[at - 2]) === row);
+    // A column of the primary key can't be dropped.
+    const nulls = table.columns
+      .filter(({ name }, at) => !table.primary.includes(at) && named.some(({ value }) => value === name))
+      .map(({ name }) => `NULL AS ${quoteName(name)}`);
+    return nulls.length === 0 ? [] : [`(SELECT ${nulls.join(", ")}) AS ${row}`];
+  });
+  return rows.length === 0 ? condition : `(SELECT (SELECT ${condition}) FROM ${rows.join(", ")})`;
 }
 
 /** A value of the row, and how it compares. */

@@ -193,3 +193,55 @@ test("an open transaction goes on in a table that has a column more", () => {
   at.commit(id(1));
   expect(at.rows("SELECT n, more FROM t WHERE id = 1")).toEqual([[5n, "x5"]]);
 });
+
+describe("DROP COLUMN of a column that the guards compare", () => {
+  const people = `CREATE TABLE team(id INTEGER PRIMARY KEY, code, label, n); CREATE UNIQUE INDEX code ON team(code); CREATE UNIQUE INDEX label ON team(label);
+    CREATE TABLE person(id INTEGER PRIMARY KEY, mail UNIQUE, nick, a, b, team REFERENCES team, code REFERENCES team(code));
+    CREATE UNIQUE INDEX nick ON person(nick); CREATE UNIQUE INDEX ab ON person(a, b);
+    INSERT INTO team(id, code, label) VALUES (1, 'a', 'A'), (2, 'b', 'B')`;
+  const work = "INSERT INTO person VALUES (1, 'mail', 'nick', 1, 2, 1, 'a')";
+  const drops = {
+    "with a unique index": "DROP INDEX nick; ALTER TABLE person DROP COLUMN nick",
+    "in a unique index of two": "DROP INDEX ab; ALTER TABLE person DROP COLUMN b",
+    "with a foreign key": "ALTER TABLE person DROP COLUMN team",
+    "with a unique index, of a parent": "DROP INDEX label; ALTER TABLE team DROP COLUMN label",
+    "on both sides of a foreign key":
+      "ALTER TABLE person DROP COLUMN code; DROP INDEX code; ALTER TABLE team DROP COLUMN code",
+  };
+
+  describe.each(lives)("at a participant that is %s", (life) => {
+    test.each(Object.entries(drops))("%s: it runs, and the rest of a prepared branch stays guarded", (_, script) => {
+      const at = (bench = new Bench(people));
+      const redo = redoOf(at.prepare(id(1), sql(work)));
+      if (life !== "running") at.resource.close();
+      at.outside(`BEGIN; ${script}; COMMIT`);
+      for (const held of ["INSERT INTO person(id, mail) VALUES (9, 'mail')", "DELETE FROM team WHERE id = 1"])
+        expect(() => at.outside(held)).toThrow(/^Refused by nemcon/);
+      const free =
+        "INSERT INTO person(id, mail) VALUES (9, 'other'); UPDATE team SET n = 1; DELETE FROM team WHERE id = 2";
+      at.outside(free);
+      if (life !== "running") at.restart({ [id(1)]: redo });
+      expect(at.commit(id(1))).toEqual([ok]);
+      const plain = openPlain([people, work, script, free].join(";"));
+      const file = new SqliteDatabase(at.file, { readonly: true });
+      expect(contents(file)).toEqual(contents(plain));
+      file.close();
+      plain.close();
+    });
+  });
+
+  test("a branch whose parent's column is gone is kept for a person", () => {
+    const at = (bench = new Bench(people));
+    at.prepare(id(1), sql(work));
+    at.outside("DROP INDEX code; ALTER TABLE team DROP COLUMN code");
+    expect(at.commit(id(1))).toMatchObject([{ outcome: "damaged" }]);
+  });
+
+  test("a guard in another text, as an earlier release wrote it, is replaced at the start", () => {
+    const at = (bench = new Bench(people));
+    at.outside(`DROP TRIGGER nemcon_guard_after_insert_person;
+      CREATE TRIGGER nemcon_guard_after_insert_person AFTER INSERT ON person WHEN NEW.nick IN (SELECT keys FROM nemcon_held) BEGIN SELECT 1; END`);
+    at.restart();
+    expect(() => at.outside(drops["with a unique index"])).not.toThrow();
+  });
+});
