@@ -1,9 +1,9 @@
 /** A prepared branch onto the file, inside the journal's transaction: it can't fail, or nothing of it is done. */
 
 import type Database from "better-sqlite3";
-import { codeOf, isUnreadable } from "../statements/failure.ts";
+import { codeOf, isUncomputable, isUnreadable } from "../statements/failure.ts";
 import { checkForeignKeys } from "./foreign-keys.ts";
-import { counted, differenceFrom, writeImages } from "./images.ts";
+import { counted, differenceFrom, needsMore, writeImages } from "./images.ts";
 import type { Changes } from "./redo.ts";
 import type { FullRow, Image, Rows } from "./rows.ts";
 import type { Schema, Table } from "../statements/schema.ts";
@@ -59,11 +59,16 @@ export function unreadableFor(db: Database.Database, rows: Rows, schema: Schema,
 function tryApply(rows: Rows, schema: Schema, changes: Changes): string | null {
   try {
     counted(rows, () => writeImages(rows, schema, [changes]));
+    return brokenKeyOf(rows, schema, changes);
   } catch (error) {
     // A value that the branch had reserved, or a rule that is new.
     if (error instanceof Error && codeOf(error).startsWith("SQLITE_CONSTRAINT")) return error.message;
+    if (isUncomputable(error)) return needsMore(error);
     throw error;
   }
+}
+
+function brokenKeyOf(rows: Rows, schema: Schema, changes: Changes): string | null {
   const touched = changes.rows.flatMap((row) => {
     const table = schema.tables.get(row.table);
     const after = table === undefined || row.after === null ? null : rows.read(table, row.key);

@@ -8,14 +8,14 @@ import SqliteDatabase from "better-sqlite3";
 import { earlierSignature } from "../../../../runtime/journal/index.ts";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { spread } from "./apply.ts";
-import { isUnreadable, Refusal } from "../statements/failure.ts";
+import { isUncomputable, isUnreadable, Refusal } from "../statements/failure.ts";
 import { checkForeignKeys } from "./foreign-keys.ts";
 import { type ChangedRow, effectOf } from "./footprint.ts";
 import type { Lock } from "./locks.ts";
 import type { Changes, RowChange } from "./redo.ts";
 import { type FullRow, type Image, keyNames, type Rows } from "./rows.ts";
 import { type Column, layoutOf, type Schema, type Table } from "../statements/schema.ts";
-import { tokensOf } from "../statements/tokens.ts";
+import { quoteName, tokensOf } from "../statements/tokens.ts";
 
 /** From a table as it was to the table as it is. */
 interface Step {
@@ -54,6 +54,7 @@ export function adaptToSchema(made: Changes, schema: Schema, rows: Rows): Change
       if (step === undefined) return [row];
       return row.key.length === keyNames(step.table).length ? [moved(row, step, rows, defaults)] : [];
     });
+    for (const [id, signature] of made.signatures) if (defaults.unknown.has(id)) signatures.set(id, signature);
     return { signatures, rows: followed, marks: made.marks };
   } finally {
     defaults.close();
@@ -101,7 +102,7 @@ function presentRow(rows: Rows, table: Table, { key }: RowChange): FullRow | nul
   try {
     return rows.read(table, key);
   } catch (error) {
-    if (error instanceof Refusal || isUnreadable(error)) return null;
+    if (error instanceof Refusal || isUnreadable(error) || isUncomputable(error)) return null;
     throw error;
   }
 }
@@ -112,12 +113,21 @@ const typeNames = { integer: "INTEGER", numeric: "NUMERIC", real: "REAL", text: 
 class Defaults {
   private db: SqliteDatabase.Database | null = null;
   private readonly inserts = new Map<Table, SqliteDatabase.Statement<[], SqlValue[]>>();
+  /** Tables with a new column whose DEFAULT only the application can compute. */
+  readonly unknown = new Set<string>();
 
   /** @returns by position among the table's columns; NULL for those that are not new */
   of(table: Table, places: readonly number[]): FullRow {
-    const known = this.inserts.get(table) ?? this.prepare(table, places);
-    this.inserts.set(table, known);
-    return known.get() ?? [];
+    if (this.unknown.has(table.id)) return [];
+    try {
+      const known = this.inserts.get(table) ?? this.prepare(table, places);
+      this.inserts.set(table, known);
+      return known.get() ?? [];
+    } catch (error) {
+      if (!isUncomputable(error)) throw error;
+      this.unknown.add(table.id);
+      return [];
+    }
   }
 
   private prepare(table: Table, places: readonly number[]): SqliteDatabase.Statement<[], SqlValue[]> {
@@ -126,7 +136,7 @@ class Defaults {
       const isNew = places[table.stored.indexOf(at)] === -1;
       return `c${at} ${typeNames[column.affinity]}${isNew ? ` DEFAULT ${defaultOf(column)}` : ""}`;
     });
-    const name = `t${this.inserts.size}`;
+    const name = quoteName(table.name);
     db.exec(`CREATE TABLE ${name}(${columns.join(", ")})`);
     return db.prepare<[], SqlValue[]>(`INSERT INTO ${name} DEFAULT VALUES RETURNING *`).raw(true).safeIntegers(true);
   }
@@ -167,7 +177,7 @@ export function locksUnder(schema: Schema, rows: Rows, changes: Changes): readon
     return effectOf(touched, [...checkForeignKeys(rows, schema, touched).locks]).locks;
   } catch (error) {
     // Its page may hold nothing that the branch needs; else that is found when the branch is looked at.
-    if (isUnreadable(error)) return [];
+    if (isUnreadable(error) || isUncomputable(error)) return [];
     throw error;
   }
 }

@@ -11,7 +11,6 @@ import { keyNames } from "./rows.ts";
 import {
   type Collation,
   columnAt,
-  columnCollations,
   type ForeignKey,
   readSchema,
   type Schema,
@@ -100,7 +99,7 @@ function hasHeld(db: Database.Database): boolean {
 function triggersOf(schema: Schema): Map<string, string> {
   const triggers = new Map<string, string>();
   for (const table of schema.tables.values()) {
-    if (table.refusal !== null) continue;
+    if (!table.isGuarded) continue;
     const add = (when: string, event: string, conditions: readonly string[]): void => {
       if (conditions.length === 0) return;
       const name = `nemcon_guard_${when}_${event}_${table.id}`.toLowerCase();
@@ -176,7 +175,7 @@ function leavingParents(schema: Schema, table: Table): string[] {
   return table.foreignKeys.flatMap((key) => {
     const parent = schema.tables.get(key.parent);
     if (parent === undefined || !referencesTo(parent).includes(key)) return [];
-    const collations = key.parentColumns.map((name) => columnCollations(parent)[columnAt(parent, name)] ?? "BINARY");
+    const collations = key.parentColumns.map((name) => parent.columns[columnAt(parent, name)]?.collation ?? "BINARY");
     return [isHeld(leavingSpace(key), partsOf(table, "NEW", key.columns, collations), sameKey)];
   });
 }
@@ -229,7 +228,7 @@ function referencesTo(table: Table): ForeignKey[] {
 }
 
 function columnCollationsOf(table: Table, columns: readonly number[]): Collation[] {
-  return columns.map((at) => columnCollations(table)[at] ?? "BINARY");
+  return columns.map((at) => table.columns[at]?.collation ?? "BINARY");
 }
 
 /** @param parts none: whatever is held there holds everything */

@@ -4,7 +4,7 @@ import { isSame } from "./keys.ts";
 import { changedAt, type Changes, type RowChange } from "./redo.ts";
 import { type Image, imageOf, type Rows, type RowUpdate } from "./rows.ts";
 import type { Schema, Table } from "../statements/schema.ts";
-import { Refusal } from "../statements/failure.ts";
+import { isUncomputable, Refusal } from "../statements/failure.ts";
 
 /** The table of a change; the signature was checked before. */
 function tableOf(schema: Schema, change: RowChange): Table {
@@ -152,10 +152,20 @@ export function differenceFrom(rows: Rows, schema: Schema, changes: Changes): st
     if (table.signature !== signature)
       return `the columns of the table ${table.name} were changed, and not only by new ones that an INSERT may leave out`;
   }
-  const changed = changes.rows.find((change) => !isAsSeen(rows, tableOf(schema, change), change));
-  return changed === undefined
-    ? null
-    : `the row ${changed.key.map(String).join(", ")} of ${tableOf(schema, changed).name} was changed`;
+  try {
+    const changed = changes.rows.find((change) => !isAsSeen(rows, tableOf(schema, change), change));
+    return changed === undefined
+      ? null
+      : `the row ${changed.key.map(String).join(", ")} of ${tableOf(schema, changed).name} was changed`;
+  } catch (error) {
+    if (isUncomputable(error)) return needsMore(error);
+    throw error;
+  }
+}
+
+/** For a table that was given a column or an index, after the branch's work, which nemcon can't compute. */
+export function needsMore(error: Error): string {
+  return `a table was changed so that its rows can't be computed here (${error.message})`;
 }
 
 function isAsSeen(rows: Rows, table: Table, change: RowChange): boolean {

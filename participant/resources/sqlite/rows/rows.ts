@@ -21,8 +21,9 @@ interface TableStatements {
   readonly read: Statement;
   /** By how many rows they read. */
   readonly reads: Map<number, Statement>;
-  readonly delete: Statement;
-  readonly insert: Statement;
+  /** Prepared when first needed: a trigger or a CHECK of one of them may call a function that only the application has. */
+  readonly delete: () => Statement;
+  readonly insert: () => Statement;
   /** By how many rows they write, and which columns. */
   readonly updates: Map<string, Statement>;
 }
@@ -155,11 +156,13 @@ export class Rows {
   }
 
   delete(table: Table, key: RowKey): void {
-    this.of(table).delete.run(...key);
+    this.of(table)
+      .delete()
+      .run(...key);
   }
 
   insert(table: Table, key: RowKey, image: Image): void {
-    const { insert } = this.of(table);
+    const insert = this.of(table).insert();
     if (isNamedApart(table)) insert.run(...key, ...image);
     else insert.run(...image);
   }
@@ -210,8 +213,8 @@ export class Rows {
     const all = isNamedApart(table) ? [table.rowid ?? "", ...names] : names;
     const made: TableStatements = {
       read: this.prepare(`SELECT ${columns} FROM ${from} ${where}`),
-      delete: this.prepare(`DELETE FROM ${from} ${where}`),
-      insert: this.prepare(
+      delete: this.later(`DELETE FROM ${from} ${where}`),
+      insert: this.later(
         `INSERT INTO ${from} (${all.map(quoteName).join(", ")}) VALUES (${all.map(() => "?").join(", ")})`,
       ),
       updates: new Map(),
@@ -219,6 +222,11 @@ export class Rows {
     };
     this.tables.set(table, made);
     return made;
+  }
+
+  private later(sql: string): () => Statement {
+    let statement: Statement | null = null;
+    return () => (statement ??= this.prepare(sql));
   }
 
   /** Rows changed since the connection was opened, by triggers and cascades too. */

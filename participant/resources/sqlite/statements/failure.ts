@@ -28,6 +28,11 @@ export function isUnreadable(error: unknown): error is Error {
   return error instanceof Error && /^SQLITE_(CORRUPT|IOERR_READ|IOERR_SHORT_READ)/.test(codeOf(error));
 }
 
+/** SQL of the schema that nemcon's connections can't compile or evaluate, as with a function or a collation of the application's. */
+export function isUncomputable(error: unknown): error is Error {
+  return error instanceof Error && codeOf(error).startsWith("SQLITE_ERROR");
+}
+
 export function codeOf(error: Error): string {
   const code: unknown = (error as { code?: unknown }).code;
   return typeof code === "string" && code.startsWith("SQLITE_") ? code : "";

@@ -2,7 +2,7 @@
 
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { type Bound, indexOfParameter } from "./parameters.ts";
-import { type Affinity, columnCollations, type Schema, type Table } from "./schema.ts";
+import { type Affinity, type Schema, type Table } from "./schema.ts";
 import { type Statement, targetAt } from "./statement.ts";
 import { depthsOf, isSymbol, isWord, nameOf, type Token } from "./tokens.ts";
 
@@ -163,14 +163,13 @@ function byRowid(table: Table, equalities: Equalities): Pattern["candidates"] {
 }
 
 function byIndex(table: Table, equalities: Equalities): Pattern["candidates"] {
-  const compare = columnCollations(table);
   return table.unique.flatMap((index) => {
     if (index.whole || index.name === "rowid") return [];
     const parts = index.columns.flatMap((at, part) => {
       const column = table.columns[at];
       const operand = column === undefined ? undefined : equalities.get(column.name.toLowerCase());
       // An index that compares otherwise than the column would name other rows.
-      const fits = operand !== undefined && column !== undefined && compare[at] === index.collations[part];
+      const fits = operand !== undefined && column !== undefined && column.collation === index.collations[part];
       return fits ? [{ operand, affinity: column.affinity }] : [];
     });
     return parts.length === index.columns.length ? [{ index, parts }] : [];

@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import type Database from "better-sqlite3";
-import SqliteDatabase from "better-sqlite3";
+import { isUncomputable } from "./failure.ts";
 import { type Token, isSymbol, isWord, quoteName, tokensOf } from "./tokens.ts";
 
 export type Affinity = "integer" | "numeric" | "real" | "text" | "blob";
@@ -11,6 +11,8 @@ export type Collation = "BINARY" | "NOCASE" | "RTRIM";
 export interface Column {
   readonly name: string;
   readonly affinity: Affinity;
+  /** What comparisons with it use; null: one that only the application has. */
+  readonly collation: Collation | null;
   readonly generated: boolean;
   readonly notNull: boolean;
   /** The type that a STRICT table checks, in upper case; null: it checks none. */
@@ -67,6 +69,8 @@ export interface Table {
   readonly triggers: readonly (readonly Token[])[];
   /** Why no branch may write to it; null where all is well. */
   readonly refusal: string | null;
+  /** Whether it gets triggers that refuse writes from outside (guard-triggers.ts). */
+  readonly isGuarded: boolean;
   /** What images of its rows mean: the kind of table, and each stored column by its name, type and place in the key (`layoutOf`). */
   readonly signature: string;
   /** The columns as SQLite lists them. */
@@ -192,8 +196,10 @@ function readTable(
     .filter(({ type, name }) => type === "trigger" && !isGuard(name))
     .map(({ sql }) => tokensOf(sql ?? ""));
   const rows = all<ColumnRow>(db, `PRAGMA main.table_xinfo(${quoteName(name)})`);
-  const columns = rows.map((row) => ({
+  const declared = declaredCollations(tokens);
+  const columns = rows.map((row, at) => ({
     name: row.name,
+    collation: collationNamed(declared[at] ?? "BINARY"),
     affinity: affinityOf(row.type, strict),
     generated: row.hidden >= 2,
     // A key of a table WITHOUT ROWID holds no NULL, declared or not.
@@ -216,6 +222,7 @@ function readTable(
   const read = indexes.map((index) => ({ origin: index.origin, ...readIndex(db, index) }));
   const key = withoutRowid ? read.find((index) => index.origin === "pk") : undefined;
   const foreign = readForeignKeys(db, id, name, columns);
+  const refusal = whyRefused(name, rowid, withoutRowid, read, tokens, triggers);
   return {
     name,
     id,
@@ -237,7 +244,9 @@ function readTable(
     referencedBy: [],
     tokens,
     triggers,
-    refusal: whyRefused(name, rowid, withoutRowid, read, tokens, triggers),
+    refusal: refusal ?? whyUncomputable(db, name),
+    // A table that only the application can write may still be the parent of a branch's rows.
+    isGuarded: refusal === null,
     signature: signatureOf(rows, [withoutRowid, strict, rowidColumn !== null]),
     declared: rows,
   };
@@ -285,6 +294,21 @@ function whyRefused(
   return null;
 }
 
+/**
+ * A commit writes whole rows, so it needs every generated column and index of the table, also where the branch's own
+ * statement does not. These two statements are only compiled; neither depends on the connection's triggers and settings.
+ */
+function whyUncomputable(db: Database.Database, name: string): string | null {
+  try {
+    db.prepare(`SELECT * FROM main.${quoteName(name)}`);
+    db.prepare(`REINDEX main.${quoteName(name)}`);
+    return null;
+  } catch (error) {
+    if (!isUncomputable(error)) throw error;
+    return `An index or a generated column of ${name} needs what only the application has (${error.message}), so nemcon can't write its rows. Write them with the application's own connection, or use what SQLite has built in.`;
+  }
+}
+
 /** Whether these words and symbols follow each other somewhere. */
 export function has(tokens: readonly Token[], ...wanted: readonly string[]): boolean {
   return tokens.some((_, at) =>
@@ -292,13 +316,33 @@ export function has(tokens: readonly Token[], ...wanted: readonly string[]): boo
   );
 }
 
-const collations: readonly string[] = ["BINARY", "NOCASE", "RTRIM"];
+const collations: readonly Collation[] = ["BINARY", "NOCASE", "RTRIM"];
+
+function collationNamed(name: string): Collation | null {
+  return collations.find((each) => each === name.toUpperCase()) ?? null;
+}
+
+/**
+ * The collation that each column of a CREATE TABLE names, by position. No pragma tells it, and a copy of the table can't
+ * be made to ask: its definition may need the application's functions and collations.
+ */
+function declaredCollations(tokens: readonly Token[]): (string | undefined)[] {
+  const names: (string | undefined)[] = [];
+  let [depth, column] = [0, 0];
+  for (const [at, token] of tokens.entries()) {
+    if (isSymbol(token, "(")) depth += 1;
+    else if (isSymbol(token, ")")) depth -= 1;
+    else if (depth === 1 && isSymbol(token, ",")) column += 1;
+    else if (depth === 1 && isWord(token, "COLLATE")) names[column] = tokens[at + 1]?.value;
+  }
+  return names;
+}
 
 function readIndex(db: Database.Database, row: IndexRow): { index: UniqueIndex; custom: string | null } {
   const read = all<IndexColumnRow>(db, `PRAGMA main.index_xinfo(${quoteName(row.name)})`);
   const parts = read.filter((part) => part.key === 1);
   return {
-    custom: parts.find((part) => !collations.includes(part.coll.toUpperCase()))?.coll ?? null,
+    custom: parts.find((part) => collationNamed(part.coll) === null)?.coll ?? null,
     index: {
       name: row.name,
       columns: parts.map((part) => part.cid),
@@ -359,7 +403,7 @@ export function parentIndex(key: ForeignKey, parent: Table): UniqueIndex | undef
   return parent.unique.find(
     (index) =>
       !index.whole &&
-      index.columns.every((at, part) => columnCollations(parent)[at] === index.collations[part]) &&
+      index.columns.every((at, part) => parent.columns[at]?.collation === index.collations[part]) &&
       index.columns
         .map((at) => parent.columns[at]?.name.toLowerCase() ?? "")
         .toSorted()
@@ -375,36 +419,6 @@ function affinityOf(type: string, strict: boolean): Affinity {
   if (name === "" || name.includes("BLOB")) return "blob";
   if (/REAL|FLOA|DOUB/.test(name)) return "real";
   return "numeric";
-}
-
-const collationsOf = new WeakMap<Table, readonly Collation[]>();
-
-/** The collations that comparisons with the table's columns use, by position. */
-export function columnCollations(table: Table): readonly Collation[] {
-  const known = collationsOf.get(table) ?? probeCollations(table);
-  collationsOf.set(table, known);
-  return known;
-}
-
-function probeCollations(table: Table): readonly Collation[] {
-  if (!table.tokens.some((token) => isWord(token, "COLLATE"))) return table.columns.map(() => "BINARY");
-  // No pragma tells a column's collation; an index on it, in a copy of the empty table, does.
-  const copy = new SqliteDatabase(":memory:");
-  try {
-    copy.pragma("foreign_keys = OFF");
-    copy.exec(sqlOf(table));
-    return table.columns.map((column, at) => {
-      copy.exec(`CREATE INDEX "nemcon_probe_${at}" ON ${quoteName(table.name)}(${quoteName(column.name)})`);
-      const [part] = all<IndexColumnRow>(copy, `PRAGMA index_xinfo("nemcon_probe_${at}")`);
-      return (part?.coll.toUpperCase() ?? "BINARY") as Collation;
-    });
-  } finally {
-    copy.close();
-  }
-}
-
-function sqlOf(table: Table): string {
-  return table.tokens.map((token) => token.text).join(" ");
 }
 
 /** Tables that foreign keys join with these, over any number of steps, these included. */
