@@ -39,14 +39,29 @@ export function messageOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
+/** Whether a statement failed because one of nemcon's tables is gone. */
+export function isTableDropped(thrown: unknown): boolean {
+  return isSqliteTrouble(thrown) && /^no such table: (main\.)?nemcon_/.test(thrown.message);
+}
+
+/** The likely cause and the way out, where a database is there and nemcon's tables in it are not. */
+export function droppedTablesText(file: string): string {
+  return (
+    "Another program may have dropped nemcon's tables, as schema tools do with tables that they don't know (drizzle-kit push, prisma db push). " +
+    `Make the tool leave out nemcon_*, and bring the tables back from a backup (docs/sqlite.md, "Schema tools"). ` +
+    `If the application's own writes fail for want of nemcon_held, this lets them through: nemcon operator unguard ${file}`
+  );
+}
+
 /** @param doing what failed, to complete "could not …" */
 export function writeFailed(file: string, doing: string, cause: unknown): NemconError {
-  return new NemconError(
-    "WRITE_FAILED",
-    `${file}: could not ${doing}: ${messageOf(cause)}. ` +
-      "The process stops, since only the journal knows what became durable: mend the disk, then start it again.",
-    { cause, details: { file } },
-  );
+  const advice = isTableDropped(cause)
+    ? `The process stops. ${droppedTablesText(file)}`
+    : "The process stops, since only the journal knows what became durable: mend the disk, then start it again.";
+  return new NemconError("WRITE_FAILED", `${file}: could not ${doing}: ${messageOf(cause)}. ${advice}`, {
+    cause,
+    details: { file },
+  });
 }
 
 export function noSpaceToStart(file: string, cause: unknown): NemconError {

@@ -10,7 +10,7 @@ import { NemconError } from "../errors/index.ts";
 import { UnreadableBytes } from "../packing/index.ts";
 import { checksumOf, isWhole, readEntries, readHeader } from "./codec.ts";
 import { realFile } from "./directory.ts";
-import { messageOf, journalRefusedError } from "./errors.ts";
+import { droppedTablesText, messageOf, journalRefusedError } from "./errors.ts";
 import { isEmpty, readOnly } from "./load.ts";
 import { tablesOf } from "./meta.ts";
 import { journalFile, openJournal, type OpenedJournal } from "./open.ts";
@@ -84,7 +84,7 @@ export function describeJournal(target: string): JournalDescription {
   return readOnly({ file, own: false }, (database) => {
     const damages: Damage[] = [];
     const stored = attempt(damages, () => findJournal(database, file));
-    if (!tablesOf(database).has("nemcon_journal")) throw noJournal(file);
+    if (!tablesOf(database).has("nemcon_journal")) throw noJournal(file, witness !== "missing");
     const meta = stored?.meta ?? null;
     const rows = describeRows(database, file, stored, witness, damages);
     return {
@@ -146,12 +146,12 @@ function existing(target: string): string {
   );
 }
 
-function noJournal(file: string): NemconError {
-  return journalRefusedError(
-    "DATABASE_UNUSABLE",
-    file,
-    "there is no journal here. Name a node's directory, or the database that a participant keeps.",
-  );
+/** @param wasThere whether a witness shows that the database had one */
+function noJournal(file: string, wasThere = false): NemconError {
+  const advice = wasThere
+    ? droppedTablesText(file)
+    : "Name a node's directory, or the database that a participant keeps.";
+  return journalRefusedError("DATABASE_UNUSABLE", file, `there is no journal here. ${advice}`);
 }
 
 function describeRows(

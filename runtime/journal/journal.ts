@@ -8,7 +8,15 @@ import { NemconError } from "../errors/index.ts";
 import { Durations } from "../metrics/index.ts";
 import { SqliteArchive } from "./archive.ts";
 import { readEntries, readHeader, RowWriter } from "./codec.ts";
-import { isBusy, isDiskTrouble, isFull, messageOf, journalRefusedError, writeFailed } from "./errors.ts";
+import {
+  isBusy,
+  isDiskTrouble,
+  isFull,
+  isTableDropped,
+  messageOf,
+  journalRefusedError,
+  writeFailed,
+} from "./errors.ts";
 import { MetaWriter, type Meta } from "./meta.ts";
 import type { RowSizes } from "./sizes.ts";
 import type { Space } from "./space.ts";
@@ -284,7 +292,8 @@ export class SqliteJournal implements Journal {
     try {
       return inside();
     } catch (thrown) {
-      if (isDiskTrouble(thrown)) this.fatal(writeFailed(this.database.name, "apply a transaction's changes", thrown));
+      if (isDiskTrouble(thrown) || isTableDropped(thrown))
+        this.fatal(writeFailed(this.database.name, "apply a transaction's changes", thrown));
       if (this.database.inTransaction) this.rollback.run();
       if (thrown instanceof NemconError) this.fatal(thrown);
       throw thrown;

@@ -12,7 +12,14 @@ import type { Entry } from "../engine/index.ts";
 import { UnreadableBytes } from "../packing/index.ts";
 import { hasArchive } from "./archive.ts";
 import { formatOf, isWhole, readEntries, ROW_FORMAT } from "./codec.ts";
-import { damagedJournalError, isBusy, isSqliteTrouble, messageOf, journalRefusedError } from "./errors.ts";
+import {
+  damagedJournalError,
+  droppedTablesText,
+  isBusy,
+  isSqliteTrouble,
+  messageOf,
+  journalRefusedError,
+} from "./errors.ts";
 import { tablesOf, type JournalIdentity, type Meta } from "./meta.ts";
 import { RowSizes } from "./sizes.ts";
 import { findJournal, type StoredJournal } from "./stored.ts";
@@ -53,13 +60,13 @@ export function loadJournal(options: LoadOptions): Loaded | null {
   const { file } = options;
   const witnessed = readWitness(file);
   // Checked before SQLite opens the file: SQLite deletes the -wal file of an empty or missing database.
-  if (isEmpty(file)) return checkNoJournalLost(options, witnessed);
+  if (isEmpty(file)) return checkNoJournalLost(options, witnessed, false);
   return readOnly(options, (database) => {
     const stored = findJournal(database, file);
     if (stored === null) {
       const tables = tablesOf(database);
       if (options.own && tables.size > 0) throw otherApplication(file, tables);
-      return checkNoJournalLost(options, witnessed);
+      return checkNoJournalLost(options, witnessed, tables.size > 0);
     }
     const { meta, earlierRelease } = stored;
     const isOwn = belongsTo(meta, options);
@@ -164,13 +171,14 @@ export function isEmpty(file: string): boolean {
 }
 
 /** Handles a missing journal: a new one may be created, unless a witness shows that there was one. */
-function checkNoJournalLost({ file }: LoadOptions, witnessed: Witnessed): null {
+function checkNoJournalLost({ file }: LoadOptions, witnessed: Witnessed, hasOtherTables: boolean): null {
   if (witnessed === "missing") return null;
   const saw = witnessed === "torn" ? "" : ` and saw row ${witnessed.sequence} of it`;
+  const dropped = hasOtherTables ? ` ${droppedTablesText(file)}` : "";
   throw journalRefusedError(
     "JOURNAL_SHORTENED",
     file,
-    `the journal is gone: ${witnessFile(file)} is there${saw}. Bring the database back, the -wal file too.`,
+    `the journal is gone: ${witnessFile(file)} is there${saw}. Bring the database back, the -wal file too.${dropped}`,
   );
 }
 

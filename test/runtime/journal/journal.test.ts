@@ -6,7 +6,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { journalFile, type JournalOptions, openJournal } from "../../../runtime/journal/index.ts";
+import { describeJournal, journalFile, type JournalOptions, openJournal } from "../../../runtime/journal/index.ts";
 import { RowSizes } from "../../../runtime/journal/sizes.ts";
 import { prepared } from "./entries.ts";
 import { coordinatorOptions, opened, reader, refusal, temporaryDirectory, write, written } from "./journals.ts";
@@ -175,6 +175,26 @@ test("a database that may grow no more while the resource applies is fatal too; 
   journal.database.pragma(`max_page_count = ${String(journal.database.pragma("page_count", { simple: true }))}`);
   expect(refusal(apply(Buffer.alloc(100_000))).reason).toBe("WRITE_FAILED");
 });
+
+test.each(["the journal", "the resource"])(
+  "dropped tables that %s misses are named as the cause, with the way out",
+  (who) => {
+    const options = participantOptions(temporaryDirectory(), "CREATE TABLE t (x); CREATE TABLE nemcon_keys (x)");
+    const { journal } = opened(options);
+    for (const table of ["journal", "meta", "outcomes", "keys"])
+      reader(options.file).exec(`DROP TABLE nemcon_${table}`);
+    const turn = (): unknown =>
+      journal.transact(() => {
+        if (who === "the resource") journal.database.exec("DELETE FROM main.nemcon_keys");
+        return { entries: [prepared(1)], force: true };
+      });
+    const message = expect.stringMatching(/dropped nemcon's tables.*backup.*nemcon operator unguard/) as string;
+    expect(refusal(turn)).toMatchObject({ reason: "WRITE_FAILED", message });
+    journal.close();
+    expect(refusal(() => openJournal(options))).toMatchObject({ reason: "JOURNAL_SHORTENED", message });
+    expect(refusal(() => describeJournal(options.file))).toMatchObject({ reason: "DATABASE_UNUSABLE", message });
+  },
+);
 
 test("an error with a reason inside the turn is fatal, and nothing of the turn is written", () => {
   const options = coordinatorOptions(temporaryDirectory());

@@ -3,8 +3,10 @@
  * committed just before; what can't be is kept for a person; and no other transaction notices.
  */
 
+import { readFileSync } from "node:fs";
 import SqliteDatabase from "better-sqlite3";
 import { afterEach, describe, expect, test } from "vitest";
+import { createTables } from "../../../../runtime/journal/meta.ts";
 import { Bench, describeAnswer, id, redoOf, sql, voteOf, type Ways } from "./bench.ts";
 import { contents, openPlain } from "./plain.ts";
 
@@ -244,4 +246,12 @@ describe("DROP COLUMN of a column that the guards compare", () => {
     at.restart();
     expect(() => at.outside(drops["with a unique index"])).not.toThrow();
   });
+});
+
+test("the list of tables that docs/sqlite.md gives for schema tools lacks none", () => {
+  const at = (bench = new Bench(""));
+  createTables(at.journal);
+  const page = readFileSync(new URL("../../../../docs/sqlite.md", import.meta.url), "utf8");
+  const tables = at.rows("SELECT name FROM sqlite_schema WHERE type = 'table' AND name LIKE 'nemcon%'").flat();
+  expect(page.match(/(?<=")nemcon_[a-z]+(?=",)/g)).toEqual(expect.arrayContaining(tables));
 });
