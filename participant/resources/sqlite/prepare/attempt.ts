@@ -4,6 +4,7 @@ import type { AbortReason, TransactionId } from "../../../../protocols/index.ts"
 import type { OperationResult, SqlOperation } from "../../../../runtime/values/index.ts";
 import type { DatabaseOperation, DefinedStatement, FunctionOperation } from "../../../tables/index.ts";
 import { type Failure, failureOf, Refusal, refused } from "../statements/failure.ts";
+import type { Savepoint } from "../rows/branch.ts";
 import { checkForeignKeys } from "../rows/foreign-keys.ts";
 import { type ChangedRow, effectOf, type Footprint, locksOfPoint } from "../rows/footprint.ts";
 import { type Lock, tableLock } from "../rows/locks.ts";
@@ -33,6 +34,8 @@ export interface Done {
   readonly brokenKey: string | null;
   /** Whether a statement read for an update: then what the call looked at is locked as if the call wrote it. */
   readonly isForUpdate: boolean;
+  /** The branch's savepoints from now on; absent: the call has no statement about them. */
+  readonly savepoints?: readonly Savepoint[];
 }
 
 export interface Failed {
@@ -66,16 +69,18 @@ export interface BranchSoFar {
  * Runs inside a transaction of `work`, which it leaves as it was found (or closed, where SQLite closed it).
  *
  * @param committed rows of a connection that sees committed data
+ * @param budget what the call has returned before these operations
  */
 export function attempt(
   work: WorkConnection,
   committed: Rows,
   before: BranchSoFar,
   operations: readonly DatabaseOperation[],
+  budget: ResultBudget = { bytes: 0 },
 ): Done | Failed {
   work.savepoint.begin();
   try {
-    return new Attempt(work, committed, before, false).run(operations);
+    return new Attempt(work, committed, before, false, budget).run(operations);
   } finally {
     work.capture.take();
     if (work.db.inTransaction) work.savepoint.undo();
@@ -89,7 +94,7 @@ export function attemptInGroup(
   before: BranchSoFar,
   operations: readonly DatabaseOperation[],
 ): Done | Failed {
-  return new Attempt(work, committed, before, true).run(operations);
+  return new Attempt(work, committed, before, true, { bytes: 0 }).run(operations);
 }
 
 class Attempt {
@@ -100,13 +105,14 @@ class Attempt {
   private readonly isInGroup: boolean;
   private readonly looked: Lock[] = [];
   private readonly written = new Set<string>();
-  private readonly budget: ResultBudget = { bytes: 0 };
+  private readonly budget: ResultBudget;
   private isForUpdate = false;
 
   /** AUTOINCREMENT marks before the first operation that may move them; null: none came yet. */
   private marks: ReadonlyMap<string, bigint> | null = null;
 
-  constructor(work: WorkConnection, committed: Rows, before: BranchSoFar, isInGroup: boolean) {
+  constructor(work: WorkConnection, committed: Rows, before: BranchSoFar, isInGroup: boolean, budget: ResultBudget) {
+    this.budget = budget;
     this.work = work;
     this.isInGroup = isInGroup;
     this.committed = committed;

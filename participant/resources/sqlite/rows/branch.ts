@@ -4,6 +4,18 @@ import type { BranchKey, TableChange } from "../../../tables/index.ts";
 import type { HeldKey } from "./held.ts";
 import { type Changes, noChanges } from "./redo.ts";
 
+/** A caller's SAVEPOINT (prepare/savepoints.ts). */
+export interface Savepoint {
+  /** In lower case. */
+  readonly name: string;
+  /** The branch's changes when it was set. */
+  readonly changes: Changes;
+  /** An operation on nemcon's own tables came after it, which ROLLBACK TO would not undo. */
+  readonly isPassed: boolean;
+}
+
+const NO_SAVEPOINTS: readonly Savepoint[] = [];
+
 export interface SqliteBranch {
   /** voting: it can commit, and its yes is not written yet. */
   phase: "active" | "voting" | "prepared";
@@ -17,6 +29,8 @@ export interface SqliteBranch {
   changes: Changes;
   /** The same as they were when it was worked on last, or prepared (follow.ts). */
   made: Changes;
+  /** The innermost last. */
+  savepoints: readonly Savepoint[];
   /** What it changes in nemcon's own tables. */
   own: readonly TableChange[];
   /** The idempotency key that it uses up if it commits; null: it has none. */
@@ -44,6 +58,7 @@ export function newBranch(): SqliteBranch {
     overtaken: null,
     changes: noChanges,
     made: noChanges,
+    savepoints: NO_SAVEPOINTS,
     own: [],
     key: null,
     held: null,

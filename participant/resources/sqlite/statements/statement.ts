@@ -28,13 +28,17 @@ const refusals: Readonly<Record<string, string>> = {
   COMMIT: "A transaction statement",
   END: "A transaction statement",
   ROLLBACK: "A transaction statement",
-  SAVEPOINT: "A transaction statement",
-  RELEASE: "A transaction statement",
+  SAVEPOINT: "This savepoint statement",
+  RELEASE: "This savepoint statement",
 };
 
+const SAVEPOINTS =
+  "SAVEPOINT, RELEASE and ROLLBACK TO take one name, and run as statements of a transaction, not in a query or a function.";
+
 function adviceFor(word: string): string {
+  if (refusals[word] === "This savepoint statement") return SAVEPOINTS;
   if (refusals[word] === "A transaction statement")
-    return "The coordinator begins and ends the transaction. Leave the statement out.";
+    return `The coordinator begins and ends the transaction. Leave the statement out.${word === "ROLLBACK" ? ` ${SAVEPOINTS}` : ""}`;
   if (refusals[word] === "Changing the schema")
     return "It can't be prepared and undone row by row. Migrate the file directly, as docs/sqlite.md tells.";
   return "It acts on the file or the connection, not on rows, so it can't be prepared. Run it on the file directly (docs/sqlite.md).";
