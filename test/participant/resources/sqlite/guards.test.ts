@@ -276,6 +276,15 @@ describe.each([
     expect(at.alarms).toEqual([]);
   });
 
+  test("before a later call of the branch that could be planned", () => {
+    const at = open(plain);
+    at.work(id(1), 1, work);
+    at.outside(script);
+    at.work(id(1), 2, sql("SELECT * FROM t WHERE id = 2"));
+    expect(voteOf(at.prepare(id(1), null))).toBe("RESOURCE_FAILED");
+    expect(at.alarms).toEqual([]);
+  });
+
   test("between the work of a turn and the transaction with its votes", () => {
     const at = open(plain);
     at.beforeVote = () => at.outside(script);
