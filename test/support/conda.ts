@@ -1,11 +1,11 @@
 /** Servers that Debian does not have. `.ci/run` installs them from conda-forge, each into a folder of its own. */
 
 import { existsSync } from "node:fs";
-import { tmpdir, userInfo } from "node:os";
+import { userInfo } from "node:os";
 import { join } from "node:path";
 
-/** Not in the clone, which the user that PostgreSQL runs as may not be able to read. */
-export const serversFolder = process.env["SERVERS"] ?? join(tmpdir(), `nemcon-servers-${userInfo().uid}`);
+/** Not in the clone, which the user that PostgreSQL runs as may not be able to read. Not under TMPDIR, which a soak changes. */
+export const serversFolder = process.env["SERVERS"] ?? `/tmp/nemcon-servers-${userInfo().uid}`;
 
 /** The folder with a package's programs; null: it is not installed. */
 export function condaPrograms(name: "mysql-server" | "postgresql"): string | null {
