@@ -8,7 +8,7 @@ import { splitAddress, type AddressParts } from "../../../runtime/values/index.t
 
 /** A parameter with such a name is about security, or about which data is meant. */
 const WEIGHTY =
-  /ssl|tls|cert|key(?!s)|auth|crypt|gss|krb|secur|passw|pwd|peer|schema|search|role|database|dbname|user(?!e)|host|replica|readonly/;
+  /ssl|tls|cert|key(?!s)|auth|crypt|gss|krb|secur|passw|pwd|peer|schema|search|role|database|dbname|username|host|replica|readonly/;
 
 /** Clients write one name in many ways: `ssl-mode`, `ssl_mode`, `sslMode`. */
 const plainName = (name: string): string => name.toLowerCase().replaceAll(/[-_]/g, "");

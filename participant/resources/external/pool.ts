@@ -104,10 +104,9 @@ export class ConnectionPool<Connection extends PooledConnection = ServerConnecti
     } catch (error) {
       this.opening -= 1;
       this.failedMs = performance.now();
-      if (this.lent + this.idle.length > 0) {
-        this.options.onShortage(error);
-        setTimeout(() => this.grow(), PAUSE_MS + 1).unref();
-      } else if (this.opening === 0) {
+      if (this.waiting.size > 0) setTimeout(() => this.grow(), PAUSE_MS + 1).unref();
+      if (this.lent + this.idle.length > 0) this.options.onShortage(error);
+      else if (this.opening === 0) {
         for (const waiter of this.waiting) waiter.reject(error);
         this.waiting.clear();
       }

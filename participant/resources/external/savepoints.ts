@@ -28,21 +28,30 @@ export function savepointIn(sql: string, [first]: readonly SqlPiece[]): Savepoin
   return null;
 }
 
-/** Messages, locks and consumers' positions are not in the database, so a rollback to a savepoint would leave them. */
-export class Savepoints {
-  /** By name: how many such changes the branch had when it was set. A name that is set again keeps the lower number. */
-  private readonly set = new Map<string, number>();
+/** A branch's savepoints, the latest last, each with how many changes to nemcon's own tables came before it. */
+export type Savepoints = readonly { readonly name: string; readonly changes: number }[];
 
-  /** @param changes how many the branch has before this call, and with it @throws Refusal */
-  check(acts: readonly SavepointAct[], changes: { readonly before: number; readonly after: number }): void {
-    for (const { act, name } of acts) {
-      const since = this.set.get(name);
-      if (act === "set") this.set.set(name, since ?? changes.before);
-      else if (act === "roll-back" && (since ?? changes.after) !== changes.after)
-        throw new Refusal(
-          "STATEMENT_REFUSED",
-          `ROLLBACK TO ${name} would not undo the messages, locks or consumers' positions that came after that savepoint. Send them before it, or after its end.`,
-        );
-    }
-  }
+/**
+ * Messages, locks and consumers' positions are not in the database, so a rollback to a savepoint would leave them.
+ *
+ * @param changes how many the branch has before this call, and with it
+ * @returns the savepoints after the call, if it succeeds
+ * @throws Refusal
+ */
+export function savepointsAfter(
+  before: Savepoints,
+  acts: readonly SavepointAct[],
+  changes: { readonly before: number; readonly after: number },
+): Savepoints {
+  return acts.reduce((all, { act, name }) => {
+    if (act === "set") return [...all, { name, changes: changes.before }];
+    const at = all.findLastIndex((each) => each.name === name);
+    // The server refuses a name that it does not know, unless it compares names more loosely than this.
+    if (act === "release") return at < 0 ? all : all.slice(0, at);
+    if (all.length === 0 || all[Math.max(0, at)]?.changes === changes.after) return at < 0 ? all : all.slice(0, at + 1);
+    throw new Refusal(
+      "STATEMENT_REFUSED",
+      `ROLLBACK TO ${name} would not undo the messages, locks or consumers' positions that came after that savepoint. Send them before it, or after its end.`,
+    );
+  }, before);
 }

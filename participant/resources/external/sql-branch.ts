@@ -12,7 +12,7 @@ import { convoyWork, MEMBER_MS, plainWork, SLOW_CONVOY } from "./convoy.ts";
 import type { Ownership } from "./ownership.ts";
 import type { ConnectionPool } from "./pool.ts";
 import { refusal, type BranchEnding, type BranchFailure } from "./resource.ts";
-import { Savepoints } from "./savepoints.ts";
+import { savepointsAfter, type Savepoints } from "./savepoints.ts";
 import {
   amended,
   ServerRefusal,
@@ -55,7 +55,7 @@ export class SqlBranch implements LockHolder {
   private savepoint = 0;
   /** Whether the next call releases that savepoint. It must not where that would release one of the caller's, too. */
   private isReleasable = false;
-  private readonly callersSavepoints = new Savepoints();
+  private callersSavepoints: Savepoints = [];
   private isExecuting = false;
   /** The branch was asked to prepare and stays open instead, as the last resource (protocols §A.16). */
   private isLast = false;
@@ -100,12 +100,14 @@ export class SqlBranch implements LockHolder {
     const operations = call.operations.filter((operation) => operation.kind === "sql");
     let statements = operations.map((operation) => server.translate(operation, "branches"));
     const acts = statements.flatMap(({ savepoint }) => savepoint ?? []);
-    this.callersSavepoints.check(acts, call.ownChanges ?? { before: 0, after: 0 });
+    const savepoints = savepointsAfter(this.callersSavepoints, acts, call.ownChanges ?? { before: 0, after: 0 });
     const isFirst = this.state === "none";
     const untilMs = isFirst ? performance.now() + lockWaitMs : 0;
     for (;;)
       try {
-        return await this.run(call, operations, statements);
+        const results = await this.run(call, operations, statements);
+        this.callersSavepoints = savepoints;
+        return results;
       } catch (error) {
         const others = amended(statements, error);
         const isStale = error instanceof Refusal && error.code === SERIALIZATION_FAILURE && performance.now() < untilMs;

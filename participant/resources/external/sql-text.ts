@@ -97,7 +97,7 @@ const OWN_LOCK = / FOR (NO KEY )?UPDATE /;
  */
 export function lockFor({ verb, all, outer }: SqlOutline, isOutOfReach: boolean): "add" | "none" | "impossible" {
   if (!["SELECT", "WITH", "TABLE"].includes(verb) || OWN_LOCK.test(outer)) return "none";
-  const onlySubqueriesRead = verb === "SELECT" && !outer.includes(" FROM ") && / \( SELECT .* FROM /.test(all);
+  const onlySubqueriesRead = all.startsWith(" SELECT ") && !outer.includes(" FROM ") && / \( SELECT .* FROM /.test(all);
   if (verb !== "WITH" && !onlySubqueriesRead && !isOutOfReach) return "add";
   return / (INSERT INTO|UPDATE|DELETE FROM|MERGE INTO) /.test(all) ? "none" : "impossible";
 }

@@ -23,8 +23,8 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
   const lockOf = (name: string): string => `CONCAT('nemcon ${name} ', CRC32(DATABASE()))`;
   const waitSeconds = Math.max(1, Math.ceil(lockWaitMs / 1000));
   let latest: SessionFacts = { isMysql: false, sqlMode: "" };
-  /** Where a string ends depends on the mode. So callers' sessions all get the one by which their statements are read. */
-  let callers = { sqlMode: "", translate: translatorFor() };
+  /** Where a string ends depends on the mode. So callers' sessions all get the first one seen, by which their statements are read. */
+  let callers = { sqlMode: "", translate: translatorFor(), isKnown: false };
   const assignmentsFor = (purpose: ConnectionUse, facts: SessionFacts): string[] => {
     if (purpose === "own") latest = facts;
     // Under MariaDB's REPEATABLE READ a transaction that reads and then writes loses updates. SERIALIZABLE locks what it reads.
@@ -50,7 +50,8 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
     translate: (operation, purpose) =>
       callers.translate(operation, purpose === "branches" && isolation === "read-committed"),
     inspect: async (run) => {
-      callers = { sqlMode: latest.sqlMode, translate: translatorFor(latest.sqlMode) };
+      if (!callers.isKnown)
+        callers = { sqlMode: latest.sqlMode, translate: translatorFor(latest.sqlMode), isKnown: true };
       const variables = await variablesOf(run);
       const unused = address.warnings.map((detail) => ({ name: "address", verdict: "warning", detail }) as const);
       const findings = [...findingsIn(variables), ...(await rightsOf(run, isMysql(variables))), ...unused];

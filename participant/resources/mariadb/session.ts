@@ -27,10 +27,7 @@ export async function connect(
   const connection = new MariadbConnection(await openSession(address));
   const { run } = new ServerConnection(connection);
   try {
-    for (const text of address.setUp)
-      await run(statement(text)).catch((error: unknown) => {
-        throw error instanceof Refusal ? refusedByServer(`a setting in the address fails: ${error.message}`) : error;
-      });
+    for (const text of address.setUp) await run(statement(text));
     const [[id, version, sqlMode, collation, packetBytes, hasInitConnect] = []] = (await run(statement(FACTS))).rows;
     const isMysql = !/mariadb/i.test(String(version));
     const own = assignments({ isMysql, sqlMode: String(sqlMode) });
@@ -44,7 +41,7 @@ export async function connect(
     return connection;
   } catch (error) {
     connection.close();
-    throw error;
+    throw error instanceof Refusal ? refusedByServer(`a setting of the session fails: ${error.message}`) : error;
   }
 }
 

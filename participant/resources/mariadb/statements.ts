@@ -78,7 +78,10 @@ export function translatorFor(sqlMode = ""): (operation: SqlOperation, losesShar
       isUnlocked: false,
     };
     if (!forUpdate || / (LOCK IN SHARE MODE|FOR SHARE) /.test(outer)) return plain;
-    const lock = lockFor(outline, / (UNION|EXCEPT|INTERSECT) /.test(outer) || / (FROM|JOIN) (\( )+SELECT /.test(all));
+    const lock = lockFor(
+      outline,
+      / (UNION|EXCEPT|INTERSECT) /.test(outer) || /(^| FROM| JOIN) (\( )+SELECT /.test(all),
+    );
     const unlocked = { ...plain, isUnlocked: true };
     if (lock === "impossible" && !isLockOptional) throw noLock();
     if (lock !== "add") return lock === "none" ? plain : unlocked;

@@ -60,6 +60,8 @@ export function readAddress(text: string): PostgresAddress {
   address.choice("gssencmode", { disable: true, prefer: true });
   address.choice("load_balance_hosts", { disable: true, random: true });
   address.choice("sslnegotiation", { postgres: true, direct: true });
+  if (process.env["PGSERVICE"] && parts.hosts.length === 0 && parts.parameters.length === 0)
+    throw badAddress("PGSERVICE is not supported. Name the host in the address");
   const seconds = Number(address.text("connect_timeout"));
   return {
     hosts: hostsOf(address),

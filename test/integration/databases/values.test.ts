@@ -112,6 +112,8 @@ for (const kind of allServerKinds.filter((each) => inSoak || each !== "newest-po
         await sql(ADD, [100, 1]);
         await tx.on("a").send("paid", 1);
         await expect(sql("ROLLBACK TO one")).rejects.toThrow(/would not undo the messages/);
+        for (const text of ["RELEASE SAVEPOINT one", "SAVEPOINT one", "DELETE FROM account", "ROLLBACK TO one"])
+          await sql(text);
       });
       expect([outcome.kind, await bank.balances(), await cluster.messages("a", "paid")]).toEqual([
         "committed",
