@@ -48,7 +48,7 @@ test.skipIf(serverKinds.some(isMissing))(
   "a cluster of c4ef35d is upgraded node by node under load, and taken back: every answer is true",
   async () => {
     const released = await releaseOf("c4ef35d");
-    const servers = await Promise.all(serverKinds.map((kind) => startServer(kind, { max_prepared_transactions: 200 })));
+    const servers = await Promise.all(serverKinds.map((kind) => startServer(kind)));
     onTestFinished(async () => void (await Promise.all(servers.map((server) => server.close()))));
     for (const server of servers) await server.create("bank", TABLE);
     const [postgres = "", mariadb = ""] = servers.map((server) => server.urlOf("bank"));

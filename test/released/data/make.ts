@@ -41,7 +41,7 @@ const application = new Application();
 const servers = new Map<ServerKind, DatabaseServer>();
 const databases: Record<string, string | null> = { sqlite: null };
 for (const kind of isFirst ? [] : serverKinds) {
-  const server = await startServer(kind, { max_prepared_transactions: 200 });
+  const server = await startServer(kind);
   servers.set(kind, server);
   await server.create("bank", ...SCHEMA);
   databases[kind] = server.urlOf("bank");
