@@ -56,10 +56,12 @@ async function tell(asked: AskedNode, stream: Stream): Promise<void> {
   const question = new Question(asked, stream.request);
   const server = engine.services.nodeOf(question.service);
   const last = engine.services.current(question.service);
+  const served = last === undefined ? [] : [...new Set([...last.retired, last.node])];
   const told = {
     node,
     serving: isConnected(server) ? server : "",
-    served: last === undefined ? [] : [...new Set([...last.retired, last.node])],
+    served,
+    journals: [...new Set([question.service, ...served])].flatMap((each) => engine.peer(each)?.log ?? []),
     servedSinceMs: last?.sinceMs ?? 0,
     undecided: isUndecided(asked, question, server),
     participants: namesOf(engine, "participant")

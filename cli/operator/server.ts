@@ -89,6 +89,7 @@ export class Operator {
       forgotten: "",
       serving: "",
       served: [],
+      journals: [],
       servedSinceMs: "0",
       undecided: false,
       participants: [],

@@ -13,6 +13,7 @@ export interface ListCommittedResponse {
   'servedSinceMs'?: (number | string | Long);
   'undecided'?: (boolean);
   'participants'?: (_nemcon_v1_KnownParticipant)[];
+  'journals'?: (string)[];
 }
 
 export interface ListCommittedResponse__Output {
@@ -24,4 +25,5 @@ export interface ListCommittedResponse__Output {
   'servedSinceMs': (string);
   'undecided': (boolean);
   'participants': (_nemcon_v1_KnownParticipant__Output)[];
+  'journals': (string)[];
 }
