@@ -13,8 +13,9 @@ export {
   type OperationBranch,
   type OperationFunction,
 } from "./operation-functions.ts";
+export { decisionIn } from "./decisions.ts";
 export { examineDatabase, examineOperations, type Examination } from "./examine.ts";
-export { restoreParticipant, type Restored } from "./restore.ts";
+export { hasExternalDatabase, restoreParticipant, type Restored } from "./restore.ts";
 export {
   prepareParticipant,
   serveParticipant,

@@ -7,9 +7,12 @@ import { NemconError } from "../runtime/errors/index.ts";
 import type { Log, NodeFile, NodeHost, ParticipantConfig } from "../runtime/index.ts";
 import { journalFile } from "../runtime/journal/index.ts";
 import { databaseKindOf, type BranchWork } from "../runtime/values/index.ts";
+import { askDecision, decisionForApplication, decisionIn } from "./decisions.ts";
 import type { DefinedOperations } from "./defined-operations.ts";
 import type { Messaging } from "./messaging.ts";
 import type { ReadOptions } from "./reads.ts";
+import { EarlierBranches } from "./resources/external/earlier-branches.ts";
+import { readInheritance } from "./resources/external/inheritance.ts";
 import { JournalTables } from "./resources/external/journal-tables.ts";
 import { WithOwnTables } from "./resources/external/own-tables.ts";
 import { ExternalResource } from "./resources/external/resource.ts";
@@ -122,7 +125,7 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
   const { log, closing } = host;
   const journal = new JournalTables(host.journal, hooks.nowMs, config.node);
   const warn = seldom(log);
-  const database = closing(externalDatabase(host, config, journal, warn));
+  const database = closing(externalDatabase(host, config, journal, { ...hooks, warn }));
   const external = closing(
     new ExternalResource({
       database,
@@ -142,17 +145,40 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
 }
 
 function externalDatabase(
-  { logId, onFatal }: NodeHost,
+  host: NodeHost,
   config: ParticipantConfig,
   journal: JournalTables,
-  warn: (message: string) => void,
+  { warn, onOutsideWrite }: Hooks & { readonly warn: (message: string) => void },
 ): SqlDatabase | HttpApplication {
   const { cluster, node: service, database: url, isolation, connections, times } = config;
   const kind = databaseKindOf(url);
-  const common = { url, service, owner: hashOf(cluster, service, logId), warn };
+  const ownerOf = (logId: string): string => hashOf(cluster, service, logId);
+  const { journals, reached, branches } = readInheritance(host.journal.database.name);
+  const read = kind === "http" ? decisionForApplication : decisionIn;
+  const earlier = new EarlierBranches({
+    owners: journals.map(ownerOf),
+    inherited: branches,
+    ask: (transaction) =>
+      askDecision({ coordinators: linkedCoordinators(host), security: host.security }, transaction, (told) =>
+        read(told, transaction, service),
+      ),
+    warn,
+    onOutsideWrite,
+  });
+  const common = { url, service, owner: ownerOf(host.logId), warn, earlier };
   if (kind === "http") return new HttpApplication(common);
   const options = { ...common, ...times, lockName: hashOf(cluster, service), isolation, connections };
-  return new SqlDatabase({ ...options, server: sqlServerOf(options), journal, onMisconfigured: onFatal });
+  return new SqlDatabase({
+    ...options,
+    server: sqlServerOf(options),
+    journal,
+    reached: { owner: ownerOf(reached.journal), generation: reached.generation },
+    onMisconfigured: host.onFatal,
+  });
+}
+
+function linkedCoordinators({ links }: NodeHost): string[] {
+  return links.peers().flatMap(({ role, up, address }) => (role === "coordinator" && up ? address : []));
 }
 
 /** @throws NemconError CONFIG_INVALID if the address has a part that can't be honoured */

@@ -1,14 +1,33 @@
 /** Takes a copy of a participant's database into service, and ends its prepared branches as they were decided. */
 
+import { basename } from "node:path";
 import type { TransactionId } from "../protocols/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import { restoreUnderNewName, type JournalCopy, type Renewal, type Renewed } from "../runtime/journal/index.ts";
+import {
+  isEmpty,
+  journalFile,
+  readOnly,
+  restoreUnderNewName,
+  type JournalCopy,
+  type Renewal,
+  type Renewed,
+} from "../runtime/journal/index.ts";
+import { NO_INHERITANCE, readInheritance, type Inheritance } from "./resources/external/inheritance.ts";
 import { isExternalJournal } from "./resources/external/journal-tables.ts";
+import { restoreJournalTables } from "./resources/external/restore.ts";
 import { openSqliteResource, skipWhatWasUsed } from "./resources/sqlite/index.ts";
 
 export interface Restored extends Renewed {
   /** Branches that could not be committed because another program has changed their rows, with details. */
   readonly damaged: ReadonlyMap<TransactionId, string>;
+  /** For the report, under this key; absent: the database is embedded. */
+  readonly inheritance?: Inheritance;
+}
+
+/** Whether a participant's copy is only a journal, and its data is in a server or an application. */
+export function hasExternalDatabase({ file }: Pick<JournalCopy, "file">): boolean {
+  if (isEmpty(file)) return basename(file) === journalFile("");
+  return readOnly({ file, own: false }, isExternalJournal);
 }
 
 /**
@@ -16,6 +35,7 @@ export interface Restored extends Renewed {
  *
  * @param commits the prepared branches to commit; all others are aborted
  * @param report makes the text about this restore that is kept in the database
+ * @param undecided the prepared branches whose decision no node knows
  * @throws NemconError as `renewJournal` does
  */
 export function restoreParticipant(
@@ -23,25 +43,29 @@ export function restoreParticipant(
   renewal: Omit<Renewal, "role" | "report">,
   commits: ReadonlySet<TransactionId>,
   report: (restored: Restored) => string,
+  undecided: ReadonlySet<TransactionId> = new Set(),
 ): Restored {
   const damaged = new Map<TransactionId, string>();
   const branches = copy.prepared.filter(({ transaction, redo }) => redo.length > 0 && commits.has(transaction));
+  let external: Pick<Restored, "inheritance"> = {};
   const renewedWith = {
     ...renewal,
     role: "participant",
-    report: (renewed: Renewed) => report({ ...renewed, damaged }),
+    report: (renewed: Renewed) => report({ ...renewed, damaged, ...external }),
   } as const;
   const restoredMs = Math.max(Date.now(), renewal.before.sinceMs + 1);
+  const { meta, file } = copy;
+  const isExternal = hasExternalDatabase(copy);
+  const isOwn = meta?.cluster === renewal.cluster && (meta.succession?.service ?? meta.node) === renewal.node;
+  const earlier = isExternal && isOwn ? readInheritance(file) : NO_INHERITANCE;
   const renewed = restoreUnderNewName(copy, renewedWith, (database, renew) => {
-    if (isExternalJournal(database))
-      throw new NemconError(
-        "USAGE",
-        `${copy.file} is the journal of a participant with an external database, which can't be restored from a copy. docs/databases.md says what to do when such a journal is lost.`,
-      );
-    if (branches.length === 0) {
+    if (isExternal || branches.length === 0) {
       database
         .transaction(() => {
           skipWhatWasUsed(database, restoredMs);
+          const { journals = [] } = renewal.before;
+          const restore = { copy, isOwn, earlier, journals, commits, undecided };
+          if (isExternal) external = { inheritance: restoreJournalTables(database, restore) };
           renew();
         })
         .immediate();

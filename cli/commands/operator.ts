@@ -107,7 +107,7 @@ export function define(command: Command, shell: Shell): void {
     subcommand(
       command,
       "restore <database>",
-      "Takes a backup copy into service when the newest files are lost: a participant's database, or a coordinator's directory. Put the copy where the lost files were. Clients go on using the same name; the other nodes know the restored one under a new name, and no longer wait for the lost one. Shows first which committed transactions the copy lacks, and keeps that list in the restored database.",
+      "Takes a backup copy into service when the newest files are lost: a participant's SQLite database, the journal.db of a participant with a server, or a coordinator's directory. Put the copy where the lost files were. Clients go on using the same name; the other nodes know the restored one under a new name, and no longer wait for the lost one. Shows first which committed transactions the copy lacks, and keeps that list in the restored database.",
       [
         ["nemcon operator restore data/bank-a.db --dry-run", "shows what is missing, and changes nothing"],
         [

@@ -1,7 +1,7 @@
 /** Compares a copy of a participant's database with what other nodes know of its transactions. */
 
 import { setTimeout } from "node:timers/promises";
-import { isForced, isProtocolName, protocols, parseTransactionId } from "../../protocols/index.ts";
+import { decisionIn } from "../../participant/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import type { CommittedRead } from "../../runtime/link/index.ts";
 import type { JournalCopy } from "../../runtime/journal/index.ts";
@@ -145,20 +145,4 @@ async function known(
     await setTimeout(retryAfterMs ?? 0, null, caller.signal === null ? {} : { signal: caller.signal });
     return known(coordinator, caller, transaction, untilMs);
   }
-}
-
-/** Returns null where the transaction is not decided yet, no longer known, or belongs to another coordinator. */
-function decisionIn(told: TransactionStatus | null, transaction: string, service: string): KnownDecision | null {
-  if (told === null) return null;
-  const { state, participants, reason, detail, protocol } = told;
-  if (state === "aborted") return "abort";
-  // The record of a heuristic outcome has the decision, unless an operator answered the clients before there was one.
-  if (state === "heuristic") return isForced({ outcome: state, detail }) ? null : reason === "" ? "commit" : "abort";
-  if (state !== "committed" && state !== "committing") return null;
-  // A branch that voted read-only takes no part in the decision, whatever a late copy of its request left behind. Where
-  // acceptors decide there is no such vote, and a coordinator that asked them may not know all participants.
-  const isDecidedByAcceptors =
-    (parseTransactionId(transaction)?.group ?? "") !== "" ||
-    (isProtocolName(protocol) && protocols[protocol].acceptor !== null);
-  return isDecidedByAcceptors || participants.includes(service) ? "commit" : "abort";
 }

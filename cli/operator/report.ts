@@ -22,6 +22,8 @@ export type CopyReport = {
   readonly gaps: readonly string[];
   /** Branches that the copy holds prepared; `decision` null: nobody knows it. */
   readonly prepared: readonly { readonly transaction: string; readonly decision: KnownDecision | null }[];
+  /** true: the copy is only a journal, and the data is in a server or an application. */
+  readonly external?: boolean;
 };
 
 export type RestoredReport = CopyReport & {
@@ -33,7 +35,10 @@ export type RestoredReport = CopyReport & {
   readonly restoredAt: string;
 };
 
-export function reportText({ service, unreadable, missing, gaps, prepared }: CopyReport): string {
+const EXTERNAL =
+  "The copy is a journal: of transactions that it lacks only their keys, messages and locks are lost, and their rows are in the database. Branches that are still prepared there end as their coordinators decide, once the participant runs.";
+
+export function reportText({ service, unreadable, missing, gaps, prepared, external }: CopyReport): string {
   const rows = missing.map(({ transaction, state, endedAtMs, participants }) => [
     transaction,
     state,
@@ -47,6 +52,7 @@ export function reportText({ service, unreadable, missing, gaps, prepared }: Cop
       ? `The copy of ${service} lacks no committed transaction that is known.`
       : `The copy of ${service} lacks ${counted(missing.length, "committed transaction")}:\n${table(["TRANSACTION", "STATE", "ENDED", "BRANCHES"], rows)}`,
     ...(gaps.length === 0 ? [] : [`There may be more: ${gaps.join("; ")}.`]),
+    ...(external === true ? [EXTERNAL] : []),
   ];
   return lines.join("\n");
 }

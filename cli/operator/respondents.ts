@@ -37,6 +37,7 @@ export class Respondents {
   /** Where other participants are, `name@host:port`, by name; "": unknown. */
   private readonly others = new Map<string, string>();
   private readonly served = new Set<string>();
+  private readonly journals = new Set<string>();
   private sinceMs = 0;
 
   constructor(shell: Shell, comparing: Comparing) {
@@ -49,7 +50,7 @@ export class Respondents {
   }
 
   get before(): Predecessors {
-    return { nodes: [...this.served], sinceMs: this.sinceMs };
+    return { nodes: [...this.served], sinceMs: this.sinceMs, journals: [...this.journals] };
   }
 
   /** Notes the answer of a node. @throws NemconError NOT_AVAILABLE if a node serves in place of the copy now */
@@ -63,6 +64,7 @@ export class Respondents {
       );
     this.asked.add(node);
     for (const each of told.served) this.served.add(each);
+    for (const each of told.journals) this.journals.add(each);
     this.sinceMs = Math.max(this.sinceMs, Number(told.servedSinceMs));
     for (const each of told.participants)
       this.others.set(each.node, each.address ? `${each.node}@${each.address}` : (this.others.get(each.node) ?? ""));

@@ -1,7 +1,7 @@
 /** `nemcon operator restore`: takes a copy of a node's files into service where the newest files are lost. */
 
 import { statSync } from "node:fs";
-import { restoreParticipant } from "../../participant/index.ts";
+import { hasExternalDatabase, restoreParticipant, type Restored } from "../../participant/index.ts";
 import { protocols, type ProtocolName } from "../../protocols/index.ts";
 import type { Entry } from "../../runtime/engine/index.ts";
 import { exit, NemconError } from "../../runtime/errors/index.ts";
@@ -66,18 +66,19 @@ export async function restore(shell: Shell, asked: Restore): Promise<void> {
   const compare = role === "participant" ? compareParticipant : compareCoordinator;
   const comparing = { copy, service: node, isDryRun: asked.isDryRun };
   const compared = await output.progress("asking other nodes", compare(shell, comparing, addresses));
-  const report = reportOf(node, copy, compared, asked.decision);
+  const isExternal = role === "participant" && hasExternalDatabase(copy);
+  const report = { ...reportOf(node, copy, compared, asked.decision), ...(isExternal && { external: true }) };
   if (asked.isDryRun) {
     if (output.json) output.document({ ...report, dryRun: true });
     else output.answer(`${reportText(report)}\nNothing was changed.`);
     shell.exitCode = exit.done;
     return;
   }
-  checkDecided(compared, asked.decision);
+  checkDecided(compared, asked.decision, isExternal);
   const reason = await agreed(shell, {
     word: "restore",
     text: [reportText(report), ABOUT[role](node)].join("\n"),
-    unasked: `This gives up everything that ${node} committed or voted after the copy was made; --dry-run shows it.`,
+    unasked: `This gives up ${isExternal ? `the keys, messages and locks that ${node} committed` : `everything that ${node} committed or voted`} after the copy was made; --dry-run shows it.`,
     reason: asked.reason,
     yes: asked.yes,
   });
@@ -99,9 +100,10 @@ export async function restore(shell: Shell, asked: Restore): Promise<void> {
   if (role === "participant") {
     const final = [...copy.final, ...damageIn(copy, compared, asked.decision)];
     const commits = new Set(report.prepared.flatMap((each) => (each.decision === "commit" ? [each.transaction] : [])));
-    const restored = restoreParticipant({ ...copy, final }, renewal, commits, (each) =>
-      JSON.stringify(finished(each, each.damaged)),
-    );
+    const undecided = new Set([...compared.prepared].flatMap(([id, known]) => (known === null ? [id] : [])));
+    const keep = (each: Restored): string =>
+      JSON.stringify({ ...finished(each, each.damaged), inheritance: each.inheritance });
+    const restored = restoreParticipant({ ...copy, final }, renewal, commits, keep, undecided);
     done = finished(restored, restored.damaged);
   } else {
     const final = [...copy.final, ...compared.missing.flatMap(outcomeOf)];
@@ -119,7 +121,11 @@ export async function restore(shell: Shell, asked: Restore): Promise<void> {
 /** Prints again what was reported when copies were taken into service as this database, the latest first. */
 export function listRestores(shell: Shell, target: string): void {
   const { output } = shell;
-  const restores = readReports(databaseIn(target)).map((report) => JSON.parse(report) as RestoredReport);
+  const restores = readReports(databaseIn(target)).map((text) => {
+    // The inheritance is for the participant, and has callers' arguments in it.
+    const { inheritance: _, ...report } = JSON.parse(text) as RestoredReport & Pick<Restored, "inheritance">;
+    return report;
+  });
   if (output.json) output.document({ restores });
   else if (restores.length === 0) output.answer(`${target} was never restored with nemcon operator restore.`);
   else output.answer(restores.map(restoredText).join("\n\n"));
@@ -162,12 +168,15 @@ function damageIn({ forced }: JournalCopy, compared: Compared, decision: KnownDe
 }
 
 /** @throws NemconError USAGE where no node knows the decision on a branch and --decision is not given */
-function checkDecided({ prepared, forced }: Compared, decision: KnownDecision | null): void {
+function checkDecided({ prepared, forced }: Compared, decision: KnownDecision | null, isExternal: boolean): void {
   const unknown = [...prepared, ...forced].filter(([, known]) => known === null).map(([transaction]) => transaction);
   if (unknown.length > 0 && decision === null)
     throw usage(
       `The copy holds ${counted(unknown.length, "branch", "branches")} in doubt whose decision no node knows: ${unknown.join(", ")}. ` +
-        "Name all coordinators with --at, or say how they end with --decision commit or abort.",
+        "Name all coordinators with --at, or say how they end with --decision commit or abort." +
+        (isExternal
+          ? " That ends only their keys, messages and locks, not their part in the database (docs/reference/recovery.md)."
+          : ""),
     );
 }
 

@@ -3,7 +3,7 @@
 export { connect } from "./connect.ts";
 export { acceptJournal, checkJournalFormat, describeJournal, nodeIn, type JournalDescription } from "./inspect.ts";
 export type { Guard, Hooks, JournalFaults, SqliteJournal } from "./journal.ts";
-export type { ReplayedRow } from "./load.ts";
+export { isEmpty, readOnly, type ReplayedRow } from "./load.ts";
 export { lockJournal } from "./lock.ts";
 export { earlierSignature } from "./migrations/index.ts";
 export { journalFile, openJournal, startError, type JournalOptions, type OpenedJournal } from "./open.ts";

@@ -297,6 +297,8 @@ export interface Predecessors {
   readonly nodes: readonly NodeId[];
   /** When the last of them began to serve, in milliseconds since 1970; 0: unknown. */
   readonly sinceMs: number;
+  /** The ids of their journals; absent: none is known. */
+  readonly journals?: readonly string[];
 }
 
 export const NOBODY: Predecessors = { nodes: [], sinceMs: 0 };

@@ -26,7 +26,7 @@ export class JournalTables {
     this.journal = journal;
     this.own = new SqliteTables(journal.database, nowMs, service);
     this.own.create();
-    journal.database.exec(TABLES);
+    createExternalTables(journal.database);
     this.insertApplied = journal.database.prepare("INSERT INTO nemcon_applied VALUES (?)");
   }
 
@@ -47,12 +47,12 @@ export class JournalTables {
 
   /** Whether the changes of an open branch were applied already. */
   isApplied(transaction: TransactionId): boolean {
-    return this.journal.database.prepare("SELECT 1 FROM nemcon_applied WHERE id = ?").get(transaction) !== undefined;
+    return isAppliedIn(this.journal.database, transaction);
   }
 
   /** A number that rises here and in the database, so that an older copy of either is noticed (ownership.ts). */
   get generation(): number {
-    return Number(this.journal.database.prepare("SELECT generation FROM nemcon_external").pluck().get());
+    return generationIn(this.journal.database);
   }
 
   saveGeneration(generation: number): void {
@@ -63,6 +63,18 @@ export class JournalTables {
       return { entries: [], force: false };
     });
   }
+}
+
+export function createExternalTables(database: Database.Database): void {
+  database.exec(TABLES);
+}
+
+export function isAppliedIn(database: Database.Database, transaction: TransactionId): boolean {
+  return database.prepare("SELECT 1 FROM nemcon_applied WHERE id = ?").get(transaction) !== undefined;
+}
+
+export function generationIn(database: Database.Database): number {
+  return Number(database.prepare("SELECT generation FROM nemcon_external").pluck().get());
 }
 
 /** Whether an SQLite file is the journal of a participant with an external database. */

@@ -19,6 +19,8 @@ export interface OwnershipOptions {
   readonly lockName: string;
   readonly warn: (message: string) => void;
   readonly journal: Pick<JournalTables, "generation" | "saveGeneration">;
+  /** The generation that the journal had when it was restored, and the owner under which the database had reached it. */
+  readonly reached: { readonly owner: string; readonly generation: number };
   /** The first connection has failed in a way that waiting does not mend. */
   readonly onMisconfigured: (error: NemconError) => void;
 }
@@ -184,20 +186,36 @@ export class Ownership {
   private async checkFormat(run: RunStatements): Promise<void> {
     const { server, service } = this.options;
     const { nodes } = server.tables;
-    const [row] = (await run(statement(`SELECT generation FROM ${nodes} WHERE owner = 'format'`))).rows;
-    const format = Number(row?.[0] ?? SERVER_FORMAT);
+    const format = (await this.numberOf(run, "format")) ?? SERVER_FORMAT;
     if (format <= SERVER_FORMAT) return;
     const what = `The table ${nodes} in the database of ${service}`;
     throw new NemconError("JOURNAL_FORMAT", newerFormatText(what, format, SERVER_FORMAT));
+  }
+
+  /** The `generation` of a row of `nodes`; null: there is no such row. */
+  private async numberOf(run: RunStatements, owner: string): Promise<number | null> {
+    const { nodes } = this.options.server.tables;
+    const [row] = (await run(statement(`SELECT generation FROM ${nodes} WHERE owner = '${owner}'`))).rows;
+    return row === undefined ? null : Number(row[0]);
+  }
+
+  /**
+   * Inserts this owner's row. A restored journal goes on from the generation of its copy, unless the database is older
+   * than that copy. @returns the generation
+   */
+  private async register(run: RunStatements): Promise<number> {
+    const { server, owner, service, reached } = this.options;
+    const generation = Math.min(reached.generation, (await this.numberOf(run, reached.owner)) ?? 0);
+    await run(statement(`INSERT INTO ${server.tables.nodes} VALUES ('${owner}', '${service}', ${generation})`));
+    return generation;
   }
 
   /** The database's generation is raised first, so a crash leaves it ahead by one at most. */
   private async compare(run: RunStatements): Promise<void> {
     const { server, owner, service, journal } = this.options;
     const { nodes } = server.tables;
-    const [row] = (await run(statement(`SELECT generation FROM ${nodes} WHERE owner = '${owner}'`))).rows;
-    if (row === undefined) await run(statement(`INSERT INTO ${nodes} VALUES ('${owner}', '${service}', 0)`));
-    const [theirs, ours] = [Number(row?.[0] ?? 0), journal.generation];
+    const theirs = (await this.numberOf(run, owner)) ?? (await this.register(run));
+    const ours = journal.generation;
     if (theirs === ours || theirs === ours + 1) return;
     this.closeAll();
     const what =

@@ -111,7 +111,7 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
       const { transaction, request } = call;
       if (request.act !== "adopt") return this.executeOne(call);
       this.branchOf(transaction).isOnePhase = request.redo[0] === 1;
-      this.options.database.adopt?.(transaction, request.redo.subarray(1));
+      this.options.database.adopt?.(transaction, redoOfDatabase(request.redo));
       return null;
     });
   }
@@ -322,6 +322,11 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     });
     this.timers.add(timer);
   }
+}
+
+/** The redo that the database gave with its vote. The byte before it says whether the branch commits in one phase. */
+export function redoOfDatabase(redo: Uint8Array): Uint8Array {
+  return redo.subarray(1);
 }
 
 const LOST: BranchFailure = {

@@ -6,6 +6,7 @@ import type { OperationResult, SqlOperation } from "../../../runtime/values/inde
 import { Refusal } from "../sqlite/index.ts";
 import type { DatabaseCall } from "./branch.ts";
 import { NoAnswer, type ServerConnection } from "./connections.ts";
+import type { EarlierBranches, ForeignBranch } from "./earlier-branches.ts";
 import { LockWatch } from "./lock-watch.ts";
 import { Ownership, type OwnershipOptions } from "./ownership.ts";
 import { ConnectionPool } from "./pool.ts";
@@ -13,7 +14,9 @@ import { unavailable, type BranchEnding, type ExternalDatabase } from "./resourc
 import { resultsOf, SqlBranch, type SqlBranchSetting } from "./sql-branch.ts";
 import { amended, statement, type ConnectionUse, type ResultLimits, type SqlServerOptions } from "./sql-server.ts";
 
-export interface SqlDatabaseOptions extends OwnershipOptions, SqlServerOptions, Pick<SqlBranchSetting, "convoyMs"> {}
+export interface SqlDatabaseOptions extends OwnershipOptions, SqlServerOptions, Pick<SqlBranchSetting, "convoyMs"> {
+  readonly earlier: Pick<EarlierBranches, "take">;
+}
 
 const QUERY_CONNECTIONS = 4;
 /** How many marks one statement deletes. */
@@ -101,19 +104,27 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   async prepared(): Promise<TransactionId[]> {
     await this.ownership.check();
     const names = await this.options.server.prepared(this.ownership.run);
-    await this.reportForeign(names.filter((name) => name.startsWith("nc1:") && !name.startsWith(this.prefix)));
+    const foreign = names.filter((name) => name.startsWith("nc1:") && !name.startsWith(this.prefix));
+    await this.reportForeign(this.options.earlier.take(foreign.map((name) => this.foreignBranch(name))));
     return names.filter((name) => name.startsWith(this.prefix)).map((name) => name.slice(this.prefix.length));
   }
 
-  /** Branches of an earlier journal of this participant may have voted yes, so they are never rolled back from here. */
-  private async reportForeign(names: readonly string[]): Promise<void> {
-    if (names.length === 0) return;
+  private foreignBranch(name: string): ForeignBranch {
+    const [, owner = "", transaction = ""] = name.split(":");
+    const end = (decision: Decision): Promise<boolean> =>
+      this.options.server.finish(this.ownership.run, name, decision);
+    return { owner, transaction, name, end };
+  }
+
+  /** Branches of another journal of this participant may have voted yes, so they are never rolled back from here. */
+  private async reportForeign(branches: readonly ForeignBranch[]): Promise<void> {
+    if (branches.length === 0) return;
     const { server, service, warn } = this.options;
     const { rows } = await this.ownership.run(
       statement(`SELECT owner FROM ${server.tables.nodes} WHERE participant = '${service}'`),
     );
-    for (const name of names)
-      if (rows.some(([owner]) => owner === name.split(":")[1]))
+    for (const { name, owner } of branches)
+      if (rows.some(([each]) => each === owner))
         warn(
           `${name} was prepared by ${service} with another journal, and keeps its locks. Start the participant with that journal; if it is lost, end the transaction by hand as nemcon tx show says (docs/databases.md).`,
         );

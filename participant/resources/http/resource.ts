@@ -5,6 +5,7 @@ import type { z } from "zod";
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
 import { limits, packResults, type Json } from "../../../runtime/values/index.ts";
 import type { DatabaseCall } from "../external/branch.ts";
+import type { EarlierBranches, ForeignBranch } from "../external/earlier-branches.ts";
 import { refusal, unavailable, type BranchEnding, type ExternalDatabase } from "../external/resource.ts";
 import { Refusal } from "../sqlite/index.ts";
 import { ApplicationConnection, WrongAnswer } from "./connection.ts";
@@ -16,6 +17,7 @@ export interface HttpApplicationOptions {
   /** A hash of cluster, participant and journal. */
   readonly owner: string;
   readonly warn: (message: string) => void;
+  readonly earlier?: Pick<EarlierBranches, "take">;
 }
 
 interface Branch {
@@ -113,14 +115,35 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
   }
 
   async prepared(): Promise<TransactionId[]> {
-    const { service, warn } = this.options;
+    const { service, warn, earlier } = this.options;
     const all = await this.request("branches", null, branchesAnswer);
-    for (const { transaction, branch } of all)
-      if (branch !== this.name && branch.startsWith(`${service}:`))
-        warn(
-          `${transaction} was prepared by ${service} with another journal, and is left as it is (docs/databases.md).`,
-        );
+    const foreign = all
+      .filter(({ branch }) => branch !== this.name && branch.startsWith(`${service}:`))
+      .map(({ transaction, branch }) => this.foreignBranch(transaction, branch));
+    for (const { transaction } of earlier?.take(foreign) ?? foreign)
+      warn(`${transaction} was prepared by ${service} with another journal, and is left as it is (docs/databases.md).`);
     return all.filter(({ branch }) => branch === this.name).map(({ transaction }) => transaction);
+  }
+
+  private foreignBranch(transaction: TransactionId, branch: string): ForeignBranch {
+    const { service, warn } = this.options;
+    const end = async (decision: Decision, redo: Uint8Array | null): Promise<boolean> => {
+      // An application may rely on the operations in a commit.
+      if (decision === "commit" && redo === null) {
+        warn(
+          `${transaction} has committed, and its operations were lost with a journal. Commit it manually in the application, where its branch is ${branch} (docs/reference/recovery.md).`,
+        );
+        return false;
+      }
+      const operations = redo === null ? [] : (JSON.parse(Buffer.from(redo).toString()) as Json[]);
+      const answer = await this.request(decision, { transaction, branch, operations }, endAnswer);
+      if (answer === null || (answer.outcome === "committed") === (decision === "commit")) return true;
+      warn(
+        `The decision on ${transaction} is ${decision}, and the application has ${answer.outcome} it. Correct its data manually.`,
+      );
+      return false;
+    };
+    return { owner: branch.slice(service.length + 1), transaction, name: `${transaction} of ${branch}`, end };
   }
 
   /** The application decides how long it remembers branches that have ended. */

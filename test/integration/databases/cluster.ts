@@ -62,8 +62,9 @@ export class ExternalCluster {
 
   /** Starts a participant, or starts it again, and waits for its link. */
   async serve(node: string, more: Flags = {}): Promise<void> {
-    await this.launch(node, more, {});
-    await until(`${node} is linked`, () => this.coordinator.coordinator.linkedParticipants().includes(node));
+    // A restored participant links under a name of its own.
+    const { node: name } = await this.launch(node, more, {});
+    await until(`${node} is linked`, () => this.coordinator.coordinator.linkedParticipants().includes(name));
   }
 
   /** Starts a participant that finds no coordinator. */

@@ -1,0 +1,72 @@
+/** The decision on a branch of a journal that is lost, from what coordinators say about its transaction. */
+
+import {
+  isForced,
+  isProtocolName,
+  parseTransactionId,
+  protocols,
+  type Decision,
+  type TransactionId,
+} from "../protocols/index.ts";
+import { CoordinatorStub, type Security } from "../runtime/link/index.ts";
+
+/** The part of a transaction's status that tells its decision. */
+export interface ToldStatus {
+  readonly state: string;
+  readonly reason: string;
+  readonly detail: string;
+  readonly protocol: string;
+  readonly participants: readonly string[];
+}
+
+/** How long a coordinator's answer may take, in milliseconds. */
+const ANSWER_MS = 5_000;
+
+/** Returns null where the transaction is not decided yet, no longer known, or belongs to another coordinator. */
+export function decisionIn(told: ToldStatus | null, transaction: TransactionId, service: string): Decision | null {
+  if (told === null) return null;
+  const { state, participants, reason, detail, protocol } = told;
+  if (state === "aborted") return "abort";
+  // The record of a heuristic outcome has the decision, unless an operator answered the clients before there was one.
+  if (state === "heuristic") return isForced({ outcome: state, detail }) ? null : reason === "" ? "commit" : "abort";
+  if (state !== "committed" && state !== "committing") return null;
+  // A branch that voted read-only takes no part in the decision, whatever a late copy of its request left behind. Where
+  // acceptors decide there is no such vote, and a coordinator that asked them may not know all participants.
+  const isDecidedByAcceptors =
+    (parseTransactionId(transaction)?.group ?? "") !== "" ||
+    (isProtocolName(protocol) && protocols[protocol].acceptor !== null);
+  return isDecidedByAcceptors || participants.includes(service) ? "commit" : "abort";
+}
+
+/**
+ * As `decisionIn`, for a branch that an application holds. An application also prepares a branch that commits in one
+ * phase, and the heuristic outcome of such a transaction may have no decision (coordinator/lost-results.ts).
+ */
+export const decisionForApplication: typeof decisionIn = (told, transaction, service) =>
+  told?.state === "heuristic" && told.reason === "" && told.participants.length === 1
+    ? null
+    : decisionIn(told, transaction, service);
+
+/**
+ * Asks as a client does. An inquiry over the link would be answered "abort": the node that asks has a new name, which
+ * is not among the transaction's participants.
+ *
+ * @param coordinators their addresses
+ * @returns null: none of them tells a decision
+ */
+export async function askDecision(
+  { coordinators, security }: { readonly coordinators: readonly string[]; readonly security: Security },
+  transaction: TransactionId,
+  read: (told: ToldStatus | null) => Decision | null,
+): Promise<Decision | null> {
+  for (const address of coordinators) {
+    const stub = new CoordinatorStub(address, security);
+    const told = await new Promise<ToldStatus | null>((resolve) => {
+      const deadline = Date.now() + ANSWER_MS;
+      stub.GetTransaction({ transaction }, { deadline }, (_error, answer) => resolve(answer?.transaction ?? null));
+    }).finally(() => stub.close());
+    const decision = read(told);
+    if (decision !== null) return decision;
+  }
+  return null;
+}
