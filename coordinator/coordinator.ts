@@ -47,6 +47,7 @@ import { Groups, type AcceptorAddress } from "./groups.ts";
 import { coordinatorIdKnowledge } from "./identity.ts";
 import { Ids, type Block } from "./ids.ts";
 import { keptGroups, type KeptGroup } from "./kept-groups.ts";
+import { withLostResults } from "./lost-results.ts";
 import { Queries } from "./queries.ts";
 import { ClientPresence } from "./client-presence.ts";
 import { KeyedSubmits } from "./keyed.ts";
@@ -308,6 +309,7 @@ export class Coordinator {
       for (const { transaction, body } of envelopes)
         if (body.kind === "worked" || body.kind === "work-failed") this.sessions.answer(from, transaction, body);
     }
+    if (this.resources.isExternal(from)) others = withLostResults(this.engine, from, others);
     if (others.length > 0) this.engine.deliver(from, others);
   }
 

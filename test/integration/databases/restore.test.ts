@@ -4,6 +4,7 @@ import { copyFileSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { decisionForApplication } from "../../../participant/decisions.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { isMissing, isPostgres, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { add, ExternalCluster, until } from "./cluster.ts";
@@ -68,6 +69,23 @@ test("an application's branches of a lost journal end as decided, and no commit 
   expect(application.ended.get(known.id)).toEqual({ ...request, did: "commit" });
   expect(application.ended.get(aborted.id)).toMatchObject({ branch: request?.branch, did: "abort" });
   expect([...application.prepared.keys()]).toEqual([unknown.id]);
+});
+
+test("a one-phase commit whose result was lost with the journal is unknown, and is not ended by a guess", async () => {
+  const cluster = await ExternalCluster.start();
+  const application = await cluster.application("a");
+  application.loses = (path) => path === "commit";
+  // The client asks until its time is over, which is after the test.
+  void cluster.client.submit({ branches: [{ participant: "a", operations: [{ call: "reserve" }] }] }).catch(() => null);
+  await until("the application has committed", () => application.ended.size === 1);
+  const [id = ""] = application.ended.keys();
+  await loseDirectory(cluster);
+  await restore(cluster, null);
+  await cluster.serve("a");
+  await until("it has ended", async () => (await cluster.client.transaction(id)).state !== "preparing");
+  const status = await cluster.client.transaction(id);
+  expect(status).toMatchObject({ state: "heuristic", detail: expect.stringContaining("not known") as unknown });
+  expect(decisionForApplication(status, id, "a")).toBeNull();
 });
 
 for (const kind of ["postgres", "mariadb"] as const)
