@@ -14,6 +14,7 @@ import type { ReadOptions } from "./reads.ts";
 import { EarlierBranches } from "./resources/external/earlier-branches.ts";
 import { readInheritance } from "./resources/external/inheritance.ts";
 import { JournalTables } from "./resources/external/journal-tables.ts";
+import { logLostCommits } from "./resources/external/lost-commits.ts";
 import { WithOwnTables } from "./resources/external/own-tables.ts";
 import { ExternalResource } from "./resources/external/resource.ts";
 import { SqlDatabase } from "./resources/external/sql-database.ts";
@@ -173,6 +174,7 @@ function externalDatabase(
     server: sqlServerOf(options),
     journal,
     reached: { owner: ownerOf(reached.journal), generation: reached.generation },
+    listLost: (copy) => logLostCommits({ journal: host.journal, isRestored: journals.length > 0, log: host.log }, copy),
     onMisconfigured: host.onFatal,
   });
 }

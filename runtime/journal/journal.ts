@@ -17,6 +17,7 @@ import {
   journalRefusedError,
   writeFailed,
 } from "./errors.ts";
+import { replayOf, type ReplayedRow } from "./load.ts";
 import { MetaWriter, type Meta } from "./meta.ts";
 import type { RowSizes } from "./sizes.ts";
 import type { Space } from "./space.ts";
@@ -187,6 +188,12 @@ export class SqliteJournal implements Journal {
   /** All entries in the journal's rows, the oldest first. The loop may take many turns. */
   *entries(): Generator<Entry> {
     for (const { body } of rowsOf(this.database)) yield* readEntries(body);
+  }
+
+  /** All rows, the oldest first. Waiting entries are written before, except on a full disk. */
+  rows(): Iterable<ReplayedRow> {
+    if (this.shortage === null) this.flush();
+    return replayOf(this.database);
   }
 
   sequenceForBytes(bytes: number): number {

@@ -55,6 +55,11 @@ export class JournalTables {
     return generationIn(this.journal.database);
   }
 
+  /** The journal's last row. */
+  get sequence(): number {
+    return this.journal.durableSequence;
+  }
+
   saveGeneration(generation: number): void {
     // The last space of a full disk is for transactions. The same number is saved at the next call.
     if (this.journal.shortage !== null) return;

@@ -8,6 +8,7 @@ import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
 import { Refusal } from "../sqlite/index.ts";
 import { ServerConnection } from "./connections.ts";
 import type { JournalTables } from "./journal-tables.ts";
+import type { DatabaseCopy } from "./lost-commits.ts";
 import { statement, type ConnectionUse, type RunStatements, type SqlServer } from "./sql-server.ts";
 
 export interface OwnershipOptions {
@@ -18,7 +19,9 @@ export interface OwnershipOptions {
   /** Only one process may hold the lock of this name. */
   readonly lockName: string;
   readonly warn: (message: string) => void;
-  readonly journal: Pick<JournalTables, "generation" | "saveGeneration">;
+  readonly journal: Pick<JournalTables, "generation" | "saveGeneration" | "sequence">;
+  /** Lists what an older copy of the database lacks. @returns a summary, in sentences */
+  readonly listLost: (copy: DatabaseCopy) => string;
   /** The generation that the journal had when it was restored, and the owner under which the database had reached it. */
   readonly reached: { readonly owner: string; readonly generation: number };
   /** The first connection has failed in a way that waiting does not mend. */
@@ -44,6 +47,8 @@ export class Ownership {
   private claiming: Promise<ServerConnection> | null = null;
   /** All connections whose sessions may still be there, closed ones too. */
   private readonly connections = new Set<ServerConnection>();
+  /** The older copy that is refused, by its generation, and the summary of what it lacks; null: none is. */
+  private refused: { readonly generation: number; readonly summary: string } | null = null;
   private isClosed = false;
 
   constructor(options: OwnershipOptions) {
@@ -93,6 +98,7 @@ export class Ownership {
    */
   async advance(): Promise<void> {
     const { server, owner, journal } = this.options;
+    const { sequence } = journal;
     const next = journal.generation + 1;
     const where = `owner = '${owner}' AND generation IN (${next - 1}, ${next})`;
     const { rowsAffected } = await this.run(
@@ -100,7 +106,21 @@ export class Ownership {
     );
     if (rowsAffected !== 1) throw new Error(`its generation in ${server.tables.nodes} has changed.`);
     if (!this.isClosed) journal.saveGeneration(next);
+    await this.saveSequence(sequence);
     this.hasAdvanced = true;
+  }
+
+  /**
+   * Notes that the database has every commit up to this row of the journal. Later commits keep their marks until the
+   * next call. It is a statement of its own, so that it never reaches a copy whose generation was refused.
+   */
+  private async saveSequence(sequence: number): Promise<void> {
+    const { nodes } = this.options.server.tables;
+    const owner = sequenceOwner(this.options.owner);
+    const { rowsAffected } = await this.run(
+      statement(`UPDATE ${nodes} SET generation = ${sequence} WHERE owner = '${owner}'`),
+    );
+    if (rowsAffected === 0) await this.run(statement(`INSERT INTO ${nodes} VALUES ('${owner}', '', ${sequence})`));
   }
 
   close(): void {
@@ -216,14 +236,37 @@ export class Ownership {
     const { nodes } = server.tables;
     const theirs = (await this.numberOf(run, owner)) ?? (await this.register(run));
     const ours = journal.generation;
+    if (theirs >= ours) this.refused = null;
     if (theirs === ours || theirs === ours + 1) return;
+    if (theirs < ours && this.refused?.generation !== theirs) {
+      const copy = await this.readCopy(run).finally(() => this.closeAll());
+      this.refused = { generation: theirs, summary: this.options.listLost(copy) };
+    }
     this.closeAll();
     const what =
       theirs < ours
-        ? `it is an older copy of the database that ${service} has served, or another database, so committed transactions may be missing`
-        : `the journal of ${service} is an older copy, which may lack votes`;
+        ? `it is an older copy of the database that ${service} has served, or another database. ${this.refused?.summary}`
+        : `the journal of ${service} is an older copy, which may lack votes.`;
     throw new Error(
-      `${what}. To go on nevertheless, end the prepared transactions named nc1:${owner}:… by hand, compare the data, and run: UPDATE ${nodes} SET generation = ${ours} WHERE owner = '${owner}' (docs/databases.md).`,
+      `${what} To go on nevertheless, end the prepared transactions named nc1:${owner}:… by hand, compare the data, and run: UPDATE ${nodes} SET generation = ${ours} WHERE owner = '${owner}' (docs/databases.md).`,
     );
   }
+
+  private async readCopy(run: RunStatements): Promise<DatabaseCopy> {
+    const { server, owner } = this.options;
+    const prefix = `nc1:${owner}:`;
+    // In this order, a branch that somebody commits meanwhile is in one of the two.
+    const names = (await server.prepared(run)).filter((name) => name.startsWith(prefix));
+    const { rows } = await run(statement(`SELECT id FROM ${server.tables.marks} WHERE owner = '${owner}'`));
+    return {
+      sequence: await this.numberOf(run, sequenceOwner(owner)),
+      marks: new Set(rows.map(([id]) => String(id))),
+      prepared: new Map(names.map((name) => [name.slice(prefix.length), name])),
+    };
+  }
+}
+
+/** The row of `nodes` whose `generation` is a row number of this owner's journal. The column holds 22 characters. */
+function sequenceOwner(owner: string): string {
+  return `row-${owner.slice(0, 18)}`;
 }

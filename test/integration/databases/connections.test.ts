@@ -54,7 +54,8 @@ for (const kind of serverKinds)
     test("an older copy of the journal changes nothing in the database before a coordinator has seen it", async () => {
       const cluster = await ExternalCluster.start();
       const bank = await cluster.bank(server, "a");
-      const generation = async (): Promise<number> => Number(await bank.sql(`SELECT generation FROM ${nodes}`));
+      const generation = async (): Promise<number> =>
+        Number(await bank.sql(`SELECT generation FROM ${nodes} WHERE participant <> ''`));
       await until("the generation was raised", async () => (await generation()) > 0);
       await cluster.stop("a");
       const [before, directory] = [await generation(), join(cluster.directory, "a")];

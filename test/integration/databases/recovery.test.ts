@@ -112,7 +112,7 @@ for (const kind of allServerKinds.filter((each) => inSoak || each !== "newest-po
     test("a branch that is prepared and never voted is rolled back", async () => {
       const cluster = await ExternalCluster.start();
       const bank = await cluster.bank(server, "a");
-      const name = `'nc1:${(await bank.sql(`SELECT owner FROM ${nodes}`)).join()}:c.0001.0000zzzz'`;
+      const name = `'nc1:${(await bank.sql(`SELECT owner FROM ${nodes} WHERE participant = 'a'`)).join()}:c.0001.0000zzzz'`;
       const change = "UPDATE account SET balance = 0";
       await bank.sql(
         ...(isPostgres(kind)

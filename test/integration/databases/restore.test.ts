@@ -238,5 +238,50 @@ for (const kind of ["postgres", "mariadb"] as const)
       await restore(cluster, backup);
       await cluster.serve("a");
       await cluster.logs("an older copy of the database");
+      expect(cluster.said).toContain("There may be more");
+    });
+
+    test("what a restored database lacks is listed once, with keys, and counted in the refusal", async () => {
+      const { cluster, bank, marksDeleted, prepare, rollBack, dump } = await started();
+      const before = await commit(cluster, pay(1));
+      await marksDeleted();
+      const putBack = await dump();
+      const [lost, marked, prepared] = [
+        await commit(cluster, pay(2), "order-2"),
+        await commit(cluster, pay(3)),
+        await commit(cluster, pay(4)),
+      ];
+      await cluster.client.submit({
+        branches: [{ participant: "a", operations: [{ message: { topic: "t", body: 0 } }] }],
+      });
+      await marksDeleted();
+      await cluster.stop("a");
+      await putBack();
+      const owner = (await bank.sql(`SELECT owner FROM ${nodes} WHERE participant = 'a'`)).join();
+      await bank.sql(`INSERT INTO ${marks} VALUES ('${owner}', '${marked}')`);
+      await prepare(`nc1:${owner}:${prepared}`, "UPDATE account SET balance = 0");
+      await cluster.serve("a");
+      await cluster.logs("It lacks 1 committed transaction,");
+      await cluster.logs(`nc1:${owner}:${prepared}`);
+      await rollBack(`nc1:${owner}:${prepared}`);
+      await bank.sql(/UPDATE .*?' /.exec(cluster.said)?.[0] ?? "");
+      await cluster.logs("available again");
+      const lists = cluster.said.split("\n").filter((line) => line.includes('"lost":'));
+      expect(lists.map((line) => JSON.parse(line) as unknown)).toMatchObject([
+        { lost: [{ transaction: lost, key: "order-2" }] },
+      ]);
+      expect(cluster.said).not.toContain(before);
+      expect(cluster.said).not.toMatch(/There may be more|may have some/);
+    });
+
+    test("a database that does not say how old it is gets a list that may be too long", async () => {
+      const { cluster, bank, marksDeleted } = await started();
+      const id = await commit(cluster, pay(1));
+      await marksDeleted();
+      await cluster.stop("a");
+      await bank.sql(`DELETE FROM ${nodes}`);
+      await cluster.serve("a");
+      await cluster.logs("It may have some of them");
+      expect(cluster.said).toContain(id);
     });
   });

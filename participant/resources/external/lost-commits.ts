@@ -1,0 +1,88 @@
+/**
+ * Lists the committed transactions that an older copy of the database lacks. The copy holds the journal row up to which
+ * it has all commits, and a mark of each later commit that it has (ownership.ts).
+ */
+
+import type { TransactionId } from "../../../protocols/index.ts";
+import type { Log } from "../../../runtime/index.ts";
+import type { ReplayedRow, SqliteJournal } from "../../../runtime/journal/index.ts";
+import { unpackBranch } from "./branch.ts";
+
+/** What an older copy of the database says of itself. */
+export interface DatabaseCopy {
+  /** It has all commits up to this row of the journal; null: it does not say. */
+  readonly sequence: number | null;
+  readonly marks: ReadonlySet<TransactionId>;
+  /** The names of its prepared branches, by transaction. */
+  readonly prepared: ReadonlyMap<TransactionId, string>;
+}
+
+export interface LostCommitsOptions {
+  readonly journal: Pick<SqliteJournal, "rows" | "size">;
+  /** Whether other journals have served the database before this one. */
+  readonly isRestored: boolean;
+  readonly log: Pick<Log, "error">;
+}
+
+interface Commit {
+  readonly transaction: TransactionId;
+  /** Its idempotency key, where this participant keeps it, and whose key that is. */
+  readonly key?: string;
+  readonly caller?: string;
+  readonly convoy?: true;
+}
+
+/** How many transactions one line of the log names. */
+const PER_LINE = 100;
+
+/** Writes the list into the log. @returns its summary, in sentences */
+export function logLostCommits({ journal, isRestored, log }: LostCommitsOptions, copy: DatabaseCopy): string {
+  const { sequence, marks, prepared } = copy;
+  const unmarked = [...commitsAfter(journal.rows(), sequence ?? 0)].filter((each) => !marks.has(each.transaction));
+  const lost = unmarked.filter(({ transaction }) => !prepared.has(transaction));
+  for (let at = 0; at < lost.length; at += PER_LINE)
+    log.error(
+      { alarm: "lost-commits", lost: lost.slice(at, at + PER_LINE) },
+      `The database lacks these committed transactions, ${at + 1} to ${Math.min(at + PER_LINE, lost.length)} of ${lost.length}. Their keys and messages stay, so a request with such a key is answered committed and does not run again (docs/reference/recovery.md).`,
+    );
+  const toCommit = unmarked.flatMap(({ transaction }) => prepared.get(transaction) ?? []);
+  if (toCommit.length > 0)
+    log.error(
+      { alarm: "lost-commits", prepared: toCommit },
+      "These transactions have committed, and the database holds them as prepared. Commit them there before you accept it: afterwards they may be rolled back.",
+    );
+  const isCut = journal.size.firstSequence > (sequence ?? 0) + 1 || (isRestored && sequence === null);
+  return [
+    lost.length === 0
+      ? "It lacks no committed transaction that the journal knows."
+      : `It lacks ${lost.length} committed transaction${lost.length === 1 ? "" : "s"}, listed in the participant's log.`,
+    ...(sequence === null && lost.length > 0 ? ["It may have some of them, since it does not say how old it is."] : []),
+    ...(isCut ? ["There may be more: the journal does not reach back far enough."] : []),
+  ].join(" ");
+}
+
+/** The branches with a part in the database whose commit the journal has recorded after this row. */
+function* commitsAfter(rows: Iterable<ReplayedRow>, after: number): Generator<Commit> {
+  const redos = new Map<TransactionId, Uint8Array | null>();
+  for (const { sequence, entries } of rows)
+    for (const entry of entries) {
+      if (entry.kind !== "record" && entry.kind !== "closed") continue;
+      const { transaction } = entry;
+      const record = entry.kind === "record" ? entry.record : null;
+      if (record?.kind === "prepare" || record?.kind === "paxos-prepare") redos.set(transaction, record.redo);
+      const hasCommitted =
+        (entry.kind === "closed" && entry.outcome.outcome === "committed") ||
+        (record?.kind === "heuristic" && record.did === "commit");
+      const redo = redos.get(transaction) ?? null;
+      if (hasCommitted || entry.kind === "closed") redos.delete(transaction);
+      if (hasCommitted && redo !== null && sequence > after) yield* commitOf(transaction, redo);
+    }
+}
+
+function commitOf(transaction: TransactionId, redo: Uint8Array): Commit[] {
+  const { isInDatabase, isConvoy, changes } = unpackBranch(transaction, redo).branch;
+  if (!isInDatabase) return [];
+  const [used] = changes.flatMap((change) => (change.table === "keys" ? change.key : []));
+  const key = used && { key: used.key, ...(used.caller !== "" && { caller: used.caller }) };
+  return [{ transaction, ...key, ...(isConvoy && { convoy: true }) }];
+}
