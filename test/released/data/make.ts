@@ -174,8 +174,10 @@ async function leaveInDoubt(): Promise<void> {
   await Promise.all(told.filter((_, at) => all[at]?.voter === "early" && all[at].plan.protocol !== "3pc"));
   signal("SIGSTOP", "c");
   signal("SIGCONT", "late");
-  await cluster.until("late has prepared", async () => (await preparedAt("late")).length === all.length / 3);
-  // Acceptors tell nobody but the coordinator that they have the votes. The test of the fixture shows that they had.
+  // Under the fast protocol `late` may hear the acceptors, and commit at once.
+  const waiting = async () => (await preparedAt("late")).filter(({ protocol }) => protocol !== "paxos-commit-fast");
+  await cluster.until("late has prepared", async () => (await waiting()).length === all.length / 3 - 1);
+  // Nobody here is told that the acceptors have the votes. The test of the fixture shows that they had.
   await setTimeout(1_000);
   await cluster.kill();
   client.close();
