@@ -2,6 +2,7 @@
 
 import {
   isForced,
+  isLost,
   isProtocolName,
   parseTransactionId,
   protocols,
@@ -27,8 +28,12 @@ export function decisionIn(told: ToldStatus | null, transaction: TransactionId, 
   if (told === null) return null;
   const { state, participants, reason, detail, protocol } = told;
   if (state === "aborted") return "abort";
-  // The record of a heuristic outcome has the decision, unless an operator answered the clients before there was one.
-  if (state === "heuristic") return isForced({ outcome: state, detail }) ? null : reason === "" ? "commit" : "abort";
+  // The record of a heuristic outcome has the decision, unless an operator answered the clients before there was one, or
+  // the result of a one-phase commit was lost.
+  if (state === "heuristic") {
+    const row = { outcome: state, detail } as const;
+    return isForced(row) || isLost(row) ? null : reason === "" ? "commit" : "abort";
+  }
   if (state !== "committed" && state !== "committing") return null;
   // A branch that voted read-only takes no part in the decision, whatever a late copy of its request left behind. Where
   // acceptors decide there is no such vote, and a coordinator that asked them may not know all participants.
@@ -37,15 +42,6 @@ export function decisionIn(told: ToldStatus | null, transaction: TransactionId, 
     (isProtocolName(protocol) && protocols[protocol].acceptor !== null);
   return isDecidedByAcceptors || participants.includes(service) ? "commit" : "abort";
 }
-
-/**
- * As `decisionIn`, for a branch that an application holds. An application also prepares a branch that commits in one
- * phase, and the heuristic outcome of such a transaction may have no decision (coordinator/lost-results.ts).
- */
-export const decisionForApplication: typeof decisionIn = (told, transaction, service) =>
-  told?.state === "heuristic" && told.reason === "" && told.participants.length === 1
-    ? null
-    : decisionIn(told, transaction, service);
 
 /**
  * Asks as a client does. An inquiry over the link would be answered "abort": the node that asks has a new name, which

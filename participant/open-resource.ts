@@ -7,7 +7,7 @@ import { NemconError } from "../runtime/errors/index.ts";
 import type { Log, NodeFile, NodeHost, ParticipantConfig } from "../runtime/index.ts";
 import { journalFile } from "../runtime/journal/index.ts";
 import { databaseKindOf, type BranchWork } from "../runtime/values/index.ts";
-import { askDecision, decisionForApplication, decisionIn } from "./decisions.ts";
+import { askDecision, decisionIn } from "./decisions.ts";
 import type { DefinedOperations } from "./defined-operations.ts";
 import type { Messaging } from "./messaging.ts";
 import type { ReadOptions } from "./reads.ts";
@@ -155,13 +155,12 @@ function externalDatabase(
   const kind = databaseKindOf(url);
   const ownerOf = (logId: string): string => hashOf(cluster, service, logId);
   const { journals, reached, branches } = readInheritance(host.journal.database.name);
-  const read = kind === "http" ? decisionForApplication : decisionIn;
   const earlier = new EarlierBranches({
     owners: journals.map(ownerOf),
     inherited: branches,
     ask: (transaction) =>
       askDecision({ coordinators: linkedCoordinators(host), security: host.security }, transaction, (told) =>
-        read(told, transaction, service),
+        decisionIn(told, transaction, service),
       ),
     warn,
     onOutsideWrite,

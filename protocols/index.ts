@@ -7,6 +7,6 @@ export * from "./quorum.ts";
 export * from "./record.ts";
 export * from "./transaction.ts";
 export * from "./registry.ts";
-export { decisionOfRow, isForced, reportersOf, withRemark } from "./heuristic.ts";
+export { decisionOfRow, isForced, isLost, reportersOf, withRemark } from "./heuristic.ts";
 export { convoyMemberText, endedConvoyRemark, purposeOf, READ_DETAIL, reportText } from "./stored-texts.ts";
 export { sharedFor } from "./shared.ts";

@@ -4,7 +4,7 @@ import { copyFileSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { decisionForApplication } from "../../../participant/decisions.ts";
+import { decisionIn } from "../../../participant/decisions.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { isMissing, isPostgres, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { add, ExternalCluster, until } from "./cluster.ts";
@@ -85,7 +85,7 @@ test("a one-phase commit whose result was lost with the journal is unknown, and 
   await until("it has ended", async () => (await cluster.client.transaction(id)).state !== "preparing");
   const status = await cluster.client.transaction(id);
   expect(status).toMatchObject({ state: "heuristic", detail: expect.stringContaining("not known") as unknown });
-  expect(decisionForApplication(status, id, "a")).toBeNull();
+  expect(decisionIn(status, id, "a")).toBeNull();
 });
 
 for (const kind of ["postgres", "mariadb"] as const)
