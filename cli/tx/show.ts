@@ -39,6 +39,7 @@ function resultText({ columns, rows, rowsAffected }: OperationResult): string {
 export function printResults(participant: string, results: readonly OperationResult[], output: Output): void {
   for (const result of results) {
     const lines = resultText(result).split("\n");
+    if (result.unlocked === true) lines.push("(not locked: the database has no lock for such a statement)");
     output.answer(lines.map((line) => `  ${participant}  ${line}`).join("\n"));
   }
 }

@@ -39,9 +39,12 @@ export function untrusted(why: string, authority: string, trusting: string): Nem
 }
 
 /** The server is there, and does not let the participant in. */
-export function refusedByServer(why: string): NemconError {
+export function refusedByServer(
+  why: string,
+  advice = "Correct user, password and database in the address, or the user's rights",
+): NemconError {
   return new NemconError(
     "DATABASE_UNUSABLE",
-    `The database server refuses this participant: ${why}. Correct user, password and database in the address, or the user's rights (docs/databases.md).`,
+    `The database server refuses this participant: ${why}. ${advice} (docs/databases.md).`,
   );
 }

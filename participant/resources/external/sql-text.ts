@@ -88,6 +88,8 @@ export function endingWith(clause: string, sql: string, { pieces }: SqlOutline):
 }
 
 const OWN_LOCK = / FOR (NO KEY )?UPDATE /;
+/** Numbers and stars are no pieces, so there may be nothing between SELECT and FROM. */
+const SUBQUERY = / SELECT .*SELECT (.* )?FROM | TABLE /;
 
 /**
  * What `forUpdate` means for a statement. add: FOR UPDATE at its end. none: it reads no table, changes rows, or has that
@@ -97,7 +99,7 @@ const OWN_LOCK = / FOR (NO KEY )?UPDATE /;
  */
 export function lockFor({ verb, all, outer }: SqlOutline, isOutOfReach: boolean): "add" | "none" | "impossible" {
   if (!["SELECT", "WITH", "TABLE"].includes(verb) || OWN_LOCK.test(outer)) return "none";
-  const onlySubqueriesRead = all.startsWith(" SELECT ") && !outer.includes(" FROM ") && / \( SELECT .* FROM /.test(all);
+  const onlySubqueriesRead = all.startsWith(" SELECT ") && !outer.includes(" FROM ") && SUBQUERY.test(all);
   if (verb !== "WITH" && !onlySubqueriesRead && !isOutOfReach) return "add";
   return / (INSERT INTO|UPDATE|DELETE FROM|MERGE INTO) /.test(all) ? "none" : "impossible";
 }

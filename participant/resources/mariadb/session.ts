@@ -41,7 +41,9 @@ export async function connect(
     return connection;
   } catch (error) {
     connection.close();
-    throw error instanceof Refusal ? refusedByServer(`a setting of the session fails: ${error.message}`) : error;
+    throw error instanceof Refusal
+      ? refusedByServer(`a setting of the session fails: ${error.message}`, "Correct it in the address")
+      : error;
   }
 }
 

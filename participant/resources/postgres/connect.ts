@@ -88,6 +88,11 @@ export class Connector {
         return await this.openAt(host, wish, { ...tries, tls: false });
       }
       if (isUntrusted(error)) throw untrusted(message, "sslrootcert=FILE", "sslmode=no-verify");
+      if (message.includes("client password must be"))
+        throw refusedByServer(
+          "it wants a password, and there is none",
+          "Put it into PGPASSWORD, ~/.pgpass or the address",
+        );
       const isFinal =
         /^(28|3D|42501|42704|22023)/.test(code) || /^SASL|authentication failed|no such database/.test(message);
       throw isFinal ? refusedByServer(message) : error;

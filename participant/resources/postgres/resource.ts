@@ -61,7 +61,9 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
     if (late.length + own.length > 0)
       await new ServerConnection(connection).run(...late, ...own).catch((error: unknown) => {
         connection.close();
-        throw error instanceof Refusal ? refusedByServer(`a setting in the address fails: ${error.message}`) : error;
+        throw error instanceof Refusal
+          ? refusedByServer(`a setting in the address fails: ${error.message}`, "Correct it")
+          : error;
       });
     return connection;
   };

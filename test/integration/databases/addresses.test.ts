@@ -78,6 +78,7 @@ describe.skipIf(isMissing("postgres"))("PostgreSQL", () => {
     expect(await through(`${plain}?sslmode=prefer`, hasTls)).toEqual([[0]]);
     for (const [address, why] of [
       [`${url}?sslmode=require`, "sslrootcert=FILE"],
+      [`${server.urlOf("postgres", "app")}?sslmode=no-verify`, "it wants a password"],
       [`${byName}?hostaddr=127.0.0.1&sslmode=verify-full&sslrootcert=${authority}`, "not trusted"],
       [`${plain}?sslmode=no-verify`, "the server has none"],
       [`${url}?channel_binding=require`, "channel_binding=require"],

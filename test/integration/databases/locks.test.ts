@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Transaction } from "../../../client/index.ts";
+import { nemcon } from "../../cli/nemcon.ts";
 import {
   allServerKinds,
   isMissing,
@@ -111,7 +112,7 @@ for (const kind of allServerKinds.filter((each) => inSoak || each !== "newest-po
 
     if (isPostgres(kind)) {
       test("aggregates and outer joins run without the lock and say so; a role that may only select is refused", async () => {
-        const { client, bank, isLocked } = await oneBank();
+        const { client, cluster, bank, isLocked } = await oneBank();
         await bank.sql(
           "CREATE ROLE reader",
           "CREATE ROLE writer",
@@ -123,6 +124,10 @@ for (const kind of allServerKinds.filter((each) => inSoak || each !== "newest-po
         for (const sql of ["SELECT count(*) FROM account", "SELECT 2 FROM (SELECT) one LEFT JOIN account ON id = 1"])
           for (const _ of [1, 2])
             expect(await tx.on("a").sql(sql, [], FOR_UPDATE)).toMatchObject({ rows: [[2]], unlocked: true });
+        const counted = ["--on", "a", "SELECT count(*) FROM account", "--for-update"];
+        expect(
+          (await nemcon(["tx", "submit", "--coordinator", cluster.coordinator.address, ...counted])).stdout,
+        ).toContain("not locked");
         await tx.on("a").sql("SET LOCAL ROLE reader");
         await expect(tx.on("a").sql(READ, [], FOR_UPDATE)).rejects.toMatchObject({ details: { sqlState: "42501" } });
         await tx.on("a").sql("SET LOCAL ROLE writer");

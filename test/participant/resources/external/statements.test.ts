@@ -78,7 +78,13 @@ test.each([postgres, mariadb])(
       "WITH x AS (SELECT a FROM t FOR UPDATE) SELECT * FROM x",
     ])
       expect(locking(own)).toBe(own);
-    for (const statement of ["WITH x AS (SELECT a FROM t) SELECT * FROM x", "SELECT (SELECT a FROM t)"]) {
+    for (const statement of [
+      "WITH x AS (SELECT a FROM t) SELECT * FROM x",
+      "SELECT (SELECT a FROM t)",
+      "SELECT EXISTS (SELECT 1 FROM t)",
+      "SELECT EXISTS (TABLE t)",
+      "SELECT (WITH x AS (SELECT * FROM t) SELECT a FROM x)",
+    ]) {
       expect(() => locking(statement)).toThrow(/would not lock/);
       expect(translate({ statement, forUpdate: true, isLockOptional: true })).toMatchObject({ isUnlocked: true });
     }
