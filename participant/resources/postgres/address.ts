@@ -59,7 +59,10 @@ export function readAddress(text: string): PostgresAddress {
   address.choice("targetServerType", { any: true, primary: true, master: true, preferPrimary: true });
   address.choice("gssencmode", { disable: true, prefer: true });
   address.choice("load_balance_hosts", { disable: true, random: true });
-  address.choice("sslnegotiation", { postgres: true, direct: true });
+  const tls = tlsOf(address);
+  const isDirect = address.choice("sslnegotiation", { postgres: false, direct: true }) === true;
+  if (isDirect && (tls.mode === "disable" || tls.mode === "prefer"))
+    throw badAddress("sslnegotiation=direct demands TLS. Add sslmode=verify-full");
   if (process.env["PGSERVICE"] && parts.hosts.length === 0 && parts.parameters.length === 0)
     throw badAddress("PGSERVICE is not supported. Name the host in the address");
   const seconds = Number(address.text("connect_timeout"));
@@ -68,7 +71,7 @@ export function readAddress(text: string): PostgresAddress {
     user: address.text("user") ?? parts.user,
     password: address.text("password") ?? parts.password,
     database: address.text("dbname", "database") ?? parts.database,
-    tls: tlsOf(address),
+    tls,
     needsChannelBinding: address.choice("channel_binding", { disable: false, prefer: false, require: true }) ?? false,
     connectMs: seconds > 0 ? 1_000 * Math.min(seconds, 3_600) : CONNECT_MS,
     settings,
@@ -115,8 +118,13 @@ function tlsOf(address: AddressReader): TlsChoice {
   const on = { true: "verify-full", 1: "verify-full", require: "verify-full", "no-verify": "require" } as const;
   const bySwitch = address.choice<TlsMode>("ssl", { ...on, false: "disable", 0: "disable", disable: "disable" });
   const byFiles = isSystems || authority !== undefined || key !== undefined ? "verify-full" : "disable";
-  const hasMode = address.parts.parameters.some(([name]) => name.toLowerCase() === "sslmode");
-  const mode = (hasMode ? byMode : (bySwitch ?? byMode)) ?? byFiles;
+  const byVariable = process.env["PGREQUIRESSL"] === "1" ? required : undefined;
+  // PGSSLMODE gives way to the address, and a preference to a demand.
+  const hasMode = address.parts.parameters.some(([name]) => /^ssl[-_]?mode$/i.test(name));
+  const mode =
+    (hasMode && (byMode !== "prefer" || bySwitch === "disable") ? byMode : (bySwitch ?? byMode)) ??
+    byVariable ??
+    byFiles;
   const accepted = address.choice<TlsMode>("sslaccept", { strict: "verify-full", accept_invalid_certs: "require" });
   const trusting = address.choice<TlsMode>("sslfactory", { "org.postgresql.ssl.NonValidatingFactory": "require" });
   const passphrase = address.text("sslpassword");

@@ -72,6 +72,8 @@ test.each([
   ["postgres", "sslmode=no-verify", "require"],
   ["postgres", "sslmode=prefer", "prefer"],
   ["postgres", "ssl=true", "verify-full"],
+  ["postgres", "ssl=true&sslmode=prefer", "verify-full"],
+  ["postgres", "ssl_mode=require&ssl=false", "verify-full"],
   ["postgres", "sslrootcert=system", "verify-full"],
   ["postgres", `sslcert=${FILE}`, "verify-full"],
   ["postgres", "sslmode=require&sslaccept=accept_invalid_certs", "require"],
@@ -92,6 +94,7 @@ test.each([
 
 test.each([
   ["postgres://db/shop?sslmode=verify", "sslmode=verify"],
+  ["postgres://db/shop?sslnegotiation=direct", "sslnegotiation=direct"],
   ["postgres://db/shop?sslcrl=list.pem", "sslcrl"],
   ["postgres://db/shop?gssencmode=require", "gssencmode=require"],
   ["postgres://db/shop?require_auth=scram-sha-256", "require_auth"],
@@ -115,6 +118,8 @@ test("any other parameter is warned of by its name", () => {
 });
 
 test("libpq's variables count where the address does not say", () => {
+  vi.stubEnv("PGREQUIRESSL", "1");
+  expect(postgres("postgres://db/shop").tls.mode).toBe("verify-full");
   const variables = { PGOPTIONS: "-c search_path=tenant", PGSSLMODE: "verify-ca", PGHOST: "db", PGPORT: "6" };
   for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
   expect(postgres("postgres:///shop")).toMatchObject({
