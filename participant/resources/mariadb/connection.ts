@@ -8,6 +8,7 @@ import type { Connection, FieldInfo, SqlError, UpsertResult } from "mariadb";
 import type { AbortReason } from "../../../protocols/index.ts";
 import type { OperationResult } from "../../../runtime/values/index.ts";
 import {
+  isCallers,
   mostWireBytes,
   ServerRefusal,
   type DriverConnection,
@@ -29,6 +30,10 @@ export class MariadbConnection implements DriverConnection {
   setUp: readonly string[] = [];
   /** The server ends the session when it gets a longer statement. */
   mostStatementBytes = Number.POSITIVE_INFINITY;
+  /** The session's CURRENT_ROLE() at its start. */
+  role: unknown = null;
+  /** Whether a procedure has run since the last reset. It may have set a role, which a reset keeps. */
+  private hasCalled = false;
   private readonly connection: Connection;
   private readonly socket: Socket;
   /** Fails the request that is under way. */
@@ -54,6 +59,7 @@ export class MariadbConnection implements DriverConnection {
         `A statement with its parameters is longer than the server's max_allowed_packet, ${mostStatementBytes} bytes.`,
       );
     const [results, budget]: [OperationResult[], { bytes: number }] = [[], { bytes: 0 }];
+    this.hasCalled ||= statements.some((each) => isCallers(each) && each.verb === "CALL");
     const mostRead = socket.bytesRead + mostWireBytes(most);
     const watch = setInterval(() => socket.bytesRead > mostRead && this.close(), WIRE_LOOK_MS);
     try {
@@ -75,6 +81,10 @@ export class MariadbConnection implements DriverConnection {
   readonly reset = async (): Promise<void> => {
     await this.answerTo(this.connection.reset());
     for (const text of this.setUp) await this.answerTo(this.connection.query(text));
+    if (!this.hasCalled) return;
+    this.hasCalled = false;
+    const { rows } = resultOf(await this.answerTo(this.connection.query<Rows>("SELECT CURRENT_ROLE() LIMIT 1")));
+    if (rows[0]?.[0] !== this.role) this.close();
   };
 
   private answerTo<Answer>(request: Promise<Answer>): Promise<Answer> {

@@ -38,6 +38,7 @@ export async function connect(
     connection.mostStatementBytes = Number(packetBytes);
     connection.setUp = [...address.setUp, `SET ${[...lost, names, ...own].join(", ")}`];
     await run(...connection.setUp.slice(hasInitConnect === 1n ? 0 : -1).map((text) => statement(text)));
+    connection.role = (await run(statement("SELECT CURRENT_ROLE() LIMIT 1"))).rows[0]?.[0];
     return connection;
   } catch (error) {
     connection.close();

@@ -89,6 +89,13 @@ for (const kind of serverKinds)
       expect(await cluster.rows("a", "CALL enter()", state)).toEqual([[1, 0, "+09:00"]]);
       await cluster.rows("a", "CALL enter()");
       expect(await cluster.rows("a", state)).toEqual([[0, 1, "SYSTEM"]]);
+      await bank.sql(
+        "CREATE ROLE auditor",
+        "GRANT auditor TO CURRENT_USER",
+        "CREATE PROCEDURE audit() SQL SECURITY INVOKER SET ROLE auditor",
+      );
+      const role = "SELECT COALESCE(CURRENT_ROLE(), '') LIKE '%auditor%'";
+      expect([await cluster.rows("a", "CALL audit()", role), await cluster.rows("a", role)]).toEqual([[[1]], [[0]]]);
     });
 
     if (isPostgres) {
