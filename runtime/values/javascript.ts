@@ -147,6 +147,8 @@ export function toParameterValue(value: Parameter, which: number | string, sql: 
   // node-postgres lets a class say how it is sent, as that of its intervals does.
   if ("toPostgres" in value && typeof value.toPostgres === "function")
     return toSqlValue((value as { toPostgres(): PlainParameter }).toPostgres(), which, sql);
+  // The MariaDB driver would put what it returns into the statement as SQL.
+  if ("toSqlString" in value) throw noValue(which, sql, "an object with toSqlString");
   const typed =
     value instanceof Decimal
       ? ({ type: "decimal", text: value.digits } as const)

@@ -43,6 +43,7 @@ describe("a parameter", () => {
     ["NaN", NaN],
     ["NaN as REAL", real(NaN)],
     ["an invalid date", new Date(NaN)],
+    ["an object with toSqlString", { toSqlString: () => "NOW()" }],
     ["an integer of 65 bits", 2n ** 63n],
   ])("is refused where no database can hold it: %s", (_what, value) => {
     expect(() => sent(value as Parameter)).toThrow(NemconError);
