@@ -1,4 +1,4 @@
-/** Callers' SQL in the form that a server takes: `?` and `:name` become its placeholders or values, and a SELECT gets its lock. */
+/** Callers' SQL in the form that a server takes: `?` and `:name` become its placeholders or values. */
 
 import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
 import { Refusal } from "../sqlite/index.ts";
@@ -85,30 +85,6 @@ export function edited(sql: string, edits: readonly SqlEdit[]): string {
 export function endingWith(clause: string, sql: string, { pieces }: SqlOutline): SqlEdit {
   const start = pieces[pieces.findLastIndex(({ text }) => text !== ";") + 1]?.start ?? sql.length;
   return { start, end: start, text: `\n${clause}` };
-}
-
-const OWN_LOCK = / FOR (NO KEY )?UPDATE /;
-/** Numbers and stars are no pieces, so there may be nothing between SELECT and FROM. */
-const SUBQUERY = / SELECT .*SELECT (.* )?FROM | TABLE /;
-
-/**
- * What `forUpdate` means for a statement. add: FOR UPDATE at its end. none: it reads no table, changes rows, or has that
- * clause. impossible: the server would take the clause, and leave rows without a lock.
- *
- * @param isOutOfReach whether the clause at the end misses a part of the statement on this kind of server
- */
-export function lockFor({ verb, all, outer }: SqlOutline, isOutOfReach: boolean): "add" | "none" | "impossible" {
-  if (!["SELECT", "WITH", "TABLE"].includes(verb) || OWN_LOCK.test(outer)) return "none";
-  const onlySubqueriesRead = all.startsWith(" SELECT ") && !outer.includes(" FROM ") && SUBQUERY.test(all);
-  if (verb !== "WITH" && !onlySubqueriesRead && !isOutOfReach) return "add";
-  return / (INSERT INTO|UPDATE|DELETE FROM|MERGE INTO) /.test(all) ? "none" : "impossible";
-}
-
-export function noLock(): Refusal {
-  return new Refusal(
-    "STATEMENT_REFUSED",
-    "forUpdate would not lock the rows that this statement reads in a WITH query, a subquery or a UNION. Write FOR UPDATE into each part that is to lock, or leave forUpdate out.",
-  );
 }
 
 function valueOf(parameters: Readonly<Record<string, ParameterValue>>, name: string): ParameterValue {

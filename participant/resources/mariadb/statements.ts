@@ -2,12 +2,11 @@
 
 import type { SqlOperation } from "../../../runtime/values/index.ts";
 import { savepointIn } from "../external/savepoints.ts";
+import { lockFor, noLock } from "../external/sql-locks.ts";
 import type { CallerStatement } from "../external/sql-server.ts";
 import {
   edited,
   endingWith,
-  lockFor,
-  noLock,
   outlines,
   placesOf,
   type SqlEdit,
@@ -50,8 +49,8 @@ export function translatorFor(sqlMode = ""): (operation: SqlOperation, losesShar
   const outlineOf = outlines(splitterFor(sqlMode));
   return ({ statement: sql, parameters, forUpdate = false, isLockOptional = false }, losesSharedLocks = false) => {
     const outline = outlineOf(sql);
-    const { pieces, verb, all, outer } = outline;
-    const savepoint = savepointIn(sql, pieces);
+    const { pieces, verb, all } = outline;
+    const savepoint = savepointIn(sql, pieces, false);
     if (savepoint === null && !VERBS.includes(verb))
       throw new Refusal(
         "STATEMENT_REFUSED",
@@ -73,15 +72,12 @@ export function translatorFor(sqlMode = ""): (operation: SqlOperation, losesShar
       isReused: false,
       verb,
       changesSession,
-      looksBack: all.includes(" ROW_COUNT ( ) "),
+      looksBack: / ROW_COUNT \( \) |^ SHOW (WARNINGS|ERRORS) /.test(all),
       savepoint,
       isUnlocked: false,
     };
-    if (!forUpdate || / (LOCK IN SHARE MODE|FOR SHARE) /.test(outer)) return plain;
-    const lock = lockFor(
-      outline,
-      / (UNION|EXCEPT|INTERSECT) /.test(outer) || /(^| FROM| JOIN) (\( )+SELECT /.test(all),
-    );
+    if (!forUpdate) return plain;
+    const lock = lockOf(sql, outline);
     const unlocked = { ...plain, isUnlocked: true };
     if (lock === "impossible" && !isLockOptional) throw noLock();
     if (lock !== "add") return lock === "none" ? plain : unlocked;
@@ -90,6 +86,16 @@ export function translatorFor(sqlMode = ""): (operation: SqlOperation, losesShar
       ? { ...locking, instead: ({ errorNumber = 0 }) => (NO_LOCK.has(errorNumber) ? unlocked : null) }
       : locking;
   };
+}
+
+function lockOf(sql: string, outline: SqlOutline): ReturnType<typeof lockFor> {
+  // Whether the server runs such a comment depends on its kind and version.
+  if (/\/\*M?![^*]*\b(FOR\s+UPDATE|SHARE)\b/i.test(sql)) return "impossible";
+  if (/ (LOCK IN SHARE MODE|FOR SHARE) /.test(outline.outer)) return "none";
+  const lock = lockFor(outline, false);
+  if (lock !== "add" || !/ (UNION|EXCEPT|INTERSECT) /.test(outline.outer)) return lock;
+  // The clause would belong to the last part alone.
+  return outline.all.includes(" FOR UPDATE ") ? "none" : "impossible";
 }
 
 /** FOR UPDATE in place of each clause that takes shared locks. */

@@ -3,7 +3,8 @@
 import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
 import { savepointIn } from "../external/savepoints.ts";
 import type { CallerStatement, ServerRefusal } from "../external/sql-server.ts";
-import { edited, endingWith, lockFor, noLock, outlines, placesOf, type SqlPiece } from "../external/sql-text.ts";
+import { lockFor, noLock } from "../external/sql-locks.ts";
+import { edited, endingWith, outlines, placesOf, type SqlPiece } from "../external/sql-text.ts";
 import { Refusal } from "../sqlite/index.ts";
 
 const PIECE = new RegExp(
@@ -11,7 +12,7 @@ const PIECE = new RegExp(
     String.raw`--[^\n\r]*`,
     String.raw`[eE]'(?:[^'\\]|\\[^]|'')*'?`,
     String.raw`'[^']*'?|"[^"]*"?|::`,
-    String.raw`(?<tag>\$(?:[A-Za-z_]\w*)?\$)[^]*?(?:\k<tag>|$)`,
+    String.raw`(?<tag>\$(?:[A-Za-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$)[^]*?(?:\k<tag>|$)`,
     String.raw`(?<comment>/\*)`,
     // The colon of a slice, as in list[1:n], follows a word or a number.
     String.raw`(?<piece>[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*|\$\d+|[?();]|(?<!\w):[A-Za-z_]\w*)`,
@@ -59,7 +60,7 @@ export class Translator {
     const { pieces, verb, all } = outline;
     if (verb === "" || sql.includes("\0"))
       throw new Refusal("STATEMENT_FAILED", "The statement is empty, or has a NUL character.");
-    const savepoint = savepointIn(sql, pieces);
+    const savepoint = savepointIn(sql, pieces, true);
     if (savepoint === null && REFUSED.test(all))
       throw new Refusal(
         "STATEMENT_REFUSED",
@@ -72,14 +73,14 @@ export class Translator {
     if (values.length > MOST_VALUES)
       throw new Refusal("LIMIT_EXCEEDED", `A statement has at most ${MOST_VALUES} parameters.`);
     const edits = places.map(({ start, end }, at) => ({ start, end, text: ` $${at + 1} ` }));
-    const changesSession = /advisory_lock/i.test(sql);
+    const changesSession = /advisory_lock|setseed/i.test(sql) || (verb === "DO" && /HOLD|LISTEN|PREPARE/i.test(sql));
     const ending = (clause: string, isUnlocked = false): CallerStatement => {
       const text = edited(sql, clause === "" ? edits : [...edits, endingWith(clause, sql, outline)]);
       // A plan that is kept converts its parameters to the old type of a column after ALTER TABLE, and so stores wrong values.
       return withNumbersInstead({ text, values, isReused: false, verb, changesSession, savepoint, isUnlocked });
     };
     if (!forUpdate && !sharesLocks) return ending("");
-    const lock = lockFor(outline, false);
+    const lock = lockFor(outline, true);
     if (lock === "impossible" && forUpdate && !isLockOptional) throw noLock();
     if (lock !== "add") return ending("", lock === "impossible");
     if (!forUpdate) return ending("FOR SHARE");

@@ -11,9 +11,18 @@ const operationOf = (given: Given): SqlOperation => ({ kind: "sql", parameters: 
 const postgres = (given: Given, sharesLocks = false) => new Translator().translate(operationOf(given), sharesLocks);
 const mariadb = (given: Given, sqlMode = "") => translatorFor(sqlMode)(operationOf(given));
 
-test.each(["'?'", String.raw`E'\'?'`, String.raw`'\'`, '"?"', "$$?$$", "$a$ $$ ? $a$", "/* /* ? */ ? */", "-- ?\n"])(
-  "PostgreSQL: %j holds no parameter",
-  (text) => expect(postgres({ statement: `SELECT ${text},?`, parameters: [1n] }).text).toBe(`SELECT ${text}, $1 `),
+test.each([
+  "'?'",
+  String.raw`E'\'?'`,
+  String.raw`'\'`,
+  '"?"',
+  "$$?$$",
+  "$é$ ? $é$",
+  "$a$ $$ ? $a$",
+  "/* /* ? */ ? */",
+  "-- ?\n",
+])("PostgreSQL: %j holds no parameter", (text) =>
+  expect(postgres({ statement: `SELECT ${text},?`, parameters: [1n] }).text).toBe(`SELECT ${text}, $1 `),
 );
 
 test("PostgreSQL: casts, slices and operators of jsonb stay as they are", () => {
@@ -73,16 +82,23 @@ test.each([postgres, mariadb])(
     const locking = (statement: string): string => translate({ statement, forUpdate: true }).text;
     expect(locking("SELECT a FROM t; -- why;")).toBe("SELECT a FROM t\nFOR UPDATE; -- why;");
     expect(locking("SELECT ';' FROM t -- why")).toBe("SELECT ';' FROM t -- why\nFOR UPDATE");
-    for (const own of [
-      "SELECT a FROM t FOR UPDATE SKIP LOCKED",
-      "WITH x AS (SELECT a FROM t FOR UPDATE) SELECT * FROM x",
-    ])
+    for (const own of ["SELECT a FROM t FOR UPDATE SKIP LOCKED", "WITH x AS (SELECT a FROM t) UPDATE u SET a = 1"])
       expect(locking(own)).toBe(own);
+    for (const reached of [
+      "WITH x AS (SELECT a FROM t FOR UPDATE) SELECT * FROM u JOIN x USING (a)",
+      "WITH x AS (INSERT INTO log VALUES (1)) SELECT * FROM t",
+      "SELECT EXTRACT(YEAR FROM (SELECT max(day) FROM u)) FROM t WHERE a IN (WITH x AS (TABLE u) SELECT a FROM x)",
+      "SELECT a FROM t JOIN u ON t.a IN (SELECT a FROM v)",
+    ])
+      expect(locking(reached)).toBe(`${reached}\nFOR UPDATE`);
     for (const statement of [
       "WITH x AS (SELECT a FROM t) SELECT * FROM x",
       "SELECT (SELECT a FROM t)",
       "SELECT EXISTS (SELECT 1 FROM t)",
       "SELECT EXISTS (TABLE t)",
+      "SELECT (SELECT a FROM t) FROM DUAL",
+      "SELECT a FROM (WITH x AS (SELECT * FROM t) SELECT * FROM x) y",
+      "WITH x AS (INSERT INTO log VALUES (1)), y AS (SELECT a FROM t) SELECT * FROM y",
       "SELECT (WITH x AS (SELECT * FROM t) SELECT a FROM x)",
     ]) {
       expect(() => locking(statement)).toThrow(/would not lock/);
@@ -95,19 +111,40 @@ test.each([postgres, mariadb])(
   "savepoints are the caller's, except nemcon's own",
   (translate: (given: Given) => { savepoint: unknown }) => {
     expect(
-      ["savepoint A;", "RELEASE SAVEPOINT a", '/* x */ ROLLBACK WORK TO "a"'].map(
+      ["savepoint /* x */ A; -- y", "RELEASE SAVEPOINT /* x */ a--y", '/* x */ ROLLBACK WORK TO "a"'].map(
         (statement) => translate({ statement }).savepoint,
       ),
     ).toEqual(["set", "release", "roll-back"].map((act) => ({ act, name: "a" })));
     for (const statement of [
       'ROLLBACK TO "nemcon_1"',
       "RELEASE SAVEPOINT NEMCON_1",
+      "ROLLBACK TO SAVEPOINT /* x */ nemcon_1",
+      "ROLLBACK TO -- \ra /*\nnemcon_1 -- */",
       "ROLLBACK",
       "ROLLBACK PREPARED 'a'",
       'ROLLBACK TO U&"a"',
     ])
       expect(() => translate({ statement }), statement).toThrow(/not allowed|begins with one of/);
   },
+);
+
+test.each([
+  "SELECT * FROM u, (SELECT * FROM t) x",
+  "SELECT * FROM u STRAIGHT_JOIN (SELECT * FROM t) x",
+  "SELECT * FROM t /*!999999 FOR UPDATE */",
+])("MariaDB: forUpdate would miss rows of %s", (statement) =>
+  expect(() => mariadb({ statement, forUpdate: true })).toThrow(/would not lock/),
+);
+
+test("only PostgreSQL tells savepoints in quotes apart by their case", () =>
+  expect([postgres, mariadb].map((translate) => translate({ statement: 'SAVEPOINT "A"' }).savepoint?.name)).toEqual([
+    "A",
+    "a",
+  ]));
+
+test.each(["SELECT setseed(0.5)", "DO $$ BEGIN EXECUTE 'DECLARE c CURSOR WITH HOLD FOR SELECT 1'; END $$"])(
+  "PostgreSQL: the session of %s serves no other branch",
+  (statement) => expect(postgres({ statement }).changesSession).toBe(true),
 );
 
 test("the names of a statement's parameters are looked up a fixed number of times each", () => {
