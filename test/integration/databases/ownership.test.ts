@@ -117,7 +117,7 @@ for (const kind of serverKinds)
       const { start, insert, journal, setGeneration } = participant();
       const database = await serving(start());
       journal.generation = 5;
-      const verdicts = [];
+      const verdicts: string[] = [];
       for (const generation of [5, 6, 7, 4]) {
         await setGeneration(generation);
         await until("it is not refused for a session", async () => {

@@ -82,7 +82,7 @@ export class ReleaseCluster {
   }
 
   /** A participant's open branches, asked at the participant itself; null: it does not answer. */
-  branches(name: string): Promise<{ transaction: string; state: string }[] | null> {
+  branches(name: string): Promise<{ transaction: string; state: string; protocol: string }[] | null> {
     const stub = new ParticipantStub(this.named(name).address);
     return new Promise((resolve) =>
       stub.listBranches({ participant: name }, { deadline: Date.now() + WAIT_MS }, (_, answer) => {
