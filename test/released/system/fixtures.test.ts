@@ -17,8 +17,8 @@ const servers = new Map<string, DatabaseServer>();
 
 describe.skipIf(serverKinds.some(isMissing))("released data", () => {
   beforeAll(async () => {
-    const settings = { max_prepared_transactions: 200 };
-    await Promise.all(serverKinds.map(async (kind) => servers.set(kind, await startServer(kind, settings))));
+    const settings = { postgres: { max_prepared_transactions: 200 }, mariadb: {} };
+    await Promise.all(serverKinds.map(async (kind) => servers.set(kind, await startServer(kind, settings[kind]))));
   });
 
   afterAll(() => Promise.all(servers.values().map((server) => server.close())));
