@@ -16,6 +16,9 @@ const seed = Number(process.env["SEED"] ?? 1);
 const kills = Number(process.env["KILLS"] ?? (inSoak ? 120 : 4));
 const CONCURRENCY = 16;
 const RUN_MS = 40_000;
+const COMMITTING = ["two banks", "three banks", "one phase", "read only", "interactive"];
+/** A kill early in a round can abort every transfer of a kind. Then up to so many more kills follow. */
+const SPARE_KILLS = 20;
 
 /** All safe ones in the soak, else two; other tests kill at random under 2pc. */
 const protocols = safeProtocols(inSoak ? null : ["3pc", "paxos-commit"]);
@@ -28,13 +31,14 @@ afterEach(() => cluster.close());
 
 test.each(protocols)(
   `%s: ${each} kills at random lose and invent nothing (SEED=${seed})`,
-  { timeout: RUN_MS * (each + 1) },
+  { timeout: RUN_MS * (each + SPARE_KILLS) },
   async (protocol) => {
     cluster = await Cluster.open({ banks: 3, trace: true, ...settingFor(protocol) });
     await cluster.start();
     const told = new Map<string, number>();
     let done = 0;
-    while (done < each) {
+    const uncommitted = () => COMMITTING.filter((what) => !told.has(`${what}: OUTCOME_KIND_COMMITTED`));
+    while (done < each + (uncommitted().length > 0 ? SPARE_KILLS : 0)) {
       const deaths = pick();
       const count = deaths.victims.length * (deaths.twice ? 2 : 1);
       const command = `${inSoak ? "TIER=soak " : ""}SEED=${seed} KILLS=${kills} npx vitest run test/system/kill-at-random.test.ts`;
@@ -46,8 +50,7 @@ test.each(protocols)(
       `${done} kills at random under ${protocol} (SEED=${seed}): ${JSON.stringify(Object.fromEntries(told))}\n`,
     );
     expect(done).toBeGreaterThanOrEqual(each);
-    for (const what of ["two banks", "three banks", "one phase", "read only", "interactive"])
-      expect(told.get(`${what}: OUTCOME_KIND_COMMITTED`) ?? 0, what).toBeGreaterThan(0);
+    expect(uncommitted()).toEqual([]);
     expect(told.get("refused by one: OUTCOME_KIND_COMMITTED")).toBeUndefined();
     const { violations, inDoubt, transactions } = judgeTrace(tracesOf(cluster));
     expect({ violations, inDoubt }).toEqual({ violations: [], inDoubt: [] });
