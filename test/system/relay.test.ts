@@ -43,14 +43,21 @@ async function send(topic: string, from: number, to: number): Promise<void> {
   }
 }
 
-function relay(topic: string, to: string): ChildProcess {
+/** Returns when it has reached the receiver: a relay that finds none at its start exits. */
+async function relay(topic: string, to: string): Promise<ChildProcess> {
   const args = [main, "relay", topic, "--at", "bank-a", "--to", to, "--coordinator", cluster.coordinator.address];
-  const started = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "inherit"] });
+  const started = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "pipe"] });
   onTestFinished(() => void started.kill("SIGKILL"));
+  await new Promise<void>((resolve, reject) => {
+    let said = "";
+    started.stderr.on("data", (part: Buffer) => (said += String(part)).includes("Carrying") && resolve());
+    started.once("close", () => reject(new Error(`The relay has ended: ${said}`)));
+  });
   return started;
 }
 
 async function died(process: ChildProcess): Promise<void> {
+  expect(process.exitCode, "it has not ended by itself").toBeNull();
   const ended = new Promise((resolve) => process.once("exit", resolve));
   process.kill("SIGKILL");
   await ended;
@@ -80,10 +87,10 @@ test("a webhook gets every message in order, over its own faults and the relay's
   onTestFinished(() => void server.close());
   await send("orders", 1, MESSAGES / 2);
   const url = `http://127.0.0.1:${port}/orders`;
-  const first = relay("orders", url);
+  const first = await relay("orders", url);
   await progresses("messages have arrived", () => events.size, 21, QUIET_MS);
   await died(first);
-  relay("orders", url);
+  await relay("orders", url);
   await send("orders", MESSAGES / 2 + 1, MESSAGES);
   await progresses("messages have arrived", () => events.size, MESSAGES, QUIET_MS);
   expect([...events.values()]).toEqual(all);
@@ -112,15 +119,15 @@ test.skipIf(program === null)(
 
     const url = `nats://${nats.address}/shop.orders`;
     await send("sales", 1, MESSAGES / 2);
-    const relays = [relay("sales", url), relay("sales", url)];
+    const relays = await Promise.all([relay("sales", url), relay("sales", url)]);
     await progresses("messages have arrived", count, 21, QUIET_MS);
-    await died(relays[0]!);
-    relay("sales", url);
+    await died(relays[0]);
+    await relay("sales", url);
     await nats.kill();
     await nats.start();
-    await died(relays[1]!);
+    await died(relays[1]);
     await send("sales", MESSAGES / 2 + 1, MESSAGES);
-    relay("sales", url);
+    await relay("sales", url);
     await progresses("messages have arrived", count, MESSAGES, QUIET_MS);
 
     const consumer = await jetstream(connection).consumers.get("SHOP");
