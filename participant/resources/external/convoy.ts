@@ -32,15 +32,15 @@ export function convoyWork(
 ): ServerWork {
   const unfit = given.find(({ verb, changesSession }) => changesSession || !VERBS.has(verb));
   if (unfit !== undefined) throw noConvoy(`a member's ${unfit.verb} could affect the other members`);
-  const [left, { before }] = [[...given], convoy];
+  const left = [...given];
   const statements = counts.flatMap((count, at) => {
     const own = left.splice(0, count).map((each, place) => (place === 0 ? { ...each, isFirstOfMember: true } : each));
-    return [...(at === 0 ? before : convoy.between(own)), ...own];
+    return [...(at === 0 ? [] : convoy.between(own)), ...own];
   });
   return {
-    statements,
+    statements: [...statements, convoy.obstacle()],
     results: (all) => {
-      const [why] = all.slice(0, before.length).flatMap(({ rows }) => rows.flat());
+      const why = all[statements.length]?.rows[0]?.[0];
       if (why !== undefined) throw noConvoy(String(why));
       return all.filter((_, at) => "verb" in (statements[at] ?? {}));
     },

@@ -165,10 +165,11 @@ export interface SqlServer {
   terminate(session: number): readonly ServerStatement[];
 
   begin(name: string): readonly ServerStatement[];
-  /** What keeps the members of a convoy apart. A row from a statement of `before` is the reason why nothing can. */
+  /** What keeps the members of a convoy apart. */
   readonly convoy: {
-    readonly before: readonly ServerStatement[];
     between(next: readonly CallerStatement[]): readonly ServerStatement[];
+    /** Runs after the last member. A row is the reason why that was not enough. */
+    obstacle(): ServerStatement;
   };
   /** Ends the branch's work by inserting its mark. */
   mark(name: string, transaction: TransactionId): readonly ServerStatement[];

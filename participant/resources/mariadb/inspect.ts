@@ -23,6 +23,14 @@ export function lockWaitsOf(onMysql: boolean): string {
       JOIN ${transactions} holder ON holder.trx_id = blocking_trx_id`;
 }
 
+/** Functions and triggers can set variables of the session, and no statement clears them within a transaction. */
+export function sharedVariableOf(onMysql: boolean): string {
+  const own = onMysql
+    ? "performance_schema.user_variables_by_thread WHERE thread_id = PS_CURRENT_THREAD_ID() AND"
+    : "information_schema.user_variables WHERE";
+  return `SELECT CONCAT('its members would share the variable @', variable_name) FROM ${own} variable_name <> 'nemcon' LIMIT 1`;
+}
+
 const VARIABLES = [
   "version",
   "innodb_flush_log_at_trx_commit",
@@ -136,6 +144,13 @@ export async function rightsOf(run: RunStatements, onMysql: boolean): Promise<Fi
   if ((await failureOf(lockWaitsOf(onMysql), "SELECT count(*) FROM information_schema.innodb_trx")) !== null) {
     const more = onMysql ? ` GRANT SELECT ON performance_schema.data_lock_waits TO ${user};` : "";
     const detail = `Deadlocks over several databases last for times.lockWaitMs, since the server does not tell who waits for whom. Let an administrator run: GRANT PROCESS ON *.* TO ${user};${more}`;
+    findings.push({ name: "rights", verdict: "warning", detail });
+  }
+  if ((await failureOf(sharedVariableOf(onMysql))) !== null) {
+    const mend = onMysql
+      ? `GRANT SELECT ON performance_schema.user_variables_by_thread TO ${user};`
+      : "INSTALL SONAME 'user_variables';";
+    const detail = `Transactions run without convoys, since the server does not tell a session's variables. Let an administrator run: ${mend}`;
     findings.push({ name: "rights", verdict: "warning", detail });
   }
   const unsafe = tables

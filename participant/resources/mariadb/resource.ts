@@ -3,7 +3,7 @@
 import { statement, type ConnectionUse, type SqlServer, type SqlServerOptions } from "../external/sql-server.ts";
 import { Refusal } from "../sqlite/index.ts";
 import { readAddress } from "./address.ts";
-import { findingsIn, isMysql, lockWaitsOf, rightsOf, TABLES, variablesOf } from "./inspect.ts";
+import { findingsIn, isMysql, lockWaitsOf, rightsOf, sharedVariableOf, TABLES, variablesOf } from "./inspect.ts";
 import { connect, type SessionFacts } from "./session.ts";
 import { translatorFor } from "./statements.ts";
 
@@ -81,9 +81,9 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
     terminate: (session) => [statement(`KILL CONNECTION ${session}`)],
     begin: (name) => [statement(`XA START ${xid(name)}`)],
     convoy: {
-      before: [],
       between: (next) =>
         next.some(({ text }) => /LAST_INSERT_ID|ROW_COUNT/i.test(text)) ? [statement("DO LAST_INSERT_ID(0)")] : [],
+      obstacle: () => statement(sharedVariableOf(latest.isMysql)),
     },
     mark: (name, transaction) => [
       statement(`INSERT INTO nemcon_marks VALUES ('${owner}', ${hex(transaction)})`),

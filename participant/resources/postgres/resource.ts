@@ -123,7 +123,7 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
     cancel: (session) => [AS_LOGIN, statement(`SELECT pg_cancel_backend(${session})`)],
     terminate: (session) => [AS_LOGIN, statement(`SELECT pg_terminate_backend(${session})`)],
     begin: () => [tagged("BEGIN", reused(`BEGIN ISOLATION LEVEL ${isSerializable() ? "SERIALIZABLE" : usualLevel}`))],
-    convoy: { before: [DEFERRABLE], between: () => [...RESET, ...setAgain] },
+    convoy: { between: () => [...RESET, ...setAgain], obstacle: () => DEFERRABLE },
     // A rollback takes back what the branch has set. A commit would keep it, so it is undone before.
     mark: (_, transaction) => [
       FIRE_DEFERRED,

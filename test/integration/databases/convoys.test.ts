@@ -6,13 +6,14 @@ import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { Operation } from "../../../client/index.ts";
 import { OperatorStub } from "../../../runtime/link/index.ts";
+import { inSoak } from "../../support/counts.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { add, ADD, ExternalCluster, until } from "./cluster.ts";
 
 const READ = { sql: "SELECT balance FROM account WHERE id = 1" };
 const FILLERS = Array.from({ length: 4 }, () => [{ sql: "SELECT 1" }]);
 
-for (const kind of serverKinds)
+for (const kind of inSoak ? ([...serverKinds, "mysql"] as const) : serverKinds)
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
     let server: DatabaseServer;
     beforeAll(async () => void (server = await startServer(kind)));
@@ -111,6 +112,17 @@ for (const kind of serverKinds)
       expect(await together([{ sql }], ...FILLERS)).toMatchObject([{}, ...FILLERS].map(() => ({ kind: "committed" })));
       expect(counts).toMatchObject({ committed: 0, aborted: 1 });
     });
+
+    if (kind !== "postgres")
+      test("a member inherits no variable that a function has set", async () => {
+        const { a, together } = await twoBanks();
+        await a.sql(
+          "CREATE FUNCTION sign_in(who INT) RETURNS INT NO SQL RETURN @tenant := who",
+          "CREATE FUNCTION tenant() RETURNS INT NO SQL RETURN @tenant",
+        );
+        const [, second] = await together([{ sql: "SELECT sign_in(7)" }], [{ sql: "SELECT tenant()" }], ...FILLERS);
+        expect(second).toMatchObject({ results: { a: [{ rows: [[null]] }] } });
+      });
 
     if (kind !== "postgres") return;
 
