@@ -20,13 +20,15 @@ const SETTINGS = [
   // The database's default_transaction_isolation, which a session of nemcon's own keeps under this name.
   "nemcon.isolation",
   "standard_conforming_strings",
+  "search_path",
 ] as const;
-export type Settings = Readonly<Record<(typeof SETTINGS)[number], string>>;
+export type Settings = Readonly<Record<(typeof SETTINGS)[number], string>> & { readonly hasSchema: boolean };
 
 export async function settingsOf(run: RunStatements): Promise<Settings> {
-  const [row = []] = (await run(statement(`SELECT ${SETTINGS.map((name) => `current_setting('${name}')`).join()}`)))
-    .rows;
-  return Object.fromEntries(SETTINGS.map((name, at) => [name, String(row[at])])) as Settings;
+  const all = SETTINGS.map((name) => `current_setting('${name}')`).join();
+  const [[schema, ...row] = []] = (await run(statement(`SELECT current_schema(), ${all}`))).rows;
+  const settings = Object.fromEntries(SETTINGS.map((name, at) => [name, String(row[at])]));
+  return { ...settings, hasSchema: schema !== null } as Settings;
 }
 
 export function findingsIn(settings: Settings, { connections, isolation }: SqlServerOptions): Finding[] {
@@ -48,6 +50,11 @@ export function findingsIn(settings: Settings, { connections, isolation }: SqlSe
       "settings",
       settings["nemcon.isolation"] === "serializable" && isolation === "read-committed",
       "The database's transactions are serializable by default, and the participant has isolation: read-committed. Rules that rely on serializable do not hold for its branches.",
+    ],
+    [
+      "settings",
+      !settings.hasSchema,
+      `No schema of the search path (${settings.search_path}) exists and may be used by this role, so tables are found only by their full names. Correct the address, or run GRANT USAGE ON SCHEMA for the role.`,
     ],
     [
       "settings",

@@ -116,6 +116,7 @@ describe.skipIf(isMissing("postgres"))("PostgreSQL", () => {
     await server.sql("locked", ...mends);
     expect(await doctor("--database", url)).toMatchObject({ code: 0, said: "" });
     expect(await through(url, "SELECT 1")).toEqual([[1]]);
+    expect((await doctor("--database", `${url}?schema=missing`)).said).toMatch(/^warning settings: .*missing/);
 
     const [config, operations] = [join(directory, "a.yaml"), join(directory, "operations.yaml")];
     writeFileSync(operations, "pay: { statements: ['SELECT :amount'] }");
