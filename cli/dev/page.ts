@@ -90,6 +90,7 @@ async function serveCluster(
       does: sideBySide.does,
       protocols: sideBySide.views(),
       unfinished: sideBySide.unfinished(),
+      delayMs: cluster.delayMs,
     } satisfies ClusterView);
   let told = "";
   const timer = setInterval(() => {

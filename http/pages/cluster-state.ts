@@ -45,6 +45,8 @@ export interface ClusterView {
   readonly protocols: readonly ProtocolView[];
   /** Transactions of earlier runs that are still open, with their rows locked. */
   readonly unfinished: readonly string[];
+  /** How long each message between servers is held back, in milliseconds. */
+  readonly delayMs: number;
 }
 
 /** A message that has left its sender. */

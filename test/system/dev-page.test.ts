@@ -51,6 +51,14 @@ const post = (to: string, body: object, headers: Readonly<Record<string, string>
     body: JSON.stringify(body),
   });
 
+async function view(): Promise<ClusterView> {
+  const events = (await fetch(`${url}/state`)).body!.pipeThrough(new TextDecoderStream()).getReader();
+  let text = "";
+  while (!/^data: .*\n/m.test(text)) text += (await events.read()).value;
+  await events.cancel();
+  return JSON.parse(/^data: (.*)$/m.exec(text)?.[1] ?? "") as ClusterView;
+}
+
 async function nemcon(...args: readonly string[]): Promise<Readonly<Record<string, unknown>>> {
   // The exit code of an aborted transaction is not 0.
   const { stdout } = await promisify(execFile)(process.execPath, [main, ...args, "--json"]).catch(
@@ -151,17 +159,7 @@ test("without the coordinator two-phase commit waits, and the others decide", as
   expect(await stateOf("2pc", ready.coordinators[0] ?? "")).toBe("aborted");
   expect((await nemcon("operator", "in-doubt", "--at", bank?.address ?? ""))["transactions"]).toEqual([]);
 
-  // In slow motion a transaction takes longer than this for two messages after one another.
-  const branches = ready.participants.slice(0, 2).map(({ name: participant }) => ({
-    participant,
-    operations: [{ sql: "UPDATE checking SET balance = balance + 1 WHERE customer = 1" }],
-  }));
-  const isFast = async (): Promise<boolean> => {
-    const beganMs = performance.now();
-    await post(`${ready.gateway}/v1/transactions`, { branches });
-    return performance.now() - beganMs < 150;
-  };
-  await eventually("the slow motion ends", isFast);
+  await eventually("the slow motion ends", async () => (await view()).delayMs === 0);
   await eventually("traces are no longer written", async () => !existsSync(join(ready.directory, "traces-on")));
 });
 
@@ -217,8 +215,6 @@ test("other pages can't use the page's paths, and wrong requests are told", asyn
   expect((await post(`${url}/servers/bank-a`, { action: "explode" })).status).toBe(400);
   const unknown = await post(`${url}/servers/bank-z`, { action: "stop" });
   expect(((await unknown.json()) as { detail: string }).detail).toContain("There is no server bank-z");
-  const state = await fetch(`${url}/state`);
-  const { value: first = "" } = await state.body!.pipeThrough(new TextDecoderStream()).getReader().read();
-  const { servers } = JSON.parse(/^data: (.*)$/m.exec(first)?.[1] ?? "") as ClusterView;
+  const { servers } = await view();
   expect(servers.map(({ name, state: each }) => `${name} ${each}`)).toContain("bank-a running");
 });
