@@ -112,6 +112,7 @@ function resultOf(answer: Rows | UpsertResult): OperationResult {
 const reasons: Readonly<Record<number, AbortReason>> = {
   1020: "CONFLICT", // the row has changed since the snapshot
   1021: "DISK_FULL",
+  1052: "STATEMENT_FAILED", // an ambiguous column, with the SQLSTATE of a constraint
   1114: "DISK_FULL",
   1205: "CONFLICT", // lock wait timeout
   1213: "CONFLICT", // deadlock
@@ -135,9 +136,11 @@ const constraints: Readonly<Record<number, RegExp>> = {
 function failureOf(error: SqlError, refused: ServerStatement | undefined): Error {
   const { errno: errorNumber, fatal } = error;
   const [sqlState, message] = [error.sqlState ?? "", messageOf(error)];
-  // Numbers from 45000 on are the driver's own, and 1927 is a session that was killed.
-  if (fatal || sqlState === "" || sqlState.startsWith("08") || errorNumber >= 45_000 || errorNumber === 1927)
-    return new Error(message);
+  // The driver numbers its own errors from 45000 on, and so do some procedures that SIGNAL one of class 45.
+  const isDrivers = errorNumber >= 45_000 && errorNumber < 46_000 && !sqlState.startsWith("45");
+  // It calls a statement that was interrupted fatal, though the session goes on. 1927 is a session that was killed.
+  const isLost = (fatal && reasons[errorNumber] !== "TIMEOUT") || sqlState.startsWith("08") || errorNumber === 1927;
+  if (isDrivers || isLost || sqlState === "") return new Error(message);
   const reason =
     reasons[errorNumber] ??
     (sqlState.startsWith("23") ? "CONSTRAINT" : sqlState.startsWith("XA") ? "RESOURCE_FAILED" : "STATEMENT_FAILED");

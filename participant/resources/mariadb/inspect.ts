@@ -39,6 +39,9 @@ const VARIABLES = [
   "binlog_format",
   "wsrep_on",
   "read_only",
+  "sql_log_bin",
+  "init_connect",
+  "innodb_snapshot_isolation",
 ] as const;
 export type Variables = Readonly<Partial<Record<(typeof VARIABLES)[number], string>>>;
 
@@ -48,6 +51,8 @@ export async function variablesOf(run: RunStatements): Promise<Variables> {
 }
 
 export const isMysql = ({ version = "" }: Variables): boolean => !/mariadb/i.test(version);
+
+const UNLOGGED = "After a crash MySQL rolls back a prepared transaction that its binary log lacks.";
 
 export function findingsIn(variables: Variables): Finding[] {
   const { version = "", innodb_flush_log_at_trx_commit: flushes, sync_binlog: syncs } = variables;
@@ -73,6 +78,18 @@ export function findingsIn(variables: Variables): Finding[] {
       "failed",
       logs && variables.binlog_format === "STATEMENT",
       "The server has binlog_format = STATEMENT, under which prepared transactions can make a replica differ. Run SET GLOBAL binlog_format = 'ROW', and put that into its configuration.",
+    ],
+    [
+      "settings",
+      "failed",
+      logs && isMysql(variables) && variables.sql_log_bin === "OFF",
+      `The session has sql_log_bin = OFF. ${UNLOGGED} Take that setting out of the address and of init_connect.`,
+    ],
+    [
+      "settings",
+      "warning",
+      /(?<!@)@(?!@)/.test(variables.init_connect ?? ""),
+      "The @variables that init_connect sets are NULL in branches. Set them with init_command in the address.",
     ],
     [
       "settings",
@@ -107,13 +124,36 @@ const USES = [
 /** SQLSTATE of a missing right. */
 const DENIED = "42000";
 
-export async function rightsOf(run: RunStatements, onMysql: boolean): Promise<Finding[]> {
+/** MySQL has no variable that tells the filters of its binary log. */
+async function filtersOf(run: RunStatements, database: string, user: string): Promise<Finding[]> {
+  // The second is its name before 8.2.
+  for (const text of ["SHOW BINARY LOG STATUS", "SHOW MASTER STATUS"])
+    try {
+      const [only = [], ignored = []] = ((await run(statement(text))).rows[0] ?? []).slice(2, 4).map((names) =>
+        String(names ?? "")
+          .split(",")
+          .filter(Boolean),
+      );
+      if (only.length > 0 ? only.includes(database) : !ignored.includes(database)) return [];
+      const detail = `binlog-do-db or binlog-ignore-db keeps ${database} out of the binary log. ${UNLOGGED} Let the server log this database, and filter at the replicas.`;
+      return [{ name: "settings", verdict: "failed", detail }];
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+    }
+  const detail = `It is not known whether binlog-do-db or binlog-ignore-db keeps ${database} out of the binary log. ${UNLOGGED} Let an administrator run: GRANT REPLICATION CLIENT ON *.* TO ${user};`;
+  return [{ name: "rights", verdict: "warning", detail }];
+}
+
+export async function rightsOf(run: RunStatements, variables: Variables): Promise<Finding[]> {
+  const onMysql = isMysql(variables);
   const failureOf = (...texts: readonly string[]): Promise<Refusal | null> =>
     run(...texts.map((text) => statement(text))).then(
       () => null,
       (error: unknown) => (error instanceof Refusal ? error : Promise.reject(error as Error)),
     );
-  const [account = "", database] = (await run(statement("SELECT CURRENT_USER(), DATABASE()"))).rows.flat().map(String);
+  const [account = "", database = ""] = (await run(statement("SELECT CURRENT_USER(), DATABASE()"))).rows
+    .flat()
+    .map(String);
   const user = account.replace(/^(.*)@(.*)$/, "'$1'@'$2'");
   const { rows: tables } = await run(
     statement(
@@ -153,6 +193,7 @@ export async function rightsOf(run: RunStatements, onMysql: boolean): Promise<Fi
     const detail = `Transactions run without convoys, since the server does not tell a session's variables. Let an administrator run: ${mend}`;
     findings.push({ name: "rights", verdict: "warning", detail });
   }
+  if (onMysql && variables.log_bin === "ON") findings.push(...(await filtersOf(run, database, user)));
   const unsafe = tables
     .filter(([, engine]) => engine !== "InnoDB" && engine !== "SEQUENCE")
     .map(([name]) => String(name));

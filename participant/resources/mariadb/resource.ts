@@ -3,7 +3,7 @@
 import { statement, type ConnectionUse, type SqlServer, type SqlServerOptions } from "../external/sql-server.ts";
 import { Refusal } from "../sqlite/index.ts";
 import { readAddress } from "./address.ts";
-import { findingsIn, isMysql, lockWaitsOf, rightsOf, sharedVariableOf, TABLES, variablesOf } from "./inspect.ts";
+import { findingsIn, lockWaitsOf, rightsOf, sharedVariableOf, TABLES, variablesOf } from "./inspect.ts";
 import { connect, type SessionFacts } from "./session.ts";
 import { translatorFor } from "./statements.ts";
 
@@ -25,12 +25,15 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
   let latest: SessionFacts = { isMysql: false, sqlMode: "" };
   /** Where a string ends depends on the mode. So callers' sessions all get the first one seen, by which their statements are read. */
   let callers = { sqlMode: "", translate: translatorFor(), isKnown: false };
+  let hasSnapshotChecks = false;
   const assignmentsFor = (purpose: ConnectionUse, facts: SessionFacts): string[] => {
     if (purpose === "own") latest = facts;
     // Under MariaDB's REPEATABLE READ a transaction that reads and then writes loses updates. SERIALIZABLE locks what it reads.
     const level = purpose === "branches" && isolation !== "read-committed" ? "SERIALIZABLE" : "READ-COMMITTED";
     return [
       `SESSION ${facts.isMysql ? "transaction_isolation" : "tx_isolation"} = '${level}'`,
+      // A branch locks what it reads. This check would only abort one that has waited for a row.
+      ...(hasSnapshotChecks && purpose === "branches" ? ["innodb_snapshot_isolation = OFF"] : []),
       "autocommit = 1",
       "completion_type = 'NO_CHAIN'",
       `innodb_lock_wait_timeout = ${waitSeconds}`,
@@ -53,8 +56,9 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
       if (!callers.isKnown)
         callers = { sqlMode: latest.sqlMode, translate: translatorFor(latest.sqlMode), isKnown: true };
       const variables = await variablesOf(run);
+      hasSnapshotChecks = variables.innodb_snapshot_isolation !== undefined;
       const unused = address.warnings.map((detail) => ({ name: "address", verdict: "warning", detail }) as const);
-      const findings = [...findingsIn(variables), ...(await rightsOf(run, isMysql(variables))), ...unused];
+      const findings = [...findingsIn(variables), ...(await rightsOf(run, variables)), ...unused];
       return { findings, cannotPrepare: null };
     },
     setUp: async (run) => {

@@ -15,7 +15,7 @@ export interface SessionFacts {
   readonly sqlMode: string;
 }
 
-const FACTS = `SELECT CONNECTION_ID(), VERSION(), @@sql_mode, @@collation_connection, @@max_allowed_packet, @@init_connect <> '' LIMIT 1`;
+const FACTS = `SELECT CONNECTION_ID(), VERSION(), @@sql_mode, @@collation_connection, @@max_allowed_packet, LENGTH(@@init_connect) > 0 LIMIT 1`;
 /** Variables that change by themselves. */
 const VOLATILE = /timestamp|rand_seed|_count$|_id$|^identity$|gtid|^in_transaction$|^session_track/;
 
