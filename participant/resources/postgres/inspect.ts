@@ -73,6 +73,25 @@ export function findingsIn(settings: Settings, { connections, isolation }: SqlSe
   ];
 }
 
+/** Without a policy for SELECT or UPDATE alone, a role may lock all rows that it can read. */
+const SPECIAL_TABLES = `
+  SELECT relname::text, relpersistence = 'u' FROM pg_catalog.pg_class WHERE relkind = 'r' AND relpersistence = 'u'
+  UNION ALL
+  SELECT relname::text, false FROM pg_catalog.pg_class
+  WHERE relrowsecurity AND oid IN (SELECT polrelid FROM pg_catalog.pg_policy WHERE polcmd IN ('r', 'w'))`;
+
+/** guarded: the names of tables where a SELECT with a lock may leave out rows, in lower case. */
+export async function tablesOf(run: RunStatements): Promise<{ guarded: string[]; findings: Finding[] }> {
+  const { rows } = await run(statement(SPECIAL_TABLES));
+  const namesOf = (flag: bigint): string[] => rows.filter(([, each]) => each === flag).map(([name]) => String(name));
+  const unlogged = namesOf(1n);
+  const detail = `A crash of the server empties ${unlogged.join(", ")}, also after a commit. Where that matters, run ALTER TABLE … SET LOGGED.`;
+  return {
+    guarded: namesOf(0n).map((name) => name.toLowerCase()),
+    findings: unlogged.length === 0 ? [] : [{ name: "durability", verdict: "warning", detail }],
+  };
+}
+
 /** By the catalogs, since to name a table needs the right to use its schema. */
 const RIGHTS = `
   SELECT quote_ident(current_user), space.oid IS NOT NULL,

@@ -16,7 +16,7 @@ import { Refusal } from "../sqlite/index.ts";
 import { readAddress } from "./address.ts";
 import { Connector } from "./connect.ts";
 import { PostgresConnection, type TypeNames } from "./connection.ts";
-import { findingsIn, NO_PREPARE, poolerOf, rightsOf, SESSION_ID, settingsOf, TABLES } from "./inspect.ts";
+import { findingsIn, NO_PREPARE, poolerOf, rightsOf, SESSION_ID, settingsOf, TABLES, tablesOf } from "./inspect.ts";
 import { Translator } from "./statements.ts";
 
 const MARK = "INSERT INTO nemcon.marks VALUES ($1, $2)";
@@ -45,12 +45,14 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
   const address = readAddress(options.url);
   const [connector, translator] = [new Connector(address), new Translator()];
   const typeNames: TypeNames = new Map();
-  const server = { isAsynchronous: false, isSerializable: false, isProxied: false };
+  const server = { isSerializable: false, isProxied: false };
+  /** Every session keeps this synchronous_commit, whatever the server is set to later; null: it is not known yet. */
+  let commits: string | null = null;
   /** Sets a session's settings again after RESET ALL, where they did not come with its start. */
   let setAgain: readonly ServerStatement[] = [];
   const connect = async (purpose: ConnectionUse): Promise<DriverConnection> => {
     const name = `nemcon ${owner}`;
-    const settings = { ...address.settings, ...sessionSettings(options, purpose, server.isAsynchronous) };
+    const settings = { ...address.settings, ...sessionSettings(options, purpose, commits) };
     const session = await connector.open({ name, settings });
     const connection = new PostgresConnection(session, typeNames, warn);
     server.isProxied = session.isProxied;
@@ -88,11 +90,13 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
       const settings = await settingsOf(run);
       typeNames.clear();
       server.isSerializable = settings["nemcon.isolation"] === "serializable";
-      server.isAsynchronous ||= settings.synchronous_commit === "off";
-      if (server.isAsynchronous) await run(statement("SET synchronous_commit = on"));
+      commits = ["off", "local"].includes(settings.synchronous_commit) ? "on" : settings.synchronous_commit;
+      await run(statement("SELECT set_config('synchronous_commit', $1, false)", commits));
+      const tables = await tablesOf(run);
+      translator.guardedTables = tables.guarded;
       const unused = address.warnings.map((detail) => ({ name: "address", verdict: "warning", detail }) as const);
       return {
-        findings: [...findingsIn(settings, options), await rightsOf(run), ...shared, ...unused],
+        findings: [...findingsIn(settings, options), ...tables.findings, await rightsOf(run), ...shared, ...unused],
         cannotPrepare: settings.max_prepared_transactions === "0" ? NO_PREPARE : null,
       };
     },
@@ -155,7 +159,7 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
 function sessionSettings(
   { lockWaitMs, statementMs }: SqlServerOptions,
   purpose: ConnectionUse,
-  isAsynchronous: boolean,
+  commits: string | null,
 ): Record<string, string> {
   return {
     lock_timeout: String(Math.max(1, lockWaitMs)),
@@ -167,7 +171,7 @@ function sessionSettings(
     tcp_keepalives_idle: "15",
     tcp_keepalives_interval: "5",
     tcp_keepalives_count: "3",
-    ...(isAsynchronous && { synchronous_commit: "on" }),
+    ...(commits !== null && { synchronous_commit: commits }),
   };
 }
 

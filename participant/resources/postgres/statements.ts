@@ -50,6 +50,8 @@ const MOST_UNLOCKABLE = 1_000;
 const outlineOf = outlines(piecesOf);
 
 export class Translator {
+  /** Under row security a lock silently drops the rows that the role may not update, so none is added unasked to these. */
+  guardedTables: readonly string[] = [];
   /** By SELECT with FOR UPDATE: why the server takes none of this form. So it is tried only once. */
   private readonly unlockable = new Map<string, ServerRefusal>();
 
@@ -83,6 +85,7 @@ export class Translator {
     const lock = lockFor(outline, true);
     if (lock === "impossible" && forUpdate && !isLockOptional) throw noLock();
     if (lock !== "add") return ending("", lock === "impossible");
+    if ((!forUpdate || isLockOptional) && this.namesGuardedTable(sql)) return ending("", true);
     if (!forUpdate) return ending("FOR SHARE");
     const locking = ending("FOR UPDATE");
     const withoutLock = (failure: ServerRefusal): CallerStatement | null => {
@@ -91,6 +94,11 @@ export class Translator {
     };
     const known = this.unlockable.get(locking.text);
     return (known && withoutLock(known)) ?? this.orElse(locking, withoutLock);
+  }
+
+  private namesGuardedTable(sql: string): boolean {
+    const text = this.guardedTables.length === 0 ? "" : sql.toLowerCase();
+    return this.guardedTables.some((name) => text.includes(name));
   }
 
   private orElse(locking: CallerStatement, other: NonNullable<CallerStatement["instead"]>): CallerStatement {
