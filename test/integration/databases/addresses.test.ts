@@ -139,6 +139,38 @@ describe.skipIf(isMissing("postgres"))("PostgreSQL", () => {
     expect(said).not.toContain("wrong");
   });
 
+  test("commits stay synchronous whatever the database says, then or later, and an unlogged table is warned of", async () => {
+    await server.create("hasty", "CREATE UNLOGGED TABLE cache (n INT)");
+    const [cluster, url] = [await ExternalCluster.start(), server.urlOf("hasty")];
+    await cluster.serve("a", { database: url });
+    await cluster.logs("empties cache");
+    await cluster.client.query("a", "SELECT 1");
+    const setting = "SELECT current_setting('synchronous_commit')";
+    await server.sql("", "ALTER DATABASE hasty SET synchronous_commit = off");
+    expect(await cluster.rows("a", setting)).toEqual([["on"]]);
+    await cluster.stop("a");
+    await server.sql("", "ALTER DATABASE hasty SET synchronous_commit = local");
+    expect(await through(url, setting)).toEqual([["on"]]);
+  });
+
+  test("a lock that nemcon adds hides no row under row security", async () => {
+    await server.create(
+      "tenants",
+      "CREATE TABLE note (id INT)",
+      "INSERT INTO note VALUES (1), (2)",
+      "GRANT ALL ON note TO plain",
+      "ALTER TABLE note ENABLE ROW LEVEL SECURITY",
+      "CREATE POLICY reads ON note FOR SELECT USING (true)",
+      "CREATE POLICY writes ON note FOR UPDATE USING (id = 1)",
+    );
+    const cluster = await ExternalCluster.start();
+    await cluster.serve("a", { database: server.urlOf("tenants"), isolation: "locking-reads" });
+    const operations = [{ sql: "SET LOCAL ROLE plain" }, { sql: "SELECT id FROM Note ORDER BY id" }];
+    expect(await cluster.client.submit({ branches: [{ participant: "a", operations }] })).toMatchObject({
+      results: { a: [{}, { rows: [[1], [2]], unlocked: true }] },
+    });
+  });
+
   test("dev commits over one stock PostgreSQL, and says at once what two need", async () => {
     for (const name of ["one", "two"]) await stock.create(name, "CREATE TABLE t (n INT)");
     const schema = join(directory, "own.sql");
@@ -177,7 +209,13 @@ for (const kind of ["mariadb", "mysql"] as const)
       onTestFinished(async () => void (await server.sql("", `SET GLOBAL ${name} = DEFAULT`)));
     };
     beforeAll(async () => {
-      server = await startServer(kind, { "ssl-cert": certificate, "ssl-key": key, "log-bin": "log", "sync-binlog": 1 });
+      server = await startServer(kind, {
+        "ssl-cert": certificate,
+        "ssl-key": key,
+        "log-bin": "log",
+        "sync-binlog": 1,
+        "binlog-ignore-db": "unlogged",
+      });
       await server.create("shop", "CREATE USER app IDENTIFIED BY 'p@ss'", "GRANT ALL ON shop.* TO app");
       await server.sql("", `GRANT PROCESS${kind === "mysql" ? ", XA_RECOVER_ADMIN" : ""} ON *.* TO app`);
     });
@@ -211,6 +249,43 @@ for (const kind of ["mariadb", "mysql"] as const)
       for (const _ of [1, 2]) expect(await cluster.rows("a", settings)).toEqual([[77, "de_DE", "+09:00", "ab"]]);
       await expect.poll(() => server.sql("tuned", "SELECT count(*) FROM nemcon_marks")).toEqual([["0"]]);
     });
+
+    if (kind === "mysql")
+      test("a database that is kept out of the binary log is refused", async () => {
+        await server.create("unlogged", "SELECT 1");
+        expect(await through(server.urlOf("unlogged"), "SELECT 1")).toContain("out of the binary log");
+        expect(await through(`${server.urlOf("shop")}?init_command=SET sql_log_bin=0`, "SELECT 1")).toContain(
+          "sql_log_bin = OFF",
+        );
+      });
+    else
+      test("the server's own checks and limits fail a statement, and are no outage", async () => {
+        await server.create(
+          "limited",
+          "CREATE TABLE t (n INT)",
+          "CREATE PROCEDURE refuse() SIGNAL SQLSTATE '45000' SET MYSQL_ERRNO = 45001",
+          // What max_statement_time answers, without a wait.
+          "CREATE PROCEDURE endless() SIGNAL SQLSTATE '70100' SET MYSQL_ERRNO = 1969",
+        );
+        await global("innodb_snapshot_isolation", "ON");
+        await global("sql_mode", "'EMPTY_STRING_IS_NULL'");
+        await global("init_connect", "'SET group_concat_max_len = 77, @tenant = 1'");
+        await server.sql("", "GRANT ALL ON limited.* TO app");
+        const cluster = await ExternalCluster.start();
+        await cluster.serve("a", {
+          database: server.urlOf("limited", "app:p@ss"),
+          connections: "1",
+        });
+        const submit = (sql: string) =>
+          cluster.client.submit({ branches: [{ participant: "a", operations: [{ sql }] }] });
+        expect(await submit("CALL refuse()")).toMatchObject({ reason: "STATEMENT_FAILED", sqlState: "45000" });
+        expect(await submit("SELECT n FROM t a, t b")).toMatchObject({ reason: "STATEMENT_FAILED" });
+        expect(await submit("CALL endless()")).toMatchObject({ reason: "TIMEOUT", errorNumber: 1969 });
+        expect(await cluster.rows("a", "SELECT @@innodb_snapshot_isolation, @@group_concat_max_len")).toEqual([
+          [0, 77],
+        ]);
+        expect(cluster.said).toContain("init_connect sets");
+      });
 
     test("doctor names what is missing, and the statements that it gives mend it", async () => {
       await server.create("locked", "CREATE USER plain", "GRANT SELECT ON locked.* TO plain");
