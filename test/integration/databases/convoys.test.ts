@@ -20,7 +20,7 @@ for (const kind of inSoak ? ([...serverKinds, "mysql"] as const) : serverKinds)
     afterAll(() => server.close());
 
     /** By default a convoy has time enough also on a busy machine. */
-    async function twoBanks(flags = { "times.convoyMs": "10000" }) {
+    async function twoBanks(flags: Record<string, string> = { "times.convoyMs": "10000" }) {
       const cluster = await ExternalCluster.start();
       const operations = join(cluster.directory, "operations.yaml");
       writeFileSync(
@@ -82,7 +82,10 @@ for (const kind of inSoak ? ([...serverKinds, "mysql"] as const) : serverKinds)
     });
 
     test("a member that waits for a lock does not keep the others waiting", async () => {
-      const { cluster, client, together, counts } = await twoBanks({ "times.convoyMs": "100" });
+      const { cluster, client, together, counts } = await twoBanks({
+        "times.convoyMs": "100",
+        "times.lockWaitMs": "20000",
+      });
       const { decide } = await cluster.inDoubt([add("a", 1)]);
       const waiting = client.submit({ branches: [add("a", 1), add("b", 1, 2)] });
       expect(await together(...FILLERS)).toMatchObject(FILLERS.map(() => ({ kind: "committed" })));
