@@ -7,7 +7,7 @@ import { simulatedCluster } from "../../testing/index.ts";
 const TABLE = "CREATE TABLE t(n INTEGER); INSERT INTO t VALUES (0)";
 const ADD = "UPDATE t SET n = n + 1";
 
-test("transact runs again until its time is over, and then gives the conflict", async () => {
+test("transact runs again until its time is over, and then gives its last abort", async () => {
   const cluster = await simulatedCluster({
     participants: { bank: TABLE, other: TABLE },
   });
@@ -19,7 +19,7 @@ test("transact runs again until its time is over, and then gives the conflict", 
   const branches = ["bank", "other"].map((participant) => ({ participant, operations: [{ sql: ADD }] }));
   await cluster.until(cluster.client.submit({ branches, protocol: "2pc" }));
   expect(await cluster.until(cluster.client.transact(add, { timeoutMs: 10_000 }))).toMatchObject({
-    reason: "CONFLICT",
+    kind: "aborted",
   });
   expect(runs).toBeGreaterThan(5);
 });
