@@ -14,7 +14,7 @@ import {
   type SqlPiece,
 } from "../external/sql-text.ts";
 import { Refusal } from "../sqlite/index.ts";
-import { literalOf } from "./values.ts";
+import { geometryOf, isGeoJson, literalOf } from "./values.ts";
 
 /** @param sqlMode the session's, which says where a string ends */
 export function splitterFor(sqlMode = ""): (sql: string) => SqlPiece[] {
@@ -43,11 +43,13 @@ export function splitterFor(sqlMode = ""): (sql: string) => SqlPiece[] {
 const VERBS = ["SELECT", "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH", "VALUES", "CALL", "SHOW"];
 /** The clause has no place in the statement, or the user has no right to lock. */
 const NO_LOCK = new Set([1064, 1142, 1143, 1221]);
+const NO_GEOMETRY = 1416;
 
 /** @param losesSharedLocks the server frees them when it prepares the branch, so that exclusive ones are taken in their place */
 export function translatorFor(sqlMode = ""): (operation: SqlOperation, losesSharedLocks?: boolean) => CallerStatement {
   const outlineOf = outlines(splitterFor(sqlMode));
-  return ({ statement: sql, parameters, forUpdate = false, isLockOptional = false }, losesSharedLocks = false) => {
+  const translate = (operation: SqlOperation, losesSharedLocks = false, hasGeometries = false): CallerStatement => {
+    const { statement: sql, parameters, forUpdate = false, isLockOptional = false } = operation;
     const outline = outlineOf(sql);
     const { pieces, verb, all } = outline;
     const savepoint = savepointIn(sql, pieces, false);
@@ -57,12 +59,18 @@ export function translatorFor(sqlMode = ""): (operation: SqlOperation, losesShar
         `A statement of a branch begins with one of ${VERBS.join(", ")}, or is about a savepoint: MariaDB can't prepare others. Change tables outside of nemcon.`,
       );
     const quoting = all.includes(" /*") ? "hex" : sqlMode.includes("NO_BACKSLASH_ESCAPES") ? "quotes" : "backslashes";
-    const edits = placesOf(parameters, pieces).map(({ start, end, value }) => {
+    const places = placesOf(parameters, pieces);
+    const edits = places.map(({ start, end, value }) => {
       // A value must not run into its neighbours, as in LIMIT? or ?'a'.
       const [before, after] = [sql[start - 1], sql[end]].map((letter = "") =>
         /[\w$.'"?:@]|[^\0-\x7f]/.test(letter) ? " " : "",
       );
-      return { start, end, text: `${before}${literalOf(value, quoting)}${after}` };
+      const literal = literalOf(value, quoting);
+      return {
+        start,
+        end,
+        text: `${before}${hasGeometries && isGeoJson(value) ? geometryOf(literal) : literal}${after}`,
+      };
     });
     if (forUpdate || losesSharedLocks) edits.push(...exclusiveLocksIn(outline));
     const changesSession = / (@|GET_LOCK) /.test(all);
@@ -76,7 +84,11 @@ export function translatorFor(sqlMode = ""): (operation: SqlOperation, losesShar
       savepoint,
       isUnlocked: false,
     };
-    if (!forUpdate) return plain;
+    // GeoJSON goes as text, which a column of JSON needs, until the server asks for a geometry.
+    const instead: CallerStatement["instead"] = ({ errorNumber }) =>
+      errorNumber === NO_GEOMETRY ? translate(operation, losesSharedLocks, true) : null;
+    if (!forUpdate)
+      return !hasGeometries && places.some(({ value }) => isGeoJson(value)) ? { ...plain, instead } : plain;
     const lock = lockOf(sql, outline);
     const unlocked = { ...plain, isUnlocked: true };
     if (lock === "impossible" && !isLockOptional) throw noLock();
@@ -86,6 +98,7 @@ export function translatorFor(sqlMode = ""): (operation: SqlOperation, losesShar
       ? { ...locking, instead: ({ errorNumber = 0 }) => (NO_LOCK.has(errorNumber) ? unlocked : null) }
       : locking;
   };
+  return translate;
 }
 
 function lockOf(sql: string, outline: SqlOutline): ReturnType<typeof lockFor> {

@@ -39,6 +39,17 @@ export function literalOf(value: ParameterValue, quoting: Quoting, isItem = fals
   }
 }
 
+/** Whether a parameter may be GeoJSON, which the driver sends as a geometry. */
+export function isGeoJson(value: ParameterValue): boolean {
+  if (typeof value !== "object" || value === null || value instanceof Uint8Array || value.type !== "json") return false;
+  return /"type"\s*:\s*"((Multi)?(Point|LineString|Polygon)|GeometryCollection)"/.test(value.text);
+}
+
+/** Without a reference system, as the driver's. MariaDB skips the comment, and MySQL would assume the globe. */
+export function geometryOf(literal: string): string {
+  return `ST_GeomFromGeoJSON(${literal} /*!80000 , 1, 0 */)`;
+}
+
 function textOf(text: string, quoting: Quoting): string {
   if (quoting === "hex") return `_utf8mb4 X'${Buffer.from(text).toString("hex")}'`;
   return `'${text.replaceAll(quoting === "quotes" ? /'/g : /['\\]/g, "$&$&")}'`;

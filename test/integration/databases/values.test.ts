@@ -97,6 +97,20 @@ for (const kind of allServerKinds.filter((each) => inSoak || each !== "newest-po
       expect(await bank.balances()).toEqual([122, 0]);
     });
 
+    if (!isPostgres(kind))
+      test("GeoJSON is a geometry in a column of that type, and text in others", async () => {
+        const { cluster, client, bank } = await oneBank();
+        await bank.sql("CREATE TABLE site (place GEOMETRY, doc JSON)");
+        const parameters = [{ type: "Point", coordinates: [100, 2] }];
+        const operations = ["INSERT INTO site (doc) VALUES (?)", "UPDATE site SET place = ?"].map((sql) => ({
+          sql,
+          parameters,
+        }));
+        await client.submit({ branches: [{ participant: "a", operations }] });
+        const read = "SELECT ST_AsText(place), ST_SRID(place), JSON_VALUE(doc, '$.type') FROM site";
+        expect(await cluster.rows("a", read)).toEqual([["POINT(100 2)", 0, "Point"]]);
+      });
+
     test("savepoints last over calls, also over one that fails, and never leave a message of undone work", async () => {
       const { cluster, client, bank } = await oneBank();
       const outcome = await client.transact(async (tx) => {
