@@ -1,0 +1,341 @@
+/** Keys, messages and locks commit exactly if the database's branch does, once, and in the order of the commits. */
+
+import { setImmediate as answered } from "node:timers/promises";
+import { expect, test } from "vitest";
+import type { DatabaseCall } from "../../../../participant/resources/external/branch.ts";
+import { JournalTables } from "../../../../participant/resources/external/journal-tables.ts";
+import { WithOwnTables } from "../../../../participant/resources/external/own-tables.ts";
+import {
+  ExternalResource,
+  LATER,
+  refusal,
+  type BranchEnding,
+} from "../../../../participant/resources/external/resource.ts";
+import type { ResourceRequest, ResourceResult } from "../../../../protocols/index.ts";
+import type { ResourceCall } from "../../../../runtime/engine/index.ts";
+import {
+  limits,
+  packResults,
+  packWork,
+  unpackResults,
+  withHeading,
+  type BranchOperation,
+} from "../../../../runtime/values/index.ts";
+import { newJournal, sendersIn } from "./journal.ts";
+
+const sql = (statement: string): BranchOperation => ({ kind: "sql", statement, parameters: [], expectRows: null });
+const [WRITE, READ, FAIL] = [sql("write"), sql("read"), sql("fail")];
+const MESSAGE: BranchOperation = { kind: "message", topic: "news", key: "k", body: "1", delayMs: 0 };
+/** The first token of a lock elsewhere locks its row for one branch; once it is stored, branches share the row. */
+const fence = (token = 1): BranchOperation => ({ kind: "fence", lock: "l", at: "b", token });
+const call = (name: string): BranchOperation => ({ kind: "call", name, arguments: {} });
+const keyed = (payload: Uint8Array, ...operations: BranchOperation[]) =>
+  withHeading({ kind: "key", caller: "", key: "k", payload }, packWork(operations));
+const ROWS = { rowsAffected: 7, columns: [], rows: [] };
+const OK = { kind: "applied", outcome: "ok" };
+
+type Work = BranchOperation[] | Uint8Array;
+const packed = (work: Work): Uint8Array => (Array.isArray(work) ? packWork(work) : work);
+
+function answerTo(call: DatabaseCall): ResourceResult {
+  const { request, operations } = call;
+  const has = (text: string): boolean => operations.some((each) => each.kind === "sql" && each.statement === text);
+  if (has("fail")) return refusal(call, { reason: "CONSTRAINT", detail: "" }, true);
+  const result = packResults(operations.map(() => ROWS));
+  if (request.act === "work") return { kind: "worked", item: request.item, ok: true, result };
+  if (has("read")) return { kind: "prepared", vote: "read-only", result };
+  return { kind: "prepared", vote: "yes", redo: Uint8Array.of(7), result, ...(has("last") && { isLast: true }) };
+}
+
+/** A process of a participant. Its database answers statements at once, and a commit when the test says so. */
+async function started(journal = newJournal(), redos: Readonly<Record<string, Uint8Array>> = {}) {
+  const seen = { asked: [] as string[], calls: [] as DatabaseCall[], ready: [] as string[], changed: [] as unknown[] };
+  const state = { shortage: null as string | null, fullStore: null as string | null, open: [] as string[] };
+  const commits = new Map<string, (ending: BranchEnding) => void>();
+  const external = new ExternalResource<DatabaseCall>({
+    database: {
+      execute: (each) => (seen.calls.push(each), Promise.resolve(answerTo(each))),
+      adopt: (transaction, redo) => void seen.asked.push(`adopt ${transaction} ${redo.join()}`),
+      cancel: () => undefined,
+      end: (transaction, did) => {
+        seen.asked.push(`${did} ${transaction}`);
+        return new Promise((resolve) => (did === "abort" ? resolve({ did }) : commits.set(transaction, resolve)));
+      },
+      prepared: () => Promise.resolve([]),
+      forget: () => Promise.resolve(),
+    },
+    scheduler: { after: () => ({ cancel: () => undefined }) },
+    onOutsideWrite: () => undefined,
+  });
+  const tables = new JournalTables(journal, () => 0, "a");
+  const resource = new WithOwnTables({
+    external,
+    journal: tables,
+    resolve: (work) =>
+      work.operations.some((each) => each.kind === "call" && each.name === "unknown")
+        ? { reason: "STATEMENT_REFUSED", detail: "" }
+        : { ...work, operations: work.operations.flatMap((each) => (each.kind === "call" ? [WRITE, WRITE] : each)) },
+    shortage: () => state.shortage,
+    fullStore: () => state.fullStore,
+    onTablesChanged: (changes) => void seen.changed.push(...changes),
+  });
+  resource.attach({
+    ready: (transaction) => void seen.ready.push(transaction),
+    hasCommitted: () => false,
+    isJournalConfirmed: () => true,
+    openIds: () => state.open,
+  });
+  /** Transactions have begun in the order of their names. */
+  const callOf = (transaction: string, request: ResourceRequest, mayWait = true): ResourceCall => ({
+    transaction,
+    request,
+    began: 0,
+    mayWait,
+  });
+  resource.execute(Object.entries(redos).map(([transaction, redo]) => callOf(transaction, { act: "adopt", redo })));
+  resource.restored();
+  await answered();
+  const sent = async <Answer>(answer: Answer): Promise<Answer> => (resource.send(), await answered(), answer);
+  const execute = async (each: ResourceCall) => {
+    const [answer] = await sent(resource.execute([each]));
+    return answer === LATER ? (await sent(resource.execute([each])))[0] : answer;
+  };
+  const work = (transaction: string, work: Work, mayWait = true) =>
+    execute(callOf(transaction, { act: "work", item: 0, work: packed(work) }, mayWait));
+  const prepare = (transaction: string, work: Work | null, more: { holds?: true } = {}) =>
+    execute(callOf(transaction, { act: "prepare", work: work && packed(work), ...more }));
+  const redoOf = async (transaction: string, work: Work) =>
+    ((await prepare(transaction, work)) as { redo: Uint8Array }).redo;
+  /** One turn of the engine. */
+  const end = (act: "commit" | "abort", ...transactions: string[]) => {
+    let answers: unknown[] = [];
+    journal.transact(() => {
+      answers = resource.apply(transactions.map((each) => callOf(each, { act })));
+      return { entries: [], force: false };
+    });
+    resource.applied();
+    return sent(answers);
+  };
+  const confirm = (transaction: string, did: BranchEnding["did"] = "commit") =>
+    sent(commits.get(transaction)?.({ did }));
+  const senders = () => sendersIn(journal);
+  return { ...seen, state, journal, tables, external, resource, callOf, work, prepare, redoOf, end, confirm, senders };
+}
+
+test("a message is stored when the database has committed, and not before", async () => {
+  const { prepare, end, confirm, senders, changed, external } = await started();
+  await prepare("t", [WRITE, MESSAGE]);
+  expect([await end("commit", "t"), senders()]).toEqual([[LATER], []]);
+  await confirm("t");
+  expect([await end("commit", "t"), senders(), external.branchCount]).toEqual([[OK], ["t"], 0]);
+  await end("abort", "other");
+  expect(changed).toHaveLength(1);
+});
+
+test("nothing is stored of a branch that the database has lost, and the answer says so", async () => {
+  const { prepare, end, confirm, senders } = await started();
+  await prepare("t", [WRITE, MESSAGE]);
+  await end("commit", "t");
+  await confirm("t", "abort");
+  const detail = expect.stringContaining("Also not stored: its messages for news.") as string;
+  expect([await end("commit", "t"), senders()]).toMatchObject([[{ outcome: "damaged", detail }], []]);
+});
+
+test("nothing is kept of a call that the database has refused", async () => {
+  const { work, prepare, end, confirm, senders, calls } = await started();
+  await work("t", [MESSAGE]);
+  expect(await work("t", [MESSAGE, MESSAGE, FAIL])).toMatchObject({ ok: false, usable: true });
+  expect(calls[0]?.ownChanges).toEqual({ before: 1, after: 3 });
+  expect(await prepare("t", null)).toMatchObject({ vote: "yes" });
+  await end("commit", "t");
+  await confirm("t");
+  await end("commit", "t");
+  expect(senders()).toEqual(["t"]);
+});
+
+test("statements of an earlier call are prepared, also if the last call has none", async () => {
+  const { work, prepare, calls } = await started();
+  await work("t", [WRITE]);
+  await work("t", [MESSAGE]);
+  await prepare("t", null);
+  expect(calls.map(({ request }) => request.act)).toEqual(["work", "prepare"]);
+});
+
+test("a branch is read-only only if it has changed nothing and need not hold a lock", async () => {
+  const { prepare, end } = await started();
+  await prepare("first", [fence()]);
+  await end("commit", "first");
+  expect(await prepare("a", [READ], { holds: true })).toMatchObject({ vote: "read-only" });
+  expect(await prepare("b", [fence()])).toMatchObject({ vote: "read-only" });
+  expect(await prepare("c", [fence()], { holds: true })).toMatchObject({ vote: "yes" });
+  expect(await prepare("d", [WRITE])).toMatchObject({ vote: "yes" });
+  expect(await prepare("e", [READ, MESSAGE])).toMatchObject({ vote: "yes" });
+  expect(await end("commit", "e")).toEqual([OK]);
+});
+
+test("the vote of a last resource says that nothing is prepared", async () => {
+  const { prepare } = await started();
+  expect(await prepare("t", [sql("last")])).toMatchObject({ vote: "yes", isLast: true });
+});
+
+test.each(["an abort", "a vote of no"])("%s frees the locks, and rolls the database's part back", async (why) => {
+  const { work, prepare, end, state, resource, asked, senders } = await started();
+  await work("a", [WRITE, MESSAGE, fence()]);
+  expect([await work("b", [fence()]), resource.hasReleased()]).toMatchObject([{ kind: "blocked", by: ["a"] }, false]);
+  state.shortage = "full";
+  if (why === "an abort") await end("abort", "a");
+  else expect(await prepare("a", null)).toMatchObject({ vote: "no", reason: "DISK_FULL" });
+  expect([asked, resource.hasReleased(), senders()]).toEqual([["abort a"], true, []]);
+  expect(await work("b", [fence()])).toMatchObject({ ok: true });
+});
+
+test("a branch that has given its locks to an older one is rolled back, and can't go on", async () => {
+  const { work, prepare, asked, ready } = await started();
+  await work("b", [WRITE, fence()]);
+  ready.length = 0;
+  expect([await work("a", [fence()]), asked, ready]).toMatchObject([{ ok: true }, ["abort b"], ["b"]]);
+  expect(await prepare("b", null)).toMatchObject({ vote: "no", reason: "CONFLICT" });
+});
+
+test("a branch that has voted keeps its locks against an older one", async () => {
+  const [stepwise, atOnce] = [await started(), await started()];
+  await stepwise.work("c", [fence()]);
+  await stepwise.prepare("c", null);
+  expect(await stepwise.prepare("a", [fence()])).toEqual({ kind: "blocked", by: ["c"], isBrief: false });
+  expect(await stepwise.work("b", [fence()], false)).toMatchObject({ ok: false, reason: "CONFLICT" });
+  await atOnce.prepare("c", [fence()]);
+  expect(await atOnce.prepare("a", [fence()])).toMatchObject({ vote: "no", reason: "CONFLICT" });
+  expect(await atOnce.work("b", [fence()])).toEqual({ kind: "blocked", by: ["c"], isBrief: true });
+});
+
+test("a branch does not wait for itself, and to read a row again does not weaken its lock", async () => {
+  const { work, prepare, end } = await started();
+  await prepare("first", [fence(1)]);
+  await end("commit", "first");
+  await work("a", [fence(2)]);
+  expect(await work("a", [fence(2)])).toMatchObject({ ok: true });
+  expect(await work("b", [fence(1)])).toMatchObject({ kind: "blocked" });
+});
+
+test("a key is held until the commit, and then used up, with the results of the whole request", async () => {
+  const { prepare, end, confirm, tables } = await started();
+  const request = keyed(Uint8Array.of(1), MESSAGE, WRITE);
+  await prepare("c", request);
+  expect(await prepare("a", request)).toMatchObject({ vote: "no", reason: "KEY_IN_PROGRESS" });
+  await end("commit", "c");
+  await confirm("c");
+  await end("commit", "c");
+  expect(await prepare("b", request)).toMatchObject({ vote: "no", reason: "KEY_USED" });
+  const { results } = tables.own.get("keys", { caller: "", key: "k" })!;
+  expect(unpackResults(results).map(({ rowsAffected }) => rowsAffected)).toEqual([1, 7]);
+});
+
+test.each([
+  ["a request keeps the results of its own call", Uint8Array.of(1), packResults([{ ...ROWS, rowsAffected: 1 }])],
+  ["an interactive transaction keeps no results", new Uint8Array(0), new Uint8Array(0)],
+])("the key of %s", async (_, payload, results) => {
+  const { work, prepare, end, tables } = await started();
+  await work("t", keyed(payload, MESSAGE));
+  await prepare("t", null);
+  await end("commit", "t");
+  expect([...tables.own.get("keys", { caller: "", key: "k" })!.results]).toEqual([...results]);
+});
+
+test("a call that the database is running is not judged again, and the next one is", async () => {
+  const { resource, callOf, work, state } = await started();
+  resource.execute([callOf("t", { act: "work", item: 0, work: packWork([WRITE, MESSAGE]) })]);
+  state.fullStore = "full";
+  expect(await work("t", [WRITE, MESSAGE])).toMatchObject({ ok: true });
+  expect(await work("t", [MESSAGE])).toMatchObject({ ok: false, reason: "STORE_FULL" });
+});
+
+test("parameters outlast the bytes of their request", async () => {
+  const { resource, callOf, calls } = await started();
+  const work = packWork([{ kind: "sql", statement: "write", parameters: [Uint8Array.of(1, 2)], expectRows: null }]);
+  resource.execute([callOf("t", { act: "prepare", work })]);
+  work.fill(0);
+  resource.send();
+  expect(calls[0]?.operations).toMatchObject([{ parameters: [{ 0: 1, 1: 2 }] }]);
+});
+
+test.each([
+  ["STATEMENT_FAILED", Uint8Array.of(255)],
+  ["STATEMENT_REFUSED", [WRITE, call("unknown")]],
+  ["STATEMENT_REFUSED", withHeading({ kind: "convoy", counts: [1, 1] }, packWork([WRITE, call("unknown")]))],
+  ["LIMIT_EXCEEDED", Array.from({ length: limits.operationsPerBranch / 2 + 1 }, () => call("two"))],
+])("of work that is refused with %s nothing runs, and its branch can go on (%#)", async (reason, given) => {
+  const { work, calls } = await started();
+  expect([await work("t", given), calls]).toMatchObject([{ ok: false, reason, usable: true }, []]);
+});
+
+test("each member of a convoy keeps its own statements, and a restart knows the convoy", async () => {
+  const { redoOf, calls, journal } = await started();
+  const t = await redoOf("t", withHeading({ kind: "convoy", counts: [1, 1] }, packWork([call("two"), WRITE])));
+  const { resource } = await started(journal, { t });
+  expect([calls[0]?.convoy, resource.isConvoy("t")]).toEqual([[2, 1], true]);
+});
+
+test("messages of one turn are in the order of the votes", async () => {
+  const { prepare, end, senders } = await started();
+  for (const each of ["b", "a"]) await prepare(each, [MESSAGE]);
+  expect([await end("commit", "a", "b"), senders()]).toEqual([
+    [OK, OK],
+    ["b", "a"],
+  ]);
+});
+
+test("a message waits for that of an earlier commit whose answer is late, and is woken by it", async () => {
+  const { prepare, end, confirm, senders, ready, asked } = await started();
+  for (const each of ["a", "b"]) await prepare(each, [WRITE, MESSAGE]);
+  await end("commit", "a", "b");
+  await confirm("b");
+  expect([await end("commit", "b"), senders()]).toEqual([[LATER], []]);
+  await confirm("a");
+  ready.length = 0;
+  expect([await end("commit", "a"), ready]).toEqual([[OK], ["b"]]);
+  expect([await end("commit", "b"), senders(), asked]).toEqual([[OK], ["a", "b"], ["commit a", "commit b"]]);
+});
+
+test("a branch that the database has lost is reported without a wait for earlier messages", async () => {
+  const { prepare, end, confirm } = await started();
+  for (const each of ["a", "b"]) await prepare(each, [WRITE, MESSAGE]);
+  await end("commit", "a", "b");
+  await confirm("b", "abort");
+  expect(await end("commit", "b")).toMatchObject([{ outcome: "damaged" }]);
+});
+
+test("after a restart a branch has its locks and its part in the database, and its message comes first", async () => {
+  const before = await started();
+  const redos = { b: await before.redoOf("b", [WRITE, MESSAGE, fence()]), c: await before.redoOf("c", [MESSAGE]) };
+  const { work, prepare, end, confirm, senders, asked } = await started(before.journal, redos);
+  expect([asked, await work("d", [fence()])]).toMatchObject([["adopt b 7"], { kind: "blocked", by: ["b"] }]);
+  await prepare("a", [MESSAGE]);
+  expect(await end("commit", "a", "b", "c")).toEqual([LATER, LATER, LATER]);
+  await confirm("b");
+  await end("commit", "a", "b", "c");
+  expect(senders()).toEqual(["b", "c", "a"]);
+});
+
+test("a commit that is repeated after each restart stores nothing again, and holds no lock", async () => {
+  const first = await started();
+  const t = await first.redoOf("t", [MESSAGE, fence()]);
+  await first.end("commit", "t");
+  // The first commit of a process deletes what is known of branches that have ended.
+  const second = await started(first.journal, { t });
+  second.state.open = ["t"];
+  expect(await second.prepare("u", [fence(2)])).toMatchObject({ vote: "yes" });
+  await second.end("commit", "u");
+  const third = await started(first.journal, { t });
+  expect([await third.end("commit", "t"), third.senders()]).toEqual([[OK], ["t"]]);
+});
+
+test("a journal transaction that is repeated stores a message once, and counts a key once", async () => {
+  const { prepare, end, resource, callOf, journal, tables, senders } = await started();
+  await prepare("t", keyed(Uint8Array.of(1), MESSAGE));
+  journal.database.exec("BEGIN");
+  resource.apply([callOf("t", { act: "commit" })]);
+  const { bytes } = tables.own.keys;
+  journal.database.exec("ROLLBACK");
+  resource.rolledBack();
+  expect([await end("commit", "t"), senders(), tables.own.keys.bytes]).toEqual([[OK], ["t"], bytes]);
+});
