@@ -1,0 +1,101 @@
+/** The list of what an older copy of the database lacks: an operator repairs the data by it, so it has no more and no less. */
+
+import { expect, test } from "vitest";
+import { packBranch, type ExternalBranch } from "../../../../participant/resources/external/branch.ts";
+import {
+  logLostCommits,
+  type DatabaseCopy,
+  type LostCommitsOptions,
+} from "../../../../participant/resources/external/lost-commits.ts";
+import { usedKey } from "../../../../participant/tables/index.ts";
+import { branchOf } from "./journal.ts";
+
+const record = (transaction: string, record: object) => ({ kind: "record", transaction, record });
+const voted = (transaction: string, more: Partial<ExternalBranch> = {}, kind = "prepare") =>
+  record(transaction, {
+    kind,
+    redo: packBranch(branchOf(transaction, more), more.isInDatabase === false ? null : Uint8Array.of(0)),
+  });
+const closed = (transaction: string, outcome = "committed") => ({ kind: "closed", transaction, outcome: { outcome } });
+const forced = (transaction: string, did: string) => record(transaction, { kind: "heuristic", did });
+const committed = (transaction: string) => [voted(transaction), closed(transaction)];
+
+/** @param entries one for each row of the journal */
+function listed(
+  entries: readonly object[],
+  copy: Partial<DatabaseCopy> = {},
+  { firstSequence = 1, isRestored = false } = {},
+) {
+  const lines: { lost?: { transaction: string }[]; prepared?: string[] }[] = [];
+  const rows = () => entries.map((entry, at) => ({ sequence: firstSequence + at, entries: [entry] }));
+  const options = {
+    journal: { rows, size: { firstSequence } },
+    isRestored,
+    log: { error: (line: object) => lines.push(line) },
+  };
+  const summary = logLostCommits(options as unknown as LostCommitsOptions, {
+    sequence: 0,
+    marks: new Set(),
+    prepared: new Map(),
+    ...copy,
+  });
+  const commits = lines.flatMap(({ lost = [] }) => lost);
+  const toCommit = lines.flatMap(({ prepared = [] }) => prepared);
+  return { summary, commits, toCommit, lost: commits.map(({ transaction }) => transaction) };
+}
+
+test.each([
+  ["a commit", 1, committed("t")],
+  ["a commit under paxos-commit", 1, [voted("t", {}, "paxos-prepare"), closed("t")]],
+  ["an operator's commit", 1, [voted("t"), forced("t", "commit")]],
+  ["an operator's commit that the decision has confirmed", 1, [voted("t"), forced("t", "commit"), closed("t")]],
+  ["an operator's abort", 0, [voted("t"), forced("t", "abort")]],
+  ["an abort", 0, [voted("t"), closed("t", "aborted")]],
+  ["an undecided branch", 0, [voted("t")]],
+  ["a commit without a vote of yes", 0, [closed("t")]],
+  ["a commit without a part in the database", 0, [voted("t", { isInDatabase: false }), closed("t")]],
+])("%s is listed %i time(s)", (_, count, entries) => expect(listed(entries).lost).toHaveLength(count));
+
+test("the copy has the commits up to its row and those with a mark; prepared ones are to be committed there", () => {
+  const entries = [voted("late"), ...committed("old"), closed("late"), ...committed("marked"), ...committed("held")];
+  const prepared = new Map([
+    ["held", "nc1:held"],
+    ["undecided", "nc1:undecided"],
+  ]);
+  expect(listed(entries, { sequence: 3, marks: new Set(["marked"]), prepared })).toMatchObject({
+    lost: ["late"],
+    toCommit: ["nc1:held"],
+    summary: "It lacks 1 committed transaction, listed in the participant's log.",
+  });
+});
+
+test("a long list names each commit once", () => {
+  const all = Array.from({ length: 201 }, (_, at) => `t${at}`);
+  expect(listed(all.flatMap(committed)).lost).toEqual(all);
+});
+
+test("a commit is listed with its key and whose key that is, or as a convoy", () => {
+  const stored = { payload: new Uint8Array(0), results: new Uint8Array(0), value: "" };
+  const keyOf = (caller: string) => ({ changes: [usedKey("t", { ...stored, caller, key: "k" }, 0)] });
+  const entries = [voted("a", keyOf("")), voted("b", keyOf("shop")), voted("c", { isConvoy: true })];
+  expect(listed([...entries, closed("a"), closed("b"), closed("c")]).commits).toEqual([
+    { transaction: "a", key: "k" },
+    { transaction: "b", key: "k", caller: "shop" },
+    { transaction: "c", convoy: true },
+  ]);
+});
+
+test.each([
+  [4, { firstSequence: 5 }, false],
+  [4, { firstSequence: 6 }, true],
+  [null, { firstSequence: 1 }, false],
+  [null, { firstSequence: 2 }, true],
+  [null, { isRestored: true }, true],
+  [0, { isRestored: true }, false],
+])("a copy at row %s and a journal with %o: the list may be too short: %s", (sequence, journal, isCut) => {
+  const { summary } = listed(committed("t"), { sequence }, journal);
+  expect([summary.includes("There may be more"), summary.includes("It may have some")]).toEqual([
+    isCut,
+    sequence === null,
+  ]);
+});
