@@ -14,6 +14,7 @@ export {
   PACKING,
   packHeading,
   packResults,
+  packWithoutNotes,
   packWork,
   readValue,
   unpackResults,

@@ -1,5 +1,6 @@
 /** TransactionService over gRPC: client and server. */
 
+export { asPlainMessage, plainAnswerFrom } from "./earlier/notes.ts";
 export { outcomeMessageIn, refusalIn } from "./earlier/packing-1.ts";
 export { callersOf, submitRequest, transactionHandlers, type HandlerOptions } from "./handlers.ts";
 export { outcomeFrom, outcomeMessage } from "./messages.ts";

@@ -152,6 +152,26 @@ test.skipIf(serverKinds.some(isMissing))(
   LONG_MS,
 );
 
+test(
+  "a keyed request with a boolean is the same one at a coordinator of c4ef35d and at today's, for both libraries",
+  async () => {
+    const released = await releaseOf("c4ef35d");
+    const cluster = await clusterOf({ coordinators: ["old", "new"], databases: { a: null } });
+    cluster.named("old").command = released.command;
+    await cluster.start();
+    const clients = [today, released].flatMap(({ connect }) => cluster.addresses.map((address) => connect(address)));
+    onTestFinished(() => clients.forEach((client) => client.close()));
+    for (const client of clients) await linked(cluster, client);
+    for (const [number, first] of clients.entries()) {
+      const request = { key: `request-${number}`, branches: [noted("a", number)], timeoutMs: 60_000 };
+      const { transaction } = await first.submit(request);
+      for (const client of clients)
+        expect(await client.submit(request)).toMatchObject({ kind: "committed", transaction });
+    }
+  },
+  LONG_MS,
+);
+
 describe("55c67ae", { timeout: LONG_MS }, () => {
   const layout = { coordinators: ["c"], databases: { a: null, b: null } };
 

@@ -9,6 +9,7 @@ export interface TransactionIds {
   'group'?: (string);
   'groupProtocols'?: (string)[];
   'packing'?: (number);
+  'skipsNotes'?: (boolean);
 }
 
 export interface TransactionIds__Output {
@@ -18,4 +19,5 @@ export interface TransactionIds__Output {
   'group': (string);
   'groupProtocols': (string)[];
   'packing': (number);
+  'skipsNotes': (boolean);
 }
