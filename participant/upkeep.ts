@@ -95,17 +95,19 @@ export class Upkeep {
     const taken = deliveries.taken().filter(({ topic, through }) => topics.has(topic, through));
     const isDue = never(topics.nextDueMs) <= ageMs;
     const hasOldKeys = never(keys.oldestMs) <= oldMs;
-    if (taken.length === 0 && !isDue && !hasOldKeys) {
+    const orphans = tables.order.orphans();
+    if (taken.length === 0 && !isDue && !hasOldKeys && orphans.length === 0) {
       if (tables.unsavedAgeMs >= this.mostUnsavedMs) this.write(() => undefined);
       return false;
     }
     let placed: readonly string[] = [];
     this.write(() => {
-      if (isDue) placed = topics.placeDue(ageMs);
+      if (isDue || orphans.length > 0) placed = topics.placeDue(ageMs, orphans);
       if (hasOldKeys) keys.deleteOld(oldMs, clock.calendarMs());
       const [first] = taken;
       if (first !== undefined) topics.deleteThrough(first.topic, first.through);
     });
+    tables.order.forgetOrphans();
     for (const topic of new Set(placed)) deliveries.wake(topic);
     for (const { topic } of taken) deliveries.noteTaken(topic);
     return true;

@@ -1,6 +1,6 @@
 /** Planted bugs in how a participant keeps nemcon's own tables: idempotency keys, messages, consumers and locks. */
 
-import type { TableChange } from "../../participant/tables/index.ts";
+import { MessageOrder, type TableChange } from "../../participant/tables/index.ts";
 import type { TransactionId } from "../../protocols/index.ts";
 import type { ResourceAnswer, ResourceCall } from "../../runtime/engine/index.ts";
 import type { StoredMessage } from "../../runtime/values/index.ts";
@@ -57,6 +57,14 @@ export const tableBugs: readonly Bug[] = [
     ports: { resource: numberingKept() },
     workload: "messages",
     seenBy: ["message positions"],
+  },
+  {
+    name: "order-of-arrival",
+    what: "messages with one key get their positions as their decisions arrive",
+    protocol: "2pc",
+    ports: { resource: holdingNothing() },
+    workload: "messages",
+    seenBy: ["message order"],
   },
   {
     name: "cursor-not-compared",
@@ -131,6 +139,12 @@ function freeingVotedKeys(): Planted {
         if (prepared) for (const name of rows.keys()) if (name.startsWith("keys")) rows.delete(name);
       return answers;
     }
+  };
+}
+
+function holdingNothing(): Planted {
+  return class extends FakeResource {
+    protected override readonly order = Object.assign(new MessageOrder(), { holds: () => false });
   };
 }
 

@@ -288,6 +288,7 @@ export class ParticipantHost extends FollowerHost<Participant> {
       violated: (what) => this.tell((probe) => probe.violated?.("lock discipline", `${name}: ${what}`)),
       voted: (id, seen, readOnly) => this.tell((probe) => probe.read?.(name, id, seen, readOnly)),
       applied: (id, keys) => this.tell((probe) => probe.applied?.(name, id, [...keys])),
+      held: (id) => this.tell((probe) => probe.held?.(name, id)),
       tablesChanged: (changes) => this.reading?.committed(changes),
       unlockedReads: this.world.planted.unlockedReads === true,
       staleReads: this.world.planted.staleReads === true,

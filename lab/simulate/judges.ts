@@ -45,6 +45,7 @@ export const rules = [
   "taken keys",
   "free keys",
   "message positions",
+  "message order",
   "taken once",
   "fencing",
   "serializability",

@@ -30,6 +30,8 @@ export interface Probe {
   read?(node: NodeId, id: TransactionId, seen: ReadonlyMap<string, TransactionId | null>, readOnly: boolean): void;
   /** A branch has committed; these are the keys that it wrote. */
   applied?(node: NodeId, id: TransactionId, keys: readonly string[]): void;
+  /** A message of a committed branch waits for an earlier branch with its key. */
+  held?(node: NodeId, id: TransactionId): void;
   /** A client has sent a statement and waits for the answer. */
   asked?(id: TransactionId): void;
   /** The client has the answer to a statement. @param isTaken whether the statement was executed, even if it failed */

@@ -5,11 +5,13 @@
 
 import {
   isAlwaysKept,
+  MessageOrder,
   readTableChanges,
   usedKey,
   workOnTables,
   writeTableChanges,
   type BranchKey,
+  type Release,
   type RowLock,
   type TableChange,
   type TablesDone,
@@ -77,6 +79,7 @@ export interface ResourceHooks {
   voted?(id: TransactionId, seen: ReadonlyMap<string, TransactionId | null>, readOnly: boolean): void;
   /** A branch has committed; these are the keys that it wrote. */
   applied?(id: TransactionId, keys: Iterable<string>): void;
+  held?(id: TransactionId): void;
   /** Changes of nemcon's own tables are durable. */
   tablesChanged?(changes: readonly TableChange[]): void;
   /** A planted bug: reads take no lock. */
@@ -96,6 +99,9 @@ export class FakeResource implements Resource {
   /** Those of them that have committed. */
   private readonly committed = new Set<TransactionId>();
   private isFreed = false;
+  protected readonly order = new MessageOrder();
+  /** Held messages that have got their positions in this turn. */
+  private placed: TableChange[] = [];
   /** For the bug `staleReads`, by `transaction key`: the value when the transaction first asked for it. */
   private readonly looked = new Map<string, number>();
   private readonly service: string;
@@ -113,6 +119,7 @@ export class FakeResource implements Resource {
     this.service = service;
     this.nowMs = nowMs;
     this.before = { ageMs: disk.image.tables.ageMs, sinceMs: nowMs() };
+    for (const { message, rank } of disk.image.tables.held) this.order.wasHeld(message, rank);
   }
 
   get lockCount(): number {
@@ -138,15 +145,32 @@ export class FakeResource implements Resource {
   }
 
   apply(calls: readonly ResourceCall[]): (ResourceResult | null)[] {
-    return calls.map(({ transaction, request }) => {
+    const results = calls.map(({ transaction, request }) => {
       this.released.push(transaction);
-      return request.act === "commit" ? this.commit(transaction) : null;
+      const rank = this.order.end(transaction);
+      return request.act === "commit" ? this.commit(transaction, rank) : null;
     });
+    for (const release of this.order.releases()) this.release(release);
+    return results;
+  }
+
+  private release({ topic, key, through }: Release): void {
+    for (const each of this.disk.image.tables.held) {
+      const { message, transaction, rank } = each;
+      if (message.topic !== topic || message.key !== key || rank > through) continue;
+      const change = { table: "messages", message } as const;
+      const tables = this.tablesWith([change], transaction);
+      const held = tables.held.filter((other) => other !== each);
+      this.disk.image = { ...this.disk.image, tables: { ...tables, held } };
+      this.placed.push(change);
+    }
   }
 
   applied(): void {
-    const changes = [...this.committed].flatMap((id) => this.branches.get(id)?.own ?? []);
+    const changes = [...[...this.committed].flatMap((id) => this.branches.get(id)?.own ?? []), ...this.placed];
     this.committed.clear();
+    this.placed = [];
+    this.order.committed();
     for (const id of this.released) this.forget(id);
     this.released = [];
     if (changes.length > 0) this.hooks.tablesChanged?.(changes);
@@ -170,7 +194,7 @@ export class FakeResource implements Resource {
     const caller = { transaction: id, began, mayWait, isAtOnce: request.act === "prepare" };
     switch (request.act) {
       case "adopt": {
-        const { writes, reads, work, began, votedAtOnce, own = null, rows = [] } = unpackRedo(request.redo);
+        const { writes, reads, work, began, votedAtOnce, own = null, rows = [], rank = 0 } = unpackRedo(request.redo);
         const holders = [
           ...writes.flatMap(([key]) => this.holders(id, key, true)),
           ...rows.flatMap(([name, isOwn]) => this.rowHolders(id, name, isOwn)),
@@ -187,6 +211,7 @@ export class FakeResource implements Resource {
           began,
           votedAtOnce,
         });
+        this.order.voted(id, this.branch(id).own, rank);
         return null;
       }
       case "work": {
@@ -232,6 +257,8 @@ export class FakeResource implements Resource {
     branch.votedAtOnce = work !== null;
     if (branch.key !== null) branch.own = [...branch.own, usedKey(id, branch.key, Math.floor(this.ageMs))];
     const { began, votedAtOnce, own, rows } = branch;
+    const rank = this.order.nextRank(own);
+    this.order.voted(id, own, rank);
     const redo = packRedo({
       writes: [...branch.writes],
       reads: [...branch.reads],
@@ -240,11 +267,12 @@ export class FakeResource implements Resource {
       votedAtOnce,
       ...(own.length > 0 && { own: packedChanges(own) }),
       ...(rows.size > 0 && { rows: [...rows] }),
+      ...(rank > 0 && { rank }),
     });
     return { kind: "prepared", vote: "yes", redo, result };
   }
 
-  private commit(id: TransactionId): ResourceResult {
+  private commit(id: TransactionId, rank: number): ResourceResult {
     if (this.damaged.has(id)) {
       this.released = this.released.filter((each) => each !== id);
       return { kind: "applied", outcome: "damaged", detail: "a row has changed" };
@@ -261,11 +289,20 @@ export class FakeResource implements Resource {
     this.committed.add(id);
     const written = [...writes.keys(), ...writtenRows(own)];
     this.hooks.applied?.(id, written);
+    const held = own.flatMap((change) =>
+      change.table === "messages" && this.order.holds(change.message, rank) ? change.message : [],
+    );
+    if (held.length > 0) this.hooks.held?.(id);
+    const tables = this.tablesWith(
+      own.filter((change) => change.table !== "messages" || !held.includes(change.message)),
+      id,
+    );
+    const allHeld = [...tables.held, ...held.map((message) => ({ message, transaction: id, rank }))];
     this.disk.image = {
       values: new Map([...values, ...writes]),
       writers: new Map([...writers, ...written.map((key): [string, TransactionId] => [key, id])]),
       applied: work.some(mayChange) ? new Map(applied).set(id, [...(applied.get(id) ?? []), work.join("; ")]) : applied,
-      tables: this.tablesWith(own, id),
+      tables: { ...tables, held: allHeld.toSorted((a, b) => a.rank - b.rank) },
     };
     return { kind: "applied", outcome: "ok" };
   }

@@ -8,6 +8,7 @@ import {
   slotOf,
   type Columns,
   type KeyOf,
+  type NewMessage,
   type OwnTableName,
   type StoredTables,
   type StoredTopics,
@@ -25,15 +26,23 @@ export interface SimulatedTopic {
   readonly messages: ReadonlyMap<number, StoredMessage>;
 }
 
+export interface HeldMessage {
+  readonly message: NewMessage;
+  readonly transaction: TransactionId;
+  readonly rank: number;
+}
+
 export interface SimulatedTables {
   /** By `rowName`. */
   readonly rows: ReadonlyMap<string, object>;
   readonly topics: ReadonlyMap<string, SimulatedTopic>;
+  /** Committed messages that wait for an earlier branch (participant/tables/order.ts), in the order of their ranks. */
+  readonly held: readonly HeldMessage[];
   /** How long the participant had run when they changed last. A crash loses the time since then. */
   readonly ageMs: number;
 }
 
-export const noTables: SimulatedTables = { rows: new Map(), topics: new Map(), ageMs: 0 };
+export const noTables: SimulatedTables = { rows: new Map(), topics: new Map(), held: [], ageMs: 0 };
 
 /** The name of a row, for locks too. */
 export function rowName(table: string, key: string): string {
@@ -113,7 +122,7 @@ export function changedTables(
     } else if (change.values === null) rows.delete(nameOf(change.table, change.key));
     else rows.set(nameOf(change.table, change.key), withAge(change.table, change.values, ageMs));
   }
-  return { rows, topics, ageMs: Math.floor(ageMs) };
+  return { rows, topics, held: before.held, ageMs: Math.floor(ageMs) };
 }
 
 /** Ages are those of the commit. */

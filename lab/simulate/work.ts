@@ -134,6 +134,8 @@ export interface SimulatedRedo {
   readonly own?: string;
   /** By row of nemcon's own tables (tables.ts): whether it is locked for changes. */
   readonly rows?: readonly (readonly [name: string, isOwn: boolean])[];
+  /** Of its messages (participant/tables/order.ts); absent: 0. */
+  readonly rank?: number;
 }
 
 export function packRedo(redo: SimulatedRedo): Uint8Array {

@@ -1,7 +1,7 @@
 /**
  * Checks topics, consumers and locks, by what participants hold. Positions of a topic are in the order of the commits,
- * without gaps, and none is ever given twice. Each message has its effect once for each consumer, in order within its
- * lane. And a participant that has seen a lock's token takes no work with an older one.
+ * without gaps, and none is ever given twice. A message follows those with its key whose commits were answered before its
+ * transaction began. Each message has its effect once for each consumer, in order within its lane. And a participant that has seen a lock's token takes no work with an older one.
  */
 
 import { slotOf } from "../../participant/tables/index.ts";
@@ -15,7 +15,7 @@ import { operations, text } from "./work.ts";
 import { effectOf, isOdd } from "./workers.ts";
 import type { World } from "./world.ts";
 
-export type WorkerRule = "message positions" | "taken once" | "fencing";
+export type WorkerRule = "message positions" | "message order" | "taken once" | "fencing";
 
 /** A transaction, and its work at a participant that has applied it. */
 type Applied = readonly [id: TransactionId, works: readonly string[]];
@@ -38,6 +38,11 @@ export class WorkerRules implements Probe {
   private readonly order = new Map<NodeId, Set<TransactionId>>();
   /** The same, in a row that is not durable yet. */
   private readonly applying = new Map<NodeId, TransactionId[]>();
+  /** The transactions whose commits were answered, in that order; and how many there were when each one began. */
+  private readonly answers = new Map<TransactionId, number>();
+  private readonly answersBefore = new Map<TransactionId, number>();
+  /** By participant: the transactions whose messages have waited for another one. */
+  private readonly wereHeld = new Set<string>();
 
   constructor(world: World, planned: readonly PlannedWorker[], report: (rule: WorkerRule, what: string) => void) {
     this.world = world;
@@ -46,12 +51,14 @@ export class WorkerRules implements Probe {
   }
 
   begun({ id, work }: SchedulePlan): void {
+    if (!this.answersBefore.has(id)) this.answersBefore.set(id, this.answers.size);
     for (const [node, items] of work)
       for (const operation of items.flatMap(operations))
         if (operation.kind === "lease") this.leases.set(id, { node, lock: operation.lock, holder: operation.holder });
   }
 
   answered(id: TransactionId, answer: Answer): void {
+    if (answer.outcome === "committed" && !this.answers.has(id)) this.answers.set(id, this.answers.size);
     const lease = this.leases.get(id);
     if (lease === undefined || answer.outcome !== "committed") return;
     const [, token] = /=(\d+)/u.exec(text(answer.results.get(lease.node) ?? new Uint8Array(0))) ?? [];
@@ -65,6 +72,10 @@ export class WorkerRules implements Probe {
 
   applied(node: NodeId, id: TransactionId): void {
     this.applying.set(node, [...(this.applying.get(node) ?? []), id]);
+  }
+
+  held(node: NodeId, id: TransactionId): void {
+    this.wereHeld.add(`${node} ${id}`);
   }
 
   crashed(node: NodeId): void {
@@ -93,7 +104,7 @@ export class WorkerRules implements Probe {
       for (const message of messages.values()) {
         const { position, transaction } = message;
         const before = known[position - 1];
-        if (before === undefined && position === known.length + 1) known.push(message);
+        if (before === undefined && position === known.length + 1) this.take(name, known, message);
         else if (before === undefined)
           this.report("message positions", `${name} has a message at ${position}, and none at ${known.length + 1}`);
         else if (before.transaction !== transaction || before.key !== message.key)
@@ -111,6 +122,18 @@ export class WorkerRules implements Probe {
       const { last = 0, messages = null } = tables.topics.get(topic) ?? {};
       this.skipped.set(name, Math.min(last, ...(messages?.keys().map((position) => position - 1) ?? [])));
     }
+  }
+
+  private take(topic: string, known: StoredMessage[], message: StoredMessage): void {
+    const { transaction, key } = message;
+    const answered = this.answers.get(transaction) ?? Number.POSITIVE_INFINITY;
+    const later = known.find((each) => each.key === key && (this.answersBefore.get(each.transaction) ?? 0) > answered);
+    if (later !== undefined)
+      this.report(
+        "message order",
+        `${topic} has ${later.transaction} before ${transaction}, both with the key ${key}, though it began after that one was answered`,
+      );
+    known.push(message);
   }
 
   /** Called when everything has ended. */
@@ -148,7 +171,10 @@ export class WorkerRules implements Probe {
     for (const topic of new Set(sent)) {
       const senders = applied.filter(([, works]) => works.some((work) => work.includes(`message ${topic} `)));
       const order = [...new Set((this.known.get(`${topic} at ${node}`) ?? []).map(({ transaction }) => transaction))];
-      if (order.join() !== senders.map(([id]) => id).join())
+      const ids = senders.map(([id]) => id);
+      const direct = (all: readonly TransactionId[]): string =>
+        all.filter((id) => !this.wereHeld.has(`${node} ${id}`)).join();
+      if (order.toSorted().join() !== ids.toSorted().join() || direct(order) !== direct(ids))
         this.report(
           "message positions",
           `${topic} has the messages of ${order.join(", ")}, and they committed in another order`,

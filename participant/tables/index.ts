@@ -13,6 +13,7 @@ export {
   type ResolvedWork,
   type TablesDone,
 } from "./branch.ts";
+export { MessageOrder, type OrderKey, type Release } from "./order.ts";
 export { lockOfKey, usedKey, type RefusedOperation, type RowLock } from "./operations.ts";
 export {
   columnsOf,

@@ -42,8 +42,6 @@ export interface ExternalBranch extends BeginRecord {
   readonly lostTo: TransactionId | null;
   /** Rises with each yes vote of this participant; 0: it has not voted. */
   vote: number;
-  /** An earlier process prepared it, and may have committed it in the database. */
-  readonly isAdopted: boolean;
   /** The database's answer to its commit; null: it was not asked to commit. */
   commit: ResourceResult | Later | null;
 }
@@ -61,7 +59,6 @@ export function newBranch({ transaction, began }: BeginRecord): ExternalBranch {
     running: null,
     lostTo: null,
     vote: 0,
-    isAdopted: false,
     commit: null,
   };
 }
@@ -74,15 +71,14 @@ export function isInTheWay({ locks: held }: ExternalBranch, wanted: readonly Row
 }
 
 /**
- * Whether the messages of `first` have to get their positions before those of `second`. The database frees a branch's
- * rows before the participant hears of the commit, so a later transaction on the same rows can be confirmed earlier. A
- * branch from before a restart may be in doubt for long: it holds up only messages with the same key.
+ * Whether the messages of `first` have to get their positions before those of `second`, whatever their keys. The database
+ * frees a branch's rows before the participant hears of the commit, so a later transaction on the same rows can be
+ * confirmed earlier.
  */
 export function precedes(first: ExternalBranch, second: ExternalBranch): boolean {
-  if (first.vote >= second.vote || (first.commit === null && !first.isAdopted)) return false;
-  return messagesOf(first).some((a) =>
-    messagesOf(second).some((b) => a.topic === b.topic && (first.commit !== null || (a.key !== "" && a.key === b.key))),
-  );
+  if (first.vote >= second.vote || first.commit === null) return false;
+  const topics = new Set(messagesOf(first).map(({ topic }) => topic));
+  return messagesOf(second).some(({ topic }) => topics.has(topic));
 }
 
 function messagesOf({ changes }: ExternalBranch): NewMessage[] {
@@ -121,7 +117,7 @@ export function unpackBranch(
   }
   const from = new Reader(redo);
   const databaseRedo = from.bytes();
-  const branch = { ...newBranch({ transaction, began: from.varint() }), isAdopted: true };
+  const branch = newBranch({ transaction, began: from.varint() });
   branch.isInDatabase = databaseRedo.length > 0;
   branch.phase = from.byte() === 0 ? "voted" : "voted-at-once";
   branch.vote = from.varint();

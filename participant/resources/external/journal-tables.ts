@@ -4,7 +4,7 @@ import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../protocols/index.ts";
 import type { SqliteJournal } from "../../../runtime/journal/index.ts";
 import type { TableChange } from "../../tables/index.ts";
-import { SqliteTables } from "../sqlite/index.ts";
+import { SqliteTables, type EndedBranch } from "../sqlite/index.ts";
 
 const TABLES = `
 CREATE TABLE IF NOT EXISTS nemcon_external (id INTEGER PRIMARY KEY CHECK (id = 1), generation INTEGER NOT NULL) STRICT;
@@ -30,12 +30,10 @@ export class JournalTables {
     this.insertApplied = journal.database.prepare("INSERT INTO nemcon_applied VALUES (?)");
   }
 
-  /** Inside the journal's transaction. @param open the branches that a restart may ask for */
-  apply(
-    commits: readonly { readonly transaction: TransactionId; readonly changes: readonly TableChange[] }[],
-    open: () => readonly TransactionId[],
-  ): void {
-    this.own.apply(commits);
+  /** As `SqliteTables.apply`. @param open the branches that a restart may ask for */
+  apply(ended: readonly EndedBranch[], open: () => readonly TransactionId[]): TableChange[] {
+    const changed = this.own.apply(ended);
+    const commits = ended.filter(({ changes }) => changes.length > 0);
     if (this.appliedCount >= MOST_APPLIED) {
       const sql = "DELETE FROM nemcon_applied WHERE id NOT IN (SELECT value FROM json_each(?))";
       this.journal.database.prepare(sql).run(JSON.stringify(open()));
@@ -43,6 +41,7 @@ export class JournalTables {
     }
     for (const { transaction } of commits) this.insertApplied.run(transaction);
     this.appliedCount += commits.length;
+    return changed;
   }
 
   /** Whether the changes of an open branch were applied already. */

@@ -59,6 +59,7 @@ export class WithOwnTables implements Resource {
   private readonly branches = new Map<TransactionId, ExternalBranch>();
   /** Branches that end with the current journal transaction, and the changes that it applies. */
   private readonly ending = new Map<TransactionId, readonly TableChange[]>();
+  private changed: (readonly TableChange[])[] = [];
   /** Branches that the database has committed, and whose messages have to follow those of other branches. */
   private readonly behindOthers = new Set<TransactionId>();
   private lastVote = 0;
@@ -95,6 +96,7 @@ export class WithOwnTables implements Resource {
     const isApplied = journal.isApplied(call.transaction);
     this.branches.set(call.transaction, isApplied ? { ...branch, changes: [], locks: new Map() } : branch);
     this.lastVote = Math.max(this.lastVote, branch.vote);
+    if (!isApplied) this.tables.order.voted(call.transaction, branch.changes, branch.vote);
     if (branch.isInDatabase)
       external.execute([{ ...call, request: { act: "adopt", redo: databaseRedo }, operations: [] }]);
     return null;
@@ -121,8 +123,9 @@ export class WithOwnTables implements Resource {
     const holds = request.act === "prepare" && request.holds === true && branch.locks.size > 0;
     if (!branch.isInDatabase && branch.changes.length === 0 && !holds)
       return { kind: "prepared", vote: "read-only", result };
-    this.lastVote += 1;
+    this.lastVote = Math.max(this.lastVote + 1, this.tables.order.nextRank(branch.changes));
     branch.vote = this.lastVote;
+    this.tables.order.voted(call.transaction, branch.changes, branch.vote);
     const isLast = answer !== null && "isLast" in answer && answer.isLast;
     return { kind: "prepared", vote: "yes", redo: packBranch(branch, databaseRedo), result, ...(isLast && { isLast }) };
   }
@@ -207,10 +210,13 @@ export class WithOwnTables implements Resource {
     const voteOf = ({ transaction }: ResourceCall): number => this.branches.get(transaction)?.vote ?? 0;
     const sorted = calls.toSorted((a, b) => voteOf(a) - voteOf(b));
     const answers = new Map(sorted.map((call) => [call, this.applyOne(call)]));
-    const commits = sorted
-      .map(({ transaction }) => ({ transaction, changes: this.ending.get(transaction) ?? [] }))
-      .filter(({ changes }) => changes.length > 0);
-    if (commits.length > 0) this.options.journal.apply(commits, () => this.host?.openIds() ?? []);
+    const ended = sorted.flatMap(({ transaction }) => {
+      const changes = this.ending.get(transaction);
+      return changes !== undefined && (changes.length > 0 || this.tables.order.has(transaction))
+        ? { transaction, changes }
+        : [];
+    });
+    if (ended.length > 0) this.changed.push(this.options.journal.apply(ended, () => this.host?.openIds() ?? []));
     return calls.map((call) => answers.get(call) ?? null);
   }
 
@@ -242,14 +248,17 @@ export class WithOwnTables implements Resource {
 
   /** The journal transaction is repeated, with the same calls. */
   rolledBack(): void {
-    this.tables.keys.rolledBack();
+    this.tables.rolledBack();
     this.ending.clear();
+    this.changed = [];
   }
 
   applied(): void {
     this.options.external.applied();
     if (this.ending.size === 0) return;
-    const changes = [...this.ending.values()].flat();
+    const changes = this.changed.flat();
+    this.changed = [];
+    this.tables.order.committed();
     for (const transaction of this.ending.keys()) this.branches.delete(transaction);
     this.ending.clear();
     this.isReleased = true;
@@ -272,6 +281,7 @@ export class WithOwnTables implements Resource {
   }
 
   restored(): void {
+    this.tables.order.restored();
     this.options.external.restored();
   }
 

@@ -34,7 +34,9 @@ export function restoreJournalTables(database: Database.Database, restore: Exter
     .map(({ branch }) => branch)
     .filter(({ transaction }) => commits.has(transaction) && !isAppliedIn(database, transaction))
     .toSorted((a, b) => a.vote - b.vote);
-  new SqliteTables(database, () => 0, "").apply(committed);
+  const tables = new SqliteTables(database, () => 0, "");
+  for (const { transaction, changes, vote } of committed) tables.order.voted(transaction, changes, vote);
+  tables.apply(committed);
   if (!isOwn) database.exec("UPDATE nemcon_external SET generation = 0");
   const generation = generationIn(database);
   const journal = copy.meta?.log ?? "";

@@ -1,6 +1,6 @@
 /** Public API: the SQLite resource manager. */
 
-export { skipWhatWasUsed, SqliteTables } from "./own-tables.ts";
+export { skipWhatWasUsed, SqliteTables, type EndedBranch } from "./own-tables.ts";
 export { unmetBy } from "./prepare/attempt.ts";
 export { countRow, resultsTooLarge } from "./prepare/run.ts";
 export { removeGuards } from "./rows/guard-triggers.ts";

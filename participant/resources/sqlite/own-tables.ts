@@ -6,6 +6,7 @@ import type { ParkedMessage, StoredMessage } from "../../../runtime/values/index
 import {
   columnsOf,
   definitionsOf,
+  MessageOrder,
   ownTables,
   type Columns,
   type KeyOf,
@@ -33,6 +34,11 @@ CREATE TABLE main.nemcon_state (
 INSERT INTO main.nemcon_state VALUES (1, 0, 0, 0, 0);
 CREATE INDEX main.nemcon_keys_age ON nemcon_keys (age);`;
 
+export interface EndedBranch {
+  readonly transaction: TransactionId;
+  readonly changes: readonly TableChange[];
+}
+
 /** A lock that is held. */
 export interface Lease {
   readonly lock: string;
@@ -52,6 +58,7 @@ export class SqliteTables implements StoredTables {
   private readonly database: Database.Database;
   readonly topics: SqliteTopics;
   readonly keys: SqliteKeys;
+  readonly order = new MessageOrder();
   private readonly statements = new Map<OwnTableName, Statements>();
   private readonly nowMs: () => number;
   private readonly startedMs: number;
@@ -89,6 +96,7 @@ export class SqliteTables implements StoredTables {
     const state = this.database.prepare<[], [number, number]>("SELECT age, last_lost_number FROM main.nemcon_state");
     [this.firstAgeMs, this.lastLostNumber] = state.raw().get() ?? [0, 0];
     this.savedAgeMs = this.firstAgeMs;
+    for (const held of this.topics.heldKeys()) this.order.wasHeld(held, held.rank);
   }
 
   get ageMs(): number {
@@ -165,20 +173,41 @@ export class SqliteTables implements StoredTables {
     return this.topics.last(topic);
   }
 
-  /** Inside the journal's transaction, in the order of the commits. */
-  apply(commits: readonly { readonly transaction: TransactionId; readonly changes: readonly TableChange[] }[]): void {
-    const { ageMs, topics } = this;
+  /**
+   * Inside the journal's transaction. `order.committed` or `rolledBack` must follow it.
+   *
+   * @param ended in the order of their decisions; one that has aborted has no changes
+   * @returns the changes; among them, without a body, one for each key whose held messages may have got their positions
+   */
+  apply(ended: readonly EndedBranch[]): TableChange[] {
+    const { ageMs, topics, order } = this;
     const used: KeyRow[] = [];
     topics.begin();
-    for (const { transaction, changes } of commits)
+    for (const { transaction, changes } of ended) {
+      const rank = order.end(transaction);
       for (const change of changes)
-        if (change.table === "messages") topics.append(change.message, transaction, ageMs);
+        if (change.table === "messages")
+          topics.append(change.message, transaction, ageMs, order.holds(change.message, rank) ? rank : null);
         else if (change.table === "keys" && change.values !== null)
           used.push({ key: change.key, values: change.values });
         else this.write(change);
+    }
+    const releases = order.releases();
+    for (const release of releases) topics.release(release);
     topics.finish();
     if (used.length > 0) this.keys.add(used, ageMs);
     if (this.unsavedAgeMs > AGE_MS) this.saveAge();
+    const released = releases.map(({ topic, key }): TableChange => ({
+      table: "messages",
+      message: { topic, key, body: "", delayMs: 0 },
+    }));
+    return [...ended.flatMap(({ changes }) => changes), ...released];
+  }
+
+  /** The journal's transaction has not committed, and may be repeated. */
+  rolledBack(): void {
+    this.keys.rolledBack();
+    this.order.rolledBack();
   }
 
   private write(change: Exclude<TableChange, { readonly table: "messages" }>): void {

@@ -9,6 +9,8 @@ import {
   slotOf,
   type LaneMessages,
   type NewMessage,
+  type OrderKey,
+  type Release,
   type StoredTopics,
 } from "../../tables/index.ts";
 
@@ -25,6 +27,12 @@ CREATE TABLE main.nemcon_delayed (
   topic TEXT NOT NULL, transaction_id TEXT NOT NULL, key TEXT NOT NULL, body TEXT NOT NULL
 ) STRICT;
 CREATE INDEX main.nemcon_delayed_due ON nemcon_delayed (due);`;
+
+/**
+ * A message that is held behind an undecided one (tables/order.ts) lies among the delayed ones, with this plus its rank as
+ * `due`. That is below every age, so releases that hold nothing back deliver it at once.
+ */
+const HELD = -(2 ** 52);
 
 /** How many messages of all lanes a call of `read` looks at. */
 const MOST_SCANNED = 4_000;
@@ -66,14 +74,32 @@ export class SqliteTopics implements StoredTopics {
    * Adds a message. `finish` must follow in the same transaction.
    *
    * @param ageMs of the participant; a message with a delay gets its position when that has passed
+   * @param heldRank it gets its position by `release`; null: it is not held
    */
-  append(message: NewMessage, transaction: TransactionId, ageMs: number): void {
+  append(message: NewMessage, transaction: TransactionId, ageMs: number, heldRank: number | null = null): void {
     const { topic, key, body, delayMs } = message;
     const growth = this.growthOf(topic);
     growth.messages += 1;
     growth.bytes += sizeOfMessage(message);
-    if (delayMs === 0) this.place(message, transaction);
-    else this.statements.delay.run(Math.ceil(ageMs + delayMs), topic, transaction, key, body);
+    const due = heldRank === null ? Math.ceil(ageMs + delayMs) : HELD + heldRank;
+    if (delayMs === 0 && heldRank === null) this.place(message, transaction);
+    else this.statements.delay.run(due, topic, transaction, key, body);
+  }
+
+  /** Gives held messages their positions. `finish` must follow in the same transaction. */
+  release({ topic, key, through }: Release): void {
+    const { held, delayed, remove } = this.statements;
+    for (const id of held.all(Math.min(HELD + through, -1), topic, key)) {
+      const { transaction, ...message } = delayed.get(id) as Delayed;
+      remove.run(id);
+      this.place(message, transaction);
+    }
+  }
+
+  /** The keys that have held messages, each with the highest rank. */
+  heldKeys(): (OrderKey & { readonly rank: number })[] {
+    const sql = `SELECT topic, key, max(due) - (${HELD}) AS rank FROM main.nemcon_delayed WHERE due < 0 GROUP BY topic, key`;
+    return this.database.prepare<[], OrderKey & { readonly rank: number }>(sql).all();
   }
 
   /** To be called before `append`: a transaction that was rolled back may have left something. */
@@ -93,17 +119,18 @@ export class SqliteTopics implements StoredTopics {
     return growth;
   }
 
-  /** Gives delayed messages their positions, a limited number at a time. @returns their topics */
-  placeDue(ageMs: number): string[] {
+  /** Gives delayed messages their positions, a limited number at a time, and these held ones. @returns their topics */
+  placeDue(ageMs: number, releases: readonly Release[] = []): string[] {
     const { due, remove } = this.statements;
     const messages = due.all(ageMs);
     this.begin();
+    for (const release of releases) this.release(release);
     for (const { id, transaction, ...message } of messages) {
       remove.run(id);
       this.place(message, transaction);
     }
     this.finish();
-    return messages.map(({ topic }) => topic);
+    return [...releases, ...messages].map(({ topic }) => topic);
   }
 
   /** The participant's age when the next delayed message is due; null: there is none. */
@@ -194,10 +221,14 @@ function prepareAll(database: Database.Database) {
     ),
     due: database.prepare<unknown[], Delayed>(
       `SELECT id, topic, transaction_id AS "transaction", key, body FROM main.nemcon_delayed
-       WHERE due <= ? ORDER BY due, id LIMIT ${MOST_AT_ONCE}`,
+       WHERE due BETWEEN 0 AND ? ORDER BY due, id LIMIT ${MOST_AT_ONCE}`,
+    ),
+    held: one<number>("SELECT id FROM main.nemcon_delayed WHERE due <= ? AND topic = ? AND key = ? ORDER BY due, id"),
+    delayed: database.prepare<unknown[], Delayed>(
+      'SELECT id, topic, transaction_id AS "transaction", key, body FROM main.nemcon_delayed WHERE id = ?',
     ),
     remove: database.prepare("DELETE FROM main.nemcon_delayed WHERE id = ?"),
-    nextDue: one<number | null>("SELECT min(due) FROM main.nemcon_delayed"),
+    nextDue: one<number | null>("SELECT min(due) FROM main.nemcon_delayed WHERE due >= 0"),
     last: one<number>(
       "SELECT coalesce((SELECT last FROM main.nemcon_topics WHERE topic = ?), last_lost_number) FROM main.nemcon_state",
     ),

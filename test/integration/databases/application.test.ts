@@ -97,6 +97,24 @@ test("an operator's commit is carried out over restarts, and its message is sent
   expect(await cluster.messages("app", "seats")).toEqual([1]);
 });
 
+test("a message waits for an undecided one with its key, also over a restart, and others do not", async () => {
+  const cluster = await ExternalCluster.start();
+  await cluster.application("a");
+  const sending = (key: string, body: number) => ({
+    participant: "a",
+    operations: [{ message: { topic: "t", key, body } }],
+  });
+  const { decide } = await cluster.inDoubt([sending("k", 1)]);
+  await cluster.client.submit({ branches: [sending("k", 2)] });
+  await cluster.stop("a");
+  await cluster.serve("a");
+  for (const branch of [sending("k", 3), sending("other", 4)]) await cluster.client.submit({ branches: [branch] });
+  expect(await cluster.messages("a", "t")).toEqual([4]);
+  await decide("yes");
+  await cluster.settled();
+  expect(await cluster.messages("a", "t")).toEqual([4, 1, 2, 3]);
+});
+
 test("messages are in the order of the database's commits, also if the first answer comes last", async () => {
   const { cluster, client, application } = await start();
   let repeats = 0;

@@ -83,7 +83,7 @@ export class SqlStore implements Store {
         if (cursor !== null) rows.set(nameOf("cursors", key), cursor);
       }
     }
-    return { rows, topics: new Map(topics), ageMs: 0 };
+    return { rows, topics: new Map(topics), held: [], ageMs: 0 };
   }
 
   crash(): void {

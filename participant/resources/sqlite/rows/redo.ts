@@ -37,6 +37,8 @@ export interface Redo extends Changes, VoteTurn {
   readonly locks: readonly Lock[];
   /** Changes of nemcon's own tables. */
   readonly own: readonly TableChange[];
+  /** Of its messages (tables/order.ts). Unless it is 0 it follows the rest, where releases without that order skip it. */
+  readonly rank: number;
 }
 
 /** The idempotency key that a branch uses up, and the row that the branch leaves for the key. */
@@ -137,6 +139,7 @@ export function packRedo(
   locks: readonly Lock[],
   { began, votedAtOnce }: VoteTurn,
   own: readonly TableChange[] = [],
+  rank = 0,
 ): Buffer {
   out.clear();
   const tables = changes.signatures.size > 1 ? [...changes.signatures.keys()] : null;
@@ -157,6 +160,7 @@ export function packRedo(
   out.varint(locks.length);
   for (const lock of locks) writeLock(lock);
   writeTableChanges(out, own);
+  if (rank > 0) out.varint(rank);
   return out.take();
 }
 
@@ -215,11 +219,12 @@ export function unpackRedo(bytes: Uint8Array): Redo {
     return { resource: from.text(), mode };
   });
   const own = readTableChanges(from);
+  const rank = from.done ? 0 : from.varint();
   const [row] = rows;
   const isUpdate = (flagged & flags.ofUpdate) !== 0 && row !== undefined;
   const locks = isUpdate ? [...locksOfUpdate(row.table, row.key), ...own.flatMap(locksOfKey)] : listed;
   const votedAtOnce = (flagged & flags.votedAtOnce) !== 0;
-  return { began, votedAtOnce, signatures, rows, marks, locks, own };
+  return { began, votedAtOnce, signatures, rows, marks, locks, own, rank };
 }
 
 function locksOfKey(change: TableChange): Lock[] {

@@ -75,6 +75,7 @@ test("keys of several values are apart where any of them is", () => {
 const image = fc.option(fc.array(fc.oneof(value, fc.constant(null)), { minLength: 1, maxLength: 4 }), { nil: null });
 const redo: fc.Arbitrary<Redo> = fc.record({
   began: fc.nat(),
+  rank: fc.nat(2),
   votedAtOnce: fc.boolean(),
   signatures: fc.constant(
     new Map([
@@ -112,7 +113,8 @@ const redo: fc.Arbitrary<Redo> = fc.record({
 test("redo comes back as it was packed", () => {
   fc.assert(
     fc.property(redo, (given) => {
-      const back = unpackRedo(packRedo(given, given.locks, given));
+      const back = unpackRedo(packRedo(given, given.locks, given, [], given.rank));
+      expect(back.rank).toBe(given.rank);
       expect([...back.signatures]).toEqual([...given.signatures]);
       expect([...back.marks]).toEqual([...given.marks]);
       expect(back).toMatchObject({ locks: given.locks, began: given.began, votedAtOnce: given.votedAtOnce });
