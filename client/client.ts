@@ -5,7 +5,14 @@ import { toSqlOperation, type Parameters, type Result } from "../runtime/values/
 import type { TlsFiles } from "../runtime/link/index.ts";
 import { hasTelemetry } from "../runtime/spans/index.ts";
 import { timeForServer } from "../service/grpc/index.ts";
-import { answerWhenOf, unknown, type AbortReason, type AnswerWhen, type TransactionStatus } from "../service/index.ts";
+import {
+  answerWhenOf,
+  unknown,
+  type AbortReason,
+  type AnswerWhen,
+  type TransactionStatus,
+  withKeyHome,
+} from "../service/index.ts";
 import { defaultBudget, RetryBudget, type BudgetOptions } from "./budget.ts";
 import { Consumer, type ConsumeOptions, type ConsumerPorts, type Handler } from "./consume.ts";
 import { Coordinators } from "./coordinators.ts";
@@ -67,6 +74,8 @@ export interface SubmitOptions extends CallOptions {
    * returned, and nothing is done. Send a repeated request unchanged. A key is kept for 24 hours.
    */
   readonly key?: string;
+  /** A participant that holds the key even if it has no work, so that no other request with the key can commit. */
+  readonly keyAt?: string;
   /**
    * When a commit is answered. `decided`: as soon as it can't be lost. `applied`: when every participant has committed
    * its branch, so that any later read sees it. Default: `applied` if a participant has an external database.
@@ -77,6 +86,11 @@ export interface SubmitOptions extends CallOptions {
 export interface BeginOptions extends CallOptions {
   /** An idempotency key, as for `submit`: see `AlreadyCommitted`. */
   readonly key?: string;
+  /**
+   * The participant that holds the key, and alone is asked for it. Without it the key counts only where two runs change a
+   * common participant.
+   */
+  readonly keyAt?: string;
   /** Default: the coordinator's. */
   readonly protocol?: string;
   /** The participant whose `last` statement also begins the commit, if the protocol allows it. */
@@ -147,12 +161,16 @@ export class Client {
   private async submitUnder(traceparent: string | undefined, request: SubmitOptions): Promise<Outcome> {
     const { protocol = this.protocol, retryConflicts = false, key = "" } = request;
     if (request.key !== undefined) checkName(request.key, "An idempotency key");
+    if (request.keyAt !== undefined) checkName(request.keyAt, "The option keyAt");
     const deadline = this.deadline(request, traceparent);
     const branches = request.branches.map(({ participant, operations }) => {
       checkName(participant, "The participant of a branch");
       return { participant, operations: operations.map(toBranchOperation) };
     });
-    const work = workOf(protocol, branches, { key, answerWhen: answerWhenOf(request.answerWhen) });
+    const work = workOf(protocol, withKeyHome(branches, key, request.keyAt), {
+      key,
+      answerWhen: answerWhenOf(request.answerWhen),
+    });
     this.budget.deposit();
     const firstMs = this.time.nowMs();
     let [failures, conflicts, moves] = [0, 0, 0];
@@ -379,18 +397,20 @@ export class Client {
 
   private async beginWithin(
     deadline: Deadline,
-    { protocol = this.protocol, initiator = "", key: given }: BeginOptions,
+    { protocol = this.protocol, initiator = "", key: given, keyAt }: BeginOptions,
     whole: Deadline | null,
     { since, forUpdate }: Earlier,
   ): Promise<{ readonly transaction: Transaction; readonly began: number }> {
     const { coordinators, defaultTimeoutMs, read, time } = this;
     if (given !== undefined) checkName(given, "An idempotency key");
+    if (keyAt !== undefined) checkName(keyAt, "The option keyAt");
     const key = given ?? "";
     const request = () => ({
       protocol,
       initiator,
       since,
       key,
+      keyAt: keyAt ?? "",
       client: "",
       timeoutMs: timeForServer(deadline.leftMs),
       openTimeoutMs: whole === null ? 0 : timeForServer(whole.leftMs),

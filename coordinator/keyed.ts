@@ -24,6 +24,7 @@ import {
 import { SequenceMap, Writer } from "../runtime/packing/index.ts";
 import type { TellOutcome } from "./enlistment.ts";
 import type { SubmitCall, TransactionRunner } from "./runner.ts";
+import { AT_HOME } from "./sessions.ts";
 
 export interface KeyedCall extends SubmitCall {
   readonly key: TransactionKey;
@@ -45,7 +46,7 @@ export interface UsedKey {
 }
 
 /** What participants say about a key. */
-interface Recalled {
+export interface Recalled {
   /** null: no participant that has answered knows the key. */
   readonly used: UsedKey | null;
   /** The participants where no transaction that committed has used it. */
@@ -54,12 +55,14 @@ interface Recalled {
   readonly missing: MissingAnswer | null;
 }
 
-interface MissingAnswer {
+export interface MissingAnswer {
   readonly participant: NodeId;
   /** As text for people. */
   readonly why: string;
   /** The participant is down: to wait for its answer may take long. */
   readonly isDown: boolean;
+  /** It has a link, and has said nothing in time. */
+  readonly isSilent: boolean;
 }
 
 export interface KeyedOptions {
@@ -118,13 +121,17 @@ export class KeyedSubmits {
    *
    * @throws NemconError if it is not known in time
    */
-  recall(key: TransactionKey, participants: readonly NodeId[], withinMs: number): Promise<UsedKey | null> {
-    const { promise, resolve, reject } = Promise.withResolvers<UsedKey | null>();
-    recallAt(this.options.runner, { key, payload: NO_PAYLOAD }, participants, withinMs, ({ used, missing }) => {
-      if (used !== null || missing === null) resolve(used);
-      else reject(new NemconError("OVERLOADED", notKnown(key, missing), { retryAfterMs: 1_000 }));
-    });
-    return promise;
+  async recall(key: TransactionKey, participants: readonly NodeId[], withinMs: number): Promise<UsedKey | null> {
+    const { used, missing } = await this.ask(key, participants, withinMs);
+    if (used !== null || missing === null) return used;
+    throw new NemconError("OVERLOADED", notKnown(key, missing), { retryAfterMs: 1_000 });
+  }
+
+  /** As `recall`, with what is missing in place of an error. */
+  ask(key: TransactionKey, participants: readonly NodeId[], withinMs: number): Promise<Recalled> {
+    return new Promise((resolve) =>
+      recallAt(this.options.runner, { key, payload: NO_PAYLOAD }, participants, withinMs, resolve),
+    );
   }
 }
 
@@ -387,7 +394,7 @@ function recallAt(
             else if (used !== null) found.push(used);
           } else {
             const isDown = read.reason === "PARTICIPANT_UNREACHABLE";
-            missing.push({ participant, why: read.detail, isDown });
+            missing.push({ participant, why: read.detail, isDown, isSilent: read.reason === "TIMEOUT" });
           }
           answered();
         },
@@ -396,7 +403,7 @@ function recallAt(
     } catch (thrown) {
       // Such as an overload, or the coordinator is stopping.
       if (!NemconError.is(thrown)) throw thrown;
-      missing.push({ participant, why: thrown.message, isDown: false });
+      missing.push({ participant, why: thrown.message, isDown: false, isSilent: false });
       answered();
     }
   }
@@ -409,10 +416,11 @@ function usedKeyIn(participant: NodeId, packed: Uint8Array, payload: Uint8Array)
   const [transaction, request, own, value] = row;
   if (typeof transaction !== "string" || !(request instanceof Uint8Array) || !(own instanceof Uint8Array)) return null;
   if (payload.length > 0 && Buffer.compare(payload, request) !== 0) return "unused";
-  return { transaction, value: typeof value === "string" ? value : "", results: new Map([[participant, own]]) };
+  const results = new Map(Buffer.compare(request, AT_HOME) === 0 ? [] : [[participant, own]]);
+  return { transaction, value: typeof value === "string" ? value : "", results };
 }
 
-function together([first, ...others]: readonly UsedKey[]): UsedKey | null {
+export function together([first, ...others]: readonly UsedKey[]): UsedKey | null {
   if (first === undefined) return null;
   return { ...first, results: new Map([first, ...others].flatMap(({ results }) => [...results])) };
 }

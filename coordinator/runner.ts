@@ -64,6 +64,8 @@ export interface BeginCall {
   readonly openMs?: number;
   /** Its idempotency key; null: none. */
   readonly key?: TransactionKey | null;
+  /** The participant that holds the key; "": each one that it changes does. */
+  readonly keyAt?: NodeId;
   /** The client that keeps it open (client-presence.ts); empty: not known. */
   readonly client?: string;
   /** The caller's trace context; absent: none. */
@@ -244,6 +246,7 @@ export class TransactionRunner {
       since = 0,
       openMs = 0,
       key = null,
+      keyAt = "",
       client = "",
       traceparent,
       caller = "",
@@ -274,6 +277,7 @@ export class TransactionRunner {
       isRetry: since !== 0,
       openMs,
       key,
+      keyAt: keyAt === "" ? null : this.engine.services.nodeOf(keyAt),
       client,
       caller,
       initiator: initiator === "" ? null : initiator,

@@ -65,6 +65,8 @@ export interface Session {
   readonly branches: Map<NodeId, Branch>;
   /** Its idempotency key; null: none. */
   readonly key: TransactionKey | null;
+  /** The participant that holds the key; null: each one that it changes does. */
+  readonly keyAt: NodeId | null;
   /** The name of the caller who began it; empty: none is known. */
   readonly caller: string;
   /** The client that keeps it open (client-presence.ts); empty: not known. */
@@ -82,6 +84,7 @@ export interface SessionOptions extends Pick<Session, "timeoutMs" | "began"> {
   /** How long the transaction may stay open, in milliseconds; 0: no limit except the idle timeout. */
   readonly openMs?: number;
   readonly key?: TransactionKey | null;
+  readonly keyAt?: NodeId | null;
   readonly client?: string;
   readonly caller?: string;
 }
@@ -105,6 +108,8 @@ export interface SessionTimes {
 const MOST_WAITING = 64;
 
 const NO_PAYLOAD = new Uint8Array(0);
+/** In place of a request's hash at a key's home: a key with a payload is stored even if its branch changes nothing. */
+export const AT_HOME = Uint8Array.of(1);
 
 export class Sessions {
   private readonly open = new Map<TransactionId, Session>();
@@ -130,6 +135,7 @@ export class Sessions {
       initiator = null,
       openMs = 0,
       key = null,
+      keyAt = null,
       client = "",
       caller = "",
     } = options;
@@ -144,6 +150,7 @@ export class Sessions {
       isRetry,
       branches: new Map(),
       key,
+      keyAt,
       client,
       caller,
       isEnding: false,
@@ -252,10 +259,12 @@ export class Sessions {
    * Puts the session's caller in front of work, and its idempotency key until the branch has done some: from then on it
    * has the key. An interactive transaction has no request that could be compared.
    */
-  withHeadings({ key, branches, caller }: Session, participant: NodeId, work: Uint8Array): Uint8Array {
+  withHeadings({ key, keyAt, branches, caller }: Session, participant: NodeId, work: Uint8Array): Uint8Array {
     if (hasHeading(work)) return work;
-    if (key === null || branches.get(participant)?.hasWorked === true) return withCaller(caller, work);
-    return withCaller(caller, withHeading({ kind: "key", ...key, payload: NO_PAYLOAD }, work));
+    if (key === null || (keyAt ?? participant) !== participant || branches.get(participant)?.hasWorked === true)
+      return withCaller(caller, work);
+    const payload = keyAt === null ? NO_PAYLOAD : AT_HOME;
+    return withCaller(caller, withHeading({ kind: "key", ...key, payload }, work));
   }
 
   /** Handles a participant's answer to work. */

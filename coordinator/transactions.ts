@@ -2,7 +2,7 @@
 
 import type { NodeId, TransactionId } from "../protocols/index.ts";
 import type { Scheduler } from "../runtime/engine/index.ts";
-import { NemconError } from "../runtime/errors/index.ts";
+import { aborts, NemconError } from "../runtime/errors/index.ts";
 import {
   countOperations,
   limits,
@@ -15,6 +15,7 @@ import {
 } from "../runtime/values/index.ts";
 import {
   aborted,
+  checkKeyHome,
   unknown,
   withResults,
   type AwaitLockRequest,
@@ -34,6 +35,7 @@ import {
 } from "../service/index.ts";
 import { outcomeOf, resultsOf, unpacked, UNDECIDED } from "./outcome.ts";
 import type { TellOutcome } from "./enlistment.ts";
+import { KeySearch } from "./key-search.ts";
 import type { KeyedSubmission, UsedKey } from "./keyed.ts";
 import { Watchers } from "./watchers.ts";
 import type { Coordinator } from "./coordinator.ts";
@@ -64,6 +66,8 @@ interface KeyPlace {
 /** Packed by the client, or still to be packed. */
 type Operations = readonly BranchOperation[] | Uint8Array;
 
+const NO_WORK = packWork([]);
+const KEY_AGAIN_MS = 100;
 const PAGE = 100;
 const DEFAULT_READ_MS = 10_000;
 /** The caller is answered this much before its deadline, if it has one. */
@@ -74,6 +78,7 @@ export class LocalTransactions implements TransactionService {
   private readonly coordinator: Coordinator;
   private readonly options: LocalOptions;
   private readonly watchers: Watchers;
+  private readonly keySearch: KeySearch;
   /** Callers that wait. Each function gives one of them an answer at once, such as the outcome `unknown`. */
   private readonly waiting = new Set<() => void>();
 
@@ -81,6 +86,7 @@ export class LocalTransactions implements TransactionService {
     this.coordinator = coordinator;
     this.options = options;
     this.watchers = new Watchers((listener) => coordinator.queries.watch(listener));
+    this.keySearch = new KeySearch(coordinator.keyed, options.scheduler);
   }
 
   /** To be called before the server stops: who still waits is told by which id to ask. */
@@ -110,7 +116,7 @@ export class LocalTransactions implements TransactionService {
     const { transaction: id, protocol, timeoutMs, ageMs, key, answerWhen } = request;
     const branches = request.branches.map((branch) => ({
       participant: branch.participant,
-      work: () => this.workOf(branch),
+      work: () => this.workOf(branch, key !== ""),
     }));
     const { runner, keyed } = this.coordinator;
     const caller = identity ?? "";
@@ -135,20 +141,52 @@ export class LocalTransactions implements TransactionService {
     return keyed.submit(call, tell);
   }
 
-  async begin(caller: Caller, { protocol, openTimeoutMs, key, ...request }: BeginRequest): Promise<Begun> {
-    const { runner } = this.coordinator;
-    const { identity } = caller;
+  async begin(caller: Caller, { protocol, openTimeoutMs, key, keyAt = "", ...request }: BeginRequest): Promise<Begun> {
+    const { runner, engine } = this.coordinator;
+    const { identity, traceparent } = caller;
+    checkKeyHome(key, keyAt);
     const ownKey = key === "" ? null : keyOf({ caller: identity ?? "" }, key);
     // A client that repeats a request gets the first outcome before it does anything.
-    const { services } = this.coordinator.engine;
-    const linked = this.coordinator.linkedParticipants().map((node) => services.serviceOf(node));
-    const used = ownKey === null ? null : await this.recall(caller, ownKey, linked);
-    if (used !== null) return { transaction: "", protocol: "", idleTimeoutMs: 0, began: 0, used: committedWith(used) };
-    const { traceparent } = caller;
-    const options = { openMs: openTimeoutMs, key: ownKey, traceparent, caller: identity ?? "" };
+    if (ownKey !== null && keyAt === "") {
+      const linked = this.coordinator.linkedParticipants().map((node) => engine.services.serviceOf(node));
+      const used = await this.keySearch.find(ownKey, linked);
+      if (used !== null) return notBegun(used);
+    }
+    const options = { openMs: openTimeoutMs, key: ownKey, keyAt, traceparent, caller: identity ?? "" };
     const begun = runner.begin(protocol, { ...request, ...options });
     const { id, idleMs, began } = begun;
-    return { transaction: id, protocol: begun.protocol, idleTimeoutMs: idleMs, began, used: null };
+    const used = ownKey === null || keyAt === "" ? null : await this.takeKey(caller, id, ownKey, keyAt);
+    if (used !== null) return notBegun(used);
+    return {
+      transaction: id,
+      protocol: begun.protocol,
+      idleTimeoutMs: idleMs,
+      began,
+      used: null,
+      ...(keyAt && { keyAt }),
+    };
+  }
+
+  /**
+   * Locks the key at its home for a new transaction, so that no other run with it begins meanwhile.
+   *
+   * @returns what an earlier transaction has left under the key; then this one has aborted
+   * @throws NemconError if it is not known now whether the key was used
+   */
+  private async takeKey(caller: Caller, id: TransactionId, key: TransactionKey, home: NodeId): Promise<UsedKey | null> {
+    const { runner, sessions } = this.coordinator;
+    const timeoutMs = Math.max(1, Math.floor(Math.min(caller.leftMs, DEFAULT_READ_MS)));
+    const giveUp = (): void => void (sessions.get(id) && runner.abort(id, () => undefined));
+    const taken = await runner.execute(id, home, NO_WORK, timeoutMs).catch((thrown: unknown) => {
+      giveUp();
+      throw thrown;
+    });
+    if (taken.kind !== "aborted") return null;
+    const used = await this.recall(caller, key, [home]);
+    // After a refusal that lasts, such as KEY_EXPIRED, the transaction's first call gets that outcome.
+    if (used !== null || (aborts[taken.reason]?.retryable === false && taken.reason !== "KEY_USED")) return used;
+    const message = `${home} could not give the key "${key.key}" to a new transaction: ${taken.detail}`;
+    throw new NemconError("OVERLOADED", message, { retryAfterMs: KEY_AGAIN_MS });
   }
 
   async execute(caller: Caller, request: ExecuteRequest): Promise<Executed> {
@@ -217,6 +255,7 @@ export class LocalTransactions implements TransactionService {
     const { sessions, engine } = this.coordinator;
     const session = sessions.get(transaction);
     if (session === undefined || session.key === null) return null;
+    if (session.keyAt !== null) return { key: session.key, participants: engine.services.names([session.keyAt]) };
     const participants = engine.services.names([...session.branches.keys()]);
     return { key: session.key, participants: [...new Set([...participants, ...more])] };
   }
@@ -289,7 +328,7 @@ export class LocalTransactions implements TransactionService {
     await this.options.awaitLock(node, { ...request, timeoutMs }, identity ?? "");
   }
 
-  /** Stores a value with the transaction's idempotency key, in each of its branches. */
+  /** Stores a value with the transaction's idempotency key, wherever that is held. */
   private async store(transaction: TransactionId, value: string, timeoutMs: number): Promise<void> {
     const { sessions, runner } = this.coordinator;
     const session = sessions.get(transaction);
@@ -301,9 +340,8 @@ export class LocalTransactions implements TransactionService {
       );
     const work = withHeading({ kind: "value", value });
     // Where it fails, the transaction has aborted, and the commit says why.
-    await Promise.allSettled(
-      [...session.branches.keys()].map((participant) => runner.execute(transaction, participant, work, timeoutMs)),
-    );
+    const holders = session.keyAt === null ? [...session.branches.keys()] : [session.keyAt];
+    await Promise.allSettled(holders.map((participant) => runner.execute(transaction, participant, work, timeoutMs)));
   }
 
   /**
@@ -334,11 +372,16 @@ export class LocalTransactions implements TransactionService {
     });
   }
 
-  /** @throws NemconError INVALID_REQUEST, TOO_MANY_OPERATIONS, MESSAGE_TOO_LARGE */
-  private workOf(branch: BranchRequest<Operations>): Uint8Array {
+  /**
+   * @param mayBeEmpty it may only hold an idempotency key
+   * @throws NemconError INVALID_REQUEST, TOO_MANY_OPERATIONS, MESSAGE_TOO_LARGE
+   */
+  private workOf(branch: BranchRequest<Operations>, mayBeEmpty = false): Uint8Array {
     const { participant, operations } = branch;
     const count = operations instanceof Uint8Array ? countOperations(operations) : operations.length;
     const most = this.options.operationLimit;
+    if (count === 0 && mayBeEmpty && (!(operations instanceof Uint8Array) || NO_WORK.equals(operations)))
+      return NO_WORK;
     if (count === 0) throw new NemconError("INVALID_REQUEST", `The branch of ${participant} has no operations.`);
     if (count > most)
       throw new NemconError(
@@ -363,6 +406,10 @@ function keyOf({ caller }: Pick<TransactionKey, "caller">, key: string): Transac
       `The idempotency key has ${key.length} characters, and it may have ${limits.keyLength}. Send a hash of it.`,
     );
   return { caller, key };
+}
+
+function notBegun(used: UsedKey): Begun {
+  return { transaction: "", protocol: "", idleTimeoutMs: 0, began: 0, used: committedWith(used) };
 }
 
 function committedWith({ transaction, results, value }: UsedKey): TransactionOutcome {

@@ -13,6 +13,7 @@ import {
   type Caller,
   type TransactionOutcome,
   type TransactionService,
+  withKeyHome,
 } from "../service/index.ts";
 import { answer, callerOf, checkAgain, textOf, wholeOf } from "./exchange.ts";
 import { keyProblem, problemOf } from "./problem.ts";
@@ -22,9 +23,18 @@ const BODY = "the body";
 export function transactionRoutes(service: TransactionService): Hono {
   const routes = new Hono();
   routes.post("/", async (context) => {
-    const { key: ownKey, protocol, timeoutMs, ...rest } = readTransaction(await context.req.text(), BODY);
+    const { key: ownKey, keyAt, protocol, timeoutMs, ...rest } = readTransaction(await context.req.text(), BODY);
     const key = keyOf(context, ownKey);
-    const request = { transaction: null, protocol: protocol ?? "", timeoutMs: timeoutMs ?? 0, ageMs: 0, key, ...rest };
+    const branches = withKeyHome(rest.branches, key, keyAt);
+    const request = {
+      transaction: null,
+      protocol: protocol ?? "",
+      timeoutMs: timeoutMs ?? 0,
+      ageMs: 0,
+      key,
+      ...rest,
+      branches,
+    };
     return told(context, await service.submit(callerOf(context, request.timeoutMs), request));
   });
   routes.get("/", async (context) => {

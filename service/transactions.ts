@@ -62,6 +62,8 @@ export interface BeginRequest {
   readonly openTimeoutMs: number;
   /** An idempotency key; empty: none. */
   readonly key: string;
+  /** The participant that holds the key, and alone is asked for it; empty: each one that the transaction changes does. */
+  readonly keyAt?: string;
   /** The client that keeps it open (coordinator/client-presence.ts); empty: only times end it if its client dies. */
   readonly client: string;
 }
@@ -75,6 +77,8 @@ export interface Begun {
   readonly began: number;
   /** The outcome of the transaction that has used the key; then none was begun. null: the key is free, or there is none. */
   readonly used: TransactionOutcome | null;
+  /** The request's `keyAt`, if the transaction has its key there. */
+  readonly keyAt?: string;
 }
 
 export interface ExecuteRequest {

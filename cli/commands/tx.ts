@@ -19,6 +19,7 @@ interface Timed extends Common {
 interface Starting extends Timed {
   readonly protocol?: string;
   readonly key?: string;
+  readonly keyAt?: string;
   readonly answerWhen?: TransactionDocument["answerWhen"];
 }
 
@@ -63,10 +64,11 @@ async function documentOf(
     throw usage(
       "There is nothing to run. Give a file, - for stdin, --on PARTICIPANT SQL, or --send PARTICIPANT TOPIC JSON.",
     );
-  const none = { key: "", protocol: null, timeoutMs: null, answerWhen: undefined };
+  const none = { key: "", keyAt: undefined, protocol: null, timeoutMs: null, answerWhen: undefined };
   const document = file === undefined ? { ...none, branches: given } : await readDocument(file);
   return {
     key: options.key ?? document.key,
+    keyAt: options.keyAt ?? document.keyAt,
     branches: document.branches,
     answerWhen: options.answerWhen ?? document.answerWhen,
     protocol: options.protocol ?? document.protocol,
@@ -118,6 +120,11 @@ function defineSubmit(parent: Command, shell: Shell): void {
     .option(
       "--key <key>",
       "an idempotency key: the same command again gets the first one's answer, and changes nothing",
+      requestName,
+    )
+    .option(
+      "--key-at <participant>",
+      "the participant that holds the key, whatever else the transaction changes",
       requestName,
     )
     .addOption(

@@ -4,7 +4,14 @@
 
 import { RemoteCoordinator } from "../../client/coordinator.ts";
 import { exit, NemconError, type ExitCode } from "../../runtime/errors/index.ts";
-import { resultsToJson, statusToJson, withResults, type Caller, type TransactionStatus } from "../../service/index.ts";
+import {
+  resultsToJson,
+  statusToJson,
+  withResults,
+  type Caller,
+  type TransactionStatus,
+  withKeyHome,
+} from "../../service/index.ts";
 import type { BranchDocument, TransactionDocument } from "../../service/document/index.ts";
 import type { FenceOperation } from "../../runtime/values/index.ts";
 import type { Shell } from "../shell.ts";
@@ -69,7 +76,7 @@ export function submit(
     ageMs: 0,
     key,
     answerWhen: document.answerWhen,
-    branches,
+    branches: withKeyHome(branches, key, document.keyAt),
   };
   return using(shell, address, request.timeoutMs, async (coordinator, caller) => {
     const outcome = await coordinator.submit(caller, request);

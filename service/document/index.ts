@@ -21,6 +21,8 @@ import { syntaxMistake } from "./syntax.ts";
 export interface TransactionDocument {
   /** Its idempotency key; empty: none. */
   readonly key: string;
+  /** The participant that holds the key. */
+  readonly keyAt?: string | undefined;
   /** null: the coordinator's default. */
   readonly protocol: string | null;
   /** How long votes may take, in milliseconds; null: the coordinator's default. */
@@ -272,12 +274,17 @@ const operationList = z.array(operation, expected("a list of operations")).min(1
 
 const branch = fields({ participant: text, operations: operationList });
 
+const keyAt = text
+  .optional()
+  .describe("The participant that holds the idempotency key, whatever else the transaction changes.");
+
 const transaction = fields({
   $schema: z.string().optional().describe("For editors; not read."),
   key: anyText
     .min(1, "the idempotency key is empty: give the transaction one, or leave it out")
     .optional()
     .describe("An idempotency key: the same transaction again changes nothing."),
+  keyAt,
   protocol: text.optional().describe("The commit protocol; default: the coordinator's."),
   timeoutMs: whole(2 ** 32 - 1)
     .optional()
@@ -289,8 +296,9 @@ const transaction = fields({
       "When a commit is answered: when it can't be lost, or when any read sees it; default: applied if a participant has an external database.",
     ),
   branches: z.array(branch, expected("a list of branches")).min(1, "expected at least one branch"),
-}).transform(({ key = "", protocol = null, timeoutMs = null, answerWhen, branches }) => ({
+}).transform(({ key = "", keyAt: home, protocol = null, timeoutMs = null, answerWhen, branches }) => ({
   key,
+  ...(home !== undefined && { keyAt: home }),
   protocol,
   timeoutMs,
   ...(answerWhen && { answerWhen }),
@@ -304,7 +312,9 @@ const begin = fields({
   timeoutMs: timeoutMs.describe("How long votes may take, in milliseconds; default: the coordinator's."),
   openTimeoutMs: timeoutMs.describe("How long the transaction may stay open, in milliseconds; default: no limit."),
   initiator: text.optional().describe("The participant whose last work begins the commit; default: none."),
-}).transform(({ protocol = "", timeoutMs: votes = 0, openTimeoutMs = 0, initiator = "" }) => ({
+  keyAt,
+}).transform(({ protocol = "", timeoutMs: votes = 0, openTimeoutMs = 0, initiator = "", keyAt: home }) => ({
+  ...(home !== undefined && { keyAt: home }),
   protocol,
   timeoutMs: votes,
   openTimeoutMs,

@@ -68,6 +68,13 @@ export class RemoteTransactions implements TransactionService {
         "VERSION_MISMATCH",
         "The coordinator runs release 55c67ae, which this library can't use. Nothing was done: upgrade the servers first (docs/upgrading.md).",
       );
+    if (used === null && begun.keyAt !== (request.keyAt ?? "")) {
+      await this.abort(caller, begun.transaction).catch(() => undefined);
+      throw new NemconError(
+        "VERSION_MISMATCH",
+        "The coordinator does not know keyAt. Nothing was done: upgrade the coordinators first (docs/upgrading.md).",
+      );
+    }
     return { ...begun, began: Number(began), used: used && outcomeFrom(used) };
   }
 

@@ -102,7 +102,7 @@ test("a function whose key was used does not run again, and its value comes back
         await transaction.on("bank-a").sql(sql, [-1, 3]);
         return { seat: "12a" };
       },
-      { key: "seat" },
+      { key: "seat", keyAt: "bank-a" },
     );
   const first = await buy(clients[0]);
   expect(first).toMatchObject({ kind: "committed", value: { seat: "12a" } });

@@ -10,6 +10,7 @@ export interface BeginRequest {
   'openTimeoutMs'?: (number);
   'key'?: (string);
   'client'?: (string);
+  'keyAt'?: (string);
 }
 
 export interface BeginRequest__Output {
@@ -20,4 +21,5 @@ export interface BeginRequest__Output {
   'openTimeoutMs': (number);
   'key': (string);
   'client': (string);
+  'keyAt': (string);
 }

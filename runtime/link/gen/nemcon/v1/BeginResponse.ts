@@ -9,6 +9,7 @@ export interface BeginResponse {
   'idleTimeoutMs'?: (number);
   'began'?: (number | string | Long);
   'used'?: (_nemcon_v1_Outcome | null);
+  'keyAt'?: (string);
 }
 
 export interface BeginResponse__Output {
@@ -17,4 +18,5 @@ export interface BeginResponse__Output {
   'idleTimeoutMs': (number);
   'began': (string);
   'used': (_nemcon_v1_Outcome__Output | null);
+  'keyAt': (string);
 }
