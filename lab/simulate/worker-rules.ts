@@ -1,7 +1,7 @@
 /**
  * Checks topics, consumers and locks, by what participants hold. Positions of a topic are in the order of the commits,
- * without gaps, and none is ever given twice. A message follows those with its key whose commits were answered before its
- * transaction began. Each message has its effect once for each consumer, in order within its lane. And a participant that has seen a lock's token takes no work with an older one.
+ * without gaps, and none is ever given twice. Messages with one key are in the order of the votes, however late a decision
+ * comes. Each message has its effect once for each consumer, in order within its lane. And a participant that has seen a lock's token takes no work with an older one.
  */
 
 import { slotOf } from "../../participant/tables/index.ts";
@@ -38,10 +38,10 @@ export class WorkerRules implements Probe {
   private readonly order = new Map<NodeId, Set<TransactionId>>();
   /** The same, in a row that is not durable yet. */
   private readonly applying = new Map<NodeId, TransactionId[]>();
-  /** The transactions whose commits were answered, in that order; and how many there were when each one began. */
-  private readonly answers = new Map<TransactionId, number>();
-  private readonly answersBefore = new Map<TransactionId, number>();
-  /** By participant: the transactions whose messages have waited for another one. */
+  /** By participant and transaction: the number of its vote. */
+  private readonly votes = new Map<string, number>();
+  private voteCount = 0;
+  /** The participants and transactions whose messages have waited for another one. */
   private readonly wereHeld = new Set<string>();
 
   constructor(world: World, planned: readonly PlannedWorker[], report: (rule: WorkerRule, what: string) => void) {
@@ -51,14 +51,12 @@ export class WorkerRules implements Probe {
   }
 
   begun({ id, work }: SchedulePlan): void {
-    if (!this.answersBefore.has(id)) this.answersBefore.set(id, this.answers.size);
     for (const [node, items] of work)
       for (const operation of items.flatMap(operations))
         if (operation.kind === "lease") this.leases.set(id, { node, lock: operation.lock, holder: operation.holder });
   }
 
   answered(id: TransactionId, answer: Answer): void {
-    if (answer.outcome === "committed" && !this.answers.has(id)) this.answers.set(id, this.answers.size);
     const lease = this.leases.get(id);
     if (lease === undefined || answer.outcome !== "committed") return;
     const [, token] = /=(\d+)/u.exec(text(answer.results.get(lease.node) ?? new Uint8Array(0))) ?? [];
@@ -72,6 +70,10 @@ export class WorkerRules implements Probe {
 
   applied(node: NodeId, id: TransactionId): void {
     this.applying.set(node, [...(this.applying.get(node) ?? []), id]);
+  }
+
+  read(node: NodeId, id: TransactionId): void {
+    this.votes.set(`${node} ${id}`, (this.voteCount += 1));
   }
 
   held(node: NodeId, id: TransactionId): void {
@@ -104,7 +106,7 @@ export class WorkerRules implements Probe {
       for (const message of messages.values()) {
         const { position, transaction } = message;
         const before = known[position - 1];
-        if (before === undefined && position === known.length + 1) this.take(name, known, message);
+        if (before === undefined && position === known.length + 1) this.take(node, known, message);
         else if (before === undefined)
           this.report("message positions", `${name} has a message at ${position}, and none at ${known.length + 1}`);
         else if (before.transaction !== transaction || before.key !== message.key)
@@ -124,14 +126,13 @@ export class WorkerRules implements Probe {
     }
   }
 
-  private take(topic: string, known: StoredMessage[], message: StoredMessage): void {
-    const { transaction, key } = message;
-    const answered = this.answers.get(transaction) ?? Number.POSITIVE_INFINITY;
-    const later = known.find((each) => each.key === key && (this.answersBefore.get(each.transaction) ?? 0) > answered);
+  private take(node: NodeId, known: StoredMessage[], message: StoredMessage): void {
+    const voteOf = ({ transaction }: StoredMessage): number => this.votes.get(`${node} ${transaction}`) ?? 0;
+    const later = known.find((each) => each.key === message.key && voteOf(each) > voteOf(message));
     if (later !== undefined)
       this.report(
         "message order",
-        `${topic} has ${later.transaction} before ${transaction}, both with the key ${key}, though it began after that one was answered`,
+        `${node} has a message of ${later.transaction} before one with the same key of ${message.transaction}, which voted earlier`,
       );
     known.push(message);
   }
