@@ -166,7 +166,12 @@ export class ReadRequests {
   }
 }
 
-function readError({ reason, message }: Refusal): NemconError {
+/** SQLSTATE of a change in a transaction that may only read. In a query that is the statement's fault. */
+const READ_ONLY = "25006";
+
+function readError({ reason, message, code }: Refusal): NemconError {
+  if (["RESOURCE_FAILED", "CONFLICT", "DISK_FULL"].includes(reason) && code !== READ_ONLY)
+    return new NemconError("PARTICIPANT_UNREACHABLE", message);
   switch (reason) {
     case "STATEMENT_REFUSED":
       return new NemconError("QUERY_REFUSED", message);

@@ -229,8 +229,8 @@ const table = {
     retryable: false,
   },
   PARTICIPANT_UNREACHABLE: {
-    meaning: "The participant is known but not connected now.",
-    remedy: "Try again; if it lasts, see that the participant runs and reaches its coordinators.",
+    meaning: "The participant is known but not connected now, or its database can't answer a query now.",
+    remedy: "Try again; if it lasts, see that the participant runs and reaches its coordinators and its database.",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,

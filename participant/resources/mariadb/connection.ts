@@ -5,18 +5,17 @@
 
 import type { Socket } from "node:net";
 import type { Connection, FieldInfo, SqlError, UpsertResult } from "mariadb";
-import type { AbortReason } from "../../../protocols/index.ts";
 import type { OperationResult } from "../../../runtime/values/index.ts";
 import {
   isCallers,
   mostWireBytes,
-  ServerRefusal,
   type DriverConnection,
   type ResultLimits,
   type ServerStatement,
 } from "../external/sql-server.ts";
 import { countRow, Refusal, resultsTooLarge } from "../sqlite/index.ts";
-import { messageOf, type MariadbSession } from "./connect.ts";
+import type { MariadbSession } from "./connect.ts";
+import { failureOf } from "./failures.ts";
 import { typeOf, valueOf } from "./values.ts";
 
 type Rows = unknown[][] & { readonly meta?: readonly FieldInfo[] };
@@ -107,44 +106,4 @@ function resultOf(answer: Rows | UpsertResult): OperationResult {
   const types = meta.map(typeOf);
   const rows = answer.map((row) => row.map((value, at) => valueOf(value, types[at])));
   return { rowsAffected: rows.length, columns: meta.map((field) => field.name()), rows, types };
-}
-
-const reasons: Readonly<Record<number, AbortReason>> = {
-  1020: "CONFLICT", // the row has changed since the snapshot
-  1021: "DISK_FULL",
-  1052: "STATEMENT_FAILED", // an ambiguous column, with the SQLSTATE of a constraint
-  1114: "DISK_FULL",
-  1205: "CONFLICT", // lock wait timeout
-  1213: "CONFLICT", // deadlock
-  1317: "TIMEOUT", // interrupted
-  1614: "CONFLICT", // XA_RBDEADLOCK
-  1969: "TIMEOUT", // max_statement_time
-  3024: "TIMEOUT", // max_execution_time, in MySQL
-  3572: "CONFLICT", // NOWAIT, in MySQL
-  3819: "CONSTRAINT", // CHECK, in MySQL
-};
-
-/** The server names a constraint only in its message. MySQL puts the table before the name of a key. */
-const constraints: Readonly<Record<number, RegExp>> = {
-  1062: /'(?:[^'.]*\.)?([^']*)'$/,
-  1451: /CONSTRAINT [`"](.*?)[`"] FOREIGN KEY/,
-  1452: /CONSTRAINT [`"](.*?)[`"] FOREIGN KEY/,
-  3819: /'(.*)'/,
-  4025: /[`"](.*?)[`"]/,
-};
-
-function failureOf(error: SqlError, refused: ServerStatement | undefined): Error {
-  const { errno: errorNumber, fatal } = error;
-  const [sqlState, message] = [error.sqlState ?? "", messageOf(error)];
-  // The driver numbers its own errors from 45000 on, and so do some procedures that SIGNAL one of class 45.
-  const isDrivers = errorNumber >= 45_000 && errorNumber < 46_000 && !sqlState.startsWith("45");
-  // It calls a statement that was interrupted fatal, though the session goes on. 1927 is a session that was killed.
-  const isLost = (fatal && reasons[errorNumber] !== "TIMEOUT") || sqlState.startsWith("08") || errorNumber === 1927;
-  if (isDrivers || isLost || sqlState === "") return new Error(message);
-  const reason =
-    reasons[errorNumber] ??
-    (sqlState.startsWith("23") ? "CONSTRAINT" : sqlState.startsWith("XA") ? "RESOURCE_FAILED" : "STATEMENT_FAILED");
-  const constraint = constraints[errorNumber]?.exec(message)?.[1];
-  const failure = { sqlState, errorNumber, ...(constraint !== undefined && { constraint }) };
-  return new ServerRefusal(reason, `${message} (${errorNumber}).`, failure, refused);
 }

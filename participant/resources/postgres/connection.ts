@@ -2,7 +2,6 @@
 
 import { hash } from "node:crypto";
 import type { Client, Connection, DatabaseError, FieldDef, Submittable } from "pg";
-import type { AbortReason } from "../../../protocols/index.ts";
 import type { OperationResult, SqlValue } from "../../../runtime/values/index.ts";
 import {
   isCallers,
@@ -16,6 +15,7 @@ import {
 import { countRow, Refusal, resultsTooLarge } from "../sqlite/index.ts";
 import type { PostgresSession } from "./connect.ts";
 import { parameterOf, valueOf } from "./values.ts";
+import { reasonOf } from "./failures.ts";
 
 /** The names of types by their numbers. One that is not PostgreSQL's own has its schema in front. */
 export type TypeNames = Map<string, string>;
@@ -205,13 +205,4 @@ class Pipeline implements Submittable {
     if (answered === sent) this.done.resolve(this.results);
     else this.done.reject(new Error(`it has answered ${answered} of ${sent} statements`));
   }
-}
-
-function reasonOf(code: string): AbortReason {
-  if (code.startsWith("40") || code === "55P03") return "CONFLICT";
-  if (code.startsWith("23")) return "CONSTRAINT";
-  if (code === "57014") return "TIMEOUT";
-  if (code === "53100") return "DISK_FULL";
-  if (code.startsWith("54")) return "LIMIT_EXCEEDED";
-  return /^(53|58|XX)/.test(code) ? "RESOURCE_FAILED" : "STATEMENT_FAILED";
 }
