@@ -3,6 +3,7 @@
 import {
   batchToProto,
   identityOf,
+  parkedPlaceFromProto,
   parkedToProto,
   topicsToProto,
   unary,
@@ -66,8 +67,8 @@ export function serveTransactions(coordinator: Coordinator, options: Transaction
       ListTopics: answered(async ({ participant, topic }, call) =>
         topicsToProto(await messages.topics(callerOf(call), participant, topic)),
       ),
-      ListParked: answered(async ({ participant, topic, consumer }, call) =>
-        parkedToProto(await messages.parked(callerOf(call), participant, topic, consumer)),
+      ListParked: answered(async ({ participant, topic, consumer, ...after }, call) =>
+        parkedToProto(await messages.parked(callerOf(call), participant, topic, consumer, parkedPlaceFromProto(after))),
       ),
     },
   };

@@ -15,6 +15,7 @@ import type { Clock, Scheduler } from "../runtime/engine/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import {
   inNameOrder,
+  limits,
   packHeading,
   unpackResults,
   withHeading,
@@ -170,6 +171,7 @@ class SharedRequest implements KeyedSubmission {
 
   join(call: KeyedCall, tell: TellOutcome): void {
     const { clock, voteMs } = this.options;
+    if (this.callers.length > limits.waitingRetries) return tell(NOT_ASKED, this.transaction);
     const untilMs = clock.nowMs() + Math.min(call.patienceMs, call.timeoutMs || voteMs);
     const caller = { call, tell, untilMs };
     this.newcomers.add(caller);

@@ -9,6 +9,7 @@ import {
   type MessageBatch,
   type MessagesRequest,
   type ParkedMessage,
+  type ParkedPlace,
   type TopicStatus,
 } from "../runtime/values/index.ts";
 import type { Caller, MessageService } from "../service/index.ts";
@@ -20,7 +21,13 @@ export interface MessagesOptions {
   readonly read: (node: NodeId, request: MessagesRequest, client: string) => Promise<MessageBatch>;
   readonly free: (node: NodeId, request: FreeRequest, client: string) => Promise<void>;
   readonly topics: (node: NodeId, topic: string, client: string) => Promise<readonly TopicStatus[]>;
-  readonly parked: (node: NodeId, topic: string, consumer: string, client: string) => Promise<readonly ParkedMessage[]>;
+  readonly parked: (
+    node: NodeId,
+    topic: string,
+    consumer: string,
+    client: string,
+    after?: ParkedPlace,
+  ) => Promise<readonly ParkedMessage[]>;
 }
 
 /** The answer is sent this much before the caller's deadline. */
@@ -79,8 +86,15 @@ export class LocalMessages implements MessageService {
     participant: string,
     topic: string,
     consumer: string,
+    after?: ParkedPlace,
   ): Promise<readonly ParkedMessage[]> {
-    return this.options.parked(this.options.coordinator.checks.nodeOf(participant), topic, consumer, identity ?? "");
+    return this.options.parked(
+      this.options.coordinator.checks.nodeOf(participant),
+      topic,
+      consumer,
+      identity ?? "",
+      after,
+    );
   }
 
   /** Makes a consumer known before it reads: from then on no message is deleted that it has not taken. */

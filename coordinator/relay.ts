@@ -6,6 +6,7 @@ import {
   batchFromProto,
   identityOf,
   parkedFromProto,
+  parkedPlaceToProto,
   resultFromProto,
   services,
   sqlToProto,
@@ -69,11 +70,11 @@ export function messagesOver(relay: Relay): Omit<MessagesOptions, "coordinator">
       const answer = await relay(node, "list-topics", ListTopics.requestSerialize({ topic }), LIST_MS, client);
       return topicsFromProto(ListTopics.responseDeserialize(Buffer.from(answer)));
     },
-    parked: async (node, topic, consumer, client) => {
+    parked: async (node, topic, consumer, client, after) => {
       const answer = await relay(
         node,
         "list-parked",
-        ListParked.requestSerialize({ topic, consumer }),
+        ListParked.requestSerialize({ topic, consumer, ...parkedPlaceToProto(after) }),
         LIST_MS,
         client,
       );

@@ -28,6 +28,7 @@ import type { FullDisks } from "./full-disks.ts";
 import type { Groups } from "./groups.ts";
 import type { Ids } from "./ids.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
+import { WaitingRetries } from "./retries.ts";
 import type { Queries } from "./queries.ts";
 import { READ } from "./status.ts";
 import { type ExecutedWork, type Session, type Sessions } from "./sessions.ts";
@@ -134,6 +135,7 @@ export class TransactionRunner {
   private readonly admission: Admission;
   /** Submits whose work runs before their commit; each has a session too. */
   private readonly enlistments = new Map<TransactionId, WorkFirstSubmit>();
+  private readonly retries = new WaitingRetries();
   private isStopping = false;
 
   constructor(options: RunnerOptions) {
@@ -414,15 +416,18 @@ export class TransactionRunner {
   ): void {
     const enlistment = this.enlistments.get(id);
     if (enlistment !== undefined) {
-      enlistment.join(tell);
+      const waiting = this.retries.admit(id, tell);
+      if (waiting !== null) enlistment.join(waiting);
       return;
     }
     this.checks.confirmed(id);
     this.checks.retry(id);
     const protocol = this.protocolSelector.forLookup(id, asked);
     const request = { transaction: id, protocol, branches: [], timeoutMs: this.timeOf(timeoutMs) };
+    const waiting = this.retries.admit(id, tell);
+    if (waiting === null) return;
     this.engine.start(this.descriptor(request), false, null, (answer) =>
-      this.options.applied.passAgain(id, answer, when, request.timeoutMs, this.named(id, tell)),
+      this.options.applied.passAgain(id, answer, when, request.timeoutMs, this.named(id, waiting)),
     );
   }
 

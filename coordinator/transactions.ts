@@ -10,6 +10,7 @@ import {
   type BranchOperation,
   type OperationResult,
   type SqlOperation,
+  timeOfKey,
   type TransactionKey,
   withHeading,
 } from "../runtime/values/index.ts";
@@ -68,6 +69,7 @@ type Operations = readonly BranchOperation[] | Uint8Array;
 
 const NO_WORK = packWork([]);
 const KEY_AGAIN_MS = 100;
+const KEY_AHEAD_MS = 86_400_000;
 const PAGE = 100;
 const DEFAULT_READ_MS = 10_000;
 /** The caller is answered this much before its deadline, if it has one. */
@@ -404,6 +406,13 @@ function keyOf({ caller }: Pick<TransactionKey, "caller">, key: string): Transac
     throw new NemconError(
       "INVALID_REQUEST",
       `The idempotency key has ${key.length} characters, and it may have ${limits.keyLength}. Send a hash of it.`,
+    );
+  // A participant keeps such a key until the time that it names.
+  const madeMs = timeOfKey(key) ?? 0;
+  if (madeMs > Date.now() + KEY_AHEAD_MS)
+    throw new NemconError(
+      "INVALID_REQUEST",
+      `The idempotency key says that it was made more than a day from now. Correct the clock of the client, or that of the coordinator.`,
     );
   return { caller, key };
 }

@@ -1,7 +1,7 @@
 /** The parts of a participant that look after messages, idempotency keys and locks, put together. */
 
 import type { Clock, Scheduler } from "../runtime/engine/index.ts";
-import type { ParkedMessage, TopicStatus } from "../runtime/values/index.ts";
+import type { ParkedMessage, ParkedPlace, TopicStatus } from "../runtime/values/index.ts";
 import { Deliveries } from "./deliveries.ts";
 import { LeaseQueue } from "./lease-queue.ts";
 import type { SqliteResource, SqliteResourceOptions } from "./resources/sqlite/index.ts";
@@ -31,9 +31,10 @@ export class Messaging {
     this.options = options;
     this.hooks = {
       nowMs: () => options.clock.nowMs(),
-      fullStore: (work) => this.parts?.limits.refusal(work) ?? null,
+      fullStore: (work, before) => this.parts?.limits.refusal(work, before) ?? null,
       onTablesChanged: (changes) => {
         this.parts?.deliveries.committed(changes);
+        this.parts?.limits.committed(changes);
         this.parts?.leases.committed(changes);
         this.parts?.upkeep.committed(changes);
       },
@@ -77,8 +78,11 @@ export class Messaging {
   }
 
   /** @param consumer empty: all consumers */
-  parked({ topic, consumer }: { readonly topic: string; readonly consumer: string }): ParkedMessage[] {
-    return this.opened.tables.parked(topic, consumer);
+  parked(
+    { topic, consumer }: { readonly topic: string; readonly consumer: string },
+    after?: ParkedPlace,
+  ): ParkedMessage[] {
+    return this.opened.tables.parked(topic, consumer, after);
   }
 
   close(): void {

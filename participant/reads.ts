@@ -3,6 +3,7 @@
 import { NemconError, sqlDetailsIn } from "../runtime/errors/index.ts";
 import {
   batchToProto,
+  parkedPlaceFromProto,
   parkedToProto,
   topicsToProto,
   resultToProto,
@@ -19,7 +20,7 @@ import {
   type ReadMessagesMessage,
 } from "../runtime/link/index.ts";
 import type { Callers, OperationGroup } from "../runtime/index.ts";
-import type { MessageBatch, OperationResult, SqlOperation } from "../runtime/values/index.ts";
+import { limits, type MessageBatch, type OperationResult, type SqlOperation } from "../runtime/values/index.ts";
 import type { Messaging } from "./messaging.ts";
 import type { ResultLimits } from "./resources/external/sql-server.ts";
 import { Refusal, type SqliteResource } from "./resources/sqlite/index.ts";
@@ -119,7 +120,12 @@ export class ReadRequests {
   async answer(from: string, { id, client, method, payload }: Call): Promise<CallResult> {
     try {
       this.check(client, method);
-      return { kind: "return", id, ok: true, payload: await this.answerTo(from, method, Buffer.from(payload)) };
+      const answer = await this.answerTo(from, method, Buffer.from(payload));
+      if (answer.length <= MOST_ANSWER_BYTES) return { kind: "return", id, ok: true, payload: answer };
+      throw new NemconError(
+        "MESSAGE_TOO_LARGE",
+        `The answer has ${answer.length} bytes, and may have ${MOST_ANSWER_BYTES}. Ask for less, such as for one topic.`,
+      );
     } catch (thrown) {
       const { reason, message } = NemconError.from(thrown);
       return { kind: "return", id, ok: false, error: { reason, message } };
@@ -147,10 +153,12 @@ export class ReadRequests {
         return ListTopics.responseSerialize(
           topicsToProto(this.options.messaging.topics(ListTopics.requestDeserialize(request).topic)),
         );
-      case "list-parked":
+      case "list-parked": {
+        const asked = ListParked.requestDeserialize(request);
         return ListParked.responseSerialize(
-          parkedToProto(this.options.messaging.parked(ListParked.requestDeserialize(request))),
+          parkedToProto(this.options.messaging.parked(asked, parkedPlaceFromProto(asked))),
         );
+      }
       default:
         return method satisfies never;
     }
@@ -165,6 +173,9 @@ export class ReadRequests {
     );
   }
 }
+
+/** A larger answer could end the link, and with it the transactions of others. */
+const MOST_ANSWER_BYTES = 3 * limits.messageBytes;
 
 /** SQLSTATE of a change in a transaction that may only read. In a query that is the statement's fault. */
 const READ_ONLY = "25006";

@@ -1,11 +1,11 @@
-/** Limits for what a participant keeps by itself: messages that are not taken yet, and idempotency keys. */
+/** Limits for what a participant keeps by itself: messages that are parked or not taken yet, and idempotency keys. */
 
 import type { Deliveries } from "./deliveries.ts";
 import type { SqliteResource } from "./resources/sqlite/index.ts";
-import { sizeOfMessage, type ResolvedWork } from "./tables/index.ts";
+import { sizeOfMessage, type ResolvedWork, type TableChange } from "./tables/index.ts";
 
 export interface StoreLimitsOptions {
-  readonly tables: Pick<SqliteResource["tables"], "topics" | "keys" | "consumers">;
+  readonly tables: Pick<SqliteResource["tables"], "topics" | "keys" | "consumers" | "parkedBytes">;
   readonly deliveries: Pick<Deliveries, "status">;
   readonly messageBytes: number;
   readonly keyBytes: number;
@@ -18,13 +18,19 @@ export class StoreLimits {
   private readonly options: StoreLimitsOptions;
   /** At least the bytes of all messages: only when that is too much, what was deleted meanwhile is looked at. */
   private mostBytes = Number.POSITIVE_INFINITY;
+  /** null: not counted since it has changed. */
+  private parkedBytes: number | null = null;
 
   constructor(options: StoreLimitsOptions) {
     this.options = options;
   }
 
-  /** Why these operations are refused, for people; null: they are not. */
-  refusal({ heading, operations }: ResolvedWork): string | null {
+  committed(changes: readonly TableChange[]): void {
+    if (changes.some(({ table }) => table === "parked" || table === "consumers")) this.parkedBytes = null;
+  }
+
+  /** Why these operations are refused, for people; null: they are not. @param before what their branch has done so far */
+  refusal({ heading, operations }: ResolvedWork, before: readonly TableChange[] = []): string | null {
     const { tables, messageBytes, keyBytes } = this.options;
     if (heading.kind === "key" && tables.keys.bytes >= keyBytes)
       return `The idempotency keys of the last day take ${tables.keys.bytes} bytes, and keys.maxBytes allows ${keyBytes}.`;
@@ -33,7 +39,12 @@ export class StoreLimits {
       if (operation.kind === "message") addedBytes += sizeOfMessage(operation);
       else if (operation.kind === "take") most = messageBytes * FOR_CONSUMERS;
     if (addedBytes === 0) return null;
-    if (this.mostBytes + addedBytes > most) this.mostBytes = tables.topics.bytes;
+    if (this.mostBytes + addedBytes > most) {
+      this.parkedBytes ??= tables.parkedBytes();
+      const own = before.reduce((sum, each) => sum + (each.table === "messages" ? sizeOfMessage(each.message) : 0), 0);
+      this.mostBytes = tables.topics.bytes + this.parkedBytes + own;
+      if (before.some(({ table }) => table === "cursors")) most = messageBytes * FOR_CONSUMERS;
+    }
     const isTooMuch = this.mostBytes + addedBytes > most;
     if (!isTooMuch) this.mostBytes += addedBytes;
     return !isTooMuch
@@ -44,7 +55,10 @@ export class StoreLimits {
   /** Who is behind at the topic that takes most. */
   private slowest(): string {
     const { tables, deliveries } = this.options;
-    const { topic = "", messages = 0 } = tables.topics.list("")[0] ?? {};
+    const { topic = "", messages = 0, bytes = 0 } = tables.topics.list("")[0] ?? {};
+    if ((this.parkedBytes ?? 0) > bytes) return "Most are parked: retry or drop them (nemcon messages --parked).";
+    if (this.mostBytes > 2 * (tables.topics.bytes + (this.parkedBytes ?? 0)))
+      return "Most are of this transaction: split it.";
     const consumers = tables
       .consumers(topic)
       .map(({ consumer }) => ({ consumer, behind: deliveries.status(topic, consumer, messages).behind }))

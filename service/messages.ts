@@ -5,6 +5,7 @@ import type {
   MessageBatch,
   MessagesRequest,
   ParkedMessage,
+  ParkedPlace,
   TopicStatus,
 } from "../runtime/values/index.ts";
 import type { Caller } from "./transactions.ts";
@@ -18,6 +19,17 @@ export interface MessageService {
   free(caller: Caller, request: FreeRequest): Promise<void>;
   /** @param topic empty: all topics of the participant */
   topics(caller: Caller, participant: string, topic: string): Promise<readonly TopicStatus[]>;
-  /** The messages that consumers could not handle, the first thousand. @param consumer empty: of all consumers */
-  parked(caller: Caller, participant: string, topic: string, consumer: string): Promise<readonly ParkedMessage[]>;
+  /**
+   * A page of the messages that consumers could not handle. The one after the last is empty.
+   *
+   * @param consumer empty: of all consumers
+   * @param after default: the first page
+   */
+  parked(
+    caller: Caller,
+    participant: string,
+    topic: string,
+    consumer: string,
+    after?: ParkedPlace,
+  ): Promise<readonly ParkedMessage[]>;
 }

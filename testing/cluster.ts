@@ -349,7 +349,8 @@ export class SimulatedCluster {
         read: async (node, request) => this.messagingOf(node).deliveries.read(request, coordinator),
         free: async (node, request) => this.messagingOf(node).deliveries.free(request, coordinator),
         topics: async (node, topic) => this.messagingOf(node).topics(topic),
-        parked: async (node, topic, consumer) => this.messagingOf(node).parked({ topic, consumer }),
+        parked: async (node, topic, consumer, _client, after) =>
+          this.messagingOf(node).parked({ topic, consumer }, after),
       }),
     });
     const time = new Time({ nowMs, after, soon: (run) => process.nextTick(run), random: () => random.next() });

@@ -7,6 +7,7 @@ import { NemconError, type ExitCode } from "../../runtime/errors/index.ts";
 import type {
   ForgetOperation,
   MessagesRequest,
+  ParkedMessage,
   ParkedOperation,
   StoredMessage,
   TableOperation,
@@ -220,9 +221,16 @@ export async function printParked(
   consumer: string,
 ): Promise<void> {
   const { output } = shell;
-  const parked = await withCoordinator(shell, coordinator, ({ messages }, caller) =>
-    messages.parked(caller, participant, topic, consumer),
-  );
+  const parked: ParkedMessage[] = [];
+  for (;;) {
+    const page = await withCoordinator(shell, coordinator, ({ messages }, caller) =>
+      messages.parked(caller, participant, topic, consumer, parked.at(-1)),
+    );
+    // Servers before 0.4.0 know only the first page.
+    if (page.length === 0 || (page[0]?.position === parked[0]?.position && page[0]?.consumer === parked[0]?.consumer))
+      break;
+    parked.push(...page);
+  }
   if (output.json)
     output.document({
       parked: parked.map(({ isAgain, atMs, body, ...message }) => ({
@@ -256,10 +264,11 @@ export async function settleParked(
 ): Promise<void> {
   const { topic, consumer, position } = parked;
   const known = await withCoordinator(shell, coordinator, ({ messages }, caller) =>
-    messages.parked(caller, participant, topic, consumer),
+    messages.parked(caller, participant, topic, consumer, { consumer, position: Math.max(0, position - 1) }),
   );
-  // A longer list is not complete.
-  if (known.length < MOST && !known.some((each) => each.position === position))
+  // Servers before 0.4.0 answer with the first thousand.
+  const isUnsure = known.length === MOST && known.every((each) => each.position < position);
+  if (!isUnsure && !known.some((each) => each.position === position))
     throw new NemconError(
       "USAGE",
       `${consumer} has no parked message ${position} of ${topic}. See nemcon messages ${topic} --at ${participant} --parked.`,

@@ -48,6 +48,8 @@ export {
   batchFromProto,
   batchToProto,
   parkedFromProto,
+  parkedPlaceFromProto,
+  parkedPlaceToProto,
   parkedToProto,
   topicsFromProto,
   topicsToProto,

@@ -1,6 +1,6 @@
 /** Converts between the messages of proto/nemcon/v1/messages.proto and nemcon's own values. */
 
-import type { MessageBatch, ParkedMessage, TopicStatus } from "../values/index.ts";
+import type { MessageBatch, ParkedMessage, ParkedPlace, TopicStatus } from "../values/index.ts";
 import { laneFrom } from "./convert.ts";
 import type { ListParkedResponse, ListParkedResponse__Output } from "./gen/nemcon/v1/ListParkedResponse.ts";
 import type { ListTopicsResponse, ListTopicsResponse__Output } from "./gen/nemcon/v1/ListTopicsResponse.ts";
@@ -51,6 +51,17 @@ export function topicsFromProto({ topics }: ListTopicsResponse__Output): TopicSt
       parked: Number(parked),
     })),
   }));
+}
+
+export function parkedPlaceToProto(after?: ParkedPlace): { afterConsumer: string; afterPosition: number } {
+  return { afterConsumer: after?.consumer ?? "", afterPosition: after?.position ?? 0 };
+}
+
+export function parkedPlaceFromProto(request: {
+  readonly afterConsumer: string;
+  readonly afterPosition: string;
+}): ParkedPlace {
+  return { consumer: request.afterConsumer, position: Number(request.afterPosition) };
 }
 
 export function parkedToProto(parked: readonly ParkedMessage[]): ListParkedResponse {

@@ -74,6 +74,9 @@ export interface ConsumerStatus {
 }
 
 /** A message that a consumer could not handle. */
+/** The place in the list of parked messages after which a page begins. */
+export type ParkedPlace = Pick<ParkedMessage, "consumer" | "position">;
+
 export interface ParkedMessage extends StoredMessage {
   readonly consumer: string;
   readonly reason: string;

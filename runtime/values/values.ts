@@ -174,6 +174,8 @@ export const limits = {
   messageBytes: 4 * 1024 * 1024,
   /** In one message of a stream. They are all begun or refused before the coordinator does anything else. */
   submitsPerMessage: 1_000,
+  /** Repeated requests that wait for one transaction, or with one idempotency key. */
+  waitingRetries: 1_000,
   operationsPerBranch: 1_000,
   participantsPerTransaction: 64,
   rowsPerResult: 10_000,

@@ -1,11 +1,18 @@
 /** A MessageService that calls a coordinator over gRPC. It makes each call once; retries are up to its caller. */
 
-import { batchFromProto, parkedFromProto, services, topicsFromProto } from "../../runtime/link/index.ts";
+import {
+  batchFromProto,
+  parkedFromProto,
+  parkedPlaceToProto,
+  services,
+  topicsFromProto,
+} from "../../runtime/link/index.ts";
 import type {
   FreeRequest,
   MessageBatch,
   MessagesRequest,
   ParkedMessage,
+  ParkedPlace,
   TopicStatus,
 } from "../../runtime/values/index.ts";
 import type { Caller, MessageService } from "../index.ts";
@@ -38,7 +45,9 @@ export class RemoteMessages implements MessageService {
     participant: string,
     topic: string,
     consumer: string,
+    after?: ParkedPlace,
   ): Promise<readonly ParkedMessage[]> {
-    return parkedFromProto(await this.connection.call(messages.ListParked, { participant, topic, consumer }, caller));
+    const request = { participant, topic, consumer, ...parkedPlaceToProto(after) };
+    return parkedFromProto(await this.connection.call(messages.ListParked, request, caller));
   }
 }

@@ -300,6 +300,46 @@ test("past the limit new messages are refused, with the name of who is behind; a
   expect(shop.run([take(0, 1), message("1")])).toHaveLength(2);
 });
 
+test("a branch's earlier messages count toward the limit, and so do parked ones until they are dropped", async () => {
+  shop.close();
+  shop = new Shop({ messageBytes: 1_000 });
+  const large = message(`"${"x".repeat(600)}"`);
+  expect(shop.work([[large], [large]])).toMatchObject([{ ok: true }, { reason: "STORE_FULL" }]);
+  shop.run([take(0, 0), large]);
+  const place = { topic: "orders", consumer: "shipping", position: 1, reason: "a bug" };
+  shop.run([{ kind: "fail", ...place, lane: 0, lanes: 1, after: 0, attempts: 1 }]);
+  await shop.pass(5_000);
+  expect(shop.prepare([large]).answer).toMatchObject({
+    reason: "STORE_FULL",
+    detail: expect.stringContaining("parked"),
+  });
+  shop.run([{ kind: "parked", ...place, state: "done" }]);
+  expect(shop.run([large])).toHaveLength(1);
+});
+
+test("parked messages are listed in pages, by rows and by bytes", () => {
+  const bodies = [
+    ...Array.from({ length: 4 }, () => `"${"x".repeat(900_000)}"`),
+    ...Array.from({ length: 1_001 }, () => "1"),
+  ];
+  const place = { topic: "orders", consumer: "shipping", lane: 0, lanes: 1, reason: "a bug", attempts: 1 };
+  for (const from of [0, 500, 1_000]) {
+    const some = bodies.slice(from, from + 500);
+    shop.run(some.map((body) => message(body)));
+    shop.run(some.map((_, at) => ({ kind: "fail", ...place, after: from + at, position: from + at + 1 })));
+  }
+  const pageAfter = (position: number) =>
+    shop.messaging
+      .parked({ topic: "orders", consumer: "" }, { consumer: "shipping", position })
+      .map((each) => each.position);
+  expect([pageAfter(0), pageAfter(3).at(-1), pageAfter(1_003), pageAfter(1_005)]).toEqual([
+    [1, 2, 3],
+    1_003,
+    [1_004, 1_005],
+    [],
+  ]);
+});
+
 describe("idempotency keys", () => {
   const DAY_MS = 86_400_000;
   const work = [message("1")];

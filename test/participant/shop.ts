@@ -65,6 +65,14 @@ export class Shop {
     return { id, answer };
   }
 
+  /** Runs the calls of one branch, which stays open. */
+  work(calls: readonly (readonly BranchOperation[])[]): unknown[] {
+    const call = this.callOf([], "");
+    return calls.flatMap((operations, at) =>
+      this.resource.execute([{ ...call, request: { act: "work", item: at + 1, work: packWork(operations) } }]),
+    );
+  }
+
   /** In one transaction of the journal, and in this order. */
   commit(...ids: readonly string[]): void {
     const calls = ids.map((transaction) => ({
@@ -115,7 +123,7 @@ export class Shop {
     return this.run([{ kind: "message", topic, key, body, delayMs }]);
   }
 
-  private get messaging(): Messaging {
+  get messaging(): Messaging {
     const { messaging } = this.store;
     if (messaging === null) throw new Error("the participant is down");
     return messaging;

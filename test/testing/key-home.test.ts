@@ -80,6 +80,12 @@ test("a home without a key, and one that is unknown, are refused, and leave noth
   expect(await cluster.until(client.transactions({ state: "active" }).next())).toMatchObject({ done: true });
 });
 
+test("a key from a clock that is years ahead is refused", async () => {
+  const cluster = await started();
+  const key = "key-0fffffff-ffff-7fff-8fff-ffffffffffff";
+  await expect(cluster.until(cluster.client.transact(picking().send, { key }))).rejects.toThrow("Correct the clock");
+});
+
 test("without a home, a participant that stands still holds up no transaction that never names it", async () => {
   const cluster = await started();
   const send = (transaction: Transaction) =>

@@ -44,7 +44,7 @@ export interface WithOwnTablesOptions {
   /** Why the journal's disk has no room for more branches; null: it has. */
   readonly shortage: () => string | null;
   /** Why these operations may not add keys or messages; null: they may. */
-  readonly fullStore: (work: ResolvedWork) => string | null;
+  readonly fullStore: (work: ResolvedWork, before: readonly TableChange[]) => string | null;
   readonly onTablesChanged: (changes: readonly TableChange[]) => void;
 }
 
@@ -143,7 +143,10 @@ export class WithOwnTables implements Resource {
       const holders = others.filter((other) => other !== branch && isInTheWay(other, locks));
       return holders.length === 0 ? null : holders;
     };
-    const done = workOnTables(journal.own, branch, work, { obstacleTo, whyFull: () => fullStore(work) });
+    const done = workOnTables(journal.own, branch, work, {
+      obstacleTo,
+      whyFull: () => fullStore(work, branch.changes),
+    });
     if (done.kind === "refused") return refusal(call, done);
     if (done.kind === "locked") return this.conflict(call, done.by, done.isKey) ?? this.begin(call, branch);
     for (const { table, key, mode } of done.locks)

@@ -2,11 +2,13 @@
 
 import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../protocols/index.ts";
-import type { ParkedMessage, StoredMessage } from "../../../runtime/values/index.ts";
+import { limits, type ParkedMessage, type ParkedPlace, type StoredMessage } from "../../../runtime/values/index.ts";
 import {
   columnsOf,
   definitionsOf,
+  MESSAGE_BYTES,
   MessageOrder,
+  sizeOfMessage,
   ownTables,
   type Columns,
   type KeyOf,
@@ -50,6 +52,8 @@ export interface Lease {
 
 /** The age is written with other changes when it is so much later than the one on disk, in milliseconds. */
 const AGE_MS = 1_000;
+/** Less than a gRPC client takes by default. */
+const PAGE_BYTES = 3_000_000;
 
 /** Works on the journal's connection: reads in its snapshot, and writes inside its transaction. */
 export class SqliteTables implements StoredTables {
@@ -136,14 +140,27 @@ export class SqliteTables implements StoredTables {
     return this.database.prepare<[string, string], number>(sql).pluck().all(topic, consumer);
   }
 
-  /** Messages that consumers could not handle, the first thousand. @param consumer empty: of all consumers */
-  parked(topic: string, consumer: string): ParkedMessage[] {
+  /** A page of the messages that consumers could not handle. @param consumer empty: of all consumers */
+  parked(topic: string, consumer: string, after: ParkedPlace = { consumer: "", position: 0 }): ParkedMessage[] {
     const sql = `SELECT consumer, position, key, body, "transaction", "atMs", reason, again FROM main.nemcon_parked
-      WHERE topic = ? AND ? IN ('', consumer) ORDER BY consumer, position LIMIT 1000`;
-    return this.database
-      .prepare<[string, string], Omit<ParkedMessage, "isAgain"> & { readonly again: number }>(sql)
-      .all(topic, consumer)
-      .map(({ again, ...message }) => ({ ...message, isAgain: again === 1 }));
+      WHERE topic = ? AND (consumer, position) > (?, ?) AND ? IN ('', consumer) ORDER BY consumer, position`;
+    const rows = this.database
+      .prepare<unknown[], Omit<ParkedMessage, "isAgain"> & { readonly again: number }>(sql)
+      .iterate(topic, after.consumer, after.position, consumer);
+    const page: ParkedMessage[] = [];
+    let bytes = 0;
+    for (const { again, ...message } of rows) {
+      bytes += sizeOfMessage(message) + Buffer.byteLength(message.reason + message.consumer);
+      if (page.length === limits.itemsPerPage || (page.length > 0 && bytes > PAGE_BYTES)) break;
+      page.push({ ...message, isAgain: again === 1 });
+    }
+    return page;
+  }
+
+  /** The bytes of all parked messages. Reads the whole table. */
+  parkedBytes(): number {
+    const sql = `SELECT total(octet_length(key) + octet_length(body) + ${MESSAGE_BYTES}) FROM main.nemcon_parked`;
+    return this.database.prepare<[], number>(sql).pluck().get() ?? 0;
   }
 
   /** How many messages each consumer has parked. */
