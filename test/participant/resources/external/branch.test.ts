@@ -29,9 +29,6 @@ test.each<[string, boolean, Partial<ExternalBranch>, string]>([
   ["is committing and has voted later", false, { commit: LATER, vote: 3 }, "k"],
   ["is the same one", false, { commit: LATER, vote: 2 }, "k"],
   ["is undecided", false, {}, "k"],
-  ["may have committed before a restart, with the same key", true, { isAdopted: true }, "k"],
-  ["may have committed before a restart, with another key", false, { isAdopted: true }, "other"],
-  ["may have committed before a restart, without a key", false, { isAdopted: true, changes: [sending()] }, ""],
 ])("a message waits for that of a branch that %s: %s", (_, expected, more, key) => {
   const first = branchOf("first", { vote: 1, changes: [sending("news", "k")], ...more });
   expect(precedes(first, branchOf("second", { vote: 2, changes: [sending("news", key)] }))).toBe(expected);
@@ -47,7 +44,7 @@ test.each([
   ] as const);
   const voted = branchOf("t", { ...more, began: 5, vote: 300, locks, changes: [sending()] });
   const { branch, databaseRedo } = unpackBranch("t", packBranch(voted, redo));
-  expect([branch, [...databaseRedo]]).toEqual([{ ...voted, isAdopted: true }, [...(redo ?? [])]]);
+  expect([branch, [...databaseRedo]]).toEqual([voted, [...(redo ?? [])]]);
 });
 
 test("a branch of a newer format is refused, and one whose length begins like it is not", () => {
@@ -62,7 +59,7 @@ test("that a branch was applied is known for as long as it is open, and is forgo
   const tables = new JournalTables(journal, () => 0, "a");
   const apply = (...transactions: string[]) =>
     tables.apply(
-      transactions.map((each) => branchOf(each)),
+      transactions.map((each) => branchOf(each, { changes: [sending()] })),
       () => ["open"],
     );
   apply("open", ...Array.from({ length: 999 }, (_, at) => `ended ${at}`));
