@@ -1,6 +1,8 @@
 /** Requests to the application. */
 
+import { unescape } from "node:querystring";
 import type { z } from "zod";
+import { NemconError } from "../../../runtime/errors/index.ts";
 import { limits, type Json } from "../../../runtime/values/index.ts";
 
 /** The application has answered, but not as it should. To ask again does not help. */
@@ -14,13 +16,23 @@ const MOST_LIST_BYTES = 64 * 1024 * 1024;
 
 export class ApplicationConnection {
   private readonly base: string;
+  /** It may have a secret, so no error shows it. */
+  private readonly query: string;
   private readonly headers: Readonly<Record<string, string>>;
 
-  /** @param url user and password in it are sent as basic authentication */
+  /** @param url user and password in it are sent as basic authentication, and its query with every request */
   constructor(url: string) {
-    const { origin, pathname, username, password } = new URL(url);
+    // The error of `new URL` has the whole address.
+    const parsed = URL.parse(url);
+    if (parsed === null)
+      throw new NemconError(
+        "CONFIG_INVALID",
+        "The application's address is no URL. In a password, write / as %2F, ? as %3F and # as %23.",
+      );
+    const { origin, pathname, search, username, password } = parsed;
+    this.query = search;
     this.base = origin + pathname.replace(/\/$/, "");
-    const credentials = Buffer.from(decodeURIComponent(`${username}:${password}`)).toString("base64");
+    const credentials = Buffer.from(unescape(`${username}:${password}`)).toString("base64");
     this.headers = {
       "content-type": "application/json",
       "nemcon-format": String(FORMAT),
@@ -38,11 +50,11 @@ export class ApplicationConnection {
       redirect: "manual",
       ...(body !== null && { body: JSON.stringify(body) }),
     } as const;
-    const response = await fetch(url, sent).catch((error: Error) => {
+    const response = await fetch(url + this.query, sent).catch((error: Error) => {
       throw new Error(`${method} ${url}: ${error.cause instanceof Error ? error.cause.message : error.message}`);
     });
     const { ok, status } = response;
-    const text = await textOf(response, body === null ? MOST_LIST_BYTES : limits.resultBytesPerBranch);
+    const text = await textOf(response, url, body === null ? MOST_LIST_BYTES : limits.resultBytesPerBranch);
     if (status >= 500 || status === 408 || status === 429) throw new Error(`${method} ${url} answered ${status}`);
     const { data, error } = answer.safeParse(jsonOf(text));
     // Applications often give a no, or the other outcome, the status 409.
@@ -56,7 +68,7 @@ export class ApplicationConnection {
   }
 }
 
-async function textOf({ body, url }: Response, mostBytes: number): Promise<string> {
+async function textOf({ body }: Response, url: string, mostBytes: number): Promise<string> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
   for await (const part of (body ?? []) as AsyncIterable<Uint8Array>) {
