@@ -21,6 +21,8 @@ export interface ReceivedMessage<Body = unknown> {
   /** Messages with the same key come in their order. "": it has none. */
   readonly key: string;
   readonly body: Body;
+  /** The body's text as it is stored. It has all digits of a number, which `body` may have rounded. */
+  readonly json: string;
   /** The transaction that sent it. */
   readonly transaction: string;
   readonly committedAt: Date;
@@ -64,11 +66,24 @@ export interface HandlingFailure {
   readonly reason: string;
 }
 
+/** What a handler needs whose effects are outside of transactions, such as a mail for each message. */
+export interface HandlerBatch {
+  /** Positions grow within a lane. A message that was parked is in none: its lane is one past the others. */
+  readonly lane: number;
+  readonly lanes: number;
+  /**
+   * Says that this message and those before it have had their effect. They are taken even if the transaction aborts, so
+   * what the handler has changed in it for them may be lost. After a crash they may still come again.
+   */
+  delivered(message: Pick<ReceivedMessage, "position">): void;
+}
+
 /** @param signal aborts when `timeoutMs` is over: the transaction is lost, and the messages will come again */
 export type Handler<Body> = (
   messages: readonly ReceivedMessage<Body>[],
   transaction: Transaction,
   signal: AbortSignal,
+  batch: HandlerBatch,
 ) => Promise<unknown>;
 
 export interface ConsumerPorts {
@@ -92,6 +107,13 @@ type Handled =
   | { readonly kind: "failed"; readonly reason: string }
   /** Nothing is wrong with the messages: a node was down, or rows were locked. isLate: it took much of its time. */
   | { readonly kind: "again"; readonly isLate: boolean; readonly retryAfterMs: number | null };
+
+/** How far the handler has come in a batch, whatever became of its transactions. */
+interface Progress extends Pick<HandlerBatch, "lane" | "lanes"> {
+  readonly wasParked: boolean;
+  /** The position of the last message that was delivered; 0: none. */
+  delivered: number;
+}
 
 const TIMEOUT_MS = 30_000;
 const AT_ONCE = 4;
@@ -186,12 +208,23 @@ export class Consumer<Body> {
     // After a failure the messages are handled one by one, until the one that is at fault is taken or parked.
     let isOneByOne = batch.failures > 0;
     let hasFailed = isOneByOne;
+    const progress: Progress = { lane, lanes, wasParked: false, delivered: 0 };
     for (let pauses = 0; messages.length > 0 && !this.stop.aborted;) {
       const some = messages.slice(0, isOneByOne ? 1 : this.size);
       const last = some.at(-1)?.position ?? after;
       const through = some.length === messages.length ? batch.through : last;
-      const handled = await this.attempt(some, { take: { topic, consumer, lane, lanes, after, through } });
+      const handled = await this.attempt(some, { take: { topic, consumer, lane, lanes, after, through } }, progress);
       if (handled.kind === "moved") return;
+      if (handled.kind !== "taken" && progress.delivered > after) {
+        const { delivered } = progress;
+        if (!(await this.record({ take: { topic, consumer, lane, lanes, after, through: delivered } }))) return;
+        after = delivered;
+        messages = messages.filter(({ position }) => position > delivered);
+        [isOneByOne, hasFailed, pauses] = [false, false, 0];
+        // The message that has failed is the next one, and its attempts are counted from now on.
+        if (handled.kind === "failed") isOneByOne = true;
+        if (handled.kind === "failed" || messages.length === 0) continue;
+      }
       if (handled.kind === "again") {
         if (handled.isLate) this.size = Math.max(1, Math.floor(some.length / 4));
         pauses += 1;
@@ -221,30 +254,52 @@ export class Consumer<Body> {
 
   /** Handles a parked message. If it fails again it stays parked, with the new reason. */
   private async tryAgain(batch: MessageBatch): Promise<void> {
-    const { topic, consumer, through: position, messages } = batch;
+    const { topic, consumer, lane, lanes, through: position, messages } = batch;
     const parked = { topic, consumer, position };
-    const handled = await this.attempt(messages, { parked: { ...parked, state: "done" } }, true);
-    if (handled.kind !== "failed") return;
-    const { at } = this.options;
-    await this.transact(async (transaction) => {
-      await transaction.on(at).run({ parked: { ...parked, state: "failed", reason: handled.reason } });
-    });
+    const done: MessagingOperation = { parked: { ...parked, state: "done" } };
+    const progress: Progress = { lane, lanes, wasParked: true, delivered: 0 };
+    for (let pauses = 1; !this.stop.aborted; pauses += 1) {
+      const handled = await this.attempt(messages, done, progress);
+      if (handled.kind === "taken" || handled.kind === "moved") return;
+      if (progress.delivered > 0) return void (await this.record(done));
+      if (handled.kind === "failed")
+        return void (await this.record({ parked: { ...parked, state: "failed", reason: handled.reason } }));
+      await this.pause(pauseMs(pauses, handled.retryAfterMs, this.ports.time.random()));
+    }
+  }
+
+  /** Commits an operation without the handler. A consumer that is stopping tries once. @returns whether it committed */
+  private async record(operation: MessagingOperation): Promise<boolean> {
+    for (let pauses = 1; ; pauses += 1) {
+      const handled = await this.transact(async (transaction) => {
+        await transaction.on(this.options.at).run(operation);
+      });
+      if (handled.kind !== "again") return handled.kind === "taken";
+      await this.pause(pauseMs(pauses, handled.retryAfterMs, this.ports.time.random()));
+      if (this.stop.aborted) return false;
+    }
   }
 
   private async attempt(
     messages: readonly StoredMessage[],
     take: MessagingOperation,
-    wasParked = false,
+    progress: Progress,
   ): Promise<Handled> {
     const { topic } = this;
     const { at, as: consumer, onFailure = warnOf } = this.options;
+    const { lane, lanes, wasParked } = progress;
+    const left = (): readonly StoredMessage[] => messages.filter(({ position }) => position > progress.delivered);
+    const delivered: HandlerBatch["delivered"] = ({ position }) => {
+      if (left().some((message) => message.position === position)) progress.delivered = position;
+    };
     const handled = await this.transact(async (transaction, signal) => {
       // First of all: from then on no other worker can commit, and the handler may do what no transaction can undo.
       await transaction.on(at).run(take);
-      const all = messages.map((message) => messageFrom<Body>(message, wasParked));
-      await this.handler(all, transaction, signal);
+      const all = left().map((message) => messageFrom<Body>(message, wasParked));
+      if (all.length > 0) await this.handler(all, transaction, signal, { lane, lanes, delivered });
     });
-    const [from = 0, through = 0] = [messages[0]?.position, messages.at(-1)?.position];
+    const through = messages.at(-1)?.position ?? 0;
+    const from = left()[0]?.position ?? through;
     if (handled.kind === "failed") onFailure({ topic, consumer, from, through, reason: handled.reason });
     return handled;
   }
@@ -336,5 +391,5 @@ function warnOf({ topic, consumer, from, through, reason }: HandlingFailure): vo
 }
 
 function messageFrom<Body>({ body, atMs, ...message }: StoredMessage, wasParked: boolean): ReceivedMessage<Body> {
-  return { ...message, body: JSON.parse(body) as Body, committedAt: new Date(atMs), wasParked };
+  return { ...message, body: JSON.parse(body) as Body, json: body, committedAt: new Date(atMs), wasParked };
 }
