@@ -5,21 +5,24 @@ import { JetStream } from "./nats.ts";
 import type { Target, TargetOptions } from "./target.ts";
 import { Webhook } from "./webhook.ts";
 
-/** @throws NemconError USAGE for a URL of another kind; the other system's error if it refuses the connection */
-export async function openTarget(url: string, options: TargetOptions): Promise<Target> {
+/** Connects to nothing yet. @throws NemconError USAGE, without the URL: it may have a secret in any place */
+export function openTarget(url: string, options: TargetOptions): Target {
   const parsed = URL.parse(url);
   switch (parsed?.protocol) {
     case "http:":
     case "https:":
       return new Webhook(parsed, options);
     case "nats:":
-      return JetStream.open(parsed, options);
+    case "tls:":
+      return new JetStream(parsed, options);
     default:
       throw new NemconError(
         "USAGE",
-        `A relay can't reach ${url}: it takes https://… or http://… (a webhook), and nats://…`,
+        "--to takes https://… or http://… (a webhook), and nats://… or tls://… (NATS). In a password, write / as %2F, ? as %3F and # as %23.",
       );
   }
 }
 
-export type { Target, TargetOptions } from "./target.ts";
+export { carry } from "./carry.ts";
+export { DefaultConsumer } from "./default-consumer.ts";
+export type { Access, Answer, Target } from "./target.ts";

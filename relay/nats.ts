@@ -1,150 +1,142 @@
 /**
- * NATS JetStream: each message gets into the stream once. It carries its position in a header, and is only accepted
- * behind the message before it; so the subject itself says how far the relay has come. The server's own window for
- * duplicates is not used, since it forgets after some minutes, a purge or a restart.
+ * NATS JetStream: each message gets into the stream once. It is only accepted behind the subject's last message, whose
+ * marks say how far the relay has come. Where the stream has removed that message, as a work queue does, `Nats-Msg-Id`
+ * lets the server recognize a repetition, but only within the stream's window for duplicates.
  */
 
-import {
-  jetstream,
-  jetstreamManager,
-  JetStreamApiError,
-  type JetStreamClient,
-  type JetStreamManager,
-} from "@nats-io/jetstream";
-import { connect, headers, type NatsConnection } from "@nats-io/transport-node";
+import { unescape } from "node:querystring";
+import { jetstreamManager, type JetStreamManager } from "@nats-io/jetstream";
+import { connect, type NatsConnection, type NodeConnectionOptions } from "@nats-io/transport-node";
 import type { ReceivedMessage } from "../client/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import { cloudEvent } from "./webhook.ts";
-import type { Target, TargetOptions } from "./target.ts";
+import { cloudEvent, uniqueId } from "./event.ts";
+import { connectionOptions } from "./nats-access.ts";
+import { TooLarge, troubleOf } from "./nats-errors.ts";
+import { isInStream, marksOf, marksWith, type Marks } from "./nats-marks.ts";
+import type { Answer, Lane, Source, Target, TargetOptions } from "./target.ts";
 
-const POSITION = "Nemcon-Position";
-/** The server's codes for "no message found" and "wrong last sequence". */
-const NO_MESSAGE = 10_037;
-const WRONG_LAST_SEQUENCE = 10_071;
-/** Answers from this status on say nothing about the message: the stream has no leader, or no space. */
-const SERVER_ERROR = 500;
+/** How long a connection may take, in milliseconds. */
+const CONNECT_MS = 10_000;
+/** How often in a row another writer may be faster before the relay pauses. */
+const MOST_RACES = 20;
+/** What a stream stores of a message besides its subject, marks and payload, at most. */
+const OVERHEAD_BYTES = 256;
 
-/** The last message of the subject. */
-interface Last {
-  /** Its number in the stream; 0: there is none. */
+/** The subject, as the relay saw it last. */
+interface Known {
+  readonly manager: JetStreamManager;
+  /** The stream's `max_bytes`. */
+  readonly mostBytes: number;
+  /** The number of its last message in the stream; 0: there is none. */
   readonly sequence: number;
-  /** How far the relay had come in the topic. */
-  readonly position: number;
+  readonly marks: Marks;
 }
 
 export class JetStream implements Target {
   readonly most = 100;
-  private readonly connection: NatsConnection;
-  private readonly manager: JetStreamManager;
-  private readonly client: JetStreamClient;
-  private readonly stream: string;
+  readonly address: string;
+  readonly hidden = null;
   private readonly subject: string;
-  private readonly options: TargetOptions;
-  private last: Last | null = null;
+  private readonly source: Source;
+  private readonly options: NodeConnectionOptions;
+  private connection: NatsConnection | null = null;
+  private known: Known | null = null;
+  /** The last delivery. Lanes take turns, since each message has to name the one before it. */
+  private turn: Promise<unknown> = Promise.resolve();
 
-  private constructor(
-    parts: { readonly connection: NatsConnection; readonly manager: JetStreamManager; readonly stream: string },
-    subject: string,
-    options: TargetOptions,
-  ) {
-    this.connection = parts.connection;
-    this.manager = parts.manager;
-    this.stream = parts.stream;
-    this.client = jetstream(parts.connection);
-    this.subject = subject;
-    this.options = options;
+  /** @param url nats://host:port/SUBJECT; without a subject it is the topic's name @throws NemconError USAGE */
+  constructor(url: URL, { source, access = {} }: TargetOptions) {
+    this.address = `${url.protocol}//${url.host}${url.pathname}`;
+    this.subject = unescape(url.pathname.slice(1)) || source.topic;
+    if (url.host === "" || this.subject.split(".").some((part) => /^[*>]?$|\s/.test(part)))
+      throw new NemconError(
+        "USAGE",
+        "NATS needs a host, and a subject without spaces or wildcards: nats://host/SUBJECT.",
+      );
+    this.source = source;
+    this.options = { ...connectionOptions(url, access), timeout: CONNECT_MS };
   }
 
-  /** @param url nats://host:port/SUBJECT; without a subject it is the topic's name */
-  static async open(url: URL, options: TargetOptions): Promise<JetStream> {
-    const subject = decodeURIComponent(url.pathname.slice(1)) || options.source.topic;
-    const connection = await connect({
-      servers: url.host,
-      maxReconnectAttempts: -1,
-      ...(url.username === ""
-        ? {}
-        : { user: decodeURIComponent(url.username), pass: decodeURIComponent(url.password) }),
-    });
+  /** A refused login ends a relay only here, where somebody is watching. Later it may be a secret that is being replaced. */
+  async check(): Promise<Exclude<Answer, { readonly kind: "refused" }>> {
     try {
-      const manager = await jetstreamManager(connection);
-      return new JetStream({ connection, manager, stream: await streamOf(manager, subject) }, subject, options);
+      this.known = await this.look();
+      return { kind: "accepted" };
     } catch (thrown) {
-      await connection.close();
-      throw thrown;
+      return { kind: troubleOf(thrown) === "no access" ? "final" : "unavailable", why: this.explain(thrown) };
     }
   }
 
-  async deliver(messages: readonly ReceivedMessage[], signal: AbortSignal): Promise<void> {
-    for (const message of messages) {
-      signal.throwIfAborted();
-      while (!(await this.publish(message))) signal.throwIfAborted();
-    }
+  deliver(message: ReceivedMessage, lane: Lane, signal: AbortSignal): Promise<Answer> {
+    const answer = this.turn.then(() => this.deliverNow(message, lane, signal));
+    this.turn = answer;
+    return answer;
   }
 
   async close(): Promise<void> {
-    await this.connection.close();
+    await this.turn;
+    await this.connection?.close();
   }
 
-  /** @returns false: another relay has published meanwhile @throws NemconError PEER_UNREACHABLE */
-  private async publish(message: ReceivedMessage): Promise<boolean> {
-    try {
-      return await this.publishNow(message);
-    } catch (thrown) {
-      // Whatever happened to the message, the next try looks at the subject again.
-      this.last = null;
-      if (thrown instanceof JetStreamApiError && thrown.status < SERVER_ERROR) throw thrown;
-      const what = `NATS can't take messages of ${this.subject} now: ${thrown instanceof Error ? thrown.message : String(thrown)}`;
-      this.options.onTrouble(what);
-      throw new NemconError("PEER_UNREACHABLE", what, { cause: thrown });
+  private async deliverNow(message: ReceivedMessage, lane: Lane, signal: AbortSignal): Promise<Answer> {
+    const payload = Buffer.from(cloudEvent(this.source, message));
+    for (let races = 0; ; races += 1) {
+      let { known } = this;
+      // Whatever goes wrong, the next try looks at the subject again.
+      this.known = null;
+      try {
+        signal.throwIfAborted();
+        if (known === null || this.connection?.isClosed() === true) known = await this.look();
+        this.known = await this.publish(known, message, lane, payload);
+        return { kind: "accepted" };
+      } catch (thrown) {
+        const trouble = troubleOf(thrown);
+        if (trouble === "overtaken" && races < MOST_RACES) continue;
+        if (trouble !== "too large") return { kind: "unavailable", why: this.explain(thrown) };
+        const what = `${payload.length} bytes are too many (${(thrown as Error).message})`;
+        return { kind: "refused", why: `${this.address} refused the message at ${message.position}: ${what}` };
+      }
     }
   }
 
-  private async publishNow(message: ReceivedMessage): Promise<boolean> {
-    this.last ??= await this.lastOfSubject();
-    const { sequence, position } = this.last;
-    // A message that was parked comes after later ones.
-    if (message.position <= position && !message.wasParked) return true;
-    const through = Math.max(position, message.position);
-    const head = headers();
-    head.set(POSITION, String(through));
-    const payload = JSON.stringify(cloudEvent(this.options.source, message));
-    this.last = null;
-    try {
-      const { seq } = await this.client.publish(this.subject, payload, {
-        headers: head,
-        expect: { lastSubjectSequence: sequence },
-      });
-      this.last = { sequence: seq, position: through };
-      return true;
-    } catch (thrown) {
-      if (thrown instanceof JetStreamApiError && thrown.code === WRONG_LAST_SEQUENCE) return false;
-      throw thrown;
-    }
+  /** @returns the subject afterwards; null: it is not known */
+  private async publish(known: Known, message: ReceivedMessage, lane: Lane, payload: Buffer): Promise<Known | null> {
+    const { source, subject } = this;
+    if (isInStream(known.marks, source, lane, message)) return known;
+    const { marks, head, sizeBytes } = marksWith(known.marks, source, lane, message);
+    // A stream that discards old messages would acknowledge this one, and then discard it with all the others.
+    if (payload.length + subject.length + sizeBytes + OVERHEAD_BYTES > known.mostBytes)
+      throw new TooLarge(`the stream's max_bytes is ${known.mostBytes}`);
+    const { seq, duplicate } = await known.manager.jetstream().publish(subject, payload, {
+      headers: head,
+      // The window is the whole stream's, and another relay may carry the topic to another of its subjects.
+      msgID: uniqueId(source, message, subject),
+      expect: { lastSubjectSequence: known.sequence },
+    });
+    // A duplicate without a number is one of a message that has not been stored yet, and may never be.
+    if (seq === 0) throw new Error("an earlier copy of the message is still on its way");
+    return duplicate ? null : { ...known, sequence: seq, marks };
   }
 
-  private async lastOfSubject(): Promise<Last> {
-    try {
-      const found = await this.manager.streams.getMessage(this.stream, { last_by_subj: this.subject });
-      if (found === null) return { sequence: 0, position: 0 };
-      const position = Number(found.header.get(POSITION));
-      if (position > 0) return { sequence: found.seq, position };
-      throw new Error(
-        `The last message of ${this.subject} was not written by a relay. Give the relay a subject of its own: nats://host:port/SUBJECT.`,
-      );
-    } catch (thrown) {
-      if (thrown instanceof JetStreamApiError && thrown.code === NO_MESSAGE) return { sequence: 0, position: 0 };
-      throw thrown;
-    }
+  private async look(): Promise<Known> {
+    const { subject } = this;
+    if (this.connection === null || this.connection.isClosed()) this.connection = await connect(this.options);
+    const manager = await jetstreamManager(this.connection, { checkAPI: false });
+    const [stream] = await manager.streams.names(subject).next();
+    if (stream === undefined)
+      throw new Error(`no stream has this subject. Create one: nats stream add ORDERS --subjects ${subject}`);
+    const last = await manager.streams.getMessage(stream, { last_by_subj: subject });
+    const marks = last === null ? new Map() : marksOf(last);
+    if (marks === null)
+      throw new Error("its last message is not a relay's. Choose a subject that only relays write to");
+    // The relay's user need not have the right to ask.
+    const info = await manager.streams.info(stream).catch(() => null);
+    const mostBytes = info !== null && info.config.max_bytes > 0 ? info.config.max_bytes : Number.POSITIVE_INFINITY;
+    return { manager, mostBytes, sequence: last?.seq ?? 0, marks };
   }
-}
 
-async function streamOf(manager: JetStreamManager, subject: string): Promise<string> {
-  try {
-    return await manager.streams.find(subject);
-  } catch (cause) {
-    throw new Error(
-      `No JetStream stream takes messages of ${subject}. Create one, for example: nats stream add ORDERS --subjects ${subject}`,
-      { cause },
-    );
+  private explain(thrown: unknown): string {
+    const what = thrown instanceof Error ? thrown.message : String(thrown);
+    return `NATS at ${this.address} takes no messages of ${this.subject}: ${what}`;
   }
 }

@@ -1,20 +1,31 @@
 /** Where a topic's messages are carried to. Each other system has a file of its own. */
 
 import type { ReceivedMessage } from "../client/index.ts";
+import { NemconError } from "../runtime/errors/index.ts";
 
 export interface Target {
-  /** How many messages may be delivered at once: they all come again if one of them fails. */
+  /** For people, and for the consumer's name: without user, password and query. */
+  readonly address: string;
+  /** What else of the URL says who gets the messages. It may be secret. "": nothing. null: the kind of URL has none. */
+  readonly hidden: string | null;
+  /** How many messages are delivered in one transaction. */
   readonly most: number;
-  /**
-   * Delivers messages in their order, and resolves when the other system has all of them. Messages that it has already
-   * may come again, for example after a crash.
-   *
-   * @throws NemconError PEER_UNREACHABLE if the other system can't take messages now: they come again until it can. Any
-   * other error says that it refuses a message, which is parked after some attempts
-   */
-  deliver(messages: readonly ReceivedMessage[], signal: AbortSignal): Promise<void>;
+  /** Looks at the other system before the first message. */
+  check(): Promise<Exclude<Answer, { readonly kind: "refused" }>>;
+  /** A message that the other system has already may come again, for example after a crash. Never throws. */
+  deliver(message: ReceivedMessage, lane: Lane, signal: AbortSignal): Promise<Answer>;
   close(): Promise<void>;
 }
+
+/** `why` is a sentence for people, without its full stop and without secrets. */
+export type Answer =
+  | { readonly kind: "accepted" }
+  /** About this message: it is parked after its attempts. */
+  | { readonly kind: "refused"; readonly why: string }
+  /** About the system, or unknown: the relay waits, and the message loses no attempt. */
+  | { readonly kind: "unavailable"; readonly why: string; readonly retryAfterMs?: number }
+  /** About the address: the relay stops, and the messages stay. */
+  | { readonly kind: "final"; readonly why: string };
 
 /** The topic, as the other system learns of it. */
 export interface Source {
@@ -22,8 +33,44 @@ export interface Source {
   readonly topic: string;
 }
 
+/** Which of the consumer's lanes a message is in. */
+export interface Lane {
+  readonly lane: number;
+  readonly lanes: number;
+}
+
+/** How the relay and the other system prove who they are. */
+export interface Access {
+  /** Of the user in the URL. */
+  readonly password?: string;
+  readonly token?: string;
+  readonly headers?: readonly (readonly [name: string, value: string])[];
+  /** For signatures: several while one replaces another. */
+  readonly secrets?: readonly string[];
+  readonly credentialsFile?: string;
+  readonly authorityFile?: string;
+  readonly certificateFile?: string;
+  readonly keyFile?: string;
+}
+
 export interface TargetOptions {
   readonly source: Source;
-  /** Called when the other system can't be reached, and the relay waits for it. */
-  readonly onTrouble: (what: string) => void;
+  readonly access?: Access;
+}
+
+const flags: Readonly<Record<keyof Access, string>> = {
+  password: "--password-env",
+  token: "--token-env",
+  headers: "--header-env",
+  secrets: "--secret-env",
+  credentialsFile: "--credentials",
+  authorityFile: "--tls-authority",
+  certificateFile: "--tls-certificate",
+  keyFile: "--tls-key",
+};
+
+/** A setting about security is never ignored. @throws NemconError USAGE */
+export function refuseUnused(access: Access, unused: readonly (keyof Access)[], system: string): void {
+  const given = unused.find((name) => access[name] !== undefined);
+  if (given !== undefined) throw new NemconError("USAGE", `${flags[given]} is not for ${system} (docs/relays.md).`);
 }

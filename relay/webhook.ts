@@ -1,37 +1,76 @@
 /**
- * Webhooks: each message is a POST with a CloudEvent (https://cloudevents.io) in JSON. A receiver may get an event more
- * than once, and recognizes it by `source` and `id`.
+ * Webhooks: each message is a POST with a CloudEvent, as "HTTP 1.1 Web Hooks for Event Delivery" of CloudEvents and
+ * Standard Webhooks say. A receiver may get an event more than once.
  */
 
+import { STATUS_CODES } from "node:http";
 import type { ReceivedMessage } from "../client/index.ts";
-import { NemconError } from "../runtime/errors/index.ts";
-import type { Source, Target, TargetOptions } from "./target.ts";
+import { cloudEvent, uniqueId } from "./event.ts";
+import { refuseUnused, type Answer, type Lane, type Source, type Target, type TargetOptions } from "./target.ts";
+import { WebhookHeaders } from "./webhook-headers.ts";
 
 /** How long a receiver may take for one event, in milliseconds. */
 const ANSWER_MS = 30_000;
-/** After so long no more events are delivered in one transaction, which may not stay open, in milliseconds. */
-const SLOW_MS = 25_000;
-/** The longest pause that a receiver may ask for, in milliseconds. */
-const LONGEST_PAUSE_MS = 30_000;
-/** Answers that are about the event itself. After any other error the same event may be taken later. */
-const refusals: ReadonlySet<number> = new Set([400, 406, 409, 410, 411, 413, 414, 415, 422]);
+/** The longest pause that a receiver may ask for, in milliseconds: a day. */
+const LONGEST_PAUSE_MS = 86_400_000;
+
+/**
+ * What a status other than 2xx means. All that are not here are waited for, also 406, 411, 414 and 415: they are about
+ * what all requests have in common, and would park the whole topic.
+ */
+const statuses: Readonly<Record<number, "refused" | "final">> = {
+  400: "refused",
+  409: "refused",
+  410: "final",
+  413: "refused",
+  422: "refused",
+};
 
 export class Webhook implements Target {
   readonly most = 20;
+  readonly address: string;
+  readonly hidden: string;
   private readonly url: string;
-  private readonly options: TargetOptions;
+  private readonly source: Source;
+  private readonly headers: WebhookHeaders;
+  /** The receiver's Retry-After, which holds for all lanes. */
+  private pause = { untilMs: 0, why: "" };
 
-  constructor(url: URL, options: TargetOptions) {
-    this.url = url.href;
-    this.options = options;
+  /** @throws NemconError USAGE */
+  constructor(url: URL, { source, access = {} }: TargetOptions) {
+    refuseUnused(access, ["credentialsFile", "authorityFile", "certificateFile", "keyFile"], "a webhook");
+    this.address = url.origin + url.pathname;
+    this.hidden = url.username + url.search;
+    this.url = this.address + url.search;
+    this.source = source;
+    this.headers = new WebhookHeaders(url, access);
   }
 
-  async deliver(messages: readonly ReceivedMessage[], signal: AbortSignal): Promise<void> {
-    const beganMs = performance.now();
-    for (const [at, message] of messages.entries()) {
-      if (at > 0 && performance.now() - beganMs > SLOW_MS)
-        throw new NemconError("PEER_UNREACHABLE", `${this.url} is slow, and gets fewer events at once.`);
-      await this.post(message, signal);
+  /** A receiver need not answer anything but events. */
+  check(): Promise<{ readonly kind: "accepted" }> {
+    return Promise.resolve({ kind: "accepted" });
+  }
+
+  async deliver(message: ReceivedMessage, _lane: Lane, signal: AbortSignal): Promise<Answer> {
+    const leftMs = Math.ceil(this.pause.untilMs - performance.now());
+    if (leftMs > 0) return { kind: "unavailable", why: this.pause.why, retryAfterMs: leftMs };
+    const body = cloudEvent(this.source, message);
+    try {
+      const response = await fetch(this.url, {
+        method: "POST",
+        // A client that follows a redirection may send a GET without the event.
+        redirect: "manual",
+        headers: this.headers.of(`msg_${uniqueId(this.source, message)}`, body),
+        body,
+        signal: AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)]),
+      });
+      // The status is the answer, whatever becomes of the body.
+      await response.body?.cancel().catch(() => undefined);
+      return this.answerOf(response, message);
+    } catch (thrown) {
+      const cause = thrown instanceof Error && thrown.cause instanceof Error ? thrown.cause : thrown;
+      const what = cause instanceof Error ? cause.message : String(cause);
+      return { kind: "unavailable", why: `${this.address} gave no answer${what === "" ? "" : ` (${what})`}` };
     }
   }
 
@@ -39,63 +78,37 @@ export class Webhook implements Target {
     return Promise.resolve();
   }
 
-  private async post(message: ReceivedMessage, signal: AbortSignal): Promise<void> {
-    const body = JSON.stringify(cloudEvent(this.options.source, message));
-    const answer = await this.answerTo(body, signal);
-    if (answer instanceof Response && answer.ok) return;
-    const what = answer instanceof Response ? describe(answer) : answer;
-    if (answer instanceof Response && refusals.has(answer.status))
-      throw new Error(`${this.url} refused the message at ${message.position}: it ${what}`);
-    this.options.onTrouble(`${this.url} ${what}`);
-    const retryAfterMs = answer instanceof Response ? retryAfterOf(answer) : 0;
-    throw new NemconError("PEER_UNREACHABLE", `${this.url} ${what}`, { retryAfterMs });
-  }
-
-  /** @returns what went wrong, as text, if there was no answer */
-  private async answerTo(body: string, signal: AbortSignal): Promise<Response | string> {
-    try {
-      const answer = await fetch(this.url, {
-        method: "POST",
-        // A client that follows a redirection may send a GET without the event.
-        redirect: "manual",
-        headers: { "content-type": "application/cloudevents+json" },
-        body,
-        signal: AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)]),
-      });
-      await answer.body?.cancel();
-      return answer;
-    } catch (thrown) {
-      signal.throwIfAborted();
-      const cause = thrown instanceof Error && thrown.cause instanceof Error ? thrown.cause : thrown;
-      return `gave no answer (${cause instanceof Error ? cause.message : String(cause)})`;
-    }
+  private answerOf({ ok, status, headers }: Response, { position }: ReceivedMessage): Answer {
+    if (ok) return { kind: "accepted" };
+    const { address } = this;
+    // The receiver's own words may repeat a secret.
+    const answered = `answered ${status} ${STATUS_CODES[status] ?? ""}`.trim();
+    const kind = statuses[status] ?? "unavailable";
+    if (kind === "final") return { kind, why: `${address} ${answered}: it wants no more events` };
+    const location = URL.parse(headers.get("location") ?? "", address);
+    const elsewhere =
+      location === null || !headers.has("location")
+        ? ""
+        : `; give the relay the address that it names: ${location.origin}${location.pathname}`;
+    const retryAfterMs = retryAfterOf(headers);
+    const why = `${address} ${answered}${elsewhere}`;
+    if (kind === "refused") return { kind, why: `${address} refused the message at ${position}: it ${answered}` };
+    if (retryAfterMs > 0) this.pause = { untilMs: performance.now() + retryAfterMs, why };
+    return { kind, why, retryAfterMs };
   }
 }
 
-export function cloudEvent(
-  { participant, topic }: Source,
-  message: ReceivedMessage,
-): Readonly<Record<string, unknown>> {
-  return {
-    specversion: "1.0",
-    // Both together name the event.
-    source: `/participants/${encodeURIComponent(participant)}/topics/${encodeURIComponent(topic)}`,
-    id: String(message.position),
-    type: topic,
-    time: message.committedAt.toISOString(),
-    ...(message.key === "" ? {} : { subject: message.key, partitionkey: message.key }),
-    datacontenttype: "application/json",
-    data: message.body,
-  };
+/** Seconds or a date (RFC 9110, 10.2.3). A date is compared with the receiver's own clock, which may differ from ours. */
+function retryAfterOf(headers: Headers): number {
+  const text = headers.get("retry-after") ?? "";
+  const ms = /^[\d.]+$/.test(text)
+    ? Number(text) * 1_000
+    : timeOf(text) - (timeOf(headers.get("date") ?? "") || Date.now());
+  return ms > 0 ? Math.min(Math.ceil(ms), LONGEST_PAUSE_MS) : 0;
 }
 
-function describe({ status, statusText, headers }: Response): string {
-  const location = headers.get("location");
-  const elsewhere = location === null ? "" : `; give the relay the address that it names: ${location}`;
-  return `answered ${status} ${statusText}${elsewhere}`;
-}
-
-function retryAfterOf({ headers }: Response): number {
-  const seconds = Number(headers.get("retry-after"));
-  return Number.isFinite(seconds) ? Math.min(seconds * 1_000, LONGEST_PAUSE_MS) : 0;
+/** The oldest form of an HTTP date names no zone, and means GMT. @returns NaN: it is no date */
+function timeOf(text: string): number {
+  if (!/^[A-Z]/.test(text)) return Number.NaN;
+  return Date.parse(text.endsWith("GMT") ? text : `${text} GMT`);
 }

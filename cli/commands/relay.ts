@@ -1,13 +1,13 @@
 /** `nemcon relay`: carries a topic's messages to a webhook or to NATS. */
 
 import type { Command } from "commander";
-import { exit } from "../../runtime/errors/index.ts";
-import type { HandlingFailure } from "../../client/index.ts";
+import { exit, NemconError } from "../../runtime/errors/index.ts";
+import type { Access } from "../../relay/index.ts";
 import { count, coordinatorOption } from "../arguments.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
-/** How long the other system may take for some messages, in milliseconds: longer than a webhook has for one event. */
-const DELIVERY_MS = 45_000;
+/** How long a coordinator may take to list a topic's consumers, in milliseconds. */
+const STATUS_MS = 10_000;
 
 interface Options {
   readonly at: string;
@@ -15,6 +15,14 @@ interface Options {
   readonly as?: string;
   readonly attempts: number;
   readonly coordinator: string;
+  readonly passwordEnv?: string;
+  readonly tokenEnv?: string;
+  readonly headerEnv?: readonly string[];
+  readonly secretEnv?: string;
+  readonly credentials?: string;
+  readonly tlsAuthority?: string;
+  readonly tlsCertificate?: string;
+  readonly tlsKey?: string;
 }
 
 export function define(command: Command, shell: Shell): void {
@@ -26,47 +34,60 @@ export function define(command: Command, shell: Shell): void {
     )
     .argument("<topic>", "the topic")
     .requiredOption("--at <participant>", "the participant where the messages are")
-    .requiredOption("--to <url>", "https://… or http://… for a webhook, nats://host:port/SUBJECT for NATS JetStream")
+    .requiredOption(
+      "--to <url>",
+      "https://… or http://… for a webhook, nats://host:port/SUBJECT or tls://… for NATS JetStream",
+    )
     .option(
       "--as <consumer>",
-      "the consumer's name, under which it is remembered how far the relay is (default: the URL)",
+      "the consumer's name, under which it is remembered how far the relay is (default: made of the URL)",
     )
     .option("--attempts <number>", "park a message that the other system has refused so many times", count, 10)
+    .option("--password-env <variable>", "the environment variable with the password of the user in the URL")
+    .option("--token-env <variable>", "the environment variable with a webhook's bearer token, or a token of NATS")
+    .option(
+      "--header-env <name=variable>",
+      "a webhook's header, and the environment variable with its value; may be repeated",
+      (header: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), header],
+    )
+    .option("--secret-env <variable>", "the environment variable with whsec_…, to sign events by Standard Webhooks")
+    .option("--credentials <file>", "a credentials file of NATS (.creds)")
+    .option("--tls-authority <file>", "the certificate of the authority that has signed that of NATS")
+    .option("--tls-certificate <file>", "the relay's own certificate for NATS")
+    .option("--tls-key <file>", "the key of that certificate")
     .addOption(coordinatorOption())
     .action((topic: string, options: Options) => run(topic, options, shell));
   withExamples(command, [
     ["nemcon relay orders --at shop --to https://example.com/hooks/orders", "to a webhook"],
+    ["nemcon relay orders --at shop --to https://example.com/in --secret-env HOOK_SECRET", "with signatures"],
     ["nemcon relay orders --at shop --to nats://127.0.0.1:4222/orders", "to NATS JetStream"],
   ]);
 }
 
-async function run(topic: string, { at, to, as, attempts, coordinator }: Options, shell: Shell): Promise<void> {
+async function run(topic: string, options: Options, shell: Shell): Promise<void> {
+  const { at, to, as, attempts, coordinator } = options;
   const { output, signal } = shell;
+  const access = accessOf(options);
   // Loaded here, so that --help and usage errors don't wait for gRPC and NATS.
-  const [{ connect }, { openTarget }] = await Promise.all([
+  const [{ connect }, { RemoteCoordinator }, { carry, DefaultConsumer, openTarget }] = await Promise.all([
     import("../../client/index.ts"),
+    import("../../client/coordinator.ts"),
     import("../../relay/index.ts"),
   ]);
-  let carried = 0;
-  let trouble = "";
-  const onTrouble = (what: string): void => {
-    if (what !== trouble) output.note(`${what}. The relay waits for it.`);
-    trouble = what;
-  };
-  const target = await openTarget(to, { source: { participant: at, topic }, onTrouble });
+  const source = { participant: at, topic };
+  const note = (text: string): void => output.note(text);
   const client = connect(coordinator);
+  const remote = new RemoteCoordinator(coordinator);
+  const status = async () => (await remote.messages.topics({ leftMs: STATUS_MS, signal }, at, topic))[0];
+  const target = openTarget(to, { source, access });
+  const usual = new DefaultConsumer(target, { client, source, status, signal, note });
+  let carried = 0;
   try {
-    const consumer = as ?? `relay to ${withoutSecrets(to)}`;
-    output.note(`Carrying ${topic} of ${at} to ${withoutSecrets(to)}, as the consumer "${consumer}". Ctrl-C stops it.`);
-    const onFailure = ({ reason }: HandlingFailure): void =>
-      output.note(`${reason} It is tried again, and parked after ${attempts} times.`.replace("Error: ", ""));
-    const consuming = { at, as: consumer, attempts, signal, onFailure, most: target.most, timeoutMs: DELIVERY_MS };
-    await client.consume(topic, consuming, async (messages, _transaction, late) => {
-      await target.deliver(messages, AbortSignal.any([signal, late]));
-      carried += messages.length;
-      trouble = "";
-    });
+    const consumer = as ?? (await usual.open());
+    carried = await carry(client, target, { source, consumer, attempts, signal, note });
   } finally {
+    usual.close();
+    remote.close();
     client.close();
     await target.close();
   }
@@ -75,7 +96,31 @@ async function run(topic: string, { at, to, as, attempts, coordinator }: Options
   shell.exitCode = exit.done;
 }
 
-function withoutSecrets(url: string): string {
-  const { origin, protocol, host, pathname } = new URL(url);
-  return `${origin === "null" ? `${protocol}//${host}` : origin}${pathname}`;
+/** Secrets come from the environment, since every user of a machine can read a command's arguments. */
+function accessOf(options: Options): Access {
+  const { passwordEnv, tokenEnv, secretEnv, headerEnv, credentials, tlsAuthority, tlsCertificate, tlsKey } = options;
+  return {
+    ...(passwordEnv !== undefined && { password: variable("--password-env", passwordEnv) }),
+    ...(tokenEnv !== undefined && { token: variable("--token-env", tokenEnv) }),
+    ...(secretEnv !== undefined && { secrets: variable("--secret-env", secretEnv).trim().split(/\s+/) }),
+    ...(headerEnv !== undefined && { headers: headerEnv.map(headerOf) }),
+    ...(credentials !== undefined && { credentialsFile: credentials }),
+    ...(tlsAuthority !== undefined && { authorityFile: tlsAuthority }),
+    ...(tlsCertificate !== undefined && { certificateFile: tlsCertificate }),
+    ...(tlsKey !== undefined && { keyFile: tlsKey }),
+  };
+}
+
+function headerOf(text: string): readonly [string, string] {
+  const [, header, name] = /^([\w-]+)=(.*)$/s.exec(text) ?? [];
+  if (header === undefined || name === undefined)
+    throw new NemconError("USAGE", "--header-env takes a header and a variable, such as X-Api-Key=API_KEY.");
+  return [header, variable(`--header-env ${header}`, name)];
+}
+
+/** The error does not repeat the name, which may be the secret itself, given by mistake. */
+function variable(flag: string, name: string): string {
+  const value = process.env[name] ?? "";
+  if (value.trim() !== "") return value;
+  throw new NemconError("USAGE", `${flag} takes the name of an environment variable, and that one is not set.`);
 }

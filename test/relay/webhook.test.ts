@@ -1,81 +1,131 @@
-/** What a webhook's answer means for a message: it has it, refuses it, or can't take it now. */
+/** What a webhook gets, and what its answer means for a message. */
 
+import { once } from "node:events";
 import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { Webhook } from "standardwebhooks";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { openTarget } from "../../relay/index.ts";
+import { openTarget, type Access, type Answer } from "../../relay/index.ts";
+import { LONG_NUMBERS, messageAt, onlyLane, signal, source } from "./messages.ts";
 
 let server: Server;
-let url: string;
-/** What the server answers, and the bodies that it got. */
+let host: string;
 let answer: { status: number; headers?: Record<string, string> };
-let bodies: string[];
+let got: { url: string; headers: Record<string, string>; body: string }[];
 
 beforeEach(async () => {
-  bodies = [];
+  got = [];
+  answer = { status: 204 };
   server = createServer((request, response) => {
-    let body = "";
-    request.on("data", (part: Buffer) => (body += part.toString()));
-    request.on("end", () => {
-      bodies.push(`${request.method} ${body}`);
-      response.writeHead(request.url === "/moved" ? 200 : answer.status, answer.headers).end();
+    void text(request).then((body) => {
+      got.push({ url: request.url ?? "", headers: request.headers as Record<string, string>, body });
+      return response.writeHead(answer.status, answer.headers).end();
     });
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const address = server.address();
-  url = `http://127.0.0.1:${typeof address === "object" ? address?.port : 0}/orders`;
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
 });
 afterEach(() => {
   server.closeAllConnections();
   server.close();
 });
 
-async function deliver(): Promise<void> {
-  const source = { participant: "shop", topic: "orders" };
-  const target = await openTarget(url, { source, onTrouble: () => undefined });
-  const message = {
-    position: 7,
-    key: "",
-    body: { id: 1 },
-    transaction: "t",
-    committedAt: new Date(0),
-    wasParked: false,
-  };
-  await target.deliver([message], new AbortController().signal);
+function deliver(access: Access = {}, url = `http://${host}/in?code=hush`, message = messageAt(7)): Promise<Answer> {
+  return openTarget(url, { source, access }).deliver(message, onlyLane, signal);
 }
 
-test("a 204 takes the event", async () => {
-  answer = { status: 204 };
-  await deliver();
-  expect(bodies).toHaveLength(1);
-});
-
-test("a 422 refuses it, with a reason for the person who looks at parked messages", async () => {
-  answer = { status: 422 };
-  const error = await deliver().catch((thrown: unknown) => thrown);
-  expect(error).toMatchObject({ message: expect.stringMatching(/refused the message at 7: it answered 422/) });
-  expect(error).not.toHaveProperty("reason");
-});
-
 test.each([
-  [301, { location: "/moved" }, /answered 301 .* the address that it names: \/moved/],
-  [503, { "retry-after": "2" }, /answered 503/],
-  [401, {}, /answered 401/],
-])("a %i is no delivery, and the event comes again", async (status, headers, message) => {
-  answer = { status, headers };
-  await expect(deliver()).rejects.toMatchObject({
-    reason: "PEER_UNREACHABLE",
-    message: expect.stringMatching(message),
-  });
-  // No redirection is followed, which would send a GET without the event.
-  expect(bodies).toEqual([expect.stringMatching(/^POST .*"id":"7"/)]);
-});
-
-test("Retry-After is in seconds", async () => {
-  answer = { status: 503, headers: { "retry-after": "2" } };
-  await expect(deliver()).rejects.toMatchObject({ retryAfterMs: 2_000 });
+  ["accepted", [200, 201, 202, 204]],
+  ["refused", [400, 409, 413, 422]],
+  ["final", [410]],
+  ["unavailable", [301, 307, 401, 403, 404, 405, 406, 408, 411, 414, 415, 429, 431, 500, 502, 503, 504]],
+])("%s: %j", async (kind, statuses) => {
+  for (const status of statuses) {
+    answer = { status };
+    const told = await deliver({}, `http://hush:hush@${host}/in?code=hush`);
+    expect(told, String(status)).toMatchObject({ kind });
+    expect(JSON.stringify(told)).not.toContain("hush");
+  }
 });
 
 test("a receiver that is down is waited for", async () => {
   server.close();
-  await expect(deliver()).rejects.toMatchObject({ reason: "PEER_UNREACHABLE", retryable: true });
+  expect(await deliver()).toEqual({ kind: "unavailable", why: expect.stringMatching(/\/in gave no answer/) });
+});
+
+test("a redirection is not followed, and is shown without its query", async () => {
+  answer = { status: 301, headers: { location: "/moved?code=hush" } };
+  expect(await deliver()).toMatchObject({ why: expect.stringMatching(/answered 301 .* names: http:.*\/moved$/) });
+  expect(got).toHaveLength(1);
+});
+
+test.each([
+  ["120", 120_000],
+  ["Sun, 06 Nov 1994 08:49:37 GMT", 37_000],
+  ["Sunday, 06-Nov-94 08:49:37 GMT", 37_000],
+  ["Sun Nov  6 08:49:37 1994", 37_000],
+  ["Sun, 06 Nov 1994 08:00:00 GMT", 0],
+  ["99999999999", 86_400_000],
+  ["-5", 0],
+  ["soon", 0],
+])("Retry-After: %s is %i ms by the receiver's clock", async (wait, retryAfterMs) => {
+  answer = { status: 429, headers: { "retry-after": wait, date: "Sun, 06 Nov 1994 08:49:00 GMT" } };
+  expect(await deliver()).toMatchObject({ kind: "unavailable", retryAfterMs });
+});
+
+test("no lane sends before Retry-After is over", async () => {
+  answer = { status: 429, headers: { "retry-after": "86400" } };
+  const target = openTarget(`http://${host}/`, { source });
+  for (const lane of [0, 1])
+    expect(await target.deliver(messageAt(lane + 1), { lane, lanes: 2 }, signal)).toMatchObject({
+      kind: "unavailable",
+    });
+  expect(got).toHaveLength(1);
+});
+
+test("the event has the message's text, digit for digit", async () => {
+  await deliver({}, undefined, messageAt(7, { json: LONG_NUMBERS }));
+  expect(got[0]?.body).toContain(`"data":${LONG_NUMBERS}}`);
+  expect(JSON.parse(got[0]?.body ?? "")).toMatchObject({ id: "7", source: "/participants/shop/topics/orders" });
+});
+
+test.each<[string, Access, Record<string, string>]>([
+  ["ada:p%40ss%@", {}, { authorization: `Basic ${btoa("ada:p@ss%")}` }],
+  ["ada@", { password: "p/ss" }, { authorization: `Basic ${btoa("ada:p/ss")}` }],
+  ["", { token: "abc\n" }, { authorization: "Bearer abc" }],
+  ["", { headers: [["X-Api-Key", "abc"]] }, { "x-api-key": "abc" }],
+])("%j and %j are sent, with the query", async (account, access, headers) => {
+  await deliver(access, `http://${account}${host}/in?code=a%20b`);
+  expect(got).toMatchObject([{ url: "/in?code=a%20b", headers }]);
+});
+
+test("the library of Standard Webhooks verifies an event with each secret, and with no other", async () => {
+  const [old = "", next = "", other = ""] = [1, 2, 3].map((n) => `whsec_${Buffer.alloc(32, n).toString("base64")}`);
+  await deliver({ secrets: [old, next] }, undefined, messageAt(7, { json: '"Müller"' }));
+  const { body = "", headers = {} } = got[0] ?? {};
+  for (const secret of [old, next]) expect(new Webhook(secret).verify(body, headers)).toMatchObject({ data: "Müller" });
+  expect(() => new Webhook(other).verify(body, headers)).toThrow(/signature/);
+});
+
+test("webhook-id is the same at each attempt, and another for a new database's message at the same position", async () => {
+  for (const transaction of ["a", "a", "b"]) await deliver({}, undefined, messageAt(7, { transaction }));
+  const ids = got.map(({ headers }) => headers["webhook-id"]);
+  expect(ids.map((id) => id === ids[0])).toEqual([true, true, false]);
+});
+
+test.each<[string, Access]>([
+  ["ftp://ada:hush@127.0.0.1/", {}],
+  ["http://ada:hush/hush@127.0.0.1/", {}],
+  ["http://ada:hush@127.0.0.1/", { token: "hush" }],
+  ["http://127.0.0.1/", { token: "hush\nhush" }],
+  ["http://127.0.0.1/", { secrets: ["whsec_hush"] }],
+  ["http://127.0.0.1/", { headers: [["Content-Length", "1"]] }],
+  ["http://127.0.0.1/", { authorityFile: "authority.pem" }],
+  ["nats://127.0.0.1/", { secrets: ["hush"] }],
+  ["nats://hush@127.0.0.1/orders.*", {}],
+])("%s with %j is refused, and no secret shown", (url, access) => {
+  expect(() => openTarget(url, { source, access })).toThrow(
+    expect.objectContaining({ reason: "USAGE", message: expect.not.stringContaining("hush") }),
+  );
 });

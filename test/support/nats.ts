@@ -1,7 +1,7 @@
 /** A real NATS server with JetStream. */
 
 import { spawn, type ChildProcess } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { debianProgram } from "./debian.ts";
@@ -24,8 +24,11 @@ export class NatsServer {
     this.address = `127.0.0.1:${port}`;
   }
 
-  async start(): Promise<void> {
-    const args = ["-js", "-a", "127.0.0.1", "-p", String(this.port), "-sd", this.directory];
+  /** @param configuration the text of the server's configuration file */
+  async start(configuration = ""): Promise<void> {
+    const file = join(this.directory, "nats.conf");
+    writeFileSync(file, `${configuration}\n`);
+    const args = ["-c", file, "-js", "-a", "127.0.0.1", "-p", String(this.port), "-sd", this.directory];
     const server = spawn(this.program, args, { stdio: ["ignore", "ignore", "pipe"] });
     this.server = server;
     await new Promise<void>((resolve, reject) => {

@@ -1,12 +1,15 @@
 /** `nemcon relay`: other systems get a topic's messages, in order, whatever dies on the way. */
 
 import { spawn, type ChildProcess } from "node:child_process";
-import { createServer } from "node:http";
+import { createServer, type IncomingHttpHeaders } from "node:http";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect as connectNats } from "@nats-io/transport-node";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../cli/ports.ts";
-import { connect, type Client } from "../../client/index.ts";
+import { connect, type Client, type Operation } from "../../client/index.ts";
+import { RemoteCoordinator } from "../../client/coordinator.ts";
+import { DefaultConsumer, openTarget } from "../../relay/index.ts";
+import { nemcon } from "../cli/nemcon.ts";
 import { natsProgram, NatsServer } from "../support/nats.ts";
 import { main } from "./dev.ts";
 import { Cluster, progresses } from "./processes.ts";
@@ -43,7 +46,7 @@ async function send(topic: string, from: number, to: number): Promise<void> {
   }
 }
 
-/** Returns when it has reached the receiver: a relay that finds none at its start exits. */
+/** Returns when it has begun to carry. */
 async function relay(topic: string, to: string): Promise<ChildProcess> {
   const args = [main, "relay", topic, "--at", "bank-a", "--to", to, "--coordinator", cluster.coordinator.address];
   const started = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "pipe"] });
@@ -94,6 +97,84 @@ test("a webhook gets every message in order, over its own faults and the relay's
   await send("orders", MESSAGES / 2 + 1, MESSAGES);
   await progresses("messages have arrived", () => events.size, MESSAGES, QUIET_MS);
   expect([...events.values()]).toEqual(all);
+});
+
+test("a 410 ends the command, which has sent the secrets of its environment and shows none", async () => {
+  const got: IncomingHttpHeaders[] = [];
+  const server = createServer(({ headers }, response) => (got.push(headers), response.writeHead(410).end()));
+  const [port] = await freePorts(1);
+  await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
+  onTestFinished(() => void server.close());
+  await send("retired", 1, 2);
+  const place = ["retired", "--at", "bank-a", "--coordinator", cluster.coordinator.address];
+  const flags = ["--token-env", "TOKEN", "--header-env", "X-Key=KEY", "--secret-env", "SECRET"];
+  const environment = { TOKEN: "hush-1", KEY: "hush-2", SECRET: `whsec_${"hush".repeat(8)}` };
+  const to = `http://127.0.0.1:${port}/in?code=hush-3`;
+  const { code, stdout, stderr } = await nemcon(["relay", ...place, "--to", to, ...flags], { environment });
+  expect({ code, stderr }).toEqual({ code: 78, stderr: expect.stringContaining("answered 410 Gone") });
+  expect(stdout + stderr).not.toContain("hush");
+  expect(got).toMatchObject([
+    { authorization: "Bearer hush-1", "x-key": "hush-2", "webhook-signature": expect.stringMatching(/^v1,/) },
+  ]);
+});
+
+/** A topic of five messages, of which the consumer with the plain name has taken two. Another one keeps them all. */
+async function withPlainConsumer(topic: string) {
+  const remote = new RemoteCoordinator(cluster.coordinator.address);
+  onTestFinished(() => remote.close());
+  const { signal } = new AbortController();
+  const source = { participant: "bank-a", topic };
+  const status = async () => (await remote.messages.topics({ leftMs: QUIET_MS, signal }, "bank-a", topic))[0];
+  const plain = { topic, consumer: "relay to http://127.0.0.1/in", lane: 0, lanes: 1 };
+  const run = async (...operations: Operation[]): Promise<void> => {
+    const { kind } = await client.submit({ branches: [{ participant: "bank-a", operations }] });
+    expect(kind).toBe("committed");
+  };
+  await send(topic, 1, 5);
+  await run(
+    { take: { ...plain, consumer: "other", after: 0, through: 0 } },
+    { take: { ...plain, after: 0, through: 2 } },
+  );
+  const open = async (url: string) => {
+    const usual = new DefaultConsumer(openTarget(url, { source }), { client, source, status, signal, note: () => {} });
+    onTestFinished(() => usual.close());
+    const tenMinutes = async (): Promise<void> => {
+      for (let looks = 0; looks < 10; looks += 1) await usual.look();
+    };
+    return { name: await usual.open(), tenMinutes };
+  };
+  const behind = (name: string) => async () =>
+    (await status())?.consumers.find(({ consumer }) => consumer === name)?.behind;
+  return { plain, run, open, behind };
+}
+
+test("addresses that differ in query or user get consumers of their own, which go on where the shared one is", async () => {
+  const { plain, open, behind } = await withPlainConsumer("tenants");
+  const urls = ["127.0.0.1/in?key=hush-a", "127.0.0.1/in?key=hush-b", "hush-c:hush@127.0.0.1/in"];
+  const names: string[] = [];
+  for (const url of urls) names.push((await open(`http://${url}`)).name);
+  expect(new Set([...names, plain.consumer]).size).toBe(4);
+  expect(names.join()).not.toContain("hush");
+  for (const name of names) await expect.poll(behind(name), { timeout: QUIET_MS }).toBe(3);
+  const again = await open("http://hush-c:another@127.0.0.1/in");
+  expect(again.name).toBe(names[2]);
+  await again.tenMinutes();
+  await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBeUndefined();
+});
+
+test("the consumer of a relay to the plain address is never forgotten, even while that relay is stopped", async () => {
+  const { plain, open, behind } = await withPlainConsumer("owned");
+  expect((await open("http://127.0.0.1/in")).name).toBe(plain.consumer);
+  await (await open("http://127.0.0.1/in?tenant=b")).tenMinutes();
+  await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBe(3);
+});
+
+test("a shared consumer with parked messages stays, and keeps no others", async () => {
+  const { plain, run, open, behind } = await withPlainConsumer("parking");
+  await run({ fail: { ...plain, after: 2, position: 3, reason: "refused", attempts: 1 } });
+  await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBe(2);
+  await (await open("http://127.0.0.1/in?tenant=b")).tenMinutes();
+  await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBe(0);
 });
 
 const program = natsProgram();

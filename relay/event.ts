@@ -1,0 +1,37 @@
+/** A message as a CloudEvent (https://cloudevents.io) in JSON. */
+
+import { createHash } from "node:crypto";
+import type { ReceivedMessage } from "../client/index.ts";
+import type { Source } from "./target.ts";
+
+export function cloudEvent(source: Source, message: ReceivedMessage): string {
+  const attributes = JSON.stringify({
+    specversion: "1.0",
+    // Both together name the event.
+    source: sourceText(source),
+    id: String(message.position),
+    type: source.topic,
+    time: message.committedAt.toISOString(),
+    ...(message.key === "" ? {} : { subject: message.key, partitionkey: message.key }),
+    datacontenttype: "application/json",
+  });
+  // The stored text, since parsing rounds long numbers.
+  return `${attributes.slice(0, -1)},"data":${message.json}}`;
+}
+
+export function sourceText({ participant, topic }: Source): string {
+  return `/participants/${encodeURIComponent(participant)}/topics/${encodeURIComponent(topic)}`;
+}
+
+/**
+ * The same at each attempt. The transaction is part of it, since a new database under an old name counts from 1 again.
+ *
+ * @param scope tells copies of a message apart that are all to be kept
+ */
+export function uniqueId(source: Source, { position, transaction }: ReceivedMessage, scope = ""): string {
+  return digest(JSON.stringify([sourceText(source), position, transaction, scope]), 16);
+}
+
+export function digest(text: string, bytes: number): string {
+  return createHash("sha256").update(text).digest().toString("hex", 0, bytes);
+}
