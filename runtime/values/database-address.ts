@@ -103,6 +103,8 @@ function decoded(text: string): string {
 /** For logs and messages; the address need not be valid. */
 export function withoutPassword(database: string): string {
   if (!isUrl(database)) return database;
+  // An application's user, and any parameter of its query, may be a key.
+  if (databaseKindOf(database) === "http") return database.replace(/:\/\/.*@/s, "://***@").replace(/\?.*/s, "?***");
   if (SCHEME.test(database))
     return database.replaceAll(/([?&]\w*(?:password|pwd)\d?=)[^&]*/gi, "$1***").replace(/(:\/\/[^:/]*:).*@/s, "$1***@");
   if (PAIRS.test(database)) return database.replace(/((?:password|pwd)\s*=).*/is, "$1***");

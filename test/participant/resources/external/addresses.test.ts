@@ -142,6 +142,7 @@ test.each([
   ],
   ["host=db password='se cret' dbname=shop", "host=db password=*** dbname=shop"],
   ["host=db password=se;cret dbname=shop", "host=db password=***"],
+  ["https://app:secret@host/tx?code=secret", "https://***@host/tx?***"],
   ["app:secret@tcp(db)/shop", "app:***@tcp(db)/shop"],
   ["Host=db;Password=secret;Database=shop", "Host=db;Password=***"],
 ])("%s is shown as %s", (address, shown) => expect(withoutPassword(address)).toBe(shown));
