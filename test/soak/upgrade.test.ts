@@ -172,6 +172,20 @@ test(
   LONG_MS,
 );
 
+test(
+  "a coordinator of c4ef35d, which would ignore keyAt, is refused",
+  async () => {
+    const cluster = await clusterOf({ coordinators: ["old"], databases: { a: null, b: null } });
+    await cluster.start(cluster.servers, (await releaseOf("c4ef35d")).command);
+    const client = clientOf(today, cluster);
+    await linked(cluster, client);
+    const keyed = { key: "k", keyAt: "b" };
+    await expect(client.transact(() => Promise.resolve(), keyed)).rejects.toMatchObject({ reason: "VERSION_MISMATCH" });
+    await expect(client.submit({ ...keyed, branches: [entry("a", 1)] })).rejects.toThrow("has no operations");
+  },
+  LONG_MS,
+);
+
 describe("55c67ae", { timeout: LONG_MS }, () => {
   const layout = { coordinators: ["c"], databases: { a: null, b: null } };
 
