@@ -360,8 +360,7 @@ export class Consumer<Body> {
         ? again()
         : { kind: "failed", reason: `${reason}: ${detail}` };
     } catch (thrown) {
-      if (NemconError.is(thrown) && (thrown.retryable || thrown.reason === "DEADLINE_EXCEEDED"))
-        return again(thrown.retryAfterMs);
+      if (NemconError.is(thrown) && isPassing(thrown)) return again(thrown.retryAfterMs);
       return { kind: "failed", reason: shorten(String(thrown)) };
     } finally {
       timer.cancel();
@@ -383,6 +382,12 @@ export class Consumer<Body> {
       if (this.stop.aborted) end();
     });
   }
+}
+
+/** A statement that takes too long is the message's fault, and a full disk is not. */
+function isPassing({ retryable, reason, details }: NemconError): boolean {
+  if (reason !== "OPERATION_FAILED") return retryable || reason === "DEADLINE_EXCEEDED";
+  return ["DISK_FULL", "STORE_FULL", "RESOURCE_FAILED"].includes(details["abortReason"] ?? "");
 }
 
 function warnOf({ topic, consumer, from, through, reason }: HandlingFailure): void {

@@ -135,6 +135,24 @@ test("a call of the handler that is not answered in time is no fault of the mess
   expect(calls).toBe(2);
 });
 
+test.each([
+  ["DISK_FULL", 2],
+  ["CONSTRAINT", 1],
+])("a statement that fails with %s: with one attempt, the function runs %i times", async (abortReason, expected) => {
+  await send([1]);
+  let calls = 0;
+  const work = (): void => {
+    calls += 1;
+    if (calls === 1) throw new NemconError("OPERATION_FAILED", "warehouse: no.", { details: { abortReason } });
+  };
+  const options = { at: "shop", as: "shipping", attempts: 1, signal: stop.signal, onFailure: () => undefined };
+  const working = cluster.client.consume("orders", options, async () => work());
+  await cluster.run(10_000);
+  stop.abort();
+  await cluster.until(working);
+  expect(calls).toBe(expected);
+});
+
 test("a worker that has waited for long still gets the next message", async () => {
   const working = worker("a");
   await cluster.run(120_000);
