@@ -3,6 +3,7 @@
 import type { Context } from "hono";
 import type { ContentfulStatusCode } from "hono/utils/http-status";
 import { NemconError } from "../runtime/errors/index.ts";
+import { charsetOf, decodeText, WrongEncoding } from "../runtime/text/index.ts";
 import { traceparentIn } from "../runtime/spans/index.ts";
 import type { Caller } from "../service/index.ts";
 import type { Problem } from "./problem.ts";
@@ -27,9 +28,20 @@ export function checkAgain(context: Context): void {
   (context.get("checkAgain") as () => unknown)();
 }
 
+/** @throws NemconError INVALID_REQUEST */
+export async function bodyOf({ req }: Context): Promise<string> {
+  const bytes = new Uint8Array(await req.arrayBuffer());
+  try {
+    return decodeText(bytes, { charset: charsetOf(req.header("content-type")) });
+  } catch (thrown) {
+    if (!(thrown instanceof WrongEncoding)) throw thrown;
+    throw new NemconError("INVALID_REQUEST", `the body: ${thrown.message}, or name its charset in the Content-Type`);
+  }
+}
+
 /** The body; an empty one counts as an object without keys. */
 export async function textOf(context: Context): Promise<string> {
-  return (await context.req.text()) || "{}";
+  return (await bodyOf(context)) || "{}";
 }
 
 /** A whole number in the query. @throws NemconError INVALID_REQUEST */

@@ -15,7 +15,7 @@ import {
   type TransactionService,
   withKeyHome,
 } from "../service/index.ts";
-import { answer, callerOf, checkAgain, textOf, wholeOf } from "./exchange.ts";
+import { answer, bodyOf, callerOf, checkAgain, textOf, wholeOf } from "./exchange.ts";
 import { keyProblem, problemOf } from "./problem.ts";
 
 const BODY = "the body";
@@ -23,7 +23,7 @@ const BODY = "the body";
 export function transactionRoutes(service: TransactionService): Hono {
   const routes = new Hono();
   routes.post("/", async (context) => {
-    const { key: ownKey, keyAt, protocol, timeoutMs, ...rest } = readTransaction(await context.req.text(), BODY);
+    const { key: ownKey, keyAt, protocol, timeoutMs, ...rest } = readTransaction(await bodyOf(context), BODY);
     const key = keyOf(context, ownKey);
     const branches = withKeyHome(rest.branches, key, keyAt);
     const request = {
@@ -52,7 +52,7 @@ export function transactionRoutes(service: TransactionService): Hono {
   });
   routes.post("/:id/branches/:participant", async (context) => {
     const { id: transaction, participant } = context.req.param();
-    const work = readWork(await context.req.text(), BODY);
+    const work = readWork(await bodyOf(context), BODY);
     const request = { ...work, transaction, participant };
     const { results, outcome } = await service.execute(callerOf(context, work.timeoutMs), request);
     return outcome === null ? context.json({ results: resultsToJson(results) }) : told(context, outcome);

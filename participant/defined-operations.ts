@@ -4,11 +4,10 @@
  * branch the statements or the function take the place of the call.
  */
 
-import { readFileSync } from "node:fs";
 import { isAsyncFunction } from "node:util/types";
-import { parse } from "yaml";
 import { z } from "zod";
 import { withoutFileFormat, NemconError, suggestion } from "../runtime/errors/index.ts";
+import { yamlContentOf } from "../runtime/index.ts";
 import type { OperationGroup } from "../runtime/index.ts";
 import {
   mistakeInText,
@@ -340,16 +339,12 @@ function firstOf({ issues: [first] }: z.ZodError): string {
 }
 
 function contentOf(file: string): unknown {
-  let content: string;
   try {
-    content = readFileSync(file, "utf8");
+    return yamlContentOf(file);
   } catch (cause) {
-    throw new NemconError("CONFIG_UNREADABLE", `The operations in ${file} can't be read: ${String(cause)}.`, { cause });
-  }
-  try {
-    return parse(content);
-  } catch (cause) {
-    throw invalid(file, cause instanceof Error ? cause.message : String(cause));
+    const what = cause instanceof Error ? cause.message : String(cause);
+    if (!(cause instanceof Error && "syscall" in cause)) throw invalid(file, what.replace(`${file}:`, "line "));
+    throw new NemconError("CONFIG_UNREADABLE", `The operations in ${file} can't be read: ${what}.`, { cause });
   }
 }
 

@@ -1,10 +1,10 @@
 /** Who may do what: a YAML file names callers, as their certificates or tokens do, and their rights (docs/security.md). */
 
 import { hash, timingSafeEqual } from "node:crypto";
-import { readFileSync, unwatchFile, watchFile } from "node:fs";
-import { parse } from "yaml";
+import { unwatchFile, watchFile } from "node:fs";
 import { z } from "zod";
 import { withoutFileFormat, NemconError } from "./errors/index.ts";
+import { yamlContentOf } from "./config/index.ts";
 import { commonNameIn, nodesIn, rights, type Credentials, type Right } from "./link/index.ts";
 import type { Log } from "./logs/index.ts";
 
@@ -237,7 +237,7 @@ function refused(name: string | null, needed: readonly Right[]): NemconError {
 export function readCallers(path: string): KnownCallers {
   let content: unknown;
   try {
-    content = parse(readFileSync(path, "utf8"));
+    content = yamlContentOf(path);
   } catch (cause) {
     const what = cause instanceof Error ? cause.message : String(cause);
     throw new NemconError("CONFIG_UNREADABLE", `${path} can't be read: ${what}`, { cause });

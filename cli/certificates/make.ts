@@ -1,10 +1,11 @@
 /** Makes an authority of a cluster's own, and certificates for its nodes and callers. */
 
 import { X509Certificate } from "node:crypto";
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { isIP, SocketAddress } from "node:net";
 import { join } from "node:path";
 import { generate } from "selfsigned";
+import { readPemFile } from "../../runtime/text/index.ts";
 
 /** Somebody who gets a certificate. */
 export interface Holder {
@@ -46,8 +47,8 @@ export async function makeCertificates(
   const isNewAuthority = !existsSync(keyFile(directory, AUTHORITY));
   if (isNewAuthority) save(directory, AUTHORITY, await makeAuthority());
   const authority = {
-    cert: readFileSync(certificateFile(directory, AUTHORITY), "utf8"),
-    key: readFileSync(keyFile(directory, AUTHORITY), "utf8"),
+    cert: readPemFile(certificateFile(directory, AUTHORITY)).toString(),
+    key: readPemFile(keyFile(directory, AUTHORITY)).toString(),
   };
   const [made, kept]: [string[], string[]] = [[], []];
   for (const { hosts: wanted, ...holder } of holders) {
@@ -84,13 +85,13 @@ export function holdersIn(directory: string): Holder[] {
 }
 
 function isOfNode(file: string): boolean {
-  return new X509Certificate(readFileSync(file)).keyUsage?.includes(SERVER) ?? true;
+  return new X509Certificate(readPemFile(file)).keyUsage?.includes(SERVER) ?? true;
 }
 
 /** The hosts in a certificate; none: there is no certificate. Where it is replaced, others go on using them. */
 function hostsIn(file: string): string[] {
   if (!existsSync(file)) return [];
-  const { subjectAltName = "" } = new X509Certificate(readFileSync(file));
+  const { subjectAltName = "" } = new X509Certificate(readPemFile(file));
   return subjectAltName.split(", ").map((entry) => shortForm(entry.replace(/^(DNS|IP Address):/, "")));
 }
 

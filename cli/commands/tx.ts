@@ -1,8 +1,9 @@
 /** `nemcon tx`: runs and inspects transactions. */
 
-import { readFileSync } from "node:fs";
 import { Option, type Command } from "commander";
 import { coordinatorOption, positive, requestName, timeoutMs, usage } from "../arguments.ts";
+import { NemconError } from "../../runtime/errors/index.ts";
+import { readTextFile, WrongEncoding } from "../../runtime/text/index.ts";
 import type { TransactionDocument } from "../../service/document/index.ts";
 import type { FenceOperation } from "../../runtime/values/index.ts";
 import { withExamples, withJson, type Example, type Shell } from "../shell.ts";
@@ -46,8 +47,9 @@ async function readDocument(file: string): Promise<TransactionDocument> {
   const { readTransaction } = await import("../../service/document/index.ts");
   const name = file === "-" ? "stdin" : file;
   try {
-    return readTransaction(readFileSync(file === "-" ? STDIN : file, "utf8"), name);
+    return readTransaction(readTextFile(file === "-" ? STDIN : file), name);
   } catch (error) {
+    if (error instanceof WrongEncoding) throw new NemconError("INVALID_REQUEST", `${name}: ${error.message}`);
     if (error instanceof Error && "syscall" in error) throw usage(`${name} cannot be read: ${error.message}.`);
     throw error;
   }

@@ -3,10 +3,9 @@
  * a database, and as many of the three acceptors as there is place for.
  */
 
-import { readFileSync } from "node:fs";
-import { parse } from "yaml";
 import { z } from "zod";
 import { percentile } from "../../lab/index.ts";
+import { yamlContentOf } from "../../runtime/index.ts";
 import type { ProtocolName } from "../../protocols/index.ts";
 import { simulatedCluster, type SimulatedCluster } from "../../testing/index.ts";
 import { usage } from "../arguments.ts";
@@ -71,7 +70,7 @@ const file = z.strictObject({
 export function readRegions(name: string): Regions {
   let parsed: unknown;
   try {
-    parsed = parse(readFileSync(name, "utf8"));
+    parsed = yamlContentOf(name);
   } catch (thrown) {
     throw usage(`${name} can't be read: ${thrown instanceof Error ? thrown.message : String(thrown)}`);
   }

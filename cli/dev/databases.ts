@@ -1,11 +1,12 @@
 /** Creates the databases of the user's own participants from their schemas. */
 
-import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { usage } from "../arguments.ts";
 import type { DevLayout } from "./cluster.ts";
 import { databaseOf, isSchema, type OwnParticipant } from "./own-participants.ts";
+import { runSchemaFile } from "./schema-file.ts";
 
 /**
  * Creates the databases that don't exist yet.
@@ -23,12 +24,14 @@ export function makeDatabases(all: readonly OwnParticipant[], directory: string)
     }
     const database = new Database(file);
     try {
-      database.exec(`BEGIN; ${readFileSync(own.file, "utf8")}\n; COMMIT`);
+      runSchemaFile(database, own.file);
       database.close();
     } catch (thrown) {
       database.close();
       rmSync(file);
-      throw usage(`${own.file} is not a valid schema: ${thrown instanceof Error ? thrown.message : String(thrown)}.`);
+      const why = thrown instanceof Error ? thrown.message : String(thrown);
+      const other = ` A .sql file makes a database of SQLite. For PostgreSQL or MariaDB, load it there and give the address: ${own.name}=postgres://user@host/name.`;
+      throw usage(`${own.file} is not a valid schema: ${why}.${thrown instanceof Database.SqliteError ? other : ""}`);
     }
   }
   return unused;

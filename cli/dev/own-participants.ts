@@ -25,7 +25,7 @@ export function ownParticipant(text: string, before: readonly OwnParticipant[] =
   return [...before, { name, file: resolve(file) }];
 }
 
-export const isSchema = ({ file }: OwnParticipant): boolean => !isUrl(file) && file.endsWith(".sql");
+export const isSchema = ({ file }: OwnParticipant): boolean => !isUrl(file) && /\.sql$/i.test(file);
 
 /** An existing database is served where it is; one that is created from a schema is kept with the cluster's data. */
 export function databaseOf(own: OwnParticipant, directory: string): string {

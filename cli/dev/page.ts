@@ -3,7 +3,7 @@
 import { Hono } from "hono";
 import { streamSSE } from "hono/streaming";
 import { z } from "zod";
-import { serveSite, serverActions, type ClusterView, type Site } from "../../http/index.ts";
+import { bodyOf, serveSite, serverActions, type ClusterView, type Site } from "../../http/index.ts";
 import { LinkProxies } from "../../lab/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { diagramStyle } from "../../trace/index.ts";
@@ -115,7 +115,7 @@ async function serveCluster(
       await next();
     })
     .post("/servers/:name", async (context) => {
-      await cluster.act(context.req.param("name"), parsed(actionBody, await context.req.text()).action);
+      await cluster.act(context.req.param("name"), parsed(actionBody, await bodyOf(context)).action);
       return context.json({});
     })
     .post("/repair", async (context) => {
@@ -123,7 +123,7 @@ async function serveCluster(
       return context.json({});
     })
     .post("/transfers", async (context) => {
-      await sideBySide.begin(parsed(transferBody, await context.req.text()));
+      await sideBySide.begin(parsed(transferBody, await bodyOf(context)));
       return context.json({});
     });
   const style = `${diagramStyle()}${clusterStyle}`;

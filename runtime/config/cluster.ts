@@ -6,7 +6,7 @@ import { z } from "zod";
 import { NemconError, suggestion } from "../errors/index.ts";
 import { acceptorSchema } from "./acceptor.ts";
 import { coordinatorSchema } from "./coordinator.ts";
-import { readYaml, type YamlFile } from "./file.ts";
+import { readYaml } from "./file.ts";
 import { address, databaseAddress, nodeName, path } from "./kinds.ts";
 import { show, type ConfigFault } from "./layer.ts";
 import { completeConfig, pathKeys, refuse } from "./load.ts";
@@ -14,6 +14,7 @@ import { participantSchema } from "./participant.ts";
 import type { ConfigInputs, Configs, Role } from "./roles.ts";
 import { isUrl } from "../values/index.ts";
 import { callers, cluster, links, log, plaintext, tls, wal } from "./shared.ts";
+import type { YamlFile } from "./yaml.ts";
 
 /** Keys of a node that follow from the rest of the file. */
 const derived = ["cluster", "node", "host", "listen", "directory", "acceptors", "coordinators", "tls", "plaintext"];

@@ -1,21 +1,22 @@
 /** Reads configuration values from a YAML file, each with its line and column, and collects all faults. */
 
-import { readFileSync } from "node:fs";
-import { isAlias, isMap, isScalar, LineCounter, parseDocument, type Document, type Node, type YAMLMap } from "yaml";
+import { statSync } from "node:fs";
+import { isAlias, isMap, isScalar, type Document, type Node, type YAMLMap } from "yaml";
 import { checkFileFormat, NemconError, suggestion } from "../errors/index.ts";
 import type { Key } from "./keys.ts";
 import type { ConfigValue, ConfigFault, Layer } from "./layer.ts";
 import { show } from "./layer.ts";
+import { parseYamlFile, type YamlFile } from "./yaml.ts";
 
 /** A larger file is certainly no configuration. */
 const LARGEST_FILE_BYTES = 1024 * 1024;
 
-function readText(file: string): string {
+function parsed(file: string): YamlFile {
   try {
-    const bytes = readFileSync(file);
-    if (bytes.length > LARGEST_FILE_BYTES)
-      throw new NemconError("CONFIG_UNREADABLE", `${file} has ${bytes.length} bytes; that is no configuration file.`);
-    return bytes.toString("utf8");
+    const { size } = statSync(file);
+    if (size > LARGEST_FILE_BYTES)
+      throw new NemconError("CONFIG_UNREADABLE", `${file} has ${size} bytes; that is no configuration file.`);
+    return parseYamlFile(file);
   } catch (error) {
     if (error instanceof NemconError) throw error;
     const why = error instanceof Error ? error.message : String(error);
@@ -85,26 +86,14 @@ class FileReader {
   }
 }
 
-export interface YamlFile {
-  readonly document: Document;
-  /** `bank.yaml:4:11`, for an offset in the file. */
-  readonly place: (offset: number) => string;
-}
-
 /** @throws CONFIG_UNREADABLE if the file can't be read or is not YAML, with the place of each error */
 export function readYaml(file: string): YamlFile {
-  const lines = new LineCounter();
-  const document = parseDocument(readText(file), { lineCounter: lines, prettyErrors: false });
-  const place = (offset: number): string => {
-    const { line, col } = lines.linePos(offset);
-    return `${file}:${line}:${col}`;
-  };
-  if (document.errors.length > 0) {
-    const found = document.errors.map((error) => `  ${place(error.pos[0])}: ${error.message}`);
-    throw new NemconError("CONFIG_UNREADABLE", `The configuration file is not YAML:\n${found.join("\n")}`);
-  }
+  const yaml = parsed(file);
+  const { document, mistakes } = yaml;
+  if (mistakes.length > 0)
+    throw new NemconError("CONFIG_UNREADABLE", `The configuration file is not YAML:\n  ${mistakes.join("\n  ")}`);
   if (checkFileFormat(file, document.get("format"))) document.delete("format");
-  return { document, place };
+  return yaml;
 }
 
 /**

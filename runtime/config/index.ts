@@ -23,3 +23,4 @@ export {
 } from "./roles.ts";
 export { readGroup, parseNodeAddress, type NodeAddress } from "./kinds.ts";
 export type { LogLevel } from "./shared.ts";
+export { yamlContentOf } from "./yaml.ts";

@@ -1,6 +1,6 @@
 /** The certificate of this process. Its files are read again when they change, so that renewing them needs no restart. */
 
-import { readFileSync, unwatchFile, watchFile } from "node:fs";
+import { unwatchFile, watchFile } from "node:fs";
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import {
@@ -14,6 +14,7 @@ import {
 } from "node:tls";
 import { ChannelCredentials } from "@grpc/grpc-js";
 import { NemconError } from "../errors/index.ts";
+import { readPemFile } from "../text/index.ts";
 
 /** PEM files. */
 export interface TlsFiles {
@@ -173,7 +174,7 @@ function areAlike(one: Pem, other: Pem): boolean {
 
 function readPem(file: string): Buffer {
   try {
-    return readFileSync(file);
+    return readPemFile(file);
   } catch (cause) {
     const what = cause instanceof Error ? cause.message : String(cause);
     throw new NemconError("CONFIG_INVALID", `The TLS file ${file} can't be read: ${what}.`, { cause });

@@ -27,7 +27,7 @@ test("docs/architecture.md names the same folders, and what each may import", ()
   const text = (folders: readonly string[] | "any"): string =>
     folders === "any" ? "any" : folders.join(", ").replace("leaf", "leaves of runtime") || "nothing";
   const enforced = Object.entries(allowed).map(([folder, row]) => [
-    folder === "leaf" ? "runtime/{errors,metrics,packing,spans,timers,values}" : folder,
+    folder === "leaf" ? "runtime/{errors,metrics,packing,spans,text,timers,values}" : folder,
     text(row.folders),
   ]);
   expect(Object.fromEntries(shown)).toEqual(Object.fromEntries(enforced));

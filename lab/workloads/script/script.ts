@@ -3,10 +3,10 @@
  * participant that it touches.
  */
 
-import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import Database from "better-sqlite3";
 import { NemconError } from "../../../runtime/errors/index.ts";
+import { readTextFile } from "../../../runtime/text/index.ts";
 import { SeededRandom } from "../../random.ts";
 import { compareLedgers, type Ledgers } from "../compare.ts";
 import { readLedger, VIOLATIONS_SHOWN } from "../ledger.ts";
@@ -240,7 +240,7 @@ function tried<T>(where: Where, participant: string, act: () => T): T {
 
 function textOf(file: string): string {
   try {
-    return readFileSync(file, "utf8");
+    return readTextFile(file);
   } catch (thrown) {
     throw new NemconError(
       "USAGE",

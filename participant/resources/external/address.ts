@@ -1,9 +1,9 @@
 /** The parameters of a database's address. Each is honoured, refused or warned of: none is ignored without a word. */
 
-import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import { NemconError } from "../../../runtime/errors/index.ts";
+import { readPemFile } from "../../../runtime/text/index.ts";
 import { splitAddress, type AddressParts } from "../../../runtime/values/index.ts";
 
 /** A parameter with such a name is about security, or about which data is meant. */
@@ -64,7 +64,7 @@ export class AddressReader {
   file(...names: readonly string[]): string | undefined {
     const file = this.text(...names);
     try {
-      if (file !== undefined) readFileSync(file);
+      if (file !== undefined) readPemFile(file);
       return file;
     } catch (error) {
       throw badAddress(`the file of ${names[0]} can't be read: ${(error as Error).message}`);
@@ -114,9 +114,9 @@ export function tlsOptionsOf(
     rejectUnauthorized: mode === "verify-ca" || mode === "verify-full",
     checkServerIdentity: (_, peer) => (mode === "verify-full" ? checkServerIdentity(host, peer) : undefined),
     ...(isIP(host) === 0 && { servername: host }),
-    ...(authority !== undefined && { ca: readFileSync(authority) }),
-    ...(certificate !== undefined && { cert: readFileSync(certificate) }),
-    ...(key !== undefined && { key: readFileSync(key) }),
+    ...(authority !== undefined && { ca: readPemFile(authority) }),
+    ...(certificate !== undefined && { cert: readPemFile(certificate) }),
+    ...(key !== undefined && { key: readPemFile(key) }),
     ...(passphrase !== undefined && { passphrase }),
   };
 }

@@ -4,6 +4,7 @@ import { unescape } from "node:querystring";
 import type { z } from "zod";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { limits, type Json } from "../../../runtime/values/index.ts";
+import { charsetOf, decodeText, WrongEncoding } from "../../../runtime/text/index.ts";
 
 /** The application has answered, but not as it should. To ask again does not help. */
 export class WrongAnswer extends Error {
@@ -54,9 +55,9 @@ export class ApplicationConnection {
       throw new Error(`${method} ${url}: ${error.cause instanceof Error ? error.cause.message : error.message}`);
     });
     const { ok, status } = response;
-    const text = await textOf(response, url, body === null ? MOST_LIST_BYTES : limits.resultBytesPerBranch);
+    const bytes = await bytesOf(response, url, body === null ? MOST_LIST_BYTES : limits.resultBytesPerBranch);
     if (status >= 500 || status === 408 || status === 429) throw new Error(`${method} ${url} answered ${status}`);
-    const { data, error } = answer.safeParse(jsonOf(text));
+    const { data, error } = answerIn(bytes, response.headers, answer);
     // Applications often give a no, or the other outcome, the status 409.
     if (!ok && (status !== 409 || (data ?? null) === null))
       throw new WrongAnswer(`${method} ${url} answered ${status}`);
@@ -68,7 +69,7 @@ export class ApplicationConnection {
   }
 }
 
-async function textOf({ body }: Response, url: string, mostBytes: number): Promise<string> {
+async function bytesOf({ body }: Response, url: string, mostBytes: number): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
   for await (const part of (body ?? []) as AsyncIterable<Uint8Array>) {
@@ -76,7 +77,24 @@ async function textOf({ body }: Response, url: string, mostBytes: number): Promi
     if (bytes > mostBytes) throw new WrongAnswer(`the answer of ${url} is larger than ${mostBytes} bytes`);
     parts.push(part);
   }
-  return Buffer.concat(parts).toString();
+  return Buffer.concat(parts);
+}
+
+/** Only what is taken from an answer has to be valid text, since any answer confirms a commit. @throws WrongAnswer */
+function answerIn<Answer>(
+  bytes: Uint8Array,
+  headers: Headers,
+  answer: z.ZodType<Answer>,
+): z.ZodSafeParseResult<Answer> {
+  const read = (text: string): z.ZodSafeParseResult<Answer> => answer.safeParse(jsonOf(text));
+  const usedOf = (text: string): string => JSON.stringify(read(text).data ?? null);
+  try {
+    return read(decodeText(bytes, { charset: charsetOf(headers.get("content-type")), usedOf }));
+  } catch (thrown) {
+    if (!(thrown instanceof WrongEncoding)) throw thrown;
+    if (usedOf(Buffer.from(bytes).toString()) === "null") return read("");
+    throw new WrongAnswer(`the answer, ${thrown.message}, or name its charset in the Content-Type`);
+  }
 }
 
 function jsonOf(text: string): unknown {

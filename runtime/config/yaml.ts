@@ -1,0 +1,44 @@
+/** Parses files of YAML. No message quotes a line of one, since it may hold a secret. */
+
+import { LineCounter, parseDocument, visit, type Document } from "yaml";
+import { readTextFile } from "../text/index.ts";
+
+export interface YamlFile {
+  readonly document: Document;
+  /** `bank.yaml:4:11`, for an offset in the file. */
+  readonly place: (offset: number) => string;
+  /** Why it is not YAML, each with its place. */
+  readonly mistakes: readonly string[];
+}
+
+/** @throws WrongEncoding, and the errors of the file system */
+export function parseYamlFile(file: string): YamlFile {
+  const lines = new LineCounter();
+  const document = parseDocument(readTextFile(file, scalarsOf), { lineCounter: lines, prettyErrors: false });
+  const place = (offset: number): string => {
+    const { line, col } = lines.linePos(offset);
+    return `${file}:${line}:${col}`;
+  };
+  // The parser puts what it has found after a colon.
+  const mistakes = document.errors.map(({ pos, message }) => `${place(pos[0])}: ${message.replace(/: .*/s, "")}`);
+  visit(document, {
+    Alias: (_key, alias) => {
+      if (alias.resolve(document) === undefined)
+        mistakes.push(`${place(alias.range?.[0] ?? 0)}: no anchor has this name; put a text with * first into quotes`);
+    },
+  });
+  return { document, place, mistakes };
+}
+
+/** What a file holds. @throws SyntaxError, and as `parseYamlFile` */
+export function yamlContentOf(file: string): unknown {
+  const { document, mistakes } = parseYamlFile(file);
+  if (mistakes.length > 0) throw new SyntaxError(mistakes[0]);
+  return document.toJS();
+}
+
+function scalarsOf(text: string): string {
+  let all = "";
+  visit(parseDocument(text), { Scalar: (_key, { value }) => void (all += String(value)) });
+  return all;
+}

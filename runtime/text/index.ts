@@ -1,0 +1,4 @@
+/** Public API: text as people and their programs write it. */
+
+export { charsetOf, decodeText, WrongEncoding } from "./encoding.ts";
+export { readPemFile, readTextFile } from "./files.ts";
