@@ -1,6 +1,7 @@
 /** Runs a function in a transaction, and again from its start if the transaction aborted for a temporary reason. */
 
 import { backoffMs, type Backoff } from "../runtime/link/index.ts";
+import { parseJsonForProgram } from "../runtime/values/index.ts";
 import { unknown, type AbortReason } from "../service/index.ts";
 import { AlreadyCommitted, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./pace.ts";
@@ -60,7 +61,7 @@ export async function runOnce<T>(
 /** If the key was used before, the function counts as if it had returned what its first run returned. */
 export function returnedBefore(outcome: Committed): Committed & { readonly value: never } {
   const { returned } = outcome;
-  return { ...outcome, value: (returned === undefined ? undefined : JSON.parse(returned)) as never };
+  return { ...outcome, value: (returned === undefined ? undefined : parseJsonForProgram(returned)) as never };
 }
 
 /** What an attempt takes over from earlier attempts. */

@@ -2,7 +2,7 @@
 
 import { Hono, type Context } from "hono";
 import { NemconError } from "../runtime/errors/index.ts";
-import type { MessageBatch } from "../runtime/values/index.ts";
+import { parseJson, type MessageBatch } from "../runtime/values/index.ts";
 import type { Json, MessageService } from "../service/index.ts";
 import { callerOf, wholeOf } from "./exchange.ts";
 
@@ -54,7 +54,7 @@ function batchToJson({ messages, failures, isParked, ...taken }: MessageBatch): 
   return {
     messages: messages.map(({ body, atMs, ...message }) => ({
       ...message,
-      body: JSON.parse(body) as Json,
+      body: parseJson(body),
       committedAt: new Date(atMs).toISOString(),
     })),
     ...(consumer === "" || messages.length === 0 ? {} : { failures, operation: done }),

@@ -11,7 +11,7 @@ import { yamlContentOf } from "../runtime/index.ts";
 import type { OperationGroup } from "../runtime/index.ts";
 import {
   mistakeInText,
-  parameterToJson,
+  parameterToJsonText,
   valueFrom,
   type BranchOperation,
   type BranchWork,
@@ -234,10 +234,12 @@ function refusal(detail: string): RefusedOperation {
 function valueAs(type: ArgumentType, given: ParameterValue): ParameterValue {
   // Where a number is expected, a boolean is 0 or 1.
   const value = typeof given === "boolean" && (type === "integer" || type === "number") ? BigInt(given) : given;
+  const digits = digitsIn(value);
   switch (type) {
     case "integer":
       return typeof value === "bigint" ? value : null;
     case "number":
+      if (digits !== null) return Number(digits);
       return typeof value === "number" ? value : typeof value === "bigint" ? Number(value) : null;
     case "text":
       return typeof value === "string" ? value : null;
@@ -248,18 +250,25 @@ function valueAs(type: ArgumentType, given: ParameterValue): ParameterValue {
       return typeof value === "boolean" ? value : value === 0n || value === 1n ? value === 1n : null;
     case "decimal":
     case "timestamp": {
-      const typed = typeof value === "object" ? value : { type, text: String(value) };
+      const typed =
+        digits !== null ? { type, text: digits } : typeof value === "object" ? value : { type, text: String(value) };
       return typed !== null && "text" in typed && typed.type === type && mistakeInText(typed) === null ? typed : null;
     }
     case "json":
       if (value === null || value instanceof Uint8Array) return null;
       if (typeof value === "object" && value.type === type) return value;
-      return { type, text: typeof value === "bigint" ? String(value) : JSON.stringify(parameterToJson(value)) };
+      return { type, text: parameterToJsonText(value) };
     case "array":
       return typeof value === "object" && value !== null && "items" in value ? value : null;
     default:
       return type satisfies never;
   }
+}
+
+/** A number with more digits than a double holds comes as JSON (service/document); null: the value is none. */
+function digitsIn(value: ParameterValue): string | null {
+  const isJson = typeof value === "object" && value !== null && "text" in value && value.type === "json";
+  return isJson && /^-?\d+\.\d+$/.test(value.text) ? value.text : null;
 }
 
 /** Never the value itself: the reason for an abort is stored, and other callers can read it. */

@@ -4,14 +4,15 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RemoteCoordinator } from "../../client/coordinator.ts";
 import { NemconError, type ExitCode } from "../../runtime/errors/index.ts";
-import type {
-  ForgetOperation,
-  MessagesRequest,
-  ParkedMessage,
-  ParkedOperation,
-  StoredMessage,
-  TableOperation,
-  TopicStatus,
+import {
+  parseJson,
+  type ForgetOperation,
+  type MessagesRequest,
+  type ParkedMessage,
+  type ParkedOperation,
+  type StoredMessage,
+  type TableOperation,
+  type TopicStatus,
 } from "../../runtime/values/index.ts";
 import type { Caller, Json, TransactionOutcome } from "../../service/index.ts";
 import { counted, table } from "../output.ts";
@@ -210,7 +211,7 @@ function requestOf(
 function print({ output }: Shell, message: StoredMessage): void {
   const { position, key, body, transaction, atMs } = message;
   if (output.json)
-    output.document({ position, key, body: JSON.parse(body) as Json, transaction, at: new Date(atMs).toISOString() });
+    output.document({ position, key, body: parseJson(body), transaction, at: new Date(atMs).toISOString() });
   else output.answer([String(position), new Date(atMs).toISOString(), key || "-", body].join("  "));
 }
 
@@ -235,7 +236,7 @@ export async function printParked(
     output.document({
       parked: parked.map(({ isAgain, atMs, body, ...message }) => ({
         ...message,
-        body: JSON.parse(body) as Json,
+        body: parseJson(body),
         at: new Date(atMs).toISOString(),
         again: isAgain,
       })),

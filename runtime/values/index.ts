@@ -2,7 +2,8 @@
 
 export { databaseKindOf, isUrl, splitAddress, withoutPassword, type AddressParts } from "./database-address.ts";
 export * from "./javascript.ts";
-export { isTooDeep, TOO_DEEP, parameterToJson, valueToJson, type Json } from "./json.ts";
+export { LongNumber, parseJson, parseJsonForProgram, rawJson, type Json } from "./json-digits.ts";
+export { isTooDeep, TOO_DEEP, parameterToJson, parameterToJsonText, valueToJson } from "./json.ts";
 export { newKey, timeOfKey } from "./keys.ts";
 export * from "./messages.ts";
 export { inNameOrder } from "./name-order.ts";

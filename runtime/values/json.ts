@@ -1,5 +1,6 @@
 /** Values as JSON, and how deep JSON may be nested. */
 
+import { parseJson, type Json } from "./json-digits.ts";
 import { limits, type ParameterValue, type SqlValue } from "./values.ts";
 
 /** Programs that read JSON by recursion would run out of stack where it is nested without a limit. */
@@ -23,8 +24,6 @@ export function isTooDeep(json: string): boolean {
 
 export const TOO_DEEP = `the JSON is nested more than ${limits.jsonDepth} deep`;
 
-export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
-
 /** A value as JSON, without loss (service/json.ts). */
 export function valueToJson(value: SqlValue): Json {
   if (value === null || typeof value === "string") return value;
@@ -45,5 +44,12 @@ export function parameterToJson(value: ParameterValue): Json {
   if (typeof value === "boolean") return value;
   if (value === null || typeof value !== "object" || value instanceof Uint8Array) return valueToJson(value);
   if (value.type === "array") return value.items.map(parameterToJson);
-  return value.type === "json" ? (JSON.parse(value.text) as Json) : value.text;
+  return value.type === "json" ? parseJson(value.text) : value.text;
+}
+
+/** A parameter for a database's JSON functions, which know no `{"integer":"…"}`. */
+export function parameterToJsonText(value: ParameterValue): string {
+  if (typeof value === "bigint") return String(value);
+  const isArray = typeof value === "object" && value !== null && "items" in value;
+  return isArray ? `[${value.items.map(parameterToJsonText).join(",")}]` : JSON.stringify(parameterToJson(value));
 }

@@ -4,11 +4,9 @@
  */
 
 import { UnreadableBytes } from "../packing/index.ts";
+import { rawJson } from "./json-digits.ts";
 import { packWithoutNotes, positionalPart, unpackWork } from "./packed.ts";
 import type { BranchOperation, ParameterValue } from "./values.ts";
-
-/** Of ECMAScript 2026, which the compiler's library does not have yet. */
-const { rawJSON: rawJson } = JSON as typeof JSON & { readonly rawJSON: (text: string) => unknown };
 
 /**
  * Packed work without a heading, the same for any order of its names. It has no notes, since a request may be sent again

@@ -7,7 +7,10 @@ import { z } from "zod";
 import { NemconError, suggestion } from "../../runtime/errors/index.ts";
 import {
   limits,
+  LongNumber,
   mistakeInText,
+  parseJson,
+  rawJson,
   type BranchOperation,
   type CallOperation,
   type ParameterValue,
@@ -36,16 +39,9 @@ export interface BranchDocument {
   readonly operations: readonly BranchOperation[];
 }
 
-/** Of ECMAScript 2026, which the compiler's library does not have yet. */
-const { rawJSON: rawJson } = JSON as typeof JSON & { readonly rawJSON: (text: string) => unknown };
-
-/** Reads JSON. An integer past 2^53 becomes a bigint, because a number would lose digits. */
+/** Reads JSON with all its digits: a long integer as a bigint, and another long number as it is written. */
 function fromText(text: string): unknown {
-  return JSON.parse(text, (_key: string, json: unknown, context?: { readonly source?: string }) =>
-    typeof json === "number" && !Number.isSafeInteger(json) && /^-?\d+$/.test(context?.source ?? "")
-      ? BigInt(context?.source ?? "")
-      : json,
-  );
+  return parseJson(text, (long) => (long.isInteger ? BigInt(String(long)) : long));
 }
 
 /** The inverse of `fromText`. */
@@ -97,22 +93,38 @@ function whole(most = Number.MAX_SAFE_INTEGER) {
 
 /** A number as `fromText` gives it. */
 const number = z
-  .custom<number | bigint>((json) => typeof json === "number" || typeof json === "bigint")
+  .custom<number | bigint | LongNumber>(
+    (json) => typeof json === "number" || typeof json === "bigint" || json instanceof LongNumber,
+  )
   .meta({ type: "number" });
 
 const notInteger = expected("an integer that fits into 64 bits");
 const TOO_LARGE = 'too large for a number; {"real":"Infinity"} is one';
 
-/** JSON.parse reads 1e400 as infinity. */
-function fits(integer: number | bigint): boolean {
-  return typeof integer === "number" ? Number.isFinite(integer) : BigInt.asIntN(64, integer) === integer;
+/** A number of which a double would lose digits. An application gets it as a number, and a statement as a decimal. */
+class LongDecimal implements TypedText {
+  readonly type = "json";
+  readonly text: string;
+
+  constructor(long: LongNumber) {
+    this.text = String(long);
+  }
 }
 
-const sqlNumber = number
-  .transform((json) => (Number.isSafeInteger(json) ? BigInt(json) : json))
-  .refine(fits, {
-    error: (issue) => (typeof issue.input === "number" ? TOO_LARGE : notInteger.error(issue)),
-  });
+function sqlNumberOf(json: number | bigint | LongNumber): number | bigint | LongDecimal {
+  if (json instanceof LongNumber) return json.isDouble ? sqlNumberOf(Number(json)) : new LongDecimal(json);
+  return Number.isSafeInteger(json) ? BigInt(json) : json;
+}
+
+/** As a double, 1e400 is infinity. */
+function fits(given: number | bigint | LongDecimal): boolean {
+  if (given instanceof LongDecimal) return mistakeInText({ type: "decimal", text: given.text }) === null;
+  return typeof given === "number" ? Number.isFinite(given) : BigInt.asIntN(64, given) === given;
+}
+
+const sqlNumber = number.transform(sqlNumberOf).refine(fits, {
+  error: (issue) => (typeof issue.input === "bigint" ? notInteger.error(issue) : TOO_LARGE),
+});
 
 function typedText(type: TypedText["type"], written: z.ZodType<string>) {
   return written
@@ -170,17 +182,26 @@ const array = z
   .transform((items): ParameterValue => ({ type: "array", items }));
 
 const parameter: z.ZodType<ParameterValue> = z
-  .union([z.null(), z.boolean(), anyText, sqlNumber, oneKeyOf(typedParameters), array], notValue)
+  .union([z.null(), z.boolean(), anyText, sqlNumber, oneKeyOf(typedParameters), array], {
+    error: (issue) => (issue.input instanceof LongNumber ? TOO_LARGE : notValue.error(issue)),
+  })
   .refine((given) => depthOf(given) <= limits.arrayDepth, `lists are nested ${limits.arrayDepth} deep at most`)
   .meta({ id: "parameter" });
 
 /** What results hold. */
 const value = z.union([z.null(), anyText, sqlNumber, oneKeyOf(typedValues)]).meta({ id: "value" });
 
-const parameters = z.union(
-  [z.array(parameter), z.record(z.string(), parameter)],
-  expected("a list, or an object for named parameters"),
-);
+function forStatement(given: ParameterValue): ParameterValue {
+  return given instanceof LongDecimal ? { type: "decimal", text: given.text } : given;
+}
+
+const parameters = z
+  .union([z.array(parameter), z.record(z.string(), parameter)], expected("a list, or an object for named parameters"))
+  .transform((given) =>
+    Array.isArray(given)
+      ? given.map(forStatement)
+      : Object.fromEntries(Object.entries(given).map(([name, each]) => [name, forStatement(each)])),
+  );
 
 const lane = { topic: text, consumer: text, lane: whole().default(0), lanes: whole().default(1) };
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { DefinedOperations } from "../../participant/defined-operations.ts";
 import type { BranchOperation, SqlValue } from "../../runtime/values/index.ts";
+import { readArguments } from "../../service/document/index.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-operations-"));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -115,4 +116,12 @@ test.each([
   ["a: {", /operations\.yaml/],
 ])("the file %s is refused with its mistake", (content, message) => {
   expect(() => defined(content)).toThrow(message);
+});
+
+test("a long number of JSON has all its digits as a decimal, and is rounded as a number", () => {
+  const operations = defined("pay: { arguments: { a: decimal, b: number }, statements: ['SELECT :a, :b'] }");
+  const given = readArguments('{"a":1.000000000000000001,"b":1.000000000000000001}', "--call");
+  expect(resolve(operations, { kind: "call", name: "pay", arguments: given })).toMatchObject({
+    operations: [{ parameters: { a: { type: "decimal", text: "1.000000000000000001" }, b: 1 } }],
+  });
 });

@@ -3,7 +3,7 @@
 import { unescape } from "node:querystring";
 import type { z } from "zod";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { limits, type Json } from "../../../runtime/values/index.ts";
+import { limits, parseJson, type Json } from "../../../runtime/values/index.ts";
 import { charsetOf, decodeText, WrongEncoding } from "../../../runtime/text/index.ts";
 
 /** The application has answered, but not as it should. To ask again does not help. */
@@ -99,7 +99,7 @@ function answerIn<Answer>(
 
 function jsonOf(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch {
     return null;
   }

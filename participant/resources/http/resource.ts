@@ -3,7 +3,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { z } from "zod";
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
-import { limits, packResults, type Json } from "../../../runtime/values/index.ts";
+import { limits, packResults, parseJson, type Json } from "../../../runtime/values/index.ts";
 import type { DatabaseCall } from "../external/branch.ts";
 import type { EarlierBranches, ForeignBranch } from "../external/earlier-branches.ts";
 import { refusal, unavailable, type BranchEnding, type ExternalDatabase } from "../external/resource.ts";
@@ -95,7 +95,7 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
   }
 
   adopt(transaction: TransactionId, redo: Uint8Array): void {
-    const operations = JSON.parse(Buffer.from(redo).toString()) as Json[];
+    const operations = parseJson(Buffer.from(redo).toString()) as Json[];
     this.branches.set(transaction, { operations, preparing: new AbortController() });
   }
 
@@ -135,7 +135,7 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
         );
         return false;
       }
-      const operations = redo === null ? [] : (JSON.parse(Buffer.from(redo).toString()) as Json[]);
+      const operations = redo === null ? [] : (parseJson(Buffer.from(redo).toString()) as Json[]);
       const answer = await this.request(decision, { transaction, branch, operations }, endAnswer);
       if (answer === null || (answer.outcome === "committed") === (decision === "commit")) return true;
       warn(

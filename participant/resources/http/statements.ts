@@ -2,14 +2,18 @@
 
 import { z } from "zod";
 import {
+  LongNumber,
   parameterToJson,
   toSqlValue,
   type CallOperation,
   type Json,
   type OperationResult,
+  type SqlValue,
 } from "../../../runtime/values/index.ts";
 
-const row = z.record(z.string(), z.union([z.null(), z.boolean(), z.number(), z.string()])).nullable();
+const row = z
+  .record(z.string(), z.union([z.null(), z.boolean(), z.number(), z.instanceof(LongNumber), z.string()]))
+  .nullable();
 
 export const voteAnswer = z.object({
   vote: z.enum(["yes", "no", "read-only"]),
@@ -34,7 +38,20 @@ export function callToJson({ name, arguments: given }: CallOperation): Json {
 }
 
 export function resultOf(answered: z.infer<typeof row> = null): OperationResult {
-  const values = Object.entries(answered ?? {}).map(([column, value]) => toSqlValue(value, column, "the result"));
+  const values = Object.entries(answered ?? {}).map(([column, value]) =>
+    value instanceof LongNumber ? valueOfLong(value) : toSqlValue(value, column, "the result"),
+  );
   const rows = values.length === 0 ? [] : [values];
   return { rowsAffected: rows.length, columns: Object.keys(answered ?? {}), rows };
 }
+
+/** What neither an integer nor a double holds is the text of its digits, as a database's decimals are. */
+function valueOfLong(long: LongNumber): SqlValue {
+  const digits = String(long);
+  const integer = long.isInteger && digits.length <= MOST_INTEGER_DIGITS ? BigInt(digits) : null;
+  if (integer !== null && BigInt.asIntN(64, integer) === integer) return integer;
+  return long.isDouble && Number.isFinite(Number(digits)) ? Number(digits) : digits;
+}
+
+/** Of 64 bits, with the sign. */
+const MOST_INTEGER_DIGITS = 20;

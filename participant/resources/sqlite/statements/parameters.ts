@@ -2,7 +2,7 @@
 
 import {
   isList,
-  parameterToJson,
+  parameterToJsonText,
   type ParameterValue,
   type SqlOperation,
   type SqlValue,
@@ -87,7 +87,7 @@ function storable(value: ParameterValue): SqlValue {
   if (typeof value === "boolean") return BigInt(value);
   switch (value.type) {
     case "array":
-      return JSON.stringify(parameterToJson(value));
+      return parameterToJsonText(value);
     case "json":
       return value.text;
     case "decimal": {
