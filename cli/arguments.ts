@@ -2,6 +2,7 @@
 
 import { InvalidArgumentError, Option } from "commander";
 import { NemconError } from "../runtime/errors/index.ts";
+import { millisecondsIn } from "../runtime/text/index.ts";
 
 const LARGEST_PORT = 65_535;
 
@@ -46,10 +47,17 @@ export function port(text: string): number {
   return whole(text, LARGEST_PORT);
 }
 
-/** Timeouts are 32-bit numbers in gRPC requests. */
-export function timeoutMs(text: string): number {
-  return whole(text, 2 ** 32 - 1);
+/** Makes a parser of milliseconds, which may be written with a unit. */
+export function milliseconds(lowest: number, largest: number): (text: string) => number {
+  return (text) => {
+    const value = millisecondsIn(text);
+    if (value !== null && value >= lowest && value <= largest) return value;
+    throw new InvalidArgumentError(`It must be a whole number from ${lowest} to ${largest}, or a duration like 5s.`);
+  };
 }
+
+/** Timeouts are 32-bit numbers in gRPC requests. */
+export const timeoutMs = milliseconds(0, 2 ** 32 - 1);
 
 /** The coordinators that a command calls. */
 export function coordinatorOption(description = "address of the coordinator"): Option {

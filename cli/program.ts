@@ -2,6 +2,7 @@
 
 import { Command, CommanderError } from "commander";
 import { exit, NemconError, suggestion } from "../runtime/errors/index.ts";
+import { withoutSecrets } from "../runtime/text/index.ts";
 import type { Output } from "./output.ts";
 import { withExamples, withJson, type Define, type Shell } from "./shell.ts";
 import { version } from "./version.ts";
@@ -132,6 +133,7 @@ function usageError(thrown: CommanderError, complaint: Complaint, { command, pat
     complaint.text = `unknown option '${unknown}'; did you mean ${other}?`;
   const text = complaint.text
     .trim()
+    .replaceAll(/'(\S*[@=]\S*)'/g, (_, word: string) => `'${withoutSecrets(word)}'`)
     .replace(/^error: /, "")
     .replace(/\n\(Did you mean (.*)\?\)/, "; did you mean $1?");
   const said = `${text.charAt(0).toUpperCase()}${text.slice(1)}${/[.?]$/.test(text) ? "" : "."}`;

@@ -1,7 +1,7 @@
 /** `nemcon lock`: runs a command while it holds a lock, and shows who holds which. */
 
 import type { Command } from "commander";
-import { coordinatorOption, positive, timeoutMs, usage } from "../arguments.ts";
+import { coordinatorOption, milliseconds, timeoutMs, usage } from "../arguments.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
 interface LockCommandOptions {
@@ -22,7 +22,12 @@ export function define(command: Command, shell: Shell): void {
     .requiredOption("--at <participant>", "the participant that keeps the lock")
     .addOption(coordinatorOption("address of a coordinator, or of several, separated by commas"))
     .option("--timeout-ms <number>", "how long to wait while somebody else holds the lock", timeoutMs, 0)
-    .option("--keep-ms <number>", "how long the lock stays taken if this machine dies", positive, 10_000)
+    .option(
+      "--keep-ms <number>",
+      "how long the lock stays taken if this machine dies",
+      milliseconds(1, 1_000_000),
+      10_000,
+    )
     .option("--list", "show which locks are held, and by whom")
     .action(async (name: string | undefined, words: string[], options: LockCommandOptions) => {
       const { at, coordinator } = options;

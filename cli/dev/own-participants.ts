@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { withoutSecrets } from "../../runtime/text/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
 import { usage } from "../arguments.ts";
 
@@ -18,10 +19,10 @@ export function ownParticipant(text: string, before: readonly OwnParticipant[] =
   const [name = "", ...rest] = text.split("=");
   const file = rest.join("=");
   if (!NAME.test(name) || file === "")
-    throw usage(`--participant takes NAME=FILE, such as orders=orders.sql, and not "${text}".`);
+    throw usage(`--participant takes NAME=FILE, such as orders=orders.sql, and not "${withoutSecrets(text)}".`);
   if (before.some((each) => each.name === name)) throw usage(`There are two participants called ${name}.`);
   if (isUrl(file)) return [...before, { name, file }];
-  if (!existsSync(file)) throw usage(`There is no file ${file} for the participant ${name}.`);
+  if (!existsSync(file)) throw usage(`There is no file ${withoutSecrets(file)} for the participant ${name}.`);
   return [...before, { name, file: resolve(file) }];
 }
 

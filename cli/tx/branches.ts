@@ -5,6 +5,7 @@
  */
 
 import type { Command } from "commander";
+import { millisecondsIn } from "../../runtime/text/index.ts";
 import type { CallOperation, MessageOperation, SqlOperation } from "../../runtime/values/index.ts";
 import { usage } from "../arguments.ts";
 import type { BranchDocument } from "../../service/document/index.ts";
@@ -82,8 +83,10 @@ export class Branches {
   private readonly messageKey = (key: string): Branches => this.changeMessage("--message-key", { key });
 
   private readonly delay = (text: string): Branches => {
-    if (!/^\d{1,15}$/.test(text)) throw usage(`--delay-ms takes a whole number, not "${text}".`);
-    return this.changeMessage("--delay-ms", { delayMs: Number(text) });
+    const delayMs = millisecondsIn(text);
+    if (delayMs === null || delayMs >= 1e15)
+      throw usage(`--delay-ms takes a whole number, not "${text}". A duration like 5s will do too.`);
+    return this.changeMessage("--delay-ms", { delayMs });
   };
 
   private readonly parameters = (text: string): Branches => this.change("--parameters", {}, text);

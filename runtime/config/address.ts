@@ -2,6 +2,7 @@
 
 import { isIP } from "node:net";
 import { NemconError } from "../errors/index.ts";
+import { withoutSecrets } from "../text/index.ts";
 
 export interface Address {
   /** Without brackets. */
@@ -28,7 +29,10 @@ export function readAddress(text: string): Address | null {
 export function parseAddress(text: string): Address {
   const address = readAddress(text);
   if (address !== null) return address;
-  throw new NemconError("ADDRESS_INVALID", `"${text}" is not an address. Write host:port, like 127.0.0.1:7410.`);
+  throw new NemconError(
+    "ADDRESS_INVALID",
+    `"${withoutSecrets(text)}" is not an address. Write host:port, like 127.0.0.1:7410.`,
+  );
 }
 
 /** The text form of an address, as `parseAddress` reads it. */

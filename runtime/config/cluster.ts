@@ -5,15 +5,17 @@ import { isMap, isNode, isScalar } from "yaml";
 import { z } from "zod";
 import { NemconError, suggestion } from "../errors/index.ts";
 import { acceptorSchema } from "./acceptor.ts";
+import { clusterValuesOf } from "./cluster-values.ts";
 import { coordinatorSchema } from "./coordinator.ts";
 import { readYaml } from "./file.ts";
-import { address, databaseAddress, nodeName, path } from "./kinds.ts";
-import { show, type ConfigFault } from "./layer.ts";
+import { address, databaseAddress, nodeName, path, withUnits } from "./kinds.ts";
+import { expectedText, isGroup, type ConfigFault } from "./layer.ts";
 import { completeConfig, pathKeys, refuse } from "./load.ts";
 import { participantSchema } from "./participant.ts";
 import type { ConfigInputs, Configs, Role } from "./roles.ts";
 import { isUrl } from "../values/index.ts";
 import { callers, cluster, links, log, plaintext, tls, wal } from "./shared.ts";
+import type { Environment } from "./variables.ts";
 import type { YamlFile } from "./yaml.ts";
 
 /** Keys of a node that follow from the rest of the file. */
@@ -133,18 +135,29 @@ export function clusterKeys(): readonly { readonly name: string; readonly descri
 
 /** The JSON schema of the file. */
 export function clusterSchema(): Readonly<Record<string, unknown>> {
-  return z.toJSONSchema(schema, { io: "input" });
+  return z.toJSONSchema(schema, { io: "input", override: withUnits });
 }
 
 /** How many machines have an acceptor if the file does not say: one of three may be lost. */
 const USUAL_ACCEPTORS = 3;
 
 /** @throws NemconError CONFIG_UNREADABLE, CONFIG_INVALID (with every fault and its place) */
-export function loadCluster(file: string): ClusterFile {
+export function loadCluster(file: string, environment: Environment = process.env): ClusterFile {
   const yaml = readYaml(file);
-  const given = (yaml.document.toJS() ?? {}) as Given;
+  const written: unknown = yaml.document.toJS() ?? {};
+  const { values, unset } = clusterValuesOf(written, environment);
+  const checkVariablesOf = (needing: string | null): void => {
+    const missing = unset.filter((each) => each.machine === needing);
+    if (missing.length > 0)
+      refuse(
+        file,
+        missing.map(({ at, message }) => ({ at: placeOf(at, yaml), key: at.join("."), message })),
+      );
+  };
+  checkVariablesOf(null);
+  const given = values as Given;
   const parsed = schema.safeParse(given);
-  if (!parsed.success) refuse(file, faultsOf(parsed.error.issues, given, yaml));
+  if (!parsed.success) refuse(file, faultsOf(parsed.error.issues, written, yaml));
   const names = Object.keys(given.machines);
   const { coordinators = names, acceptors = names.length < USUAL_ACCEPTORS ? [] : names.slice(0, USUAL_ACCEPTORS) } =
     given;
@@ -196,7 +209,10 @@ export function loadCluster(file: string): ClusterFile {
       if (machine !== undefined) return machine;
       throw new NemconError("USAGE", `${file} has no machine ${name}. It has ${names.join(", ")}.`);
     },
-    nodesOf: (machine) => machine.members.map((each) => configOf(each, machine)),
+    nodesOf: (machine) => {
+      checkVariablesOf(machine.name);
+      return machine.members.map((each) => configOf(each, machine));
+    },
   };
 }
 
@@ -222,10 +238,6 @@ function merged(one: Settings, other: Settings): Settings {
     result[name] = isGroup(before) && isGroup(value) ? { ...before, ...value } : value;
   }
   return result;
-}
-
-function isGroup(value: unknown): value is Settings {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Relative paths start at the file. */
@@ -295,7 +307,7 @@ function faultsOf(issues: readonly z.core.$ZodIssue[], given: unknown, yaml: Yam
         const message = `unknown key${meant === null ? "" : `; did you mean ${meant}?`}`;
         return { at: placeOf([...at, key], yaml), key: [...at, key].join("."), message };
       });
-    return [{ at: placeOf(at, yaml), key: at.join("."), message: `expected ${issue.message}, got ${show(value)}` }];
+    return [{ at: placeOf(at, yaml), key: at.join("."), message: expectedText(at.join("."), issue.message, value) }];
   });
 }
 

@@ -4,6 +4,7 @@ import { keysOf, type Key } from "./keys.ts";
 import type { ConfigValue, ConfigFault, Layer } from "./layer.ts";
 import { roles } from "./roles.ts";
 import { suggestion } from "../errors/index.ts";
+import { bytesIn, millisecondsIn } from "../text/index.ts";
 
 const PREFIX = "NEMCON_";
 
@@ -17,19 +18,26 @@ const ours: readonly string[] = ["NEMCON_AT", "NEMCON_COORDINATOR"];
 const SERVICE_LINK = /_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$|_PORT(_\d+_(TCP|UDP|SCTP)(_(ADDR|PORT|PROTO))?)?$/;
 
 /** Converts a text to the key's type. If it is no number it stays text, and is refused later with a clear message. */
-export function fromText(key: Key, text: string): unknown {
+export function fromText(key: Pick<Key, "name" | "kind">, text: string): unknown {
   if (key.kind === "list") return text.split(",").map((item) => item.trim());
-  return key.kind === "number" && /^-?\d+$/.test(text) ? Number(text) : text;
+  if (key.kind !== "number") return text;
+  if (/^-?\d+$/.test(text)) return Number(text);
+  return (key.name.endsWith("Ms") ? millisecondsIn(text) : key.name.endsWith("Bytes") ? bytesIn(text) : null) ?? text;
 }
 
-/** Unknown variables are refused, except those of other roles: processes of one machine may share an environment. */
+/**
+ * Unknown variables are refused, except those of other roles: processes of one machine may share an environment.
+ *
+ * @param named the variables that the file names
+ */
 export function readEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
   keys: readonly Key[],
+  named: readonly string[],
 ): Layer {
   const values = new Map<string, ConfigValue>();
   const faults: ConfigFault[] = [];
-  const known = new Set([...ours, ...roles.flatMap((role) => keysOf(role).map((key) => key.variable))]);
+  const known = new Set([...ours, ...named, ...roles.flatMap((role) => keysOf(role).map((key) => key.variable))]);
   for (const [name, text] of Object.entries(environment)) {
     if (!name.startsWith(PREFIX) || text === undefined) continue;
     const key = keys.find((candidate) => candidate.variable === name);

@@ -6,6 +6,7 @@ import { checkFileFormat, NemconError, suggestion } from "../errors/index.ts";
 import type { Key } from "./keys.ts";
 import type { ConfigValue, ConfigFault, Layer } from "./layer.ts";
 import { show } from "./layer.ts";
+import { meaningOf, type Environment } from "./variables.ts";
 import { parseYamlFile, type YamlFile } from "./yaml.ts";
 
 /** A larger file is certainly no configuration. */
@@ -100,7 +101,7 @@ export function readYaml(file: string): YamlFile {
  * Reads a file with the given keys.
  * @throws CONFIG_UNREADABLE if it can't be read or is not YAML, with the place of each error
  */
-export function readConfigFile(file: string, keys: readonly Key[]): Layer {
+export function readConfigFile(file: string, keys: readonly Key[], environment: Environment): Layer {
   const { document, place } = readYaml(file);
   const reader = new FileReader(
     document,
@@ -113,5 +114,12 @@ export function readConfigFile(file: string, keys: readonly Key[]): Layer {
     const message = `expected keys with values, got ${show(document.toJS())}`;
     reader.faults.push({ at: place(0), key: "", message });
   }
-  return { values: reader.values, faults: reader.faults };
+  const values = new Map<string, ConfigValue>();
+  for (const [name, { value: written, at }] of reader.values) {
+    const unset: string[] = [];
+    const key = keys.find((each) => each.name === name);
+    const value = meaningOf(written, key, environment, (message) => void unset.push(message));
+    values.set(name, { value, written, unset, at });
+  }
+  return { values, faults: reader.faults };
 }

@@ -1,6 +1,7 @@
 /** The configuration keys of a role, derived from its schema: for the environment, flags, messages and the docs. */
 
 import { z } from "zod";
+import { withUnits } from "./kinds.ts";
 import { schemas, type Role } from "./roles.ts";
 
 export interface Key {
@@ -51,5 +52,5 @@ export function keysOf(role: Role): readonly Key[] {
 
 /** The JSON schema of a role's configuration file. */
 export function jsonSchemaOf(role: Role): Readonly<Record<string, unknown>> {
-  return z.toJSONSchema(schemas[role], { io: "input" });
+  return z.toJSONSchema(schemas[role], { io: "input", override: withUnits });
 }

@@ -52,6 +52,17 @@ export function bytes(least: number, most: number): z.ZodNumber {
   return whole(" of bytes", least, most);
 }
 
+/** Lets editors accept `5s` and `32MB`, which are numbers by the time that a schema checks them. */
+export function withUnits({
+  jsonSchema,
+  path: at,
+}: {
+  readonly jsonSchema: object;
+  readonly path: readonly PropertyKey[];
+}): void {
+  if (/(Ms|Bytes)$/.test(String(at.at(-1)))) Object.assign(jsonSchema, { type: ["integer", "string"] });
+}
+
 export function count(least: number, most: number): z.ZodNumber {
   return whole("", least, most);
 }

@@ -7,10 +7,12 @@ import { isLoopback, parseAddress } from "./address.ts";
 import { readEnvironment, readFlags } from "./environment.ts";
 import { noFaults, refuseReachableFaults, type Faults } from "./faults.ts";
 import { readConfigFile } from "./file.ts";
-import { isUrl, withoutPassword } from "../values/index.ts";
+import { withoutSecrets } from "../text/index.ts";
+import { isUrl } from "../values/index.ts";
 import { keysOf, type Key } from "./keys.ts";
-import { show, type ConfigValue, type ConfigFault, type Layer } from "./layer.ts";
+import { expectedText, type ConfigValue, type ConfigFault, type Layer } from "./layer.ts";
 import { schemas, type ConfigInputs, type Configs, type Role } from "./roles.ts";
+import { variablesIn } from "./variables.ts";
 
 export interface Sources {
   /** The YAML file; null: no file. */
@@ -71,6 +73,7 @@ function faultsOf(
     const key = keys.find(({ name }) => name === group || name === `${group}.${inner}`);
     const name = key?.name ?? issue.path.join(".");
     const entry = values.get(name);
+    if (entry?.unset?.length) continue;
     const wanted = issue.code === "unrecognized_keys" ? `no key ${issue.keys.join(", ")}` : issue.message;
     const fault =
       entry === undefined && key !== undefined && key.standard === undefined
@@ -78,7 +81,7 @@ function faultsOf(
         : {
             at: entry?.at ?? file ?? "",
             key: name,
-            message: `expected ${wanted}, got ${show(typeof entry?.value === "string" ? withoutPassword(entry.value) : entry?.value)}`,
+            message: expectedText(name, wanted, entry?.written ?? entry?.value),
           };
     faults.set(`${name} ${wanted}`, fault);
   }
@@ -98,7 +101,7 @@ function configurationOf(role: Role): string {
 /** @param what has the faults, such as "The coordinator's configuration" @throws CONFIG_INVALID */
 export function refuse(what: string, faults: readonly ConfigFault[]): never {
   const lines = faults.map(
-    ({ at, key, message }) => `  ${[at, key, message].filter((part) => part !== "").join(": ")}`,
+    ({ at, key, message }) => `  ${[at, withoutSecrets(key), message].filter((part) => part !== "").join(": ")}`,
   );
   const count = faults.length === 1 ? "one fault" : `${faults.length} faults`;
   throw new NemconError(
@@ -114,16 +117,15 @@ export function refuse(what: string, faults: readonly ConfigFault[]): never {
 export function loadConfig<R extends Role>(role: R, sources: Sources): Configs[R] {
   const { file, environment, flags, usual = {}, faults = noFaults } = sources;
   const keys = keysOf(role);
-  const layers = [
-    readFlags(usual, keys),
-    file === null ? none : withPathFrom(file, readConfigFile(file, keys)),
-    readEnvironment(environment, keys),
-    readFlags(flags, keys),
-  ];
+  const inFile = file === null ? none : withPathFrom(file, readConfigFile(file, keys, environment));
+  const named = [...inFile.values.values()].flatMap(({ written }) => variablesIn(written));
+  const layers = [readFlags(usual, keys), inFile, readEnvironment(environment, keys, named), readFlags(flags, keys)];
   const values = new Map(layers.flatMap((layer) => [...layer.values]));
   const parsed = schemas[role].safeParse(treeOf(values));
   const wrong = [
     ...layers.flatMap((layer) => layer.faults),
+    // A value that a later source replaces needs no variables.
+    ...[...values].flatMap(([key, { at, unset = [] }]) => unset.map((message) => ({ at, key, message }))),
     ...(parsed.success ? [] : faultsOf(parsed.error.issues, values, keys, file)),
   ];
   if (wrong.length > 0 || !parsed.success) return refuse(configurationOf(role), wrong);

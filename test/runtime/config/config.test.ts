@@ -56,8 +56,8 @@ describe("a fault is named with its line and column:", () => {
     [
       "text for a number",
       "coordinator",
-      `${least.coordinator}times:\n  voteMs: 5s\n`,
-      [':4:11: times.voteMs: expected a whole number of milliseconds from 1 to 2073600000, got "5s"'],
+      `${least.coordinator}times:\n  voteMs: 5 weeks\n`,
+      [':4:11: times.voteMs: expected a whole number of milliseconds from 1 to 2073600000, got "5 weeks"'],
     ],
     [
       "a fraction",

@@ -39,8 +39,20 @@ and \`--times-vote-ms\` as a flag. Lists are separated by commas outside the fil
 An unknown key or a wrong value stops the server before it does anything (exit code 78); the message names every fault
 with its file, line and column. \`nemcon doctor --config FILE --role ROLE\` checks a file without starting a server.
 
-Durations and sizes are whole numbers, with their unit at the end of the key's name. A relative path in a file starts at
-that file, elsewhere at the working directory. Without TLS servers listen on loopback only.
+A duration or size is a whole number in the unit that ends the key's name, or has a unit of its own: \`5s\`, \`1m30s\`,
+\`32MB\`. The units are ms, s, m, h and d, and B, KB, MB, GB and TB; 1 KB is 1024 bytes, like 1 KiB. A relative path in a
+file starts at that file, elsewhere at the working directory. Without TLS servers listen on loopback only.
+
+Values in the file of a server or a cluster may name variables of the environment:
+
+| written                | means                                                           |
+| ---------------------- | --------------------------------------------------------------- |
+| \`\${DATABASE_URL}\`      | the variable's text; the server does not start if it is not set |
+| \`\${LOCK_WAIT:-1s}\`     | the variable's text, or \`1s\` if it is empty or not set          |
+| \`$\${NAME}\`             | the text \`\${NAME}\`; any other \`$\` needs no escape               |
+| \`["\${ONE}", "\${TWO}"]\` | a list; within brackets and braces, YAML needs the quotes       |
+
+In a cluster's file, only a machine itself needs the variables of its \`participants\` and of \`listen\`.
 
 Editors that know JSON schema help with the keys when a file begins with
 \`# yaml-language-server: $schema=…/docs/schema/coordinator.schema.json\` (or the one of another role, or cluster.schema.json).
