@@ -15,7 +15,7 @@ import {
   type TopicStatus,
 } from "../../runtime/values/index.ts";
 import type { Caller, Json, TransactionOutcome } from "../../service/index.ts";
-import { counted, table } from "../output.ts";
+import { counted, oneLine, table } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { withCoordinator } from "../tx/actions.ts";
 import { printOutcome } from "../tx/show.ts";
@@ -99,7 +99,7 @@ async function explainNothing(shell: Shell, { coordinator, participant }: Place,
   shell.output.note(
     names.includes(topic)
       ? `No message of ${topic} is kept there: all its consumers have taken them.`
-      : `${participant} has no topic ${topic}${names.length === 0 ? ", and no other one" : `; it has ${names.join(", ")}`}.`,
+      : `${participant} has no topic ${topic}${names.length === 0 ? ", and no other one" : `; it has ${oneLine(names.join(", "))}`}.`,
   );
 }
 
@@ -117,7 +117,7 @@ export async function skipMessages(
   if (!isNew && !known.includes(consumer))
     throw new NemconError(
       "UNKNOWN_CONSUMER",
-      `${topic} at ${participant} has no consumer ${consumer}${known.length === 0 ? "" : `; it has ${known.join(", ")}`}. Add --new to create one that begins with the next message.`,
+      `${topic} at ${participant} has no consumer ${consumer}${known.length === 0 ? "" : `; it has ${oneLine(known.join(", "))}`}. Add --new to create one that begins with the next message.`,
     );
   const worker = randomUUID();
   const skipped = await withCoordinator(shell, coordinator, async (remote, caller) => {
@@ -212,7 +212,7 @@ function print({ output }: Shell, message: StoredMessage): void {
   const { position, key, body, transaction, atMs } = message;
   if (output.json)
     output.document({ position, key, body: parseJson(body), transaction, at: new Date(atMs).toISOString() });
-  else output.answer([String(position), new Date(atMs).toISOString(), key || "-", body].join("  "));
+  else output.answer([String(position), new Date(atMs).toISOString(), key || "-", body].map(oneLine).join("  "));
 }
 
 export async function printParked(

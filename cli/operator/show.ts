@@ -1,6 +1,7 @@
 /** What an operator is told of a transaction in doubt, and of the consequences of ending it by hand. */
 
 import type { InDoubtMessageRead, ListInDoubtAnswerRead } from "../../runtime/link/index.ts";
+import { oneLine } from "../output.ts";
 
 export function duration(ms: number): string {
   const seconds = Math.floor(ms / 1_000);
@@ -36,8 +37,8 @@ export function actText(
   const lines = [
     `${transaction} (${protocol}) is ${state} at the ${role} ${node} for ${duration(Number(forMs))}; coordinator ${coordinatorText(found)}; participants ${participants.join(", ")}.`,
   ];
-  if (detail !== "") lines.push(`  ${detail}`);
-  if (locks.length > 0) lines.push(`  It holds ${locks.join("; ")}.`);
+  if (detail !== "") lines.push(`  ${oneLine(detail)}`);
+  if (locks.length > 0) lines.push(`  It holds ${oneLine(locks.join("; "))}.`);
   if (act === "forget") {
     lines.push(
       `Its record is the only sign that the transaction was not ended as decided. Delete it only when the data of ${participants.join(", ")} is correct.`,

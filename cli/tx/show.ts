@@ -3,7 +3,7 @@
 import { aborts, exit, type ExitCode } from "../../runtime/errors/index.ts";
 import type { OperationResult, SqlValue } from "../../runtime/values/index.ts";
 import { outcomeToJson, type Aborted, type TransactionOutcome, type TransactionStatus } from "../../service/index.ts";
-import { table, type Output } from "../output.ts";
+import { oneLine, table, type Output } from "../output.ts";
 
 /**
  * Exit codes of decided transactions, even where participants have yet to be told. In any other state a transaction may
@@ -53,7 +53,7 @@ function coloured(state: string, output: Output): string {
 function abortText({ reason, detail, participant }: Aborted): string {
   const entry = aborts[reason];
   const where = participant === null ? "" : ` at ${participant}`;
-  const why = detail === "" ? "" : `: ${detail}`;
+  const why = detail === "" ? "" : `: ${oneLine(detail)}`;
   return `  ${reason}${where}${why}${entry === undefined ? "" : `\n  ${entry.meaning} ${entry.remedy}`}`;
 }
 
@@ -71,14 +71,14 @@ export function printOutcome(outcome: TransactionOutcome, address: string, outpu
     if (kind === "aborted") output.answer(abortText(outcome));
     if (kind === "unknown")
       output.answer(
-        `  ${outcome.detail}\n  It may still commit. Ask again: nemcon tx show ${transaction} --coordinator ${address}`,
+        `  ${oneLine(outcome.detail)}\n  It may still commit. Ask again: nemcon tx show ${transaction} --coordinator ${address}`,
       );
     if (kind === "forgotten") output.answer("  It finished so long ago that its outcome is no longer kept.");
     if (isDamaged)
       output.answer(
         "  A branch did not follow the decision, and its data may need repair: see docs/reference/recovery.md.",
       );
-    if (kind === "committed" && outcome.detail !== undefined) output.answer(`  ${outcome.detail}`);
+    if (kind === "committed" && outcome.detail !== undefined) output.answer(`  ${oneLine(outcome.detail)}`);
     if (kind === "committed")
       for (const [participant, results] of Object.entries(outcome.results)) printResults(participant, results, output);
   }
@@ -120,10 +120,10 @@ export function transactionText(transaction: TransactionStatus, output: Output):
     ["detail", detail],
   ];
   const shown = fields.filter(([, text]) => text !== "");
-  return shown.map(([name, text]) => `${name.padEnd(14)}${text}`).join("\n");
+  return shown.map(([name, text]) => `${name.padEnd(14)}${oneLine(text)}`).join("\n");
 }
 
 /** One change, a line. */
 export function changeText({ transaction, state, reason, detail }: TransactionStatus, output: Output): string {
-  return [transaction, coloured(state, output), reason, detail].filter((part) => part !== "").join("  ");
+  return [transaction, coloured(state, output), reason, oneLine(detail)].filter((part) => part !== "").join("  ");
 }

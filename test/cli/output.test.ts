@@ -21,9 +21,36 @@ function output(isTTY: boolean, environment: Readonly<Record<string, string>> = 
   return { stdout, stderr, output: new Output({ json, stdout, stderr, environment }) };
 }
 
+describe("users' text", () => {
+  const TEXT = "a\u001b[31m\r\u009b\u202E\nb";
+  const SHOWN = String.raw`a\u001b[31m\r\u009b\u202e`;
+
+  test("gives a terminal no orders, in a result, a note or a style", () => {
+    const { stdout, stderr, output: out } = output(true);
+    out.answer(TEXT);
+    out.note(out.noteStyle("bold", TEXT.replace("\n", "")));
+    expect([stdout.text, stderr.text]).toEqual([`${SHOWN}\nb\n`, `\u001b[1m${SHOWN}b\u001b[22m\n`]);
+  });
+
+  test("begins no line, in a table or a detail", () => {
+    const { stdout, output: out } = output(false);
+    printOutcome(unknown("c.1.1", TEXT), "127.0.0.1:1", out);
+    expect(stdout.text).toContain(`${SHOWN}\\nb`);
+    expect(table(["KEY"], [[TEXT]])).toBe(`KEY\n${SHOWN}\\nb`);
+  });
+
+  test("is escaped in JSON, and means the same", () => {
+    const { stdout, output: out } = output(true, {}, true);
+    out.document(TEXT);
+    expect([stdout.text, JSON.parse(stdout.text)]).toEqual([`"${SHOWN}\\nb"\n`, TEXT]);
+  });
+});
+
 describe("colour", () => {
   test("is there on a terminal", () => {
-    expect(output(true).output.style("red", "no")).toBe("\u001b[31mno\u001b[39m");
+    const { stdout, output: out } = output(true);
+    out.answer(out.style("red", "no"));
+    expect(stdout.text).toBe("\u001b[31mno\u001b[39m\n");
   });
 
   test.each<[why: string, isTTY: boolean, environment: Record<string, string>]>([
