@@ -78,7 +78,7 @@ export class Cluster {
 
   /** A client that is closed with the cluster. */
   client(options: ConnectOptions = {}, addresses: string | readonly string[] = this.coordinator.address): Client {
-    const client = connect(addresses, options);
+    const client = connect(addresses, { defaultTimeoutMs: 40_000, ...options });
     this.closers.unshift(() => client.close());
     return client;
   }
