@@ -138,7 +138,7 @@ describe("a value", () => {
 
 describe("a document is refused with its place:", () => {
   test.each<[json: string, why: RegExp]>([
-    ["[]", /the document: expected an object with key, protocol, timeoutMs, answerWhen, branches/],
+    ["[]", /the document: expected an object with key, keyAt, protocol, timeoutMs, answerWhen, branches/],
     ['{"branch":[]}', /branch: unknown key; did you mean branches\?/],
     ["{}", /branches: expected a list of branches, got nothing/],
     ['{"branches":[{"participant":"a"}]}', /branches\[0\]\.operations: expected a list of operations/],
