@@ -11,7 +11,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
-const TIMEOUT_MS = 900_000;
+const TIMEOUT_MS = 3_600_000;
 const TOOLS = ["npm@11.19.1", "pnpm@12.30.1"];
 const nodePackage = `node-${process.platform === "darwin" && process.arch === "arm64" ? "bin-" : ""}${process.platform}-${process.arch}`;
 

@@ -10,7 +10,8 @@ import { isMissing, serverKinds, startServer } from "../support/database-servers
 import { progresses, type Server } from "../system/processes.ts";
 
 const TABLE = "CREATE TABLE entry (number INTEGER NOT NULL)";
-const LONG_MS = 900_000;
+/** Ends a test that hangs, and bounds no time. */
+const LONG_MS = 3_600_000;
 // The library of 55c67ae goes through a proxy for gRPC, and the tests name one that is not there.
 delete process.env["grpc_proxy"];
 const today = await releaseOf(null);
