@@ -6,7 +6,14 @@ import { C } from "../../lab/simulate/setting.ts";
 import { bytes } from "../../lab/simulate/work.ts";
 import { World } from "../../lab/simulate/world.ts";
 import type { Answer, Message, TransactionId } from "../../protocols/index.ts";
-import { packResults, packWork, unpackResults, unpackWork, type BranchOperation } from "../../runtime/values/index.ts";
+import {
+  limits,
+  packResults,
+  packWork,
+  unpackResults,
+  unpackWork,
+  type BranchOperation,
+} from "../../runtime/values/index.ts";
 
 const BOTH = ["P1", "P2"];
 const sql = (statement: string): BranchOperation => ({ kind: "sql", statement, parameters: [], expectRows: null });
@@ -215,9 +222,15 @@ describe("the members of a convoy", () => {
     const retries = Array.from({ length: 150_000 }, () => submit("again", { id }, [], BOTH).answers);
     await say(firstId(), yes());
     await world.run(200);
-    expect(retries.flat()).toEqual([]);
+    const counts = () =>
+      Object.entries(Object.groupBy(retries.flat(), ({ outcome }) => outcome)).map(([outcome, all]) => [
+        outcome,
+        all.length,
+      ]);
+    const pastLimit = ["pending", retries.length - limits.waitingRetries];
+    expect(counts()).toEqual([pastLimit]);
     await say(firstId(), ACK);
-    expect(retries.flat().filter(({ outcome }) => outcome === "committed")).toHaveLength(retries.length);
+    expect(counts()).toEqual([["committed", limits.waitingRetries], pastLimit]);
   });
 
   test("have only the rest of their time when they run alone", async () => {
