@@ -55,7 +55,7 @@ export function define(command: Command, shell: Shell): void {
     .option("--tls-authority <file>", "the certificate of the authority that has signed that of NATS")
     .option("--tls-certificate <file>", "the relay's own certificate for NATS")
     .option("--tls-key <file>", "the key of that certificate")
-    .addOption(coordinatorOption())
+    .addOption(coordinatorOption("address of a coordinator, or of several, separated by commas"))
     .action((topic: string, options: Options) => run(topic, options, shell));
   withExamples(command, [
     ["nemcon relay orders --at shop --to https://example.com/hooks/orders", "to a webhook"],
@@ -76,9 +76,14 @@ async function run(topic: string, options: Options, shell: Shell): Promise<void>
   ]);
   const source = { participant: at, topic };
   const note = (text: string): void => output.note(text);
-  const client = connect(coordinator);
-  const remote = new RemoteCoordinator(coordinator);
-  const status = async () => (await remote.messages.topics({ leftMs: STATUS_MS, signal }, at, topic))[0];
+  const addresses = coordinator.split(",").map((address) => address.trim());
+  const client = connect(addresses);
+  const remotes = addresses.map((address) => new RemoteCoordinator(address));
+  const status = async () => {
+    const asked = remotes.map(({ messages }) => messages.topics({ leftMs: STATUS_MS, signal }, at, topic));
+    // If none answers, the first one's error says why.
+    return (await Promise.any(asked).catch(() => asked[0]))?.[0];
+  };
   const target = openTarget(to, { source, access });
   const usual = new DefaultConsumer(target, { client, source, status, signal, note });
   let carried = 0;
@@ -87,7 +92,7 @@ async function run(topic: string, options: Options, shell: Shell): Promise<void>
     carried = await carry(client, target, { source, consumer, attempts, signal, note });
   } finally {
     usual.close();
-    remote.close();
+    for (const remote of remotes) remote.close();
     client.close();
     await target.close();
   }
