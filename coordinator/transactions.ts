@@ -178,9 +178,8 @@ export class LocalTransactions implements TransactionService {
   private async takeKey(caller: Caller, id: TransactionId, key: TransactionKey, home: NodeId): Promise<UsedKey | null> {
     const { runner, sessions } = this.coordinator;
     const timeoutMs = Math.max(1, Math.floor(Math.min(caller.leftMs, DEFAULT_READ_MS)));
-    const giveUp = (): void => void (sessions.get(id) && runner.abort(id, () => undefined));
     const taken = await runner.execute(id, home, NO_WORK, timeoutMs).catch((thrown: unknown) => {
-      giveUp();
+      if (sessions.get(id) !== undefined) runner.abort(id, () => undefined);
       throw thrown;
     });
     if (taken.kind !== "aborted") return null;
