@@ -1,7 +1,7 @@
 /**
  * What a participant does with messages and keys by itself: messages with a delay get their positions when their time has
- * come; messages that all consumers have taken are deleted, and so are old keys. Each step is one short transaction of
- * the journal, since votes and commits wait for it.
+ * come, and held ones when the branch before them has aborted; messages that all consumers have taken are deleted, and so
+ * are old keys. Each step is one short transaction of the journal, since votes and commits wait for it.
  */
 
 import type { Clock, Journal, Scheduler } from "../runtime/engine/index.ts";
@@ -41,9 +41,10 @@ export class Upkeep {
     this.plan(PAUSE_MS);
   }
 
-  /** Changes of nemcon's own tables are committed: there may be something to do before the next look. */
+  /** Changes of nemcon's own tables are committed, or a branch has aborted: there may be something to do before the next look. */
   committed(changes: readonly TableChange[]): void {
-    const { ageMs } = this.options.tables;
+    const { ageMs, order } = this.options.tables;
+    if (order.hasDue && ageMs < this.dueMs) this.plan(0);
     for (const change of changes) {
       const delayMs = change.table === "messages" ? change.message.delayMs : PAUSE_MS;
       if (delayMs > 0 && ageMs + delayMs < this.dueMs) this.plan(delayMs);
@@ -73,7 +74,7 @@ export class Upkeep {
     if (hasMore) return this.plan(SHORT_PAUSE_MS);
     const { ageMs, topics, keys } = tables;
     const times = [
-      never(topics.nextDueMs),
+      tables.order.hasDue ? ageMs : never(topics.nextDueMs),
       never(keys.oldestMs) + KEY_MS,
       ageMs + this.mostUnsavedMs - tables.unsavedAgeMs,
     ];
@@ -95,19 +96,19 @@ export class Upkeep {
     const taken = deliveries.taken().filter(({ topic, through }) => topics.has(topic, through));
     const isDue = never(topics.nextDueMs) <= ageMs;
     const hasOldKeys = never(keys.oldestMs) <= oldMs;
-    const orphans = tables.order.orphans();
-    if (taken.length === 0 && !isDue && !hasOldKeys && orphans.length === 0) {
+    const releases = tables.order.due();
+    if (taken.length === 0 && !isDue && !hasOldKeys && releases.length === 0) {
       if (tables.unsavedAgeMs >= this.mostUnsavedMs) this.write(() => undefined);
       return false;
     }
     let placed: readonly string[] = [];
     this.write(() => {
-      if (isDue || orphans.length > 0) placed = topics.placeDue(ageMs, orphans);
+      if (isDue || releases.length > 0) placed = topics.placeDue(ageMs, releases);
       if (hasOldKeys) keys.deleteOld(oldMs, clock.calendarMs());
       const [first] = taken;
       if (first !== undefined) topics.deleteThrough(first.topic, first.through);
     });
-    tables.order.forgetOrphans();
+    tables.order.placedDue();
     for (const topic of new Set(placed)) deliveries.wake(topic);
     for (const { topic } of taken) deliveries.noteTaken(topic);
     return true;

@@ -28,6 +28,7 @@ export class MessageOrder {
   private readonly branches = new Map<TransactionId, { readonly rank: number; readonly queues: readonly Queue[] }>();
   /** Branches that end with the current journal transaction. */
   private readonly ending = new Set<TransactionId>();
+  private readonly dueQueues = new Set<Queue>();
   private isRestored = false;
 
   /** The lowest rank for a branch that votes now. It has to be stored with the vote, unless it is 0. */
@@ -47,7 +48,9 @@ export class MessageOrder {
 
   /** Messages up to this rank were held before a restart. */
   wasHeld(key: OrderKey, rank: number): void {
-    this.join(key, rank).lastHeld = rank;
+    const queue = this.join(key, rank);
+    queue.lastHeld = rank;
+    this.dueQueues.add(queue);
   }
 
   /** All branches from before a restart are known. */
@@ -60,7 +63,7 @@ export class MessageOrder {
     return this.branches.size > 0 && this.branches.has(transaction);
   }
 
-  /** A branch ends with the current journal transaction, either way. @returns its rank */
+  /** A branch ends with the current journal transaction, which also releases what was held behind it. @returns its rank */
   end(transaction: TransactionId): number {
     const branch = this.branches.get(transaction);
     if (branch !== undefined) this.ending.add(transaction);
@@ -78,22 +81,37 @@ export class MessageOrder {
   /** What need not be held any more, once the messages of the ending branches are stored. */
   releases(): Release[] {
     const queues = new Set(this.ending.values().flatMap((each) => this.branches.get(each)?.queues ?? []));
-    return [...queues].flatMap((queue) => {
-      if (queue.lastHeld === null) return [];
-      const through = this.firstRankOf(queue);
-      if (through >= queue.lastHeld) queue.lastHeld = null;
-      return { topic: queue.topic, key: queue.key, through };
-    });
+    const holding = [...queues].filter(({ lastHeld }) => lastHeld !== null);
+    for (const queue of holding) this.noteReleased(queue);
+    return holding.map((queue) => this.releaseOf(queue));
   }
 
-  /** What is held behind no branch, as after a restore that has aborted that branch. `forgetOrphans` must follow. */
-  orphans(): Release[] {
-    const queues = this.isRestored ? [...this.queues.values()].filter(({ ranks }) => ranks.size === 0) : [];
-    return queues.map(({ topic, key, last }) => ({ topic, key, through: last }));
+  /**
+   * A branch has aborted, or its yes was taken back. An abort writes nothing, so what was held behind it becomes due.
+   */
+  aborted(transaction: TransactionId): void {
+    if (!this.has(transaction)) return;
+    for (const queue of this.branches.get(transaction)?.queues ?? [])
+      if (queue.lastHeld !== null) this.dueQueues.add(queue);
+    this.forget(transaction);
   }
 
-  forgetOrphans(): void {
-    for (const orphan of this.orphans()) this.queues.delete(nameOf(orphan));
+  get hasDue(): boolean {
+    return this.isRestored && this.dueQueues.size > 0;
+  }
+
+  /** What may need no holding any more, after an abort or a restart. `placedDue` follows its journal transaction. */
+  due(): Release[] {
+    return this.hasDue ? [...this.dueQueues].map((queue) => this.releaseOf(queue)) : [];
+  }
+
+  placedDue(): void {
+    if (!this.hasDue) return;
+    for (const queue of this.dueQueues) {
+      this.noteReleased(queue);
+      this.dropIfEmpty(queue);
+    }
+    this.dueQueues.clear();
   }
 
   /** The journal transaction has not committed: its branches are still there, and so is what it has released. */
@@ -108,13 +126,26 @@ export class MessageOrder {
     this.ending.clear();
   }
 
-  /** A branch has ended, or its yes was taken back before anybody had heard of it. */
-  forget(transaction: TransactionId): void {
+  private forget(transaction: TransactionId): void {
     for (const queue of this.branches.get(transaction)?.queues ?? []) {
       queue.ranks.delete(transaction);
-      if (queue.ranks.size === 0 && queue.lastHeld === null) this.queues.delete(nameOf(queue));
+      this.dropIfEmpty(queue);
     }
     this.branches.delete(transaction);
+  }
+
+  private dropIfEmpty(queue: Queue): void {
+    if (queue.ranks.size > 0 || queue.lastHeld !== null) return;
+    this.queues.delete(nameOf(queue));
+    this.dueQueues.delete(queue);
+  }
+
+  private releaseOf(queue: Queue): Release {
+    return { topic: queue.topic, key: queue.key, through: this.firstRankOf(queue) };
+  }
+
+  private noteReleased(queue: Queue): void {
+    if (this.firstRankOf(queue) >= (queue.lastHeld ?? 0)) queue.lastHeld = null;
   }
 
   /** Of the branches that stay. */

@@ -340,6 +340,16 @@ test("parked messages are listed in pages, by rows and by bytes", () => {
   ]);
 });
 
+test("an abort writes nothing, since it runs in no transaction; what was held behind it follows in one", async () => {
+  const keyed = (body: string) => ({ ...message(body), key: "k" });
+  const { id } = shop.prepare([keyed("1")]);
+  shop.run([keyed("2")]);
+  shop.abort(id);
+  expect(shop.rows("SELECT body FROM nemcon_delayed")).toEqual([["2"]]);
+  await shop.pass(10);
+  expect(shop.rows("SELECT position, body FROM nemcon_messages")).toEqual([[1, "2"]]);
+});
+
 describe("idempotency keys", () => {
   const DAY_MS = 86_400_000;
   const work = [message("1")];

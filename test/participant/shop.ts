@@ -88,6 +88,11 @@ export class Shop {
     this.resource.applied();
   }
 
+  abort(transaction: string): void {
+    this.resource.apply([{ transaction, request: { act: "abort" }, mayWait: false, began: 0 }]);
+    this.resource.applied();
+  }
+
   /** Runs a transaction. @returns what its operations returned, or the reason of its abort */
   run(operations: readonly BranchOperation[], key = ""): readonly OperationResult[] | string {
     const { id, answer } = this.prepare(operations, key);

@@ -228,6 +228,7 @@ export class WithOwnTables implements Resource {
     const { external } = this.options;
     if (request.act === "abort") {
       this.ending.set(transaction, []);
+      this.tables.order.aborted(transaction);
       return external.apply([call])[0] ?? null;
     }
     const branch = this.branches.get(transaction);
@@ -267,7 +268,7 @@ export class WithOwnTables implements Resource {
     this.isReleased = true;
     for (const transaction of this.behindOthers) this.host?.ready(transaction);
     this.behindOthers.clear();
-    if (changes.length > 0) this.options.onTablesChanged(changes);
+    if (changes.length > 0 || this.tables.order.hasDue) this.options.onTablesChanged(changes);
   }
 
   /** Ends a branch that has not voted yes. */

@@ -193,7 +193,7 @@ export class SqliteTables implements StoredTables {
   /**
    * Inside the journal's transaction. `order.committed` or `rolledBack` must follow it.
    *
-   * @param ended in the order of their decisions; one that has aborted has no changes
+   * @param ended in the order of their decisions; one whose commit has failed has no changes
    * @returns the changes; among them, without a body, one for each key whose held messages may have got their positions
    */
   apply(ended: readonly EndedBranch[]): TableChange[] {

@@ -66,34 +66,46 @@ function voting(tables: SqliteTables, transaction: string, keys: readonly string
 
 test("a key's messages have their positions in the order of the votes, as soon as no earlier branch is undecided", () =>
   fc.assert(
-    fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
-      const [database, branches] = [new Database(":memory:"), [] as Branch[]];
-      let tables = opened(database, []);
-      for (const each of steps) {
-        if ("restarts" in each) tables = opened(database, branches);
-        else if ("votes" in each) branches.push(voting(tables, `t${branches.length}`, each.votes));
-        else {
-          const ended = each.ends.flatMap(({ which, commits }) => {
-            const open = branches.filter((branch) => branch.commits === null);
-            const branch = open[which % open.length];
-            if (branch === undefined) return [];
-            branch.commits = commits;
-            return { transaction: branch.transaction, changes: commits ? branch.changes : [] };
-          });
-          if (each.isRepeated) {
-            database.exec("BEGIN");
+    fc.property(
+      fc.array(
+        fc.tuple(step, fc.boolean()).map(([each, isLate]) => ({ ...each, isLate })),
+        { maxLength: 40, size: "max" },
+      ),
+      (steps) => {
+        const [database, branches] = [new Database(":memory:"), [] as Branch[]];
+        let tables = opened(database, []);
+        for (const each of steps) {
+          if ("restarts" in each) tables = opened(database, branches);
+          else if ("votes" in each) branches.push(voting(tables, `t${branches.length}`, each.votes));
+          else {
+            const ended = each.ends.flatMap(({ which, commits }) => {
+              const open = branches.filter((branch) => branch.commits === null);
+              const branch = open[which % open.length];
+              if (branch === undefined) return [];
+              branch.commits = commits;
+              return { transaction: branch.transaction, changes: commits ? branch.changes : [] };
+            });
+            const [first] = ended;
+            // An abort writes nothing, unlike a commit that has failed.
+            if (first?.changes.length === 0) tables.order.aborted(ended.shift()!.transaction);
+            if (each.isRepeated) {
+              database.exec("BEGIN");
+              tables.apply(ended);
+              database.exec("ROLLBACK");
+              tables.rolledBack();
+            }
             tables.apply(ended);
-            database.exec("ROLLBACK");
-            tables.rolledBack();
+            tables.order.committed();
           }
-          tables.apply(ended);
-          tables.order.committed();
+          if (each.isLate) continue;
+          tables.topics.placeDue(0, tables.order.due());
+          tables.order.placedDue();
+          for (const key of KEYS) expect(placed(tables, key)).toEqual(due(branches, key));
+          expect([tables.topics.nextDueMs, tables.order.due()]).toEqual([null, []]);
         }
-        for (const key of KEYS) expect(placed(tables, key)).toEqual(due(branches, key));
-        expect([tables.topics.nextDueMs, tables.order.orphans()]).toEqual([null, []]);
-      }
-      database.close();
-    }),
+        database.close();
+      },
+    ),
   ));
 
 test("what waits for a branch that a restore has dropped gets its position, and not before all branches are known", () => {
@@ -101,10 +113,10 @@ test("what waits for a branch that a restore has dropped gets its position, and 
   const before = opened(database, []);
   const [, second] = ["lost", "held"].map((transaction) => voting(before, transaction, ["a"]));
   before.apply([second!]);
-  expect(new SqliteTables(database, () => 0, "").order.orphans()).toEqual([]);
+  expect(new SqliteTables(database, () => 0, "").order.due()).toEqual([]);
   const tables = opened(database, []);
   expect(tables.topics.placeDue(0)).toEqual([]);
-  expect(tables.topics.placeDue(0, tables.order.orphans())).toEqual(["t"]);
+  expect(tables.topics.placeDue(0, tables.order.due())).toEqual(["t"]);
   expect(placed(tables, "a")).toEqual(['"held.0"']);
   database.close();
 });
