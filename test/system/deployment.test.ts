@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect, type Client, type Outcome } from "../../client/index.ts";
-import { Cluster, type Server } from "./processes.ts";
+import { Cluster, RECOVERY_MS, type Server } from "./processes.ts";
 
 const CLIENTS = 8;
 /** A customer whose rows no client locks. */
@@ -14,7 +14,10 @@ beforeAll(async () => {
   cluster = await Cluster.open({ standbys: 1, customers: 32 });
   await cluster.start();
   await cluster.meshed();
-  client = connect([cluster.coordinator, ...cluster.standbys].map(({ address }) => address));
+  client = connect(
+    [cluster.coordinator, ...cluster.standbys].map(({ address }) => address),
+    { defaultTimeoutMs: RECOVERY_MS },
+  );
 });
 afterAll(async () => {
   client.close();
