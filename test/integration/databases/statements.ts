@@ -118,7 +118,12 @@ export function workloadFor(isPostgres: boolean) {
     listOf(id).map((ids) =>
       of(`SELECT * FROM thing WHERE id ${isPostgres ? "= ANY" : "IN"} (?) ORDER BY id; -- some`, ids),
     ),
-    number.map((name) => of(`SELECT count(*) AS n, sum(${name}) AS total, min(${name}) AS least_one FROM thing`)),
+    // A sum of floats depends on their order, and PostgreSQL moves rows as it cleans up.
+    number.map((name) =>
+      of(
+        `SELECT count(*) AS n, sum(${name}${isPostgres ? " ORDER BY id" : ""}) AS total, min(${name}) AS least_one FROM thing`,
+      ),
+    ),
     id.map((key) => of("DELETE FROM thing WHERE id = ? + 4", key)),
     oneOf("SAVEPOINT s", "SAVEPOINT s", "ROLLBACK TO SAVEPOINT s", "RELEASE SAVEPOINT s", "SELECT * FROM secret").map(
       (sql) => of(sql),
