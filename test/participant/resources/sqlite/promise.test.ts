@@ -39,6 +39,19 @@ function writeOutside(dice: Dice, shape: Shape, bench: Bench, story: string[], c
   else if (refusal.startsWith("Refused by nemcon")) counts.refused += 1;
 }
 
+/** Without the numbers that refer to a text: SQLite itself finds that parent for a child, and not the child for the parent. */
+function orphansIn(bench: Bench): unknown[] {
+  const orphans = bench.rows(`
+    SELECT orphan."table", orphan.rowid, key."from", parent.type FROM pragma_foreign_key_check AS orphan
+    JOIN pragma_foreign_key_list(orphan."table") AS key ON key.id = orphan.fkid AND key.seq = 0
+    LEFT JOIN pragma_table_xinfo(orphan.parent) AS parent ON parent.name = key."to"`);
+  return orphans.filter(([table, rowid, column, type]) => {
+    if (typeof rowid !== "bigint" || !/CHAR|CLOB|TEXT/i.test(String(type))) return true;
+    const kind = bench.rows(`SELECT typeof("${String(column)}") FROM "${String(table)}" WHERE rowid = ${rowid}`).flat();
+    return !["integer", "real"].includes(String(kind[0]));
+  });
+}
+
 function oneRun(dice: Dice, shape: Shape, isAlone: boolean, counts: Counts): void {
   const bench = new Bench(shape.script);
   const promised = new Map<string, Uint8Array>();
@@ -63,7 +76,7 @@ function oneRun(dice: Dice, shape: Shape, isAlone: boolean, counts: Counts): voi
     while (promised.size > 0) keep(dice, bench, promised, story, counts);
     expect(bench.rows("PRAGMA integrity_check"), story.join("\n")).toEqual([["ok"]]);
     // SQLite's own cascades miss children whose column has another type than the parent's.
-    if (isAlone) expect(bench.rows("PRAGMA foreign_key_check"), story.join("\n")).toEqual([]);
+    if (isAlone) expect(orphansIn(bench), story.join("\n")).toEqual([]);
     expect(bench.resource.openBranches).toEqual([]);
     expect(bench.alarms, story.join("\n")).toEqual([]);
   } finally {
