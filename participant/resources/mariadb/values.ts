@@ -93,7 +93,9 @@ const BINARY = 63;
 
 export function typeOf(field: FieldInfo): string {
   // Early versions of the driver do not have this method.
-  if ((field as Partial<Pick<FieldInfo, "isDataTypeFormatJson">>).isDataTypeFormatJson?.() === true) return "JSON";
+  const column: Partial<Pick<FieldInfo, "isDataTypeFormatJson">> & { readonly dataTypeFormat?: string } = field;
+  // The first releases of the driver have a property in place of the method.
+  if (column.isDataTypeFormatJson?.() ?? column.dataTypeFormat === "json") return "JSON";
   if ((field.flags & flags.set) !== 0) return "SET";
   if ((field.flags & flags.enum) !== 0) return "ENUM";
   const [text = "UNKNOWN", bytes = text] = typeNames[field.columnType]?.split(" ") ?? [];
