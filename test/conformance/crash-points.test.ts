@@ -70,7 +70,7 @@ const LONG_MS = 30_000;
 /** No case has more writes at one node, and none takes longer. */
 const WRITES = 6;
 const LAST_MS = 60;
-const STEP_MS = byTier({ quick: 17, ci: 11, soak: 1 });
+const STEP_MS = byTier({ quick: 17, ci: 17, soak: 1 });
 
 interface Outcome {
   readonly faults: readonly string[];

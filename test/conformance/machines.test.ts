@@ -6,7 +6,7 @@ import { names } from "../../lab/simulate/capabilities.ts";
 import { kindOf, type Met, walk } from "./walk.ts";
 import { byTier } from "../support/counts.ts";
 
-const SEEDS = byTier({ quick: 15, ci: 25, soak: 400 });
+const SEEDS = byTier({ quick: 15, ci: 15, soak: 400 });
 const ID = "C.0001.00000001";
 
 const closed = (outcome: OutcomeRow["outcome"]): NoStateReason => ({

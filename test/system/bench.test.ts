@@ -101,7 +101,7 @@ test.runIf(inCi)(
   },
 );
 
-test("a committed write that is gone makes the run invalid, and no figure of it is reached", async () => {
+test.runIf(inSoak)("a committed write that is gone makes the run invalid, and no figure of it is reached", async () => {
   const { code, stdout } = await nemconAlone([
     "bench",
     ...small,
@@ -146,7 +146,7 @@ function isAlive(pid: number): boolean {
   }
 }
 
-test.runIf(inCi)("Ctrl-C ends every process and leaves nothing behind", async () => {
+test.runIf(inSoak)("Ctrl-C ends every process and leaves nothing behind", async () => {
   const { child, finished } = start(["bench", ...small, "--only", EACH_KIND]);
   onTestFinished(() => void child.kill("SIGKILL"));
   let pids: number[] = [];

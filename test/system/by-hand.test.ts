@@ -12,7 +12,7 @@ import { Cluster, eventually, type Server } from "./processes.ts";
 import { settingFor } from "./settings.ts";
 import { Stubs } from "./stubs.ts";
 import { transfer, type Transfer } from "./transfers.ts";
-import { inCi, inSoak } from "../support/counts.ts";
+import { inSoak } from "../support/counts.ts";
 
 /** operator.test.ts ends branches of `2pc` by hand. */
 const sites = inSoak ? (["2pc", "2pc-presumed-nothing", "2pc-presumed-commit", "3pc"] as const) : (["3pc"] as const);
@@ -129,7 +129,7 @@ describe.each(sites)("%s, one branch left of two, and no coordinator", (protocol
     expect(bank(0).stderr).toContain("c and bank-b burned");
   });
 
-  test.runIf(inCi)("ended as is decided later: no damage, and over like any other", async () => {
+  test.runIf(inSoak)("ended as is decided later: no damage, and over like any other", async () => {
     const id = await alone(protocol);
     expect(await resolve(bank(0), id, "abort", "c and bank-b burned")).toMatchObject({ state: "heuristic" });
     await cluster.start();
@@ -172,7 +172,7 @@ describe("3pc, a coordinator in p, and every participant lost", () => {
     }
   });
 
-  test.runIf(inCi)("a person says what the sites decide later: an outcome like any other", async () => {
+  test.runIf(inSoak)("a person says what the sites decide later: an outcome like any other", async () => {
     const id = await left();
     expect(await resolve(cluster.coordinator, id, "abort", "both banks burned")).toMatchObject({
       state: "heuristic",

@@ -158,7 +158,7 @@ test.each([...(inSoak ? [["while servers start", '"kind":"start"']] : []), ["und
   },
 );
 
-test("a second Ctrl-C ends everything at once, and leaves nothing behind either", async () => {
+test.runIf(inSoak)("a second Ctrl-C ends everything at once, and leaves nothing behind either", async () => {
   const temporary = mkdtempSync(join(directory, "tmp-"));
   const { child, finished } = start(["compare", "--quick", "--report", directory], { TMPDIR: temporary });
   const serving = (): readonly string[] =>

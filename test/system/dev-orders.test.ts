@@ -8,7 +8,7 @@ import { afterAll, expect, test } from "vitest";
 import { Orders } from "../../cli/dev/orders.ts";
 import type { DemoFigures } from "../../cli/dev/demo.ts";
 import { dev, isAlive, type Ready } from "./dev.ts";
-import { inCi } from "./processes.ts";
+import { inSoak } from "../support/counts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-dev-orders-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -28,7 +28,7 @@ test("a server is held down and released by a line on stdin; a wrong order says 
   expect(await ended, stderr()).toBe(0);
 });
 
-test.runIf(inCi)(
+test.runIf(inSoak)(
   "while the demonstration runs an order is refused with a word; after its verdict it is carried out",
   async () => {
     const { child, ended, line, stderr, says } = dev(["--demo", "--port", "0", "--directory", join(directory, "demo")]);

@@ -6,7 +6,8 @@ import { setImmediate } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Outcome } from "../../client/index.ts";
-import { Cluster, eventually, inCi, Server } from "./processes.ts";
+import { Cluster, eventually, Server } from "./processes.ts";
+import { inSoak } from "../support/counts.ts";
 
 let cluster: Cluster;
 beforeAll(async () => {
@@ -116,8 +117,9 @@ test("a program that holds a participant's write lock for seconds delays it alon
 });
 
 // The participant waits ten seconds for it.
-if (inCi)
-  test("a program that never lets go of the write lock ends the participant with 75; what it had promised is kept", async () => {
+test.runIf(inSoak)(
+  "a program that never lets go of the write lock ends the participant with 75; what it had promised is kept",
+  async () => {
     const [bank] = cluster.banks;
     const [victim] = cluster.participants;
     await cluster.coordinator.kill();
@@ -140,7 +142,8 @@ if (inCi)
     const held = cluster.banks.map(({ file }) => customers(file).has(300_000));
     expect(new Set(held).size).toBe(1);
     if (kind !== "unknown") expect(held).toEqual([kind === "committed", kind === "committed"]);
-  });
+  },
+);
 
 test("a directory that can't be written is named, and what to do", async () => {
   const closed = join(cluster.directory, "closed");

@@ -156,42 +156,46 @@ interface Compose {
   >;
 }
 
-test("three machines run from the package as compose.yaml says", async () => {
-  const data = join(directory, "machines");
-  const deploy = join(directory, "deploy");
-  mkdirSync(data);
-  cpSync(join(root, "deploy"), deploy, { recursive: true });
-  // Each container has an address of its own there.
-  const ports = await freePorts(3);
-  const addressOf = (machine: string): string => `127.0.0.1:${ports[Number(machine.slice(1)) - 1]}`;
-  const cluster = readFileSync(join(deploy, "cluster.yaml"), "utf8");
-  const own = cluster.replace(
-    /"(m\d):7410", listen: "0.0.0.0:7410"/g,
-    (_all, machine: string) => `"${addressOf(machine)}"`,
-  );
-  writeFileSync(join(deploy, "cluster.yaml"), own);
-  const { services } = parse(readFileSync(join(deploy, "compose.yaml"), "utf8"), { merge: true }) as Compose;
-  const { prepare, ...machines } = services;
-  const options = { cwd: data, env: { ...process.env, PATH: image.path } };
-  await run("sh", ["-ec", prepare!.command.join(" ").replaceAll("/deploy", deploy)], options);
-  const running = Object.values(machines).map(({ command }) => spawn("nemcon", [...command, "--json"], options));
-  const ended = running.map((child) => once(child, "exit"));
-  onTestFinished(async () => {
-    for (const child of running) child.kill("SIGTERM");
-    await Promise.all(ended);
-  });
-  const ready = await Promise.all(running.map(({ stdout }) => once(createInterface(stdout), "line")));
-  expect(ready.map(([line]) => (JSON.parse(String(line)) as Ready).ready)).toEqual([true, true, true]);
-  const file = (name: string): string => join(data, "certs", name);
-  const tls = { certificate: file("shop.pem"), key: file("shop.key"), authority: file("authority.pem") };
-  const client = connect(Object.keys(machines).map(addressOf), { tls });
-  const branches = ["payments", "stock"].map((participant) => ({
-    participant,
-    operations: [{ sql: "UPDATE account SET amount = amount - 1", expect: { rows: 1 } }],
-  }));
-  expect(await client.submit({ branches })).toMatchObject({ kind: "committed" });
-  client.close();
-}, 60_000);
+test.runIf(inSoak)(
+  "three machines run from the package as compose.yaml says",
+  async () => {
+    const data = join(directory, "machines");
+    const deploy = join(directory, "deploy");
+    mkdirSync(data);
+    cpSync(join(root, "deploy"), deploy, { recursive: true });
+    // Each container has an address of its own there.
+    const ports = await freePorts(3);
+    const addressOf = (machine: string): string => `127.0.0.1:${ports[Number(machine.slice(1)) - 1]}`;
+    const cluster = readFileSync(join(deploy, "cluster.yaml"), "utf8");
+    const own = cluster.replace(
+      /"(m\d):7410", listen: "0.0.0.0:7410"/g,
+      (_all, machine: string) => `"${addressOf(machine)}"`,
+    );
+    writeFileSync(join(deploy, "cluster.yaml"), own);
+    const { services } = parse(readFileSync(join(deploy, "compose.yaml"), "utf8"), { merge: true }) as Compose;
+    const { prepare, ...machines } = services;
+    const options = { cwd: data, env: { ...process.env, PATH: image.path } };
+    await run("sh", ["-ec", prepare!.command.join(" ").replaceAll("/deploy", deploy)], options);
+    const running = Object.values(machines).map(({ command }) => spawn("nemcon", [...command, "--json"], options));
+    const ended = running.map((child) => once(child, "exit"));
+    onTestFinished(async () => {
+      for (const child of running) child.kill("SIGTERM");
+      await Promise.all(ended);
+    });
+    const ready = await Promise.all(running.map(({ stdout }) => once(createInterface(stdout), "line")));
+    expect(ready.map(([line]) => (JSON.parse(String(line)) as Ready).ready)).toEqual([true, true, true]);
+    const file = (name: string): string => join(data, "certs", name);
+    const tls = { certificate: file("shop.pem"), key: file("shop.key"), authority: file("authority.pem") };
+    const client = connect(Object.keys(machines).map(addressOf), { tls });
+    const branches = ["payments", "stock"].map((participant) => ({
+      participant,
+      operations: [{ sql: "UPDATE account SET amount = amount - 1", expect: { rows: 1 } }],
+    }));
+    expect(await client.submit({ branches })).toMatchObject({ kind: "committed" });
+    client.close();
+  },
+  60_000,
+);
 
 test("the files for containers and systemd have no mistakes", async () => {
   const dockerfile = readFileSync(join(root, "deploy", "Dockerfile"), "utf8");

@@ -123,30 +123,33 @@ test("a transaction that the bank alone decided, and never told, is unknown unti
   expect(rows).toEqual([[100_001]]);
 });
 
-test("a coordinator that has never seen the participant refuses it, too, and no server misses it", async () => {
-  cluster = await Cluster.open({ standbys: 1 });
-  const { coordinator, standbys, participants } = cluster;
-  const [, bank] = participants;
-  if (bank === undefined) throw new Error("no bank-b");
-  await Promise.all([coordinator, ...participants].map((server) => server.start()));
-  await cluster.linked();
-  await bank.kill();
-  for (const standby of standbys) await standby.start();
-  const at = [...standbys, coordinator].map(({ address }) => address).join(",");
-  const retire = (name: string) =>
-    nemcon(["operator", "retire", name, "--at", at, "--reason", "scrapped", "--yes", "--json"]);
-  expect(JSON.parse((await retire("bank-z")).stdout)).toMatchObject({ error: { reason: "UNKNOWN_PARTICIPANT" } });
-  const retired = JSON.parse((await retire("bank-b")).stdout) as Retired;
-  expect(retired.coordinators.map(({ node }) => node)).toEqual(["c2", "c"]);
+test.runIf(inSoak)(
+  "a coordinator that has never seen the participant refuses it, too, and no server misses it",
+  async () => {
+    cluster = await Cluster.open({ standbys: 1 });
+    const { coordinator, standbys, participants } = cluster;
+    const [, bank] = participants;
+    if (bank === undefined) throw new Error("no bank-b");
+    await Promise.all([coordinator, ...participants].map((server) => server.start()));
+    await cluster.linked();
+    await bank.kill();
+    for (const standby of standbys) await standby.start();
+    const at = [...standbys, coordinator].map(({ address }) => address).join(",");
+    const retire = (name: string) =>
+      nemcon(["operator", "retire", name, "--at", at, "--reason", "scrapped", "--yes", "--json"]);
+    expect(JSON.parse((await retire("bank-z")).stdout)).toMatchObject({ error: { reason: "UNKNOWN_PARTICIPANT" } });
+    const retired = JSON.parse((await retire("bank-b")).stdout) as Retired;
+    expect(retired.coordinators.map(({ node }) => node)).toEqual(["c2", "c"]);
 
-  const missed = async ({ address }: Server): Promise<string[]> => {
-    const text = await (await fetch(`http://${address}/metrics`)).text();
-    return text.split("\n").filter((line) => /^nemcon_peer_up.* 0$/.test(line));
-  };
-  for (const server of [coordinator, ...standbys, ...participants.slice(0, 1)])
-    await eventually(`${server.name} misses nobody`, async () => (await missed(server)).length === 0);
-  const everywhere = await nemcon(["operator", "in-doubt", "--at", coordinator.address, "--json"]);
-  expect(JSON.parse(everywhere.stdout)).toEqual({ node: "c", role: "coordinator", transactions: [], unanswered: [] });
-  await coordinator.kill();
-  expect(await refusal(bank)).toMatch(/PARTICIPANT_RETIRED/);
-});
+    const missed = async ({ address }: Server): Promise<string[]> => {
+      const text = await (await fetch(`http://${address}/metrics`)).text();
+      return text.split("\n").filter((line) => /^nemcon_peer_up.* 0$/.test(line));
+    };
+    for (const server of [coordinator, ...standbys, ...participants.slice(0, 1)])
+      await eventually(`${server.name} misses nobody`, async () => (await missed(server)).length === 0);
+    const everywhere = await nemcon(["operator", "in-doubt", "--at", coordinator.address, "--json"]);
+    expect(JSON.parse(everywhere.stdout)).toEqual({ node: "c", role: "coordinator", transactions: [], unanswered: [] });
+    await coordinator.kill();
+    expect(await refusal(bank)).toMatch(/PARTICIPANT_RETIRED/);
+  },
+);

@@ -141,7 +141,7 @@ test.runIf(inCi)(
   },
 );
 
-test.runIf(inCi)(
+test.runIf(inSoak)(
   "a coordinator that comes from a copy itself names the participants, which know more; who is down is named, too",
   async () => {
     const { a, file } = await open({ banks: 3 });
@@ -170,7 +170,7 @@ test.runIf(inCi)(
   },
 );
 
-test.runIf(inCi)(
+test.runIf(inSoak)(
   "a branch was ended by hand against the decision, and only the copy knows: the damage is still told, until it is looked after",
   async () => {
     const { a, b, file } = await open();

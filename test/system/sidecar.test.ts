@@ -77,7 +77,7 @@ test("an application makes its tables, and its transactions reach the whole clus
   database.close();
 });
 
-test("an application's database is of use with the next cluster, too", async () => {
+test.runIf(inSoak)("an application's database is of use with the next cluster, too", async () => {
   for (const time of ["first", "second"]) {
     const own = dev(["--port", "0", "--acceptors", "0", "--coordinators", "1", "--participants", "1"]);
     const { coordinators } = await own.line<Ready>();

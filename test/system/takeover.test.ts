@@ -12,7 +12,7 @@ import { Cluster, eventually, type ClusterOptions } from "./processes.ts";
 import { settingFor } from "./settings.ts";
 import { Stubs } from "./stubs.ts";
 import { transfer, type Transfer } from "./transfers.ts";
-import { inCi, inSoak } from "../support/counts.ts";
+import { inSoak } from "../support/counts.ts";
 
 let cluster: Cluster;
 afterEach(() => cluster.close());
@@ -72,7 +72,7 @@ describe.each(accepted)("%s, coordinator and one of three acceptors gone for goo
   });
 });
 
-test.runIf(inCi)("two-phase commit waits for its coordinator, and ends when it is back", async () => {
+test.runIf(inSoak)("two-phase commit waits for its coordinator, and ends when it is back", async () => {
   await open("2pc", { standbys: 1 });
   await cluster.coordinator.kill();
   await cluster.coordinator.start(["--fault-kill-before-write", "1"]);

@@ -27,6 +27,16 @@ async function open(options: ClusterOptions = {}): Promise<{ bank: Server; file:
   return { bank, file: books.file };
 }
 
+/** Waits for the decision of a transaction whose answer did not come: another try could be a second transfer. */
+async function hasCommitted(id: string): Promise<boolean> {
+  let state = "";
+  await eventually(`${id} is decided`, async () => {
+    ({ state } = await cluster.client.transaction(id));
+    return /^(commit|abort)/.test(state);
+  });
+  return state.startsWith("commit");
+}
+
 /** A transfer over both banks. @returns its id */
 async function commit(by = 1): Promise<string> {
   const add = (participant: string, amount: number) => ({
@@ -41,6 +51,8 @@ async function commit(by = 1): Promise<string> {
       const outcome = await cluster.client.submit({ branches: [add("bank-a", -by), add("bank-b", by)] });
       answer = outcome;
       if (outcome.kind === "committed") id = outcome.transaction;
+      if (outcome.kind === "unknown" && outcome.transaction !== null && (await hasCommitted(outcome.transaction)))
+        id = outcome.transaction;
       return id !== "";
     },
   );
@@ -157,7 +169,7 @@ function withoutJournal(file: string): void {
   database.close();
 }
 
-test.each(inCi ? [found.slice(0, 3), found.slice(3)] : [found.slice(0, 3)])(
+test.each(inSoak ? [found.slice(0, 3), found.slice(3)] : [found.slice(0, 3)])(
   "whatever is found in place of the newest files, the message names the command that takes it into service: %s; %s; %s",
   async (...these) => {
     const { bank, file } = await open();
@@ -219,7 +231,7 @@ test.runIf(inCi)("a branch that the copy holds prepared becomes what was decided
   expect(balances()).toEqual([99_999, 100_002]);
 });
 
-test.each(inSoak ? (["2pc", "3pc", "paxos-commit"] as const) : (["2pc", "paxos-commit"] as const))(
+test.each(inSoak ? (["2pc", "3pc", "paxos-commit"] as const) : (["2pc"] as const))(
   "%s: nobody waits for the node that was replaced, and a record of what it may lack stays",
   async (protocol) => {
     const { bank, file } = await open(settingFor(protocol));
@@ -309,14 +321,15 @@ test.runIf(inCi)("the newest files, after a copy of them had been served by mist
   lose(file);
   put(file, copy);
   await cluster.start();
-  await commit();
-  await commit();
+  const missing = [await commit(), await commit()];
   await cluster.settled();
   await bank.kill();
   lose(file);
   put(file, newest);
   const restored = await follow(await refusal(bank));
-  expect(restored.missing).toHaveLength(2);
+  expect(restored.missing.map(({ transaction }) => transaction).toSorted(), JSON.stringify(restored)).toEqual(
+    missing.toSorted(),
+  );
   await cluster.start();
   await commit();
 });

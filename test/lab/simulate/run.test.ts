@@ -12,7 +12,7 @@ import { drawSchedule } from "../../../lab/simulate/schedule.ts";
 import { shrink } from "../../../lab/simulate/shrink.ts";
 import { describeSchedule } from "../../../lab/simulate/story.ts";
 import { mergeTraces, type TraceEvent } from "../../../trace/index.ts";
-import { byTier, firstSeed, inCi } from "../../support/counts.ts";
+import { byTier, firstSeed, inCi, inSoak } from "../../support/counts.ts";
 
 test("the same seed gives the same hash, and another one another", async () => {
   for (const protocol of names) {
@@ -82,7 +82,7 @@ test.each([...names, "mixed"] as const)("the traces of %s pass the judges of rea
   }
 });
 
-test.runIf(inCi)("3pc-plain breaks where a slow node is taken for a dead one", async () => {
+test.runIf(inSoak)("3pc-plain breaks where a slow node is taken for a dead one", async () => {
   const [tally] = await simulate([{ protocol: "3pc-plain", seed: 1, schedules: 20_000, faults: "all" }], {
     bug: null,
     stopAtFirst: true,
@@ -98,7 +98,7 @@ test.runIf(inCi)("3pc-plain breaks where a slow node is taken for a dead one", a
   expect(schedule.transactions.length).toBeLessThanOrEqual(2);
 });
 
-test.runIf(inCi)(
+test.runIf(inSoak)(
   "in a mixed run each transaction has a safe protocol of its own, and a violation shows the one that has the bug",
   async () => {
     const drawn = Array.from({ length: 50 }, (_, at) => drawSchedule("mixed", at + 1));

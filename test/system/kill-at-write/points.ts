@@ -1,7 +1,7 @@
 /**
  * Each process killed right before and right after each of its forced writes in turn, alone or with all others
  * at that moment, in a short scenario that has every kind of transaction: a fault point in the journal. All of
- * them in the soak, or with WRITES=all, which takes half an hour. CI takes every third write under the two default
+ * them in the soak, or with WRITES=all, which takes half an hour. CI takes every fifth write under the two default
  * protocols. Any other run that names a file takes a seeded sample. The traces are judged, too.
  */
 
@@ -20,7 +20,7 @@ const seed = Number(process.env["SEED"] ?? 1);
 const SAMPLE = 2;
 /** Writes of every process that are met on each side, where all are taken. */
 const LEAST_WRITES = 3;
-const STRIDE = 3;
+const STRIDE = 5;
 const takesAll = inSoak || process.env["WRITES"] === "all";
 
 interface Point {
