@@ -44,7 +44,7 @@ function exactly(text: string): unknown {
     const [mantissa = "", exponent = "0"] = source.split(/e/i);
     let [digits, power] = [BigInt(mantissa.replace(".", "")), Number(exponent) - (mantissa.split(".")[1]?.length ?? 0)];
     while (digits !== 0n && digits % 10n === 0n) [digits, power] = [digits / 10n, power + 1];
-    return { digits, power: digits === 0n ? 0 : power };
+    return { digits, power: digits === 0n || power === 0 ? 0 : power };
   });
 }
 

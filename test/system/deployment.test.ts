@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect, type Client, type Outcome } from "../../client/index.ts";
-import { Cluster, RECOVERY_MS, type Server } from "./processes.ts";
+import { Cluster, NEVER_MS, RECOVERY_MS, type Server } from "./processes.ts";
 
 const CLIENTS = 8;
 /** A customer whose rows no client locks. */
@@ -11,7 +11,9 @@ const SPARE_CUSTOMER = 2 * CLIENTS + 1;
 let cluster: Cluster;
 let client: Client;
 beforeAll(async () => {
-  cluster = await Cluster.open({ standbys: 1, customers: 32 });
+  // A bank that has waited this long asks the other one, which aborts what a slow link has not brought it yet.
+  const participantArgs = ["--times-decision-ms", String(NEVER_MS)];
+  cluster = await Cluster.open({ standbys: 1, customers: 32, participantArgs });
   await cluster.start();
   await cluster.meshed();
   client = connect(
@@ -47,7 +49,7 @@ test.each(["stopped", "killed"] as const)(
       while (!stop.signal.aborted) {
         const outcome = await run(customer);
         answered.add(customer);
-        outcomes.push(outcome.kind === "aborted" ? outcome.reason : outcome.kind);
+        outcomes.push(outcome.kind === "committed" ? outcome.kind : JSON.stringify(outcome));
       }
     };
     const all = Array.from({ length: CLIENTS }, (_, index) => [
