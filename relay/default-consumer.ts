@@ -11,7 +11,7 @@ import { scryptSync } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Client, Operation } from "../client/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import { digest } from "./event.ts";
+import { digest } from "./source.ts";
 import type { Source, Target } from "./target.ts";
 
 interface TopicStatus {

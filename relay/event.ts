@@ -1,8 +1,7 @@
 /** A message as a CloudEvent (https://cloudevents.io) in JSON. */
 
-import { createHash } from "node:crypto";
 import type { ReceivedMessage } from "../client/index.ts";
-import type { Source } from "./target.ts";
+import { digest, sourceText, type Source } from "./source.ts";
 
 export function cloudEvent(source: Source, message: ReceivedMessage): string {
   const attributes = JSON.stringify({
@@ -19,10 +18,6 @@ export function cloudEvent(source: Source, message: ReceivedMessage): string {
   return `${attributes.slice(0, -1)},"data":${message.json}}`;
 }
 
-export function sourceText({ participant, topic }: Source): string {
-  return `/participants/${encodeURIComponent(participant)}/topics/${encodeURIComponent(topic)}`;
-}
-
 /**
  * The same at each attempt. The transaction is part of it, since a new database under an old name counts from 1 again.
  *
@@ -30,8 +25,4 @@ export function sourceText({ participant, topic }: Source): string {
  */
 export function uniqueId(source: Source, { position, transaction }: ReceivedMessage, scope = ""): string {
   return digest(JSON.stringify([sourceText(source), position, transaction, scope]), 16);
-}
-
-export function digest(text: string, bytes: number): string {
-  return createHash("sha256").update(text).digest().toString("hex", 0, bytes);
 }

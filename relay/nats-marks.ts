@@ -1,54 +1,25 @@
-/**
- * How far relays have come on a NATS subject. A position counts only within one lane of one source, so each of these has
- * a mark, and every message carries the marks of all in a header.
- */
+/** Every message on a NATS subject carries the marks of all relays (marks.ts) in a header. */
 
 import type { StoredMsg } from "@nats-io/jetstream";
 import { headers, type MsgHdrs } from "@nats-io/transport-node";
-import type { ReceivedMessage } from "../client/index.ts";
-import { digest, sourceText } from "./event.ts";
-import type { Lane, Source } from "./target.ts";
-
-interface Mark {
-  /** Of the lane's last message in the stream. */
-  readonly position: number;
-  /** No message of the lane in the stream was committed later, in milliseconds since 1970. */
-  readonly latestMs: number;
-}
-
-/** By source and lane; the one that moved last is the last. */
-export type Marks = ReadonlyMap<string, Mark>;
+import { markName, type Lane, type Mark, type Marks } from "./marks.ts";
+import { sourceText, type Source } from "./source.ts";
 
 const MARKS = "Nemcon-Marks";
 /** The only header that relays up to version 0.3 write and read. */
 const POSITION = "Nemcon-Position";
-/** Bounds the header. A lane whose mark was dropped has only the server's window for duplicates. */
-const MOST_MARKS = 100;
 const ONLY_LANE: Lane = { lane: 0, lanes: 1 };
 
-export function isInStream(marks: Marks, source: Source, lane: Lane, message: ReceivedMessage): boolean {
-  const mark = marks.get(nameOf(sourceText(source), lane));
-  // A later commit at an earlier position is of a new database under the old name.
-  if (mark === undefined || message.committedAt.getTime() > mark.latestMs) return false;
-  // Parked messages are tried again in any order.
-  return message.wasParked ? message.position === mark.position : message.position <= mark.position;
-}
-
-/** The marks once the message is in the stream, and its headers. */
-export function marksWith(
-  before: Marks,
+/** The headers of the source's message at a position. */
+export function headersOf(
+  marks: Marks,
   source: Source,
-  lane: Lane,
-  { position, committedAt }: ReceivedMessage,
-): { readonly marks: Marks; readonly head: MsgHdrs; readonly sizeBytes: number } {
-  const name = nameOf(sourceText(source), lane);
-  const latestMs = Math.max(committedAt.getTime(), before.get(name)?.latestMs ?? 0);
-  const others = [...before].filter(([other]) => other !== name).slice(1 - MOST_MARKS);
-  const marks = new Map(others).set(name, { position, latestMs });
+  position: number,
+): { readonly head: MsgHdrs; readonly sizeBytes: number } {
   const head = headers();
   head.set(MARKS, [...marks].map(([each, mark]) => `${each} ${mark.position} ${mark.latestMs}`).join(","));
-  head.set(POSITION, String(marks.get(nameOf(sourceText(source), ONLY_LANE))?.position ?? position));
-  return { marks, head, sizeBytes: head.get(MARKS).length };
+  head.set(POSITION, String(marks.get(markName(sourceText(source), ONLY_LANE))?.position ?? position));
+  return { head, sizeBytes: head.get(MARKS).length };
 }
 
 /** @returns null: no relay has written the message */
@@ -69,12 +40,8 @@ function onlyMarkOf(last: StoredMsg): Marks | null {
     const { source, time } = last.json<{ readonly source: string; readonly time: string }>();
     // The event may have been parked or delayed, and be older than those before it.
     const latestMs = Math.max(Date.parse(time), last.time.getTime());
-    return position > 0 && latestMs > 0 ? new Map([[nameOf(source, ONLY_LANE), { position, latestMs }]]) : null;
+    return position > 0 && latestMs > 0 ? new Map([[markName(source, ONLY_LANE), { position, latestMs }]]) : null;
   } catch {
     return null;
   }
-}
-
-function nameOf(source: string, { lane, lanes }: Lane): string {
-  return `${digest(source, 8)}/${lane}/${lanes}`;
 }

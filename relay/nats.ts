@@ -12,7 +12,8 @@ import { NemconError } from "../runtime/errors/index.ts";
 import { cloudEvent, uniqueId } from "./event.ts";
 import { connectionOptions } from "./nats-access.ts";
 import { TooLarge, troubleOf } from "./nats-errors.ts";
-import { isInStream, marksOf, marksWith, type Marks } from "./nats-marks.ts";
+import { isInStream, marksWith, type Marks } from "./marks.ts";
+import { headersOf, marksOf } from "./nats-marks.ts";
 import type { Answer, Lane, Source, Target, TargetOptions } from "./target.ts";
 
 /** How long a connection may take, in milliseconds. */
@@ -103,7 +104,8 @@ export class JetStream implements Target {
   private async publish(known: Known, message: ReceivedMessage, lane: Lane, payload: Buffer): Promise<Known | null> {
     const { source, subject } = this;
     if (isInStream(known.marks, source, lane, message)) return known;
-    const { marks, head, sizeBytes } = marksWith(known.marks, source, lane, message);
+    const marks = marksWith(known.marks, source, lane, message);
+    const { head, sizeBytes } = headersOf(marks, source, message.position);
     // A stream that discards old messages would acknowledge this one, and then discard it with all the others.
     if (payload.length + subject.length + sizeBytes + OVERHEAD_BYTES > known.mostBytes)
       throw new TooLarge(`the stream's max_bytes is ${known.mostBytes}`);

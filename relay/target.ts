@@ -2,6 +2,10 @@
 
 import type { ReceivedMessage } from "../client/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
+import type { Lane } from "./marks.ts";
+import type { Source } from "./source.ts";
+
+export type { Lane, Source };
 
 export interface Target {
   /** For people, and for the consumer's name: without user, password and query. */
@@ -26,18 +30,6 @@ export type Answer =
   | { readonly kind: "unavailable"; readonly why: string; readonly retryAfterMs?: number }
   /** About the address: the relay stops, and the messages stay. */
   | { readonly kind: "final"; readonly why: string };
-
-/** The topic, as the other system learns of it. */
-export interface Source {
-  readonly participant: string;
-  readonly topic: string;
-}
-
-/** Which of the consumer's lanes a message is in. */
-export interface Lane {
-  readonly lane: number;
-  readonly lanes: number;
-}
 
 /** How the relay and the other system prove who they are. */
 export interface Access {

@@ -2,6 +2,7 @@
 
 import { MessageOrder, type TableChange } from "../../participant/tables/index.ts";
 import type { TransactionId } from "../../protocols/index.ts";
+import { isInStream } from "../../relay/marks.ts";
 import type { ResourceAnswer, ResourceCall } from "../../runtime/engine/index.ts";
 import type { StoredMessage } from "../../runtime/values/index.ts";
 import { FakeResource } from "../simulate/resource.ts";
@@ -33,6 +34,17 @@ export const tableBugs: readonly Bug[] = [
     ports: { resource: freeingVotedKeys() },
     workload: "messages",
     seenBy: ["taken keys", "one effect per key"],
+  },
+  {
+    name: "home-not-awaited",
+    what: "a request goes on without the home of its key while that is down",
+    protocol: "2pc",
+    ports: {
+      keyedBranches: (branches, isLinked) =>
+        branches.filter(({ participant, work }) => unpacked(work()).work !== "" || isLinked(participant)),
+    },
+    workload: "messages",
+    seenBy: ["one effect per key"],
   },
   {
     name: "position-at-prepare",
@@ -73,6 +85,17 @@ export const tableBugs: readonly Bug[] = [
     ports: { resource: takingAnyway() },
     workload: "messages",
     seenBy: ["taken once"],
+  },
+  {
+    name: "position-of-any-source",
+    what: "a relay takes a position in its stream for that of its source's successor, too",
+    protocol: "2pc",
+    ports: {
+      isInStream: (marks, source, lane, message) =>
+        isInStream(marks, source, lane, { ...message, committedAt: new Date(0) }),
+    },
+    workload: "messages",
+    seenBy: ["relayed once"],
   },
   {
     name: "token-not-kept",

@@ -133,6 +133,9 @@ function leftIn(core: object): string[] {
 export async function judgeRest(world: World, report: (what: string) => void): Promise<void> {
   let restless = world.all().filter(({ isAlive }) => isAlive);
   const untilMs = world.timeline.nowMs + REST_MS;
+  // A participant can't know that an acceptor is lost for good, and keeps a bounded number of no votes for it.
+  const isLost = world.acceptors.some(({ isGone }) => isGone);
+  const leftAt = (host: Host): string[] => allLeftAt(host).filter((what) => !isLost || !what.startsWith("refusals."));
   for (;;) {
     restless = restless.filter((host) => leftAt(host).length > 0);
     if (restless.length === 0 || world.timeline.nowMs > untilMs) break;
@@ -170,7 +173,7 @@ export async function judgeService(world: World, report: (what: string) => void)
   }
 }
 
-function leftAt({ core, role, timerCount, engine }: Host): string[] {
+function allLeftAt({ core, role, timerCount, engine }: Host): string[] {
   const left = leftIn(core);
   // An outcome that is kept to answer late copies of messages may stay until the id is closed.
   if (role !== "coordinator")

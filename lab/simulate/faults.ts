@@ -130,7 +130,14 @@ export type Fault =
   /** An acceptor gets another address. Each coordinator is told `afterMs` after the one before it. */
   | { readonly kind: "moved"; readonly atMs: number; readonly node: NodeId; readonly afterMs: number }
   /** A participant is lost for good, and a copy of its database serves in its place, under a new name. */
-  | { readonly kind: "replaced"; readonly atMs: number; readonly node: NodeId; readonly by: NodeId }
+  | {
+      readonly kind: "replaced";
+      readonly atMs: number;
+      readonly node: NodeId;
+      readonly by: NodeId;
+      /** Absent: the copy has all its data. */
+      readonly copiedAtMs?: number;
+    }
   /**
    * A participant is lost for good, and nothing replaces it. An operator retires it at each coordinator, `afterMs` after
    * the one before it, or as soon as it can be.
@@ -260,7 +267,7 @@ export function describeFault(fault: Fault): string {
     case "moved":
       return `${at(fault)}: ${fault.node} serves at another address; each coordinator is told ${ms(fault.afterMs)} after the one before`;
     case "replaced":
-      return `${at(fault)}: ${fault.node} is lost for good, and ${fault.by} serves in its place with its data`;
+      return `${at(fault)}: ${fault.node} is lost for good, and ${fault.by} serves in its place with its data${fault.copiedAtMs === undefined ? "" : ` as of ${ms(fault.copiedAtMs)}`}`;
     case "retired":
       return `${at(fault)}: ${fault.node} is lost for good; each coordinator is told to retire it, ${ms(fault.afterMs)} after the one before`;
     case "message": {

@@ -47,6 +47,7 @@ export const rules = [
   "message positions",
   "message order",
   "taken once",
+  "relayed once",
   "fencing",
   "serializability",
   "money",

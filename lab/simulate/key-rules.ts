@@ -9,6 +9,7 @@ import type { Entry } from "../../runtime/engine/index.ts";
 import type { DiskRow } from "./disk.ts";
 import type { SchedulePlan, SentRequest } from "./plan.ts";
 import type { Probe } from "./probe.ts";
+import type { KeyedRequest } from "./scheduled.ts";
 import { mayChange, text } from "./work.ts";
 import type { World } from "./world.ts";
 
@@ -32,6 +33,8 @@ export class KeyRules implements Probe {
   private readonly world: World;
   private readonly report: (rule: KeyRule, what: string) => void;
   private readonly transactions = new Map<TransactionId, Keyed>();
+  /** Keys that have a home: each has one effect, whatever work it comes with, and wherever that is. */
+  private readonly homed: ReadonlySet<string>;
   /** By key and work. */
   private readonly committed = new Map<string, Committed>();
   /** By participant and key: its branches that are prepared or have committed. */
@@ -39,8 +42,9 @@ export class KeyRules implements Probe {
   /** Everything has ended: a request is carried out, unless its work or an earlier one with its key forbids that. */
   isQuiet = false;
 
-  constructor(world: World, report: (rule: KeyRule, what: string) => void) {
+  constructor(world: World, requests: readonly KeyedRequest[], report: (rule: KeyRule, what: string) => void) {
     this.world = world;
+    this.homed = new Set(requests.flatMap(({ key, keyAt }) => (keyAt === undefined ? [] : [key])));
     this.report = report;
   }
 
@@ -137,7 +141,10 @@ export class KeyRules implements Probe {
       for (const id of image.applied.keys()) {
         const known = this.transactions.get(id);
         if (known === undefined) continue;
-        for (const name of [`the request with the key ${known.key}: ${known.work}`, `the key ${known.key} at ${node}`])
+        for (const name of [
+          `the request with the key ${known.key}: ${known.work}`,
+          `the key ${known.key}${this.homed.has(known.key) ? "" : ` at ${node}`}`,
+        ])
           effects.set(name, (effects.get(name) ?? new Set()).add(id));
       }
     for (const [name, ids] of effects)

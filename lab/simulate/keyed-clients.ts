@@ -40,12 +40,15 @@ export class KeyedClients implements Probe {
   /** Sends a request. @returns false if the coordinator refused it */
   send(at: CoordinatorHost, sent: Sent): boolean {
     const { world } = this;
-    const { key, protocol, timeoutMs, id: own, work } = sent;
+    const { key, protocol, timeoutMs, id: own, keyAt } = sent;
+    // As `withKeyHome` does: a home that has no work gets a branch without operations.
+    const work = keyAt === undefined ? sent.work : { [keyAt]: [], ...sent.work };
     const id = own === null || !at.isAlive ? null : this.idFor(at, sent, own);
-    const branches = Object.entries(work).map(([participant, items]) => ({
+    const all = Object.entries(work).map(([participant, items]) => ({
       participant,
       work: () => packedWork(items.join("; ")),
     }));
+    const branches = world.planted.keyedBranches?.(all, (node) => world.seemsUp(at.name, node)) ?? all;
     const request: SentRequest = { key, work, at: at.name, sentMs: world.timeline.nowMs };
     let isTaken = false;
     world.request(

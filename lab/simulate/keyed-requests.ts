@@ -3,11 +3,14 @@
 import { randomFor, type SeededRandom } from "../random.ts";
 import { capabilitiesOf, namesIn } from "./capabilities.ts";
 import { hashOf } from "./digest.ts";
+import type { Fault } from "./faults.ts";
 import type { KeyedRequest, Schedule } from "./scheduled.ts";
 import type { SimulatedWork } from "./plan.ts";
 
 /** The share of schedules that have such requests; with the workload "messages" all have. */
 const SHARE = 0.1;
+/** The share of those that also have a key with a home, and for how long that is repeated, in milliseconds. */
+const [HOME_SHARE, REPEATED_MS] = [0.25, 2_000];
 
 /**
  * The random numbers come from a source of their own, so that all other schedules stay the same. Runs with transfers
@@ -38,7 +41,37 @@ export function withKeyedRequests(schedule: Schedule, chaosMs: number): Schedule
         work: random.chance(0.1) ? drawWork(random, Object.keys(work)) : work,
       });
   }
-  return { ...schedule, setup, keyed };
+  const drawn = { ...schedule, setup, keyed };
+  return participants.length > 1 && random.chance(HOME_SHARE) ? withHome(drawn, random, participants, chaosMs) : drawn;
+}
+
+/**
+ * Adds a key that has a home, which is down for a while. Its client chooses a participant for the work anew each time that
+ * it repeats the request.
+ */
+function withHome(
+  schedule: Schedule,
+  random: SeededRandom,
+  participants: readonly string[],
+  chaosMs: number,
+): Schedule {
+  const { protocol, setup, keyed, faults } = schedule;
+  const keyAt = random.pick(participants);
+  const beganMs = random.next() * (chaosMs - REPEATED_MS);
+  const repeated = Array.from({ length: random.between(2, 5) }, (_, at) => ({
+    key: "homed",
+    keyAt,
+    atMs: beganMs + (at === 0 ? 0 : random.next() * REPEATED_MS),
+    coordinator: random.between(0, setup.coordinators - 1),
+    protocol: random.pick(namesIn(protocol)),
+    timeoutMs: random.pick([0, 0, 400]),
+    id: null,
+    work: { [random.pick(participants)]: ["add x 1"] },
+  }));
+  const atMs = beganMs + (random.next() ** 2 * REPEATED_MS) / 2;
+  const down: Fault = { kind: "crash", atMs, node: keyAt, tail: "lost", downMs: random.next() * REPEATED_MS };
+  // A calm run stays calm.
+  return { ...schedule, keyed: [...keyed, ...repeated], faults: faults.length === 0 ? faults : [...faults, down] };
 }
 
 function drawWork(random: SeededRandom, participants: readonly string[]): SimulatedWork {

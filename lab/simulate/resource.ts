@@ -145,6 +145,11 @@ export class FakeResource implements Resource {
   }
 
   apply(calls: readonly ResourceCall[]): (ResourceResult | null)[] {
+    // The same calls again: the journal has rolled back its write, as on a full disk.
+    if (calls.some(({ transaction }) => this.released.includes(transaction))) {
+      this.order.rolledBack();
+      this.placed = [];
+    }
     const results = calls.map(({ transaction, request }) => {
       this.released.push(transaction);
       const rank = this.order.end(transaction);

@@ -22,6 +22,7 @@ import type { SchedulePlan } from "./plan.ts";
 import { Judges, type RuleName, type ScheduleViolation } from "./judges.ts";
 import type { Probe } from "./probe.ts";
 import { randomFor } from "../random.ts";
+import { SimulatedRelay } from "./relay.ts";
 import { RestartRules } from "./restart-rules.ts";
 import { ResultsRules } from "./results-rules.ts";
 import { CHAOS_MS, nodesOf, replacedIn } from "./schedule.ts";
@@ -103,6 +104,7 @@ class Run {
   private readonly plans: SchedulePlan[] = [];
   private readonly workers: { readonly running: Workers; readonly rules: WorkerRules } | null = null;
   private readonly keyed: { readonly clients: KeyedClients; readonly rules: KeyRules } | null = null;
+  private readonly relay: SimulatedRelay | null = null;
 
   constructor(schedule: Schedule, options: RunOptions) {
     this.schedule = schedule;
@@ -192,9 +194,11 @@ class Run {
       this.world.probes.push(this.workers.rules);
     }
     if (schedule.keyed.length > 0) {
-      this.keyed = { clients: new KeyedClients(this.world), rules: new KeyRules(this.world, report) };
+      this.keyed = { clients: new KeyedClients(this.world), rules: new KeyRules(this.world, schedule.keyed, report) };
       this.world.probes.push(this.keyed.rules);
     }
+    if (schedule.relay !== undefined)
+      this.relay = new SimulatedRelay(this.world, schedule.relay, seed, (what) => report("relayed once", what));
     this.money?.watch(this.world);
     for (const probe of [this.digest, ...(options.probes ?? [])]) probe.nowMs = () => this.world.timeline.nowMs;
   }
@@ -226,6 +230,7 @@ class Run {
       await world.run(HEALING_MS, () => isBroken() || isOver());
     }
     if (this.workers !== null) this.workers.running.isStopped = true;
+    if (this.relay !== null) this.relay.isStopped = true;
     if (!isBroken()) {
       if (this.before === null) await this.sendAgain();
       judges.final(world);
@@ -374,7 +379,7 @@ class Run {
     timeline.after(fault.atMs, () => {
       if (!this.over) this.strike(fault);
     });
-    const copiedAtMs = fault.kind === "directory" || fault.kind === "power cut" ? fault.copiedAtMs : null;
+    const copiedAtMs = "copiedAtMs" in fault ? (fault.copiedAtMs ?? null) : null;
     if (copiedAtMs !== null && "node" in fault)
       timeline.after(copiedAtMs, () => this.copies.set(fault, this.world.host(fault.node).disk.copy()));
   }
@@ -464,7 +469,7 @@ class Run {
         moveAcceptor(world, fault);
         return true;
       case "replaced":
-        replaceParticipant(world, fault);
+        replaceParticipant(world, fault, this.copies.get(fault));
         return true;
       case "retired":
         this.judges.retired = fault.node;

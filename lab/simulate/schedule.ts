@@ -25,6 +25,7 @@ import { C, type StorageKind } from "./setting.ts";
 import { withStorage } from "./storage.ts";
 import { drawUpkeep } from "./upkeep.ts";
 import { drawTransfer } from "./transfers.ts";
+import { withRelay } from "./relay.ts";
 import { withWorkers } from "./planned-workers.ts";
 
 /** Faults happen only in this first part of a run, in virtual milliseconds. */
@@ -141,7 +142,7 @@ class Draw {
     const drawnUp = { protocol, workload, seed, setup, transactions, clientRetries, acts, faults: drawn, network };
     const whole = { ...drawnUp, keyed: [], workers: [], messages: null };
     const mannerly = withManners(whole, calm || !asynchronous ? [] : nodesOf(setup));
-    return withWorkers(withKeyedRequests(mannerly, CHAOS_MS), CHAOS_MS);
+    return withRelay(withWorkers(withKeyedRequests(mannerly, CHAOS_MS), CHAOS_MS), CHAOS_MS);
   }
 
   /**

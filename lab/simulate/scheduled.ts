@@ -81,6 +81,18 @@ export interface KeyedRequest {
    */
   readonly id: "own" | "again" | null;
   readonly work: SimulatedWork;
+  /** The participant that holds the key, wherever the work is; absent: each one that has work does. */
+  readonly keyAt?: NodeId;
+}
+
+/** A relay, and the messages that it gets (relay.ts). */
+export interface PlannedRelay {
+  readonly lanes: number;
+  /** The most messages in one transaction. */
+  readonly batch: number;
+  /** Between two batches of a lane. */
+  readonly pauseMs: number;
+  readonly sentAtMs: readonly number[];
 }
 
 /** A process that works on messages, or under a lock, from a time on. */
@@ -145,6 +157,7 @@ export interface Schedule {
   readonly clientRetries: readonly ClientRetry[];
   readonly keyed: readonly KeyedRequest[];
   readonly workers: readonly PlannedWorker[];
+  readonly relay?: PlannedRelay | undefined;
   readonly acts: readonly ByHandAct[];
   /** All faults except those of single messages. */
   readonly faults: readonly Fault[];

@@ -14,6 +14,7 @@ import type {
   Scheduler,
 } from "../../runtime/engine/index.ts";
 import type { Deliveries } from "../../participant/deliveries.ts";
+import type { isInStream } from "../../relay/marks.ts";
 import type { DiskImage } from "./disk.ts";
 import type { TraceEvent } from "../../trace/index.ts";
 import type { Receiver } from "./network.ts";
@@ -37,6 +38,13 @@ export interface PlantedInPorts {
   readonly staleReads?: boolean;
   /** The resource of participants, with a mistake in how it keeps nemcon's own tables. */
   readonly resource?: typeof FakeResource;
+  /** Changes the branches of a request with a key, knowing to whom its coordinator has a link. */
+  readonly keyedBranches?: <B extends { readonly participant: NodeId; readonly work: () => Uint8Array }>(
+    branches: readonly B[],
+    isLinked: (node: NodeId) => boolean,
+  ) => readonly B[];
+  /** How a relay tells that a stream has a message already. */
+  readonly isInStream?: typeof isInStream;
   /** Every start of a process draws the same random number, so that a copy of a journal looks like the original. */
   readonly boots?: "alike";
   /** Changes the open ids that a watermark names. */

@@ -28,6 +28,7 @@ type Part =
   | { readonly is: "client retry"; readonly what: ClientRetry }
   | { readonly is: "keyed"; readonly what: KeyedRequest }
   | { readonly is: "worker"; readonly what: PlannedWorker }
+  | { readonly is: "relayed"; readonly atMs: number }
   | { readonly is: "act"; readonly what: ByHandAct }
   | { readonly is: "fault"; readonly what: Fault };
 
@@ -107,13 +108,14 @@ function explicitOf(schedule: Schedule, { faults }: ScheduleOutcome): Schedule {
   };
 }
 
-function partsOf({ transactions, clientRetries, keyed, workers, acts, faults, messages }: Schedule): Part[] {
+function partsOf({ transactions, clientRetries, keyed, workers, relay, acts, faults, messages }: Schedule): Part[] {
   return [
     ...faults.map((what): Part => ({ is: "fault", what })),
     ...(messages ?? []).map((what): Part => ({ is: "fault", what })),
     ...clientRetries.map((what): Part => ({ is: "client retry", what })),
     ...keyed.map((what): Part => ({ is: "keyed", what })),
     ...workers.map((what): Part => ({ is: "worker", what })),
+    ...(relay?.sentAtMs ?? []).map((atMs): Part => ({ is: "relayed", atMs })),
     ...acts.map((what): Part => ({ is: "act", what })),
     ...transactions.map((what, number): Part => ({ is: "transaction", what, number })),
   ];
@@ -126,6 +128,7 @@ function scheduleOf(schedule: Schedule, parts: readonly Part[]): Schedule {
   const messages = faults.filter((fault): fault is Fault & { kind: "message" } => fault.kind === "message");
   const clientRetries: ClientRetry[] = [];
   const acts: ByHandAct[] = [];
+  const sentAtMs = parts.filter((part) => part.is === "relayed").map(({ atMs }) => atMs);
   for (const part of parts) {
     const of = part.is === "client retry" || part.is === "act" ? numbers.get(part.what.of) : undefined;
     if (part.is === "client retry" && of !== undefined) clientRetries.push({ ...part.what, of });
@@ -137,6 +140,7 @@ function scheduleOf(schedule: Schedule, parts: readonly Part[]): Schedule {
     clientRetries,
     keyed: parts.filter((part) => part.is === "keyed").map(({ what }) => what),
     workers: parts.filter((part) => part.is === "worker").map(({ what }) => what),
+    relay: schedule.relay === undefined || sentAtMs.length === 0 ? undefined : { ...schedule.relay, sentAtMs },
     acts,
     faults: faults.filter((fault) => fault.kind !== "message"),
     messages: schedule.messages === null ? null : messages,
@@ -155,6 +159,7 @@ function isWhole(schedule: Schedule): boolean {
         (setup.acceptors > 0 || !needsAcceptors(protocol)) &&
         Object.keys(work).every((node) => nodes.has(node)),
     ) &&
+    keyed.every(({ keyAt }) => keyAt === undefined || nodes.has(keyAt)) &&
     workers.every(({ home, effectAt }) => nodes.has(home) && nodes.has(effectAt)) &&
     faults.filter(({ kind }) => kind === "lost for good").length * 2 < Math.max(1, setup.acceptors) &&
     [...acts, ...faults, ...(messages ?? [])].flatMap(namedBy).every((node) => nodes.has(node))
@@ -200,7 +205,11 @@ function renamed(schedule: Schedule): Schedule {
       ...places(each),
       initiator: each.initiator === null ? null : to(each.initiator),
     })),
-    keyed: schedule.keyed.map((each) => ({ ...each, ...places(each) })),
+    keyed: schedule.keyed.map((each) => ({
+      ...each,
+      ...places(each),
+      ...(each.keyAt !== undefined && { keyAt: to(each.keyAt) }),
+    })),
     workers: schedule.workers.map((each) => ({ ...each, home: to(each.home), effectAt: to(each.effectAt) })),
     acts: schedule.acts.map((each) => ({ ...each, node: to(each.node) })),
     faults: schedule.faults.map(fault),

@@ -3,7 +3,7 @@
 import type { NodeId, ProtocolName } from "../../protocols/index.ts";
 import { randomFor } from "../random.ts";
 import { hashOf } from "./digest.ts";
-import type { Schedule } from "./scheduled.ts";
+import type { PlannedWorker, Schedule } from "./scheduled.ts";
 import type { StorageKind } from "./setting.ts";
 
 export function withStorage(schedule: Schedule, storage: StorageKind): Schedule {
@@ -15,17 +15,24 @@ export function withStorage(schedule: Schedule, storage: StorageKind): Schedule 
     faults: schedule.faults.filter(({ kind }) => kind !== "directory" && kind !== "power cut"),
   };
   if (storage === "later-journals") return changed;
+  const withoutPrepare = drawWithoutPrepare(schedule);
   return {
     ...changed,
     setup: {
       ...changed.setup,
       defaultProtocol: offered(schedule.setup.defaultProtocol),
-      withoutPrepare: drawWithoutPrepare(schedule),
+      withoutPrepare,
     },
     transactions: schedule.transactions.map(withOfferedProtocol),
     keyed: schedule.keyed.map(withOfferedProtocol),
-    workers: schedule.workers.map(withOfferedProtocol),
+    workers: schedule.workers.map((worker) => ableToCommit(withOfferedProtocol(worker), withoutPrepare)),
   };
+}
+
+/** A worker has to take every message. A transaction may have one database that can't prepare, under two-phase commit. */
+function ableToCommit(worker: PlannedWorker, withoutPrepare: readonly NodeId[]): PlannedWorker {
+  const count = [worker.home, worker.effectAt].filter((node) => withoutPrepare.includes(node)).length;
+  return count === 0 ? worker : { ...worker, protocol: "2pc", effectAt: count === 2 ? worker.home : worker.effectAt };
 }
 
 /** One participant in 3 of 10 schedules, and two participants in 1 of 10 (protocols §A.16). */

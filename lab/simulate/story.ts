@@ -14,6 +14,7 @@ export function describeSchedule({
   clientRetries,
   keyed,
   workers,
+  relay,
   acts,
   faults,
   messages,
@@ -29,15 +30,16 @@ export function describeSchedule({
       const limit = timeoutMs === 0 ? "" : `, within ${timeoutMs} ms`;
       return `${Math.round(atMs)} ms: transaction ${at + 1}${by}, ${how}${begins}${limit}${describeManner(manner)}: ${describeWork(work)}`;
     }),
-    ...keyed.map(({ atMs, key, coordinator, protocol: own, timeoutMs, work }) => {
+    ...keyed.map(({ atMs, key, keyAt, coordinator, protocol: own, timeoutMs, work }) => {
       const by = protocol === "mixed" ? `, ${own}` : "";
       const limit = timeoutMs === 0 ? "" : `, within ${timeoutMs} ms`;
-      return `${Math.round(atMs)} ms: the request with the key ${key}, to coordinator ${coordinator + 1}${by}${limit}: ${describeWork(work)}`;
+      return `${Math.round(atMs)} ms: the request with the key ${key}${keyAt === undefined ? "" : ` at ${keyAt}`}, to coordinator ${coordinator + 1}${by}${limit}: ${describeWork(work)}`;
     }),
     ...clientRetries.map(
       ({ atMs, what, of }) => `${Math.round(atMs)} ms: its client ${said[what]} transaction ${of + 1}`,
     ),
     ...workers.map(describeWorker),
+    ...(relay?.sentAtMs ?? []).map((atMs) => `${Math.round(atMs)} ms: R1 gets a message for its relay`),
     ...acts.map(describeAct),
     ...faults.map(describeFault),
     ...(messages ?? []).map(describeFault),

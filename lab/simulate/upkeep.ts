@@ -1,6 +1,7 @@
 /** What operators do to a running cluster: they stop nodes, move acceptors, and replace lost nodes. */
 
 import type { NodeId } from "../../protocols/index.ts";
+import type { Disk } from "./disk.ts";
 import type { Fault } from "./faults.ts";
 import type { CoordinatorHost } from "./hosts.ts";
 import type { SeededRandom } from "../random.ts";
@@ -17,7 +18,7 @@ const OPERATOR_MS = 300;
 const [MISTAKEN_MS, NOTICED_MS] = [400, 100];
 
 /** The name that clients use for the replaced participant; also the name of its first node. */
-const SERVICE = "R1";
+export const SERVICE = "R1";
 
 /**
  * @param nodes the nodes that may be stopped
@@ -51,11 +52,18 @@ export function drawUpkeep(random: SeededRandom, setup: Setup, nodes: readonly N
 /**
  * A participant is lost, and a copy of its database is taken into service on a new node. Later somebody starts the old
  * node by mistake.
+ *
+ * @param copy absent: it has all the data
  */
-export function replaceParticipant(world: World, { atMs, node, by }: Fault & { readonly kind: "replaced" }): void {
+export function replaceParticipant(
+  world: World,
+  { atMs, node, by }: Fault & { readonly kind: "replaced" },
+  copy?: Disk,
+): void {
   const before = world.host(node);
   before.lose();
   world.host(by).succeed(before, SERVICE, Math.round(atMs));
+  if (copy !== undefined) world.host(by).disk.image = copy.image;
   world.host(by).start();
   world.timeline.after(MISTAKEN_MS, () => {
     before.isGone = false;

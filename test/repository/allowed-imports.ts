@@ -35,7 +35,7 @@ export const allowed: Readonly<Record<string, Row>> = {
   client: { folders: ["leaf", "runtime/link", "service", "service/grpc"], packages: any },
   // Of each role its core, which knows no gRPC and no SQLite.
   lab: {
-    folders: ["protocols", "trace", "leaf", "runtime/engine", "client", ...roles],
+    folders: ["protocols", "trace", "leaf", "runtime/engine", "client", "relay", ...roles],
     packages: /^(node:|better-sqlite3$)/,
   },
   // Starts servers as processes, and measures what they are compared with over the same stack.
@@ -142,6 +142,8 @@ function forbidden(file: string, target: string): string[] {
   if (from === "lab" && ["participant/tables/index.ts", "participant/deliveries.ts"].includes(target)) return [];
   // What any external database is behind, also a simulated one.
   if (from === "lab" && target === "participant/resources/external/resource.ts") return [];
+  // What a relay knows of a stream, also of a simulated one.
+  if (from === "lab" && target === "relay/marks.ts") return [];
   // A coordinator's service from afar, without what the library makes of it.
   if (from === "cli" && ["client/coordinator.ts", "client/any-coordinator.ts"].includes(target)) return [];
   const entry = from === "lab" && roles.includes(to) ? `${to}.ts` : "index.ts";
