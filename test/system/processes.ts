@@ -13,7 +13,6 @@ import { main, shortLog } from "../support/command.ts";
 import { openBooks, type Bank } from "./books.ts";
 import { Caller, type OpenBranch } from "./caller.ts";
 
-export { inCi } from "../support/counts.ts";
 export { main };
 
 /**
