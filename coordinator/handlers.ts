@@ -64,8 +64,8 @@ export function serveTransactions(coordinator: Coordinator, options: Transaction
         await messages.free(callerOf(call), request);
         return {};
       }),
-      ListTopics: answered(async ({ participant, topic }, call) =>
-        topicsToProto(await messages.topics(callerOf(call), participant, topic)),
+      ListTopics: answered(async ({ participant, topic, ...page }, call) =>
+        topicsToProto(await messages.topics(callerOf(call), participant, topic, page)),
       ),
       ListParked: answered(async ({ participant, topic, consumer, ...after }, call) =>
         parkedToProto(await messages.parked(callerOf(call), participant, topic, consumer, parkedPlaceFromProto(after))),

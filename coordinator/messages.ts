@@ -10,6 +10,7 @@ import {
   type MessagesRequest,
   type ParkedMessage,
   type ParkedPlace,
+  type TopicPage,
   type TopicStatus,
 } from "../runtime/values/index.ts";
 import type { Caller, MessageService } from "../service/index.ts";
@@ -20,7 +21,7 @@ export interface MessagesOptions {
   /** Asks a participant that has a link. `client` is who asks; empty: nobody is known. */
   readonly read: (node: NodeId, request: MessagesRequest, client: string) => Promise<MessageBatch>;
   readonly free: (node: NodeId, request: FreeRequest, client: string) => Promise<void>;
-  readonly topics: (node: NodeId, topic: string, client: string) => Promise<readonly TopicStatus[]>;
+  readonly topics: (node: NodeId, topic: string, client: string, page?: TopicPage) => Promise<readonly TopicStatus[]>;
   readonly parked: (
     node: NodeId,
     topic: string,
@@ -77,8 +78,13 @@ export class LocalMessages implements MessageService {
     return this.options.free(this.options.coordinator.checks.nodeOf(request.participant), request, identity ?? "");
   }
 
-  async topics({ identity }: Caller, participant: string, topic: string): Promise<readonly TopicStatus[]> {
-    return this.options.topics(this.options.coordinator.checks.nodeOf(participant), topic, identity ?? "");
+  async topics(
+    { identity }: Caller,
+    participant: string,
+    topic: string,
+    page?: TopicPage,
+  ): Promise<readonly TopicStatus[]> {
+    return this.options.topics(this.options.coordinator.checks.nodeOf(participant), topic, identity ?? "", page);
   }
 
   async parked(

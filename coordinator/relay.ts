@@ -66,8 +66,8 @@ export function messagesOver(relay: Relay): Omit<MessagesOptions, "coordinator">
       const payload = FreeMessages.requestSerialize({ ...request, busy: [...request.busy] });
       await relay(node, "free-messages", payload, ANSWER_MS, client);
     },
-    topics: async (node, topic, client) => {
-      const answer = await relay(node, "list-topics", ListTopics.requestSerialize({ topic }), LIST_MS, client);
+    topics: async (node, topic, client, page) => {
+      const answer = await relay(node, "list-topics", ListTopics.requestSerialize({ topic, ...page }), LIST_MS, client);
       return topicsFromProto(ListTopics.responseDeserialize(Buffer.from(answer)));
     },
     parked: async (node, topic, consumer, client, after) => {

@@ -2,14 +2,20 @@
 
 import { Hono, type Context } from "hono";
 import { NemconError } from "../runtime/errors/index.ts";
-import { parseJson, type MessageBatch } from "../runtime/values/index.ts";
+import { limits, parseJson, type MessageBatch } from "../runtime/values/index.ts";
 import type { Json, MessageService } from "../service/index.ts";
 import { callerOf, wholeOf } from "./exchange.ts";
 
 export function messageRoutes(service: MessageService, stopping: AbortSignal): Hono {
   const routes = new Hono();
   routes.get("/", async (context) => {
-    const topics = await service.topics(callerOf(context), participantOf(context), "");
+    const page = {
+      pageSize: Math.min(wholeOf(context, "pageSize", 0), limits.itemsPerPage),
+      afterTopic: context.req.query("after") ?? "",
+    };
+    if (page.pageSize === 0 && page.afterTopic !== "")
+      throw new NemconError("INVALID_REQUEST", "after is for pages: add pageSize.");
+    const topics = await service.topics(callerOf(context), participantOf(context), "", page);
     return context.json({ topics });
   });
   routes.get("/:topic", async (context) => {

@@ -245,10 +245,23 @@ const transactions = {
   "/v1/transactions/{id}/commit": { post: operation("Commit an open transaction", [id], outcomes, "commit") },
   "/v1/transactions/{id}/abort": { post: operation("Abort a transaction", [id], outcomes) },
   "/v1/messages": {
-    get: operation("List a participant's topics and their consumers", [at], {
-      200: json("The topics.", ref("topics")),
-      default: problem,
-    }),
+    get: operation(
+      "List a participant's topics and their consumers",
+      [
+        at,
+        parameter(
+          "pageSize",
+          "query",
+          "The most topics in an answer, by their names; default: all, the largest first.",
+          most(limits.itemsPerPage),
+        ),
+        parameter("after", "query", "The last topic of the page before. The page after the last one is empty."),
+      ],
+      {
+        200: json("The topics.", ref("topics")),
+        default: problem,
+      },
+    ),
   },
   "/v1/messages/{topic}": {
     get: operation(

@@ -188,16 +188,17 @@ export class Deliveries {
   }
 
   /**
-   * By topic whose consumers have moved since the last call: the position up to which all of them have taken its messages.
+   * By topic whose consumers have moved: the position up to which all of them have taken its messages. A topic is told once,
+   * and those that the caller does not come to are told at the next call.
    */
-  taken(): { readonly topic: string; readonly through: number }[] {
+  *taken(): Generator<{ readonly topic: string; readonly through: number }> {
     const { tables } = this.options;
-    const topics = this.advanced ?? new Set(tables.consumers().map(({ topic }) => topic));
-    this.advanced = new Set();
-    return [...topics].flatMap((topic) => {
+    this.advanced ??= new Set(tables.consumers().map(({ topic }) => topic));
+    for (const topic of this.advanced) {
+      this.advanced.delete(topic);
       const through = tables.consumers(topic).map(({ consumer }) => this.takenBy(topic, consumer));
-      return through.length === 0 ? [] : { topic, through: Math.min(...through) };
-    });
+      if (through.length > 0) yield { topic, through: Math.min(...through) };
+    }
   }
 
   /** `taken` has to tell of this topic again. */

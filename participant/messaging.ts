@@ -1,7 +1,13 @@
 /** The parts of a participant that look after messages, idempotency keys and locks, put together. */
 
 import type { Clock, Scheduler } from "../runtime/engine/index.ts";
-import type { ParkedMessage, ParkedPlace, TopicStatus } from "../runtime/values/index.ts";
+import {
+  limits,
+  type ParkedMessage,
+  type ParkedPlace,
+  type TopicPage,
+  type TopicStatus,
+} from "../runtime/values/index.ts";
 import { Deliveries } from "./deliveries.ts";
 import { LeaseQueue } from "./lease-queue.ts";
 import type { SqliteResource, SqliteResourceOptions } from "./resources/sqlite/index.ts";
@@ -44,10 +50,10 @@ export class Messaging {
   /** To be called before the first transaction. */
   begin({ tables }: Pick<SqliteResource, "tables">, journal: UpkeepOptions["journal"]): void {
     const deliveries = new Deliveries({ ...this.options, tables, topics: tables.topics });
-    const limits = new StoreLimits({ ...this.options, tables, deliveries });
+    const storeLimits = new StoreLimits({ ...this.options, tables, deliveries });
     const leases = new LeaseQueue({ ...this.options, tables });
     const upkeep = new Upkeep({ ...this.options, journal, tables, deliveries });
-    this.parts = { tables, deliveries, leases, limits, upkeep };
+    this.parts = { tables, deliveries, leases, limits: storeLimits, upkeep };
   }
 
   get deliveries(): Deliveries {
@@ -63,18 +69,31 @@ export class Messaging {
     return this.parts;
   }
 
-  /** @param name empty: all topics */
-  topics(name: string): TopicStatus[] {
+  /** @param name empty: all topics, or a page of them */
+  topics(name: string, { pageSize, afterTopic }: TopicPage = { pageSize: 0, afterTopic: "" }): TopicStatus[] {
+    const { topics } = this.opened.tables;
+    if (name !== "") return topics.named(name).map((topic) => this.statusOf(topic));
+    if (pageSize === 0) return topics.largest().map((topic) => this.statusOf(topic));
+    const page: TopicStatus[] = [];
+    let bytes = 0;
+    for (const topic of topics.after(afterTopic, Math.min(pageSize, limits.itemsPerPage))) {
+      const status = this.statusOf(topic);
+      bytes += Buffer.byteLength(JSON.stringify(status));
+      if (page.length > 0 && bytes > limits.bytesPerPage) break;
+      page.push(status);
+    }
+    return page;
+  }
+
+  private statusOf(topic: Omit<TopicStatus, "consumers">): TopicStatus {
     const { tables, deliveries } = this.opened;
-    return tables.topics.list(name).map((topic) => {
-      const parked = tables.parkedCounts(topic.topic);
-      const consumers = tables.consumers(topic.topic).map(({ consumer }) => ({
-        consumer,
-        ...deliveries.status(topic.topic, consumer, topic.messages),
-        parked: parked.get(consumer) ?? 0,
-      }));
-      return { ...topic, consumers };
-    });
+    const parked = tables.parkedCounts(topic.topic);
+    const consumers = tables.consumers(topic.topic).map(({ consumer }) => ({
+      consumer,
+      ...deliveries.status(topic.topic, consumer, topic.messages),
+      parked: parked.get(consumer) ?? 0,
+    }));
+    return { ...topic, consumers };
   }
 
   /** @param consumer empty: all consumers */

@@ -124,7 +124,7 @@ export class ReadRequests {
       if (answer.length <= MOST_ANSWER_BYTES) return { kind: "return", id, ok: true, payload: answer };
       throw new NemconError(
         "MESSAGE_TOO_LARGE",
-        `The answer has ${answer.length} bytes, and may have ${MOST_ANSWER_BYTES}. Ask for less, such as for one topic.`,
+        `The answer has ${answer.length} bytes, and may have ${MOST_ANSWER_BYTES}. Ask for less, such as for one topic, or for a page of them.`,
       );
     } catch (thrown) {
       const { reason, message } = NemconError.from(thrown);
@@ -149,10 +149,10 @@ export class ReadRequests {
       case "free-messages":
         this.options.messaging.deliveries.free(FreeMessages.requestDeserialize(request), from);
         return FreeMessages.responseSerialize({});
-      case "list-topics":
-        return ListTopics.responseSerialize(
-          topicsToProto(this.options.messaging.topics(ListTopics.requestDeserialize(request).topic)),
-        );
+      case "list-topics": {
+        const asked = ListTopics.requestDeserialize(request);
+        return ListTopics.responseSerialize(topicsToProto(this.options.messaging.topics(asked.topic, asked)));
+      }
       case "list-parked": {
         const asked = ListParked.requestDeserialize(request);
         return ListParked.responseSerialize(

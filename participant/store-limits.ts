@@ -55,7 +55,7 @@ export class StoreLimits {
   /** Who is behind at the topic that takes most. */
   private slowest(): string {
     const { tables, deliveries } = this.options;
-    const { topic = "", messages = 0, bytes = 0 } = tables.topics.list("")[0] ?? {};
+    const { topic = "", messages = 0, bytes = 0 } = tables.topics.largest(1)[0] ?? {};
     if ((this.parkedBytes ?? 0) > bytes) return "Most are parked: retry or drop them (nemcon messages --parked).";
     if (this.mostBytes > 2 * (tables.topics.bytes + (this.parkedBytes ?? 0)))
       return "Most are of this transaction: split it.";

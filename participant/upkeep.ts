@@ -93,11 +93,11 @@ export class Upkeep {
     const { tables, deliveries, clock } = this.options;
     const { topics, keys, ageMs } = tables;
     const oldMs = Math.floor(ageMs - KEY_MS);
-    const taken = deliveries.taken().filter(({ topic, through }) => topics.has(topic, through));
+    const taken = deliveries.taken().find(({ topic, through }) => topics.has(topic, through));
     const isDue = never(topics.nextDueMs) <= ageMs;
     const hasOldKeys = never(keys.oldestMs) <= oldMs;
     const releases = tables.order.due();
-    if (taken.length === 0 && !isDue && !hasOldKeys && releases.length === 0) {
+    if (taken === undefined && !isDue && !hasOldKeys && releases.length === 0) {
       if (tables.unsavedAgeMs >= this.mostUnsavedMs) this.write(() => undefined);
       return false;
     }
@@ -105,12 +105,11 @@ export class Upkeep {
     this.write(() => {
       if (isDue || releases.length > 0) placed = topics.placeDue(ageMs, releases);
       if (hasOldKeys) keys.deleteOld(oldMs, clock.calendarMs());
-      const [first] = taken;
-      if (first !== undefined) topics.deleteThrough(first.topic, first.through);
+      if (taken !== undefined) topics.deleteThrough(taken.topic, taken.through);
     });
     tables.order.placedDue();
     for (const topic of new Set(placed)) deliveries.wake(topic);
-    for (const { topic } of taken) deliveries.noteTaken(topic);
+    if (taken !== undefined) deliveries.noteTaken(taken.topic);
     return true;
   }
 

@@ -6,6 +6,7 @@ import type {
   MessagesRequest,
   ParkedMessage,
   ParkedPlace,
+  TopicPage,
   TopicStatus,
 } from "../runtime/values/index.ts";
 import type { Caller } from "./transactions.ts";
@@ -17,8 +18,11 @@ export interface MessageService {
    */
   read(caller: Caller, request: MessagesRequest): Promise<MessageBatch>;
   free(caller: Caller, request: FreeRequest): Promise<void>;
-  /** @param topic empty: all topics of the participant */
-  topics(caller: Caller, participant: string, topic: string): Promise<readonly TopicStatus[]>;
+  /**
+   * @param topic empty: all topics of the participant
+   * @param page only these of them; the page after the last one is empty
+   */
+  topics(caller: Caller, participant: string, topic: string, page?: TopicPage): Promise<readonly TopicStatus[]>;
   /**
    * A page of the messages that consumers could not handle. The one after the last is empty.
    *

@@ -348,7 +348,7 @@ export class SimulatedCluster {
       participants: (coordinator) => ({
         read: async (node, request) => this.messagingOf(node).deliveries.read(request, coordinator),
         free: async (node, request) => this.messagingOf(node).deliveries.free(request, coordinator),
-        topics: async (node, topic) => this.messagingOf(node).topics(topic),
+        topics: async (node, topic, _client, page) => this.messagingOf(node).topics(topic, page),
         parked: async (node, topic, consumer, _client, after) =>
           this.messagingOf(node).parked({ topic, consumer }, after),
       }),

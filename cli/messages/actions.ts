@@ -32,14 +32,29 @@ const WAIT_MS = 20_000;
 /** How long the last transaction may take to be applied, in milliseconds. */
 const APPLIED_MS = 500;
 
-export async function listTopics(shell: Shell, { coordinator, participant }: Place): Promise<void> {
+export async function listTopics(shell: Shell, place: Place): Promise<void> {
   const { output } = shell;
-  const topics = await withCoordinator(shell, coordinator, ({ messages }, caller) =>
-    messages.topics(caller, participant, ""),
-  );
+  const { participant } = place;
+  const topics = await allTopics(shell, place);
   if (output.json) output.document({ participant, topics: topics.map(topicToJson) });
   else if (topics.length === 0) output.answer(`${participant} has no messages, and never had any.`);
   else output.answer(topicTable(topics));
+}
+
+/** The largest first. */
+function allTopics(shell: Shell, { coordinator, participant }: Place): Promise<TopicStatus[]> {
+  return withCoordinator(shell, coordinator, async ({ messages }, caller) => {
+    const all = new Map<string, TopicStatus>();
+    for (let afterTopic = "", known = -1; all.size > known;) {
+      known = all.size;
+      // Servers up to version 0.3 know no pages, and give all topics each time.
+      for (const each of await messages.topics(caller, participant, "", { pageSize: MOST, afterTopic })) {
+        all.set(each.topic, each);
+        afterTopic = each.topic;
+      }
+    }
+    return [...all.values()].toSorted((a, b) => b.bytes - a.bytes);
+  });
 }
 
 function topicToJson({ consumers, ...topic }: TopicStatus): Json {
@@ -92,9 +107,7 @@ export async function printMessages(
 
 /** Nothing was printed: the topic may be empty, or its name mistyped. */
 async function explainNothing(shell: Shell, { coordinator, participant }: Place, topic: string): Promise<void> {
-  const topics = await withCoordinator(shell, coordinator, ({ messages }, caller) =>
-    messages.topics(caller, participant, ""),
-  );
+  const topics = await allTopics(shell, { coordinator, participant });
   const names = topics.map((each) => each.topic);
   shell.output.note(
     names.includes(topic)

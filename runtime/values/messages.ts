@@ -86,3 +86,11 @@ export interface ParkedMessage extends StoredMessage {
 
 /** A worker works on its busy lanes alone: others get at once what else it was given and has not taken. */
 export type FreeRequest = Pick<MessagesRequest, "participant" | "topic" | "consumer" | "worker" | "busy">;
+
+/** Asks for a page of a participant's topics, in the order of their names. */
+export interface TopicPage {
+  /** 0: no page, but all topics. */
+  readonly pageSize: number;
+  /** The last topic of the page before; empty: the first page. */
+  readonly afterTopic: string;
+}

@@ -190,6 +190,8 @@ export const limits = {
   lanes: 256,
   /** The most transactions or messages in an answer that lists them. */
   itemsPerPage: 1_000,
+  /** Of a page of a list, about: it has to fit in one message. */
+  bytesPerPage: 3_000_000,
   /** How deep the JSON of a request or a message may be nested. */
   jsonDepth: 100,
   /** How deep an array that is a parameter may be nested: as in PostgreSQL. */

@@ -13,6 +13,7 @@ import type {
   MessagesRequest,
   ParkedMessage,
   ParkedPlace,
+  TopicPage,
   TopicStatus,
 } from "../../runtime/values/index.ts";
 import type { Caller, MessageService } from "../index.ts";
@@ -36,8 +37,8 @@ export class RemoteMessages implements MessageService {
     await this.connection.call(messages.FreeMessages, { ...request, busy: [...request.busy] }, caller);
   }
 
-  async topics(caller: Caller, participant: string, topic: string): Promise<readonly TopicStatus[]> {
-    return topicsFromProto(await this.connection.call(messages.ListTopics, { participant, topic }, caller));
+  async topics(caller: Caller, participant: string, topic: string, page?: TopicPage): Promise<readonly TopicStatus[]> {
+    return topicsFromProto(await this.connection.call(messages.ListTopics, { participant, topic, ...page }, caller));
   }
 
   async parked(

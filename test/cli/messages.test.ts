@@ -116,6 +116,25 @@ test("a consumer that has taken everything gets another number of lanes", async 
   expect(answer).toMatchObject({ topics: [{ consumers: expect.arrayContaining([expect.objectContaining(archive)]) }] });
 });
 
+test("more topics than a page has are all listed, the largest first", async () => {
+  const names = Array.from({ length: 1_001 }, (_, at) => `many ${at}`);
+  for (const some of [names.slice(0, 500), names.slice(500)]) {
+    const operations = some.map((topic) => ({
+      message: { topic, body: topic === "many 999" ? "x".repeat(9_000) : 1 },
+    }));
+    expect(await client.submit({ branches: [{ participant: "shop", operations }] })).toMatchObject({
+      kind: "committed",
+    });
+  }
+  const namesIn = (list: unknown) => (list as { topics: { topic: string }[] }).topics.map(({ topic }) => topic);
+  const { answer } = await run("messages", "--at", "shop");
+  const listed = namesIn(answer).filter((topic) => topic.startsWith("many"));
+  expect([listed[0], listed.toSorted()]).toEqual(["many 999", names.toSorted()]);
+  const page = async (query: string) => (await fetch(`http://${address}/v1/messages?at=shop&${query}`)).json();
+  expect(namesIn(await page("pageSize=2&after=many 0"))).toEqual(["many 1", "many 10"]);
+  expect(await page("after=many 0")).toMatchObject({ reason: "INVALID_REQUEST" });
+});
+
 test.each([
   [["tx", "submit", "--send", "shop", "orders"], "--send takes a participant, a topic and a JSON value."],
   [["tx", "submit", "--delay-ms", "5"], "--delay-ms must come after --send"],

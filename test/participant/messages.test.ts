@@ -317,6 +317,26 @@ test("a branch's earlier messages count toward the limit, and so do parked ones 
   expect(shop.run([large])).toHaveLength(1);
 });
 
+test("topics are listed in pages, by rows and by bytes", () => {
+  const names = Array.from({ length: 1_003 }, (_, at) => `t${String(at).padStart(4, "0")}`);
+  for (const some of [names.slice(0, 500), names.slice(500)])
+    shop.run(some.map((topic) => ({ ...message("1"), topic })));
+  const page = (afterTopic: string, pageSize: number) =>
+    shop.messaging.topics("", { afterTopic, pageSize }).map(({ topic }) => topic);
+  expect([page("", 2), page("", 5_000), page("t0999", 5), page("t1002", 5)]).toEqual([
+    names.slice(0, 2),
+    names.slice(0, 1_000),
+    names.slice(1_000),
+    [],
+  ]);
+  const start = { lane: 0, lanes: 1, after: 0, through: 0 };
+  for (const topic of names.slice(0, 30))
+    shop.run(
+      Array.from({ length: 500 }, (_, at) => ({ kind: "take", topic, consumer: `${at}`.padEnd(190, "x"), ...start })),
+    );
+  expect(page("", 1_000).length).toBeLessThan(30);
+});
+
 test("parked messages are listed in pages, by rows and by bytes", () => {
   const bodies = [
     ...Array.from({ length: 4 }, () => `"${"x".repeat(900_000)}"`),

@@ -52,8 +52,6 @@ export interface Lease {
 
 /** The age is written with other changes when it is so much later than the one on disk, in milliseconds. */
 const AGE_MS = 1_000;
-/** Less than a gRPC client takes by default. */
-const PAGE_BYTES = 3_000_000;
 
 /** Works on the journal's connection: reads in its snapshot, and writes inside its transaction. */
 export class SqliteTables implements StoredTables {
@@ -69,7 +67,7 @@ export class SqliteTables implements StoredTables {
   private firstAgeMs = 0;
   /** The age on disk, or a later one if a transaction was rolled back. */
   private savedAgeMs = 0;
-  private consumersOf: Database.Statement<[topic: string | null], KeyOf<"consumers">> | null = null;
+  private consumersOf: Database.Statement<[topic: string], KeyOf<"consumers">> | null = null;
   private saveAgeNow: Database.Statement<[age: number]> | null = null;
 
   /** @param nowMs a monotonic clock, in milliseconds @param service the name by which clients know this participant */
@@ -129,10 +127,10 @@ export class SqliteTables implements StoredTables {
   }
 
   consumers(topic?: string): KeyOf<"consumers">[] {
-    this.consumersOf ??= this.database.prepare<[string | null], KeyOf<"consumers">>(
-      "SELECT topic, consumer FROM main.nemcon_consumers WHERE topic = coalesce(?, topic)",
-    );
-    return this.consumersOf.all(topic ?? null);
+    const sql = "SELECT topic, consumer FROM main.nemcon_consumers";
+    if (topic === undefined) return this.database.prepare<[], KeyOf<"consumers">>(sql).all();
+    this.consumersOf ??= this.database.prepare(`${sql} WHERE topic = ?`);
+    return this.consumersOf.all(topic);
   }
 
   toTryAgain(topic: string, consumer: string): number[] {
@@ -151,7 +149,7 @@ export class SqliteTables implements StoredTables {
     let bytes = 0;
     for (const { again, ...message } of rows) {
       bytes += sizeOfMessage(message) + Buffer.byteLength(message.reason + message.consumer);
-      if (page.length === limits.itemsPerPage || (page.length > 0 && bytes > PAGE_BYTES)) break;
+      if (page.length === limits.itemsPerPage || (page.length > 0 && bytes > limits.bytesPerPage)) break;
       page.push({ ...message, isAgain: again === 1 });
     }
     return page;

@@ -54,6 +54,10 @@ type Delayed = Omit<NewMessage, "delayMs"> & {
   readonly transaction: TransactionId;
 };
 
+type TopicRow = Omit<TopicStatus, "consumers">;
+
+const TOPIC_ROWS = "SELECT topic, last, messages, bytes FROM main.nemcon_topics";
+
 /** Works on the journal's connection: reads outside its transaction, and writes inside. */
 export class SqliteTopics implements StoredTopics {
   private readonly database: Database.Database;
@@ -168,11 +172,19 @@ export class SqliteTopics implements StoredTopics {
     return this.statements.bytes.get() ?? 0;
   }
 
-  /** The topics by their bytes, the largest first. @param name empty: all */
-  list(name: string): Omit<TopicStatus, "consumers">[] {
-    const sql =
-      "SELECT topic, last, messages, bytes FROM main.nemcon_topics WHERE ? IN ('', topic) ORDER BY bytes DESC, topic";
-    return this.database.prepare<[string], Omit<TopicStatus, "consumers">>(sql).all(name);
+  /** The topics by their bytes, the largest first. */
+  largest(most = -1): TopicRow[] {
+    return this.database.prepare<[number], TopicRow>(`${TOPIC_ROWS} ORDER BY bytes DESC, topic LIMIT ?`).all(most);
+  }
+
+  named(name: string): TopicRow[] {
+    return this.database.prepare<[string], TopicRow>(`${TOPIC_ROWS} WHERE topic = ?`).all(name);
+  }
+
+  /** The topics after this one, by their names. */
+  after(name: string, most: number): TopicRow[] {
+    const sql = `${TOPIC_ROWS} WHERE topic > ? ORDER BY topic LIMIT ?`;
+    return this.database.prepare<[string, number], TopicRow>(sql).all(name, most);
   }
 
   /** Whether the topic has messages up to this position. */

@@ -69,7 +69,7 @@ export class SqlStore implements Store {
 
   get tables(): NonNullable<Store["tables"]> {
     const { tables } = this.running;
-    const topics = tables.topics.list("").map(({ topic, last }) => {
+    const topics = tables.topics.largest().map(({ topic, last }) => {
       const { messages } = tables.topics.read({ topic, lane: 0, lanes: 1 }, 0, last);
       return [topic, { last, messages: new Map(messages.map((message) => [message.position, message])) }] as const;
     });

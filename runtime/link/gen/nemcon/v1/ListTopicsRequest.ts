@@ -4,9 +4,13 @@
 export interface ListTopicsRequest {
   'participant'?: (string);
   'topic'?: (string);
+  'pageSize'?: (number);
+  'afterTopic'?: (string);
 }
 
 export interface ListTopicsRequest__Output {
   'participant': (string);
   'topic': (string);
+  'pageSize': (number);
+  'afterTopic': (string);
 }
