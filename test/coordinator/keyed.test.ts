@@ -1,8 +1,10 @@
 /** Requests with an idempotency key: an answer says what became of the request, however often and wherever it was sent. */
 
+import { setImmediate } from "node:timers/promises";
 import { beforeEach, expect, test } from "vitest";
 import type { TellOutcome } from "../../coordinator/enlistment.ts";
-import { KeyedSubmits } from "../../coordinator/keyed.ts";
+import { KeySearch } from "../../coordinator/key-search.ts";
+import { KeyedSubmits, type Recalled } from "../../coordinator/keyed.ts";
 import { C, type SimulatedWork } from "../../lab/simulate/setting.ts";
 import { packedWork, text } from "../../lab/simulate/work.ts";
 import { World } from "../../lab/simulate/world.ts";
@@ -243,4 +245,20 @@ test.each([
   nowMs = 100;
   reads[1]?.({ reason: "TIMEOUT", detail: "" } as never);
   expect([told, tries.length]).toEqual([[["CONSTRAINT"], reasons], 2 - reasons.length]);
+});
+
+test("a participant that was silent about a key is asked and waited for again, once it has answered", async () => {
+  const used = { transaction: "C.1.1", value: "", results: new Map() };
+  let missing: Recalled["missing"] = { participant: "P1", why: "no answer", isDown: false, isSilent: true };
+  const ask = async (): Promise<Recalled> => {
+    await setImmediate();
+    return { used: missing === null ? used : null, unused: [], missing };
+  };
+  const search = new KeySearch({ ask }, { after: () => ({ cancel: () => undefined }) });
+  const find = () => search.find({ caller: "", key: "k" }, ["P1"]);
+  expect(await find()).toBeNull();
+  missing = null;
+  expect(await find()).toBeNull();
+  await setImmediate();
+  expect(await find()).toEqual(used);
 });

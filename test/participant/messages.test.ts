@@ -78,6 +78,17 @@ describe("a delay", () => {
     expect(await next).toMatchObject({ messages: [{ position: 2, body: '"later"' }] });
   });
 
+  test("is kept behind an undecided branch with the same key, and holds up no other message of that key", async () => {
+    const first = shop.prepare([message('"first"', "k")]);
+    shop.send("orders", '"later"', { key: "k", delayMs: 60_000 });
+    shop.commit(first.id);
+    expect(bodies(await shop.read("orders"))).toEqual(['"first"']);
+    shop.prepare([{ kind: "message", topic: "orders", key: "k", body: '"undecided"', delayMs: 60_000 }]);
+    shop.send("orders", '"now"', { key: "k" });
+    await shop.pass(60_100);
+    expect(bodies(await shop.read("orders"))).toEqual(['"first"', '"now"', '"later"']);
+  });
+
   test("counts the time in which the participant runs, over a crash", async () => {
     shop.send("orders", '"later"', { delayMs: 60_000 });
     await shop.pass(50_000);
@@ -315,6 +326,18 @@ test("a branch's earlier messages count toward the limit, and so do parked ones 
   });
   shop.run([{ kind: "parked", ...place, state: "done" }]);
   expect(shop.run([large])).toHaveLength(1);
+});
+
+test("the parked messages of a consumer that is forgotten count toward the limit no longer", async () => {
+  shop.close();
+  shop = new Shop({ messageBytes: 1_000 });
+  const large = message(`"${"x".repeat(600)}"`);
+  shop.run([take(0, 0), large]);
+  shop.run([{ kind: "fail", ...lane, after: 0, position: 1, reason: "a bug", attempts: 1 }]);
+  await shop.pass(5_000);
+  expect(shop.prepare([large]).answer).toMatchObject({ reason: "STORE_FULL" });
+  shop.run([{ kind: "forget", topic: "orders", consumer: "shipping" }]);
+  expect(shop.run([large])).toEqual([expect.anything()]);
 });
 
 test("topics are listed in pages, by rows and by bytes", () => {

@@ -92,6 +92,15 @@ describe.skipIf(program === null)("NATS", () => {
     expect(await stored()).toEqual([1, 2, 3, 1, 2]);
   });
 
+  test("a message is stored once, also if the participant's clock was set back after it", async () => {
+    const { relay, stored } = await withStream();
+    const committedAt = new Date(2_000);
+    await deliver(relay(), [1], { committedAt });
+    await deliver(relay(), [2], { committedAt: new Date(1_000) });
+    await deliver(relay(), [1], { ...afterWindow, committedAt });
+    expect(await stored()).toEqual([1, 2]);
+  });
+
   test("a parked message is stored once, and does not make the relay forget how far it has come", async () => {
     const { relay, stored } = await withStream();
     const parked = { lane: 1, lanes: 1 };

@@ -137,6 +137,7 @@ test("a call of the handler that is not answered in time is no fault of the mess
 
 test.each([
   ["DISK_FULL", 2],
+  ["STORE_FULL", 2],
   ["CONSTRAINT", 1],
 ])("a statement that fails with %s: with one attempt, the function runs %i times", async (abortReason, expected) => {
   await send([1]);

@@ -60,6 +60,11 @@ test("a variable gives a text, a number or a list, and is not read as YAML", () 
   });
 });
 
+test("a variable that is empty gives way to its default, as in a shell", () => {
+  const hosts = ["", "db"].map((HOST) => participant("host: ${HOST:-localhost}", { HOST }).host);
+  expect(hosts).toEqual(["localhost", "db"]);
+});
+
 test("$${ is the text ${, and other dollar signs stay", () => {
   expect(participant("host: $${A} $A $$ ${1}").host).toBe("${A} $A $$ ${1}");
 });
