@@ -105,10 +105,10 @@ export function withoutPassword(database: string): string {
   if (!isUrl(database)) return database;
   // An application's user, and any parameter of its query, may be a key.
   if (databaseKindOf(database) === "http") return database.replace(/:\/\/.*@/s, "://***@").replace(/\?.*/s, "?***");
-  if (SCHEME.test(database))
-    return database.replaceAll(/([?&]\w*(?:password|pwd)\d?=)[^&]*/gi, "$1***").replace(/(:\/\/[^:/]*:).*@/s, "$1***@");
+  const withoutParameter = database.replaceAll(/([?&; ]\w*(?:password|pwd)\d?=)[^&]*/gi, "$1***");
+  if (SCHEME.test(database)) return withoutParameter.replace(/(:\/\/[^:]*:).*@/s, "$1***@");
   if (PAIRS.test(database)) return database.replace(/((?:password|pwd)\s*=).*/is, "$1***");
-  if (!KEYWORDS.test(database)) return database.replace(/:.*@/s, ":***@");
+  if (!KEYWORDS.test(database)) return withoutParameter.replace(/:.*@/s, ":***@");
   const hidden = (whole: string, name: string): string => (name.endsWith("password") ? `${name}=***` : whole);
   return splitAddress(database) === null
     ? database.replace(/(password\s*=).*/s, "$1***")

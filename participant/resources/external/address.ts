@@ -44,7 +44,9 @@ export class AddressReader {
     if (value === undefined) return undefined;
     const known = Object.entries(meanings).find(([each]) => plainName(each) === plainName(value));
     if (known !== undefined) return known[1];
-    throw badAddress(`${written}=${value} is not supported. It may be ${Object.keys(meanings).join(", ")}`);
+    // After a mistyped separator the value has the next parameter in it, which may be a password.
+    const shown = value.replace(/\W\w+=.*/s, "…");
+    throw badAddress(`${written}=${shown} is not supported. It may be ${Object.keys(meanings).join(", ")}`);
   }
 
   flag(name: string): boolean | undefined {

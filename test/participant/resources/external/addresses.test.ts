@@ -145,7 +145,13 @@ test.each([
   ["https://app:secret@host/tx?code=secret", "https://***@host/tx?***"],
   ["app:secret@tcp(db)/shop", "app:***@tcp(db)/shop"],
   ["Host=db;Password=secret;Database=shop", "Host=db;Password=***"],
+  ["postgres://team/app:secret@db/shop", "postgres://team/app:***@db/shop"],
+  ["postgres://db/shop?user=app;password=secret", "postgres://db/shop?user=app;password=***"],
 ])("%s is shown as %s", (address, shown) => expect(withoutPassword(address)).toBe(shown));
+
+test("a password behind a mistyped separator is not in the error", () => {
+  expect(() => postgres("postgres://db/shop?sslmode=require;password=secret")).toThrow("sslmode=require… is not");
+});
 
 test.each(["shop.db", "/data/host=db/shop.db", String.raw`C:\data\shop.db`, "a@b(c)/d.db"])("%s is a path", (path) =>
   expect(isUrl(path)).toBe(false),
