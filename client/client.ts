@@ -1,7 +1,7 @@
 /** A client of one or several coordinators. */
 
 import { checkFunction, checkName, checkTime, NemconError } from "../runtime/errors/index.ts";
-import { toSqlOperation, type Parameters, type Result } from "../runtime/values/index.ts";
+import { parseJsonForProgram, toSqlOperation, type Parameters, type Result } from "../runtime/values/index.ts";
 import type { TlsFiles } from "../runtime/link/index.ts";
 import { hasTelemetry } from "../runtime/spans/index.ts";
 import { timeForServer } from "../service/grpc/index.ts";
@@ -123,6 +123,7 @@ export class Client {
   private readonly read: ResultReader;
   private readonly protocol: string;
   private readonly time: Time;
+  private readonly bodyOf: ConsumerPorts["bodyOf"];
   private readonly closed = new AbortController();
 
   /** @throws NemconError INVALID_REQUEST if `addresses` is empty */
@@ -136,6 +137,7 @@ export class Client {
     this.budget = new RetryBudget(retryBudget ?? defaultBudget, () => time.nowMs());
     this.defaultTimeoutMs = defaultTimeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.read = resultReader(options);
+    this.bodyOf = (json) => parseJsonForProgram(json, options.bigint === true);
     this.protocol = protocol;
     this.coordinators = new Coordinators(addresses, {
       budget: this.budget,
@@ -331,7 +333,7 @@ export class Client {
    * @throws NemconError if the topic can't be read: UNKNOWN_PARTICIPANT, COORDINATOR_UNREACHABLE, …
    */
   async consume<Body = unknown>(topic: string, options: ConsumeOptions, handler: Handler<Body>): Promise<void> {
-    const { coordinators, time, defaultTimeoutMs: connectMs } = this;
+    const { coordinators, time, bodyOf, defaultTimeoutMs: connectMs } = this;
     const closed = this.closed.signal;
     if (closed.aborted) throw closedError();
     checkName(topic, "The topic");
@@ -339,7 +341,7 @@ export class Client {
     checkName(options.as, "The option as, the name of the consumer,");
     checkFunction(handler, "What handles the messages");
     const transact: ConsumerPorts["transact"] = (work, within) => this.transact(work, within);
-    await new Consumer({ coordinators, time, connectMs, closed, transact }, topic, options, handler).run();
+    await new Consumer({ coordinators, time, connectMs, closed, transact, bodyOf }, topic, options, handler).run();
   }
 
   /**

@@ -4,14 +4,12 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { aborts, NemconError, shorten, type Reason } from "../runtime/errors/index.ts";
+import type { NemconError, Reason } from "../runtime/errors/index.ts";
 import type { StoredMessage, MessageBatch } from "../runtime/values/index.ts";
-import type { AbortReason } from "../service/index.ts";
+import { runBatch, textOf, type BatchPorts, type BatchWork, type Handled } from "./batch.ts";
 import type { Coordinators } from "./coordinators.ts";
 import { MessageStream } from "./message-stream.ts";
 import { pauseMs } from "./pace.ts";
-import type { Time } from "./time.ts";
-import type { Transacted } from "./transact.ts";
 import type { CallOptions, Transaction } from "./transaction.ts";
 import type { MessagingOperation } from "./values.ts";
 
@@ -20,8 +18,9 @@ export interface ReceivedMessage<Body = unknown> {
   readonly position: number;
   /** Messages with the same key come in their order. "": it has none. */
   readonly key: string;
+  /** An integer that a number can't hold is a bigint. */
   readonly body: Body;
-  /** The body's text as it is stored. It has all digits of a number, which `body` may have rounded. */
+  /** The body's text as it is stored. It has all digits of a decimal, which `body` may have rounded. */
   readonly json: string;
   /** The transaction that sent it. */
   readonly transaction: string;
@@ -54,6 +53,14 @@ export interface ConsumeOptions extends CallOptions {
   readonly signal?: AbortSignal;
   /** Called after each failure. Default: the process prints a warning (`process.emitWarning`). */
   readonly onFailure?: (failure: HandlingFailure) => void;
+  /** Called when the worker has waited for some seconds, when it goes on, and when it parks a message. Default: a warning. */
+  readonly onNotice?: (notice: ConsumerNotice) => void;
+}
+
+export interface ConsumerNotice {
+  readonly kind: "waits" | "goes on" | "parked";
+  /** For people. */
+  readonly text: string;
 }
 
 /** Why messages were not handled. Their transaction was aborted, and they come again. */
@@ -86,27 +93,15 @@ export type Handler<Body> = (
   batch: HandlerBatch,
 ) => Promise<unknown>;
 
-export interface ConsumerPorts {
+export interface ConsumerPorts extends BatchPorts {
   readonly coordinators: Coordinators;
-  readonly time: Time;
   /** How long the first connection may take, in milliseconds. */
   readonly connectMs: number;
   /** Aborted when the client is closed. */
   readonly closed: AbortSignal;
-  transact<T>(
-    work: (transaction: Transaction) => Promise<T>,
-    options: { readonly timeoutMs: number; readonly protocol?: string },
-  ): Promise<Transacted<T>>;
+  /** Reads the JSON text of a message. */
+  readonly bodyOf: (json: string) => unknown;
 }
-
-/** What became of a batch, or of one of its messages. */
-type Handled =
-  | { readonly kind: "taken" }
-  /** Another worker has taken messages of the lane. */
-  | { readonly kind: "moved" }
-  | { readonly kind: "failed"; readonly reason: string }
-  /** Nothing is wrong with the messages: a node was down, or rows were locked. isLate: it took much of its time. */
-  | { readonly kind: "again"; readonly isLate: boolean; readonly retryAfterMs: number | null };
 
 /** How far the handler has come in a batch, whatever became of its transactions. */
 interface Progress extends Pick<HandlerBatch, "lane" | "lanes"> {
@@ -121,12 +116,11 @@ const ATTEMPTS = 10;
 /** The pause after a message failed for the first time. It doubles with each failure, up to the longest one. */
 const FAILED_MS = 100;
 const LONGEST_PAUSE_MS = 30_000;
+/** A shorter wait, such as for a restart, is not told. */
+const UNTOLD_MS = 3_000;
 
 /** Errors that end a consumer which has been served before. After others it waits: a node may come back. */
 const hopeless: ReadonlySet<Reason> = new Set<Reason>(["PARTICIPANT_RETIRED", "INVALID_REQUEST", "NOT_AVAILABLE"]);
-
-/** Aborts that say nothing about the messages, although another try of the same transaction would be of no use. */
-const passing: ReadonlySet<AbortReason> = new Set<AbortReason>(["CANCELLED"]);
 
 export class Consumer<Body> {
   private readonly ports: ConsumerPorts;
@@ -144,6 +138,7 @@ export class Consumer<Body> {
   private stream: MessageStream | null = null;
   /** Whether a coordinator has served this consumer. From then on it is waited for. */
   private wasServed = false;
+  private waiting: { readonly sinceMs: number; isTold: boolean } | null = null;
 
   constructor(ports: ConsumerPorts, topic: string, options: ConsumeOptions, handler: Handler<Body>) {
     this.ports = ports;
@@ -160,12 +155,14 @@ export class Consumer<Body> {
     const untilMs = time.nowMs() + connectMs;
     for (let failures = 0; !this.stop.aborted;) {
       const error = await this.follow(() => {
+        if (failures > 0) this.goesOn();
         failures = 0;
         this.wasServed = true;
       });
       if (this.stop.aborted) break;
       if (this.wasServed ? hopeless.has(error.reason) : !error.retryable || time.nowMs() > untilMs) throw error;
       failures += 1;
+      this.waits(error.message);
       await this.pause(pauseMs(failures, error.retryAfterMs, time.random()));
     }
     await Promise.all(this.underway.values());
@@ -295,12 +292,12 @@ export class Consumer<Body> {
     const handled = await this.transact(async (transaction, signal) => {
       // First of all: from then on no other worker can commit, and the handler may do what no transaction can undo.
       await transaction.on(at).run(take);
-      const all = left().map((message) => messageFrom<Body>(message, wasParked));
+      const all = left().map((message) => messageFrom(message, this.ports.bodyOf(message.body) as Body, wasParked));
       if (all.length > 0) await this.handler(all, transaction, signal, { lane, lanes, delivered });
     });
     const through = messages.at(-1)?.position ?? 0;
     const from = left()[0]?.position ?? through;
-    if (handled.kind === "failed") onFailure({ topic, consumer, from, through, reason: handled.reason });
+    if (handled.kind === "failed") called(onFailure, { topic, consumer, from, through, reason: handled.reason });
     return handled;
   }
 
@@ -318,55 +315,45 @@ export class Consumer<Body> {
       [noted = {}] = (await transaction.on(at).run({ fail })).objects();
     });
     if (handled.kind === "moved") return "moved";
-    if (handled.kind === "taken" && Number(noted["parked"]) === 1) return "parked";
-    return handled.kind === "taken" ? Number(noted["failures"]) : 1;
+    if (handled.kind !== "taken") return 1;
+    if (Number(noted["parked"]) !== 1) return Number(noted["failures"]);
+    this.notice(
+      "parked",
+      `${this.name} has parked message ${position}. See nemcon messages ${topic} --at ${at} --parked.`,
+    );
+    return "parked";
   }
 
-  private async transact(work: (transaction: Transaction, signal: AbortSignal) => Promise<void>): Promise<Handled> {
-    const { timeoutMs } = this;
+  private async transact(work: BatchWork): Promise<Handled> {
     const { protocol } = this.options;
-    const { time } = this.ports;
-    const startMs = time.nowMs();
-    const options = { timeoutMs, ...(protocol === undefined ? {} : { protocol }) };
-    const again = (retryAfterMs: number | null = null): Handled => ({
-      kind: "again",
-      isLate: time.nowMs() - startMs >= timeoutMs / 2,
-      retryAfterMs,
-    });
-    let current: Transaction | null = null;
-    let running: Promise<unknown> = Promise.resolve();
-    const late = new AbortController();
-    const isLate = new Promise<never>((_resolve, reject) => {
-      late.signal.addEventListener("abort", () => reject(late.signal.reason as Error));
-    });
-    isLate.catch(() => undefined);
-    const timer = time.after(timeoutMs, () => {
-      // If it waits for a participant, that ends by itself, and the messages are not at fault.
-      if (current?.isBusy === false)
-        late.abort(new Error(`The messages were not handled within ${timeoutMs} ms (timeoutMs)`));
-    });
-    try {
-      const outcome = await this.ports.transact(async (transaction) => {
-        current = transaction;
-        const worked = work(transaction, late.signal);
-        running = worked.catch(() => undefined);
-        await Promise.race([worked, isLate]);
-      }, options);
-      if (outcome.kind === "committed") return { kind: "taken" };
-      if (outcome.kind !== "aborted") return again();
-      const { reason, detail } = outcome;
-      if (reason === "CURSOR_MOVED") return { kind: "moved" };
-      return passing.has(reason) || aborts[reason]?.retryable !== false
-        ? again()
-        : { kind: "failed", reason: `${reason}: ${detail}` };
-    } catch (thrown) {
-      if (NemconError.is(thrown) && isPassing(thrown)) return again(thrown.retryAfterMs);
-      return { kind: "failed", reason: shorten(String(thrown)) };
-    } finally {
-      timer.cancel();
-      // A handler that is late must not run beside the next try. But it may never end.
-      if (late.signal.aborted) await Promise.race([running, this.pause(timeoutMs)]);
-    }
+    const options = { timeoutMs: this.timeoutMs, ...(protocol === undefined ? {} : { protocol }) };
+    const handled = await runBatch(this.ports, options, work, (ms) => this.pause(ms));
+    if (handled.kind === "again") this.waits(handled.why);
+    else this.goesOn();
+    return handled;
+  }
+
+  /** Tells of a wait that lasts, once. */
+  private waits(why: string): void {
+    const nowMs = this.ports.time.nowMs();
+    this.waiting ??= { sinceMs: nowMs, isTold: false };
+    if (this.waiting.isTold || nowMs - this.waiting.sinceMs < UNTOLD_MS) return;
+    this.waiting.isTold = true;
+    this.notice("waits", `${this.name} waits: ${why}`);
+  }
+
+  private goesOn(): void {
+    if (this.waiting?.isTold === true) this.notice("goes on", `${this.name} goes on.`);
+    this.waiting = null;
+  }
+
+  private get name(): string {
+    return `The consumer "${this.options.as}" of ${this.topic}`;
+  }
+
+  private notice(kind: ConsumerNotice["kind"], text: string): void {
+    const { onNotice = warnOfNotice } = this.options;
+    called(onNotice, { kind, text });
   }
 
   /** Waits, unless the consumer is stopped. */
@@ -384,10 +371,17 @@ export class Consumer<Body> {
   }
 }
 
-/** A statement that takes too long is the message's fault, and a full disk is not. */
-function isPassing({ retryable, reason, details }: NemconError): boolean {
-  if (reason !== "OPERATION_FAILED") return retryable || reason === "DEADLINE_EXCEEDED";
-  return ["DISK_FULL", "STORE_FULL", "RESOURCE_FAILED"].includes(details["abortReason"] ?? "");
+/** A mistake in a program's listener must not end the consumer. */
+function called<T>(listener: (told: T) => void, told: T): void {
+  try {
+    listener(told);
+  } catch (thrown) {
+    process.emitWarning(`A listener of consume has thrown: ${textOf(thrown)}`, "NemconWarning");
+  }
+}
+
+function warnOfNotice({ text }: ConsumerNotice): void {
+  process.emitWarning(text, "NemconWarning");
 }
 
 function warnOf({ topic, consumer, from, through, reason }: HandlingFailure): void {
@@ -395,6 +389,10 @@ function warnOf({ topic, consumer, from, through, reason }: HandlingFailure): vo
   process.emitWarning(`${consumer} could not handle ${which} of ${topic}: ${reason}`, "NemconWarning");
 }
 
-function messageFrom<Body>({ body, atMs, ...message }: StoredMessage, wasParked: boolean): ReceivedMessage<Body> {
-  return { ...message, body: JSON.parse(body) as Body, json: body, committedAt: new Date(atMs), wasParked };
+function messageFrom<Body>(
+  { body: json, atMs, ...message }: StoredMessage,
+  body: Body,
+  wasParked: boolean,
+): ReceivedMessage<Body> {
+  return { ...message, body, json, committedAt: new Date(atMs), wasParked };
 }

@@ -50,7 +50,7 @@ export type { Expectation, Parameter, Parameters, SqlStatement, Value } from "..
 export type { BudgetOptions } from "./budget.ts";
 export type { BeginOptions, Client, ConnectOptions, SubmitOptions, TransactOptions } from "./client.ts";
 export type { SubmitOptions as SubmitRequest } from "./client.ts";
-export type { ConsumeOptions, HandlingFailure, ReceivedMessage } from "./consume.ts";
+export type { ConsumeOptions, ConsumerNotice, HandlingFailure, ReceivedMessage } from "./consume.ts";
 export type { HeldLock, LockOptions } from "./lock.ts";
 export { AlreadyCommitted, TransactionAborted } from "./outcome.ts";
 export type { Aborted, AbortReason, Forgotten, TransactionStatus, Unknown } from "../service/index.ts";

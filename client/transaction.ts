@@ -120,6 +120,8 @@ export class Transaction {
   private ending: Promise<Outcome> | null = null;
   private last: Last = "open";
   private readonly running = new Set<Promise<Result>>();
+  private waitsSinceMs = 0;
+  private waitedMs = 0;
   /** The last call at each participant; the next one waits for it. */
   private readonly tails = new Map<string, Promise<unknown>>();
   /** Whether the connection was lost during a statement. The whole work may then run again. */
@@ -143,6 +145,11 @@ export class Transaction {
     return this.running.size > 0;
   }
 
+  /** The longest time for which operations were under way and none was answered, in milliseconds. */
+  get longestWaitMs(): number {
+    return Math.max(this.waitedMs, this.isBusy ? this.context.time.nowMs() - this.waitsSinceMs : 0);
+  }
+
   /** @throws NemconError INVALID_REQUEST if the participant has no name */
   on(participant: string): Branch {
     checkName(participant, "The participant of a branch");
@@ -156,6 +163,7 @@ export class Transaction {
       const execute = (): Promise<Result> => this.execute(participant, converted, deadline, last);
       const before = this.tails.get(participant);
       const result = last ? this.endWith(execute) : (before ?? Promise.resolve()).then(execute);
+      if (!this.isBusy) this.waitsSinceMs = this.context.time.nowMs();
       this.running.add(result);
       this.tails.set(participant, this.finished(result));
       return result;
@@ -368,6 +376,8 @@ export class Transaction {
 
   private async finished(result: Promise<Result>): Promise<void> {
     await Promise.allSettled([result]);
+    this.waitedMs = this.longestWaitMs;
+    this.waitsSinceMs = this.context.time.nowMs();
     this.running.delete(result);
   }
 

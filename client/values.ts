@@ -2,6 +2,7 @@
 
 import { checkName, checkTime, NemconError } from "../runtime/errors/index.ts";
 import {
+  jsonOfProgram,
   toSqlOperation,
   toParameterValue,
   type BranchOperation,
@@ -86,7 +87,7 @@ export function toBranchOperation(operation: Operation): BranchOperation {
 export function jsonOf(value: unknown, what: string): string {
   let text: string | undefined;
   try {
-    text = JSON.stringify(value);
+    text = jsonOfProgram(value);
   } catch (cause) {
     throw new NemconError("INVALID_REQUEST", `The value of ${what} can't be written as JSON.`, { cause });
   }

@@ -1,6 +1,6 @@
 /** The relay's loop: consumes a topic, delivers each message, and acts on the other system's answer. */
 
-import type { Client } from "../client/index.ts";
+import type { Client, ConsumerNotice } from "../client/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { Answer, Source, Target } from "./target.ts";
 
@@ -30,6 +30,7 @@ export async function carry(client: Client, target: Target, options: CarryOption
   const signal = AbortSignal.any([options.signal, ended.signal]);
   let carried = 0;
   let trouble = "";
+  let isWaitTold = false;
 
   /** @returns what makes `consume` wait, or count an attempt */
   const onTrouble = (answer: Exclude<Answer, { readonly kind: "accepted" }>): Error => {
@@ -38,7 +39,7 @@ export async function carry(client: Client, target: Target, options: CarryOption
       case "refused":
         return new Error(`${why}.`);
       case "unavailable":
-        if (why !== trouble && !signal.aborted) note(`${why}. The relay waits for it.`);
+        if (why !== trouble && !signal.aborted) note(`${why}. The relay waits for it${askedFor(answer.retryAfterMs)}.`);
         trouble = why;
         return later(why, answer.retryAfterMs);
       case "final":
@@ -49,13 +50,18 @@ export async function carry(client: Client, target: Target, options: CarryOption
     }
   };
   const onFailure = ({ reason }: { readonly reason: string }): void =>
-    note(`${reason} It is tried again, and parked after ${attempts} times.`.replace("Error: ", ""));
+    note(`${reason} A message is parked after ${attempts} such answers.`.replace("Error: ", ""));
+  // A wait for the other system was told already.
+  const onNotice = ({ kind, text }: ConsumerNotice): void => {
+    if (kind === "waits") isWaitTold = trouble === "" || !text.includes(trouble);
+    if (kind === "parked" || isWaitTold) note(text);
+  };
 
   const first = await target.check();
   if (first.kind !== "accepted") onTrouble(first);
   ended.signal.throwIfAborted();
   note(`Carrying ${topic} of ${at} to ${target.address}, as the consumer "${consumer}". Ctrl-C stops it.`);
-  const consuming = { at, as: consumer, attempts, signal, onFailure, most: target.most, timeoutMs: BATCH_MS };
+  const consuming = { at, as: consumer, attempts, signal, onFailure, onNotice, most: target.most, timeoutMs: BATCH_MS };
   await client.consume(topic, consuming, async (messages, _transaction, late, batch) => {
     const startMs = performance.now();
     for (const message of messages) {
@@ -70,6 +76,10 @@ export async function carry(client: Client, target: Target, options: CarryOption
   });
   ended.signal.throwIfAborted();
   return carried;
+}
+
+function askedFor(retryAfterMs = 0): string {
+  return retryAfterMs === 0 ? "" : `, ${Math.ceil(retryAfterMs / 1_000)} s as it asks`;
 }
 
 /** A retryable error costs a message no attempt. */

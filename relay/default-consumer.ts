@@ -11,6 +11,7 @@ import { scryptSync } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Client, Operation } from "../client/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
+import { limits } from "../runtime/values/index.ts";
 import { digest } from "./source.ts";
 import type { Source, Target } from "./target.ts";
 
@@ -55,7 +56,9 @@ export class DefaultConsumer {
   constructor(target: Pick<Target, "address" | "hidden">, ports: DefaultConsumerPorts) {
     this.target = target;
     this.ports = ports;
-    this.plain = `relay to ${target.address}`;
+    const whole = `relay to ${target.address}`;
+    const isTooLong = whole.length > limits.nameLength;
+    this.plain = isTooLong ? `${whole.slice(0, PLAIN_LENGTH)} #${digest(whole, 6)}` : whole;
   }
 
   /** @returns the consumer's name @throws NemconError if the topic's participant can't be asked */

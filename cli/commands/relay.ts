@@ -89,6 +89,10 @@ async function run(topic: string, options: Options, shell: Shell): Promise<void>
   let carried = 0;
   try {
     const consumer = as ?? (await usual.open());
+    void status().then(
+      (known) => known?.last || note(`${at} has had no message of ${topic} yet. Is that the topic's name?`),
+      () => undefined,
+    );
     carried = await carry(client, target, { source, consumer, attempts, signal, note });
   } finally {
     usual.close();

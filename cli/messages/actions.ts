@@ -178,7 +178,7 @@ export async function changeLanes(
   if (known.workers > 0)
     throw new NemconError(
       "CONSUMER_ACTIVE",
-      `${known.workers} workers of ${consumer} read ${topic} now. Stop them first.`,
+      `${consumer} has ${counted(known.workers, "worker")} at ${topic} now. Stop them first.`,
     );
   if (known.behind > 0)
     throw new NemconError(
@@ -254,8 +254,13 @@ export async function printParked(
         again: isAgain,
       })),
     });
-  else if (parked.length === 0) output.answer("Nothing is parked.");
-  else
+  else if (parked.length === 0) {
+    output.answer("Nothing is parked.");
+    const known = await consumersOf(shell, { coordinator, participant }, topic);
+    if (known.length === 0) output.note(`${participant} has no topic ${topic} with a consumer.`);
+    else if (consumer !== "" && !known.includes(consumer))
+      output.note(`${topic} has no consumer ${consumer}; it has ${oneLine(known.join(", "))}.`);
+  } else
     output.answer(
       table(
         ["POSITION", "CONSUMER", "KEY", "BODY", "REASON"],
@@ -288,6 +293,10 @@ export async function settleParked(
       `${consumer} has no parked message ${position} of ${topic}. See nemcon messages ${topic} --at ${participant} --parked.`,
     );
   shell.exitCode = await submitAlone(shell, coordinator, participant, { kind: "parked", ...parked, reason: "" });
+  if (shell.exitCode !== 0) return;
+  const fate =
+    parked.state === "again" ? `goes to a worker of ${consumer} once more, as soon as one runs` : "is dropped";
+  shell.output.note(`Message ${position} of ${topic} ${fate}.`);
 }
 
 /** Deletes a consumer, unless workers are still running: they would register it anew, and begin at the first message. */
@@ -306,7 +315,7 @@ export async function forgetConsumer(
   if (known.workers > 0)
     throw new NemconError(
       "CONSUMER_ACTIVE",
-      `${known.workers} workers of ${consumer} read ${topic} now. They would register it again, and begin with the first message. Stop them first.`,
+      `${consumer} has ${counted(known.workers, "worker")} at ${topic} now. They would register it again, and begin with the first message. Stop them first.`,
     );
   shell.exitCode = await submitAlone(shell, coordinator, participant, { kind: "forget", topic, consumer });
 }

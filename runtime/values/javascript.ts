@@ -1,6 +1,7 @@
 /** SQL values and results as JavaScript programs write and read them. */
 
 import { checkName, NemconError } from "../errors/index.ts";
+import { jsonOfProgram } from "./json-digits.ts";
 import { isList } from "./notes.ts";
 import { mistakeInText, timestampOf } from "./typed.ts";
 import { limits, type OperationResult, type ParameterValue, type SqlOperation, type SqlValue } from "./values.ts";
@@ -163,7 +164,7 @@ function jsonOf(value: object, which: number | string, sql: string): string {
   const kind = Object.prototype.toString.call(value).slice("[object ".length, -1);
   if (kind !== "Object" && !("toJSON" in value)) throw noValue(which, sql, `an object of the class ${kind}`);
   try {
-    return JSON.stringify(value);
+    return jsonOfProgram(value) ?? "null";
   } catch (cause) {
     throw new NemconError("INVALID_REQUEST", `Parameter ${which} of "${sql}" can't be written as JSON.`, { cause });
   }

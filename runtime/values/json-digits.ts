@@ -53,11 +53,26 @@ export function parseJson(text: string, valueOf = (long: LongNumber): unknown =>
   );
 }
 
-/** JSON for a JavaScript program: a long integer is a bigint, unless JavaScript writes a number so. @throws SyntaxError */
-export function parseJsonForProgram(text: string): unknown {
+/** As JSON.stringify, and a bigint is written with its digits. @throws TypeError */
+export function jsonOfProgram(value: unknown): string | undefined {
+  try {
+    return JSON.stringify(value);
+  } catch {
+    // A replacer makes every value several times slower.
+    return JSON.stringify(value, (_key, item: unknown) => (typeof item === "bigint" ? rawJson(String(item)) : item));
+  }
+}
+
+/**
+ * JSON for a JavaScript program: a long integer is a bigint, unless JavaScript writes a number so.
+ *
+ * @param isAlways then too
+ * @throws SyntaxError
+ */
+export function parseJsonForProgram(text: string, isAlways = false): unknown {
   return parseJson(text, (long) => {
     const digits = String(long);
-    return long.isInteger && digits !== String(Number(digits)) ? BigInt(digits) : Number(digits);
+    return long.isInteger && (isAlways || digits !== String(Number(digits))) ? BigInt(digits) : Number(digits);
   });
 }
 

@@ -143,6 +143,9 @@ async function withPlainConsumer(topic: string) {
     };
     return { name: await usual.open(), tenMinutes };
   };
+  const long = await Promise.all(["a", "b"].map((end) => open(`http://127.0.0.1:9/${"x".repeat(300)}${end}`)));
+  expect(long[0]?.name.length).toBeLessThanOrEqual(256);
+  expect(long[0]?.name).not.toBe(long[1]?.name);
   const behind = (name: string) => async () =>
     (await status())?.consumers.find(({ consumer }) => consumer === name)?.behind;
   return { plain, run, open, behind };

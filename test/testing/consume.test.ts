@@ -1,7 +1,13 @@
 /** Consumers in virtual time: what they do when messages fail, when they are several, and when nodes die. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { NemconError, type HandlingFailure, type ReceivedMessage } from "../../client/index.ts";
+import {
+  NemconError,
+  type ConsumerNotice,
+  type HandlingFailure,
+  type ReceivedMessage,
+  type Transaction,
+} from "../../client/index.ts";
 import { atEveryCrash, simulatedCluster, type SimulatedCluster } from "../../testing/index.ts";
 
 let cluster: SimulatedCluster;
@@ -181,6 +187,77 @@ test("a handler that takes too long is told so, and does not run beside the next
   await finish(1, [working]);
   expect(signals).toHaveLength(2);
   expect(failures).toEqual([expect.stringContaining("not handled within 5000 ms")]);
+});
+
+/** A worker with one attempt and five seconds. @returns what it has told */
+function impatient(handler: (transaction: Transaction) => Promise<unknown>): string[] {
+  const told: string[] = [];
+  const options = {
+    at: "shop",
+    as: "shipping",
+    attempts: 1,
+    timeoutMs: 5_000,
+    signal: stop.signal,
+    onFailure: ({ reason }: HandlingFailure) => void told.push(reason),
+    onNotice: ({ kind }: ConsumerNotice) => void told.push(kind),
+  };
+  void cluster.client.consume("orders", options, (_messages, transaction) => handler(transaction));
+  return told;
+}
+
+test("time that runs out during an outage is no fault of the message, and the wait is told once", async () => {
+  await send([1]);
+  cluster.kill("warehouse");
+  let thought = (): void => undefined;
+  const told = impatient(async (transaction) => {
+    await new Promise<void>((resolve) => (thought = resolve));
+    await transaction.on("warehouse").sql("INSERT INTO parcels VALUES (1, 'a')");
+  });
+  const pass = async (steps: number): Promise<void> => {
+    for (let step = 0; step < steps; step += 1) await cluster.run(900).then(() => thought());
+  };
+  await pass(100);
+  cluster.start("warehouse");
+  await pass(20);
+  expect([parcels(), told]).toEqual([[1], ["waits", "goes on"]]);
+});
+
+test("a message whose quick statements never fit into the time is parked", async () => {
+  await send([1]);
+  const told = impatient(async (transaction) => {
+    for (;;) await transaction.on("warehouse").sql("SELECT 1");
+  });
+  await cluster.run(12_000);
+  expect(told).toEqual([expect.stringContaining("not handled within 5000 ms"), "parked"]);
+});
+
+test("a message is parked whatever its handler throws", async () => {
+  await send([1]);
+  const told = impatient(() => Promise.reject(Object.create(null) as Error));
+  await cluster.run(2_000);
+  expect(told).toEqual([expect.stringContaining("no error"), "parked"]);
+});
+
+test("a worker without a coordinator says so, and that it goes on", async () => {
+  const told = impatient(() => Promise.resolve());
+  await cluster.run(1_000);
+  for (const name of ["coordinator-1", "coordinator-2"]) cluster.kill(name);
+  await cluster.run(30_000);
+  expect(told).toEqual(["waits"]);
+  for (const name of ["coordinator-1", "coordinator-2"]) cluster.start(name);
+  await cluster.run(30_000);
+  expect(told).toEqual(["waits", "goes on"]);
+});
+
+test("a 64-bit id in a message comes as it was sent", async () => {
+  const body = { id: 9_007_199_254_740_993n, small: 1, double: 1e20 };
+  const got: unknown[] = [];
+  const message = { topic: "orders", body };
+  await cluster.until(cluster.client.submit({ branches: [{ participant: "shop", operations: [{ message }] }] }));
+  const options = { at: "shop", as: "shipping", signal: stop.signal };
+  void cluster.client.consume("orders", options, async ([first]) => void got.push(first?.body));
+  await cluster.run(2_000);
+  expect(got).toEqual([body]);
 });
 
 test("a worker that is stopped finishes its transaction, and nobody else begins it meanwhile", async () => {
