@@ -37,7 +37,7 @@ export class Messaging {
     this.options = options;
     this.hooks = {
       nowMs: () => options.clock.nowMs(),
-      fullStore: (work, before) => this.parts?.limits.refusal(work, before) ?? null,
+      fullStore: (work, undecided) => this.parts?.limits.refusal(work, undecided) ?? null,
       onTablesChanged: (changes) => {
         this.parts?.deliveries.committed(changes);
         this.parts?.limits.committed(changes);

@@ -2,7 +2,7 @@
 
 import type { Deliveries } from "./deliveries.ts";
 import type { SqliteResource } from "./resources/sqlite/index.ts";
-import { sizeOfMessage, type ResolvedWork, type TableChange } from "./tables/index.ts";
+import { sizeOfMessage, type ResolvedWork, type TableChange, type UndecidedChanges } from "./tables/index.ts";
 
 export interface StoreLimitsOptions {
   readonly tables: Pick<SqliteResource["tables"], "topics" | "keys" | "consumers" | "parkedBytes">;
@@ -13,6 +13,8 @@ export interface StoreLimitsOptions {
 
 /** Whoever takes messages may send others until there are so many times as many, or no consumer could go on. */
 const FOR_CONSUMERS = 2;
+
+const NOTHING: UndecidedChanges = { before: [], others: () => [] };
 
 export class StoreLimits {
   private readonly options: StoreLimitsOptions;
@@ -29,8 +31,8 @@ export class StoreLimits {
     if (changes.some(({ table }) => table === "parked" || table === "consumers")) this.parkedBytes = null;
   }
 
-  /** Why these operations are refused, for people; null: they are not. @param before what their branch has done so far */
-  refusal({ heading, operations }: ResolvedWork, before: readonly TableChange[] = []): string | null {
+  /** Why these operations are refused, for people; null: they are not. */
+  refusal({ heading, operations }: ResolvedWork, { before, others }: UndecidedChanges = NOTHING): string | null {
     const { tables, messageBytes, keyBytes } = this.options;
     if (heading.kind === "key" && tables.keys.bytes >= keyBytes)
       return `The idempotency keys of the last day take ${tables.keys.bytes} bytes, and keys.maxBytes allows ${keyBytes}.`;
@@ -41,8 +43,10 @@ export class StoreLimits {
     if (addedBytes === 0) return null;
     if (this.mostBytes + addedBytes > most) {
       this.parkedBytes ??= tables.parkedBytes();
-      const own = before.reduce((sum, each) => sum + (each.table === "messages" ? sizeOfMessage(each.message) : 0), 0);
-      this.mostBytes = tables.topics.bytes + this.parkedBytes + own;
+      const undecided = [before, ...others()]
+        .flat()
+        .reduce((sum, each) => sum + (each.table === "messages" ? sizeOfMessage(each.message) : 0), 0);
+      this.mostBytes = tables.topics.bytes + this.parkedBytes + undecided;
       if (before.some(({ table }) => table === "cursors")) most = messageBytes * FOR_CONSUMERS;
     }
     const isTooMuch = this.mostBytes + addedBytes > most;
@@ -58,7 +62,7 @@ export class StoreLimits {
     const { topic = "", messages = 0, bytes = 0 } = tables.topics.largest(1)[0] ?? {};
     if ((this.parkedBytes ?? 0) > bytes) return "Most are parked: retry or drop them (nemcon messages --parked).";
     if (this.mostBytes > 2 * (tables.topics.bytes + (this.parkedBytes ?? 0)))
-      return "Most are of this transaction: split it.";
+      return "Most are of this transaction, or of others under way: send less at once.";
     const consumers = tables
       .consumers(topic)
       .map(({ consumer }) => ({ consumer, behind: deliveries.status(topic, consumer, messages).behind }))

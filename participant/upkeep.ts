@@ -46,7 +46,8 @@ export class Upkeep {
     const { ageMs, order } = this.options.tables;
     if (order.hasDue && ageMs < this.dueMs) this.plan(0);
     for (const change of changes) {
-      const delayMs = change.table === "messages" ? change.message.delayMs : PAUSE_MS;
+      // The age is saved during a long delay, or a crash would begin that anew.
+      const delayMs = change.table === "messages" ? Math.min(change.message.delayMs, UNSAVED_MS) : PAUSE_MS;
       if (delayMs > 0 && ageMs + delayMs < this.dueMs) this.plan(delayMs);
     }
   }

@@ -68,6 +68,13 @@ export type TablesOutcome<Obstacle> =
   /** Other branches hold locks that it needs. `isKey`: another transaction with its idempotency key does. */
   | { readonly kind: "locked"; readonly by: Obstacle; readonly isKey: boolean };
 
+/** What branches that have not ended will store if they commit. */
+export interface UndecidedChanges {
+  /** Of the branch that is at work. */
+  readonly before: readonly TableChange[];
+  readonly others: () => Iterable<readonly TableChange[]>;
+}
+
 /** What the resource knows besides the tables. */
 export interface TablesPorts<Obstacle> {
   /** What other branches hold of these locks; null: nothing. */

@@ -12,6 +12,7 @@ export {
   type FunctionOperation,
   type ResolvedWork,
   type TablesDone,
+  type UndecidedChanges,
 } from "./branch.ts";
 export { MessageOrder, type OrderKey, type Release } from "./order.ts";
 export { lockOfKey, usedKey, type RefusedOperation, type RowLock } from "./operations.ts";

@@ -67,6 +67,15 @@ describe("a body", () => {
 });
 
 describe("a delay", () => {
+  test("of a participant that was idle goes on after a crash", async () => {
+    await shop.pass(5_000);
+    shop.send("orders", '"later"', { delayMs: 600_000 });
+    await shop.pass(590_000);
+    shop.crash();
+    await shop.pass(25_000);
+    expect((await shop.read("orders")).messages).toHaveLength(1);
+  });
+
   test("hides the message until its time has come, and gives it its position then", async () => {
     shop.send("orders", '"later"', { delayMs: 60_000 });
     shop.send("orders", '"now"');
@@ -316,6 +325,8 @@ test("a branch's earlier messages count toward the limit, and so do parked ones 
   shop = new Shop({ messageBytes: 1_000 });
   const large = message(`"${"x".repeat(600)}"`);
   expect(shop.work([[large], [large]])).toMatchObject([{ ok: true }, { reason: "STORE_FULL" }]);
+  // That branch is still open.
+  shop.crash();
   shop.run([take(0, 0), large]);
   const place = { topic: "orders", consumer: "shipping", position: 1, reason: "a bug" };
   shop.run([{ kind: "fail", ...place, lane: 0, lanes: 1, after: 0, attempts: 1 }]);
@@ -325,6 +336,16 @@ test("a branch's earlier messages count toward the limit, and so do parked ones 
     detail: expect.stringContaining("parked"),
   });
   shop.run([{ kind: "parked", ...place, state: "done" }]);
+  expect(shop.run([large])).toHaveLength(1);
+});
+
+test("the messages of other branches count toward the limit until these abort", () => {
+  shop.close();
+  shop = new Shop({ messageBytes: 1_000 });
+  const large = message(`"${"x".repeat(600)}"`);
+  const { id } = shop.prepare([large]);
+  expect(shop.run([large])).toBe("STORE_FULL");
+  shop.abort(id);
   expect(shop.run([large])).toHaveLength(1);
 });
 

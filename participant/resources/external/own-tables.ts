@@ -22,6 +22,7 @@ import {
   type ResolvedWork,
   type RowLock,
   type TableChange,
+  type UndecidedChanges,
   type TablesDone,
 } from "../../tables/index.ts";
 import {
@@ -44,7 +45,7 @@ export interface WithOwnTablesOptions {
   /** Why the journal's disk has no room for more branches; null: it has. */
   readonly shortage: () => string | null;
   /** Why these operations may not add keys or messages; null: they may. */
-  readonly fullStore: (work: ResolvedWork, before: readonly TableChange[]) => string | null;
+  readonly fullStore: (work: ResolvedWork, undecided: UndecidedChanges) => string | null;
   readonly onTablesChanged: (changes: readonly TableChange[]) => void;
 }
 
@@ -145,7 +146,11 @@ export class WithOwnTables implements Resource {
     };
     const done = workOnTables(journal.own, branch, work, {
       obstacleTo,
-      whyFull: () => fullStore(work, branch.changes),
+      whyFull: () =>
+        fullStore(work, {
+          before: branch.changes,
+          others: () => this.branches.values().flatMap((other) => (other === branch ? [] : [other.changes])),
+        }),
     });
     if (done.kind === "refused") return refusal(call, done);
     if (done.kind === "locked") return this.conflict(call, done.by, done.isKey) ?? this.begin(call, branch);
