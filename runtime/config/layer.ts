@@ -32,7 +32,9 @@ export function isGroup(value: unknown): value is Readonly<Record<string, unknow
 export function expectedText(name: string, wanted: string, written: unknown): string {
   const units = name.endsWith("Ms") ? "ms, s, m, h and d" : name.endsWith("Bytes") ? "B, KB, MB, GB and TB" : null;
   const hint = units !== null && typeof written === "string" ? `; the units are ${units}` : "";
-  return `expected ${wanted}, got ${show(written)}${hint}`;
+  // The value of a variable may be secret.
+  const of = typeof written === "string" && /(?<!\$)\$\{\w/.test(written) ? "the value of " : "";
+  return `expected ${wanted}, got ${of}${show(written)}${hint}`;
 }
 
 /** A value as text for error messages: shortened, and without what may be secret. */

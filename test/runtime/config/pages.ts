@@ -89,7 +89,7 @@ machines:
       payments: { database: payments.db, operations: payments.yaml, sql: refused }
 \`\`\`
 
-The file stands alone: variables of the environment do not change it. \`nemcon doctor --config cluster.yaml --machine m1\`
+Variables that begin with \`NEMCON_\` do not override this file. \`nemcon doctor --config cluster.yaml --machine m1\`
 checks it, and what the machine needs for it.
 `;
 }
