@@ -216,6 +216,13 @@ export function harmsNobody({ kind }: Fault): boolean {
   return kind === "moved" || kind === "replaced";
 }
 
+/** Whether the fault takes this node away for good. */
+export function loses(fault: Fault, node: NodeId): boolean {
+  return (
+    (fault.kind === "replaced" || fault.kind === "retired" || fault.kind === "lost for good") && fault.node === node
+  );
+}
+
 /** Describes a fault in one line. */
 export function describeFault(fault: Fault): string {
   switch (fault.kind) {

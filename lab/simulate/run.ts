@@ -11,7 +11,7 @@ import { attend, endByHand } from "./by-hand.ts";
 import { ClientRules } from "./client-rules.ts";
 import { Digest, hashOf } from "./digest.ts";
 import type { Disk } from "./disk.ts";
-import { describeFault, harmsNobody, type Fault } from "./faults.ts";
+import { describeFault, harmsNobody, loses, type Fault } from "./faults.ts";
 import { DeliveryPlan } from "./delivery-plan.ts";
 import type { Host } from "./host.ts";
 import { KeyRules } from "./key-rules.ts";
@@ -536,7 +536,9 @@ class Run {
     if (!world.isWhole || world.all().some(({ runsStaleDirectory }) => runsStaleDirectory)) return false;
     host.crash("kept");
     const copy = this.copies.get(fault) ?? null;
-    const isBehind = (fault.copiedAtMs === null || copy !== null) && host.swapDirectory(copy, world.all());
+    // What only a node knows that gets lost, nobody misses: the copy would serve, and be the latest directory from then on.
+    const lasting = world.all().filter(({ name }) => !this.schedule.faults.some((each) => loses(each, name)));
+    const isBehind = (fault.copiedAtMs === null || copy !== null) && host.swapDirectory(copy, lasting);
     this.later(isBehind ? fault.downMs : 0, () => host.start());
     return isBehind;
   }

@@ -160,6 +160,8 @@ function isWhole(schedule: Schedule): boolean {
         Object.keys(work).every((node) => nodes.has(node)),
     ) &&
     keyed.every(({ keyAt }) => keyAt === undefined || nodes.has(keyAt)) &&
+    // Only a node that serves can be replaced.
+    faults.filter((fault) => fault.kind === "replaced").every(({ node }, at) => node === `R${at + 1}`) &&
     workers.every(({ home, effectAt }) => nodes.has(home) && nodes.has(effectAt)) &&
     faults.filter(({ kind }) => kind === "lost for good").length * 2 < Math.max(1, setup.acceptors) &&
     [...acts, ...faults, ...(messages ?? [])].flatMap(namedBy).every((node) => nodes.has(node))
