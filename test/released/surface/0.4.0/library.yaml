@@ -30,6 +30,8 @@ members:
       (type): "@ConnectOptions"
     ConsumeOptions:
       (type): "@ConsumeOptions"
+    ConsumerNotice:
+      (type): "@ConsumerNotice"
     Decimal:
       (value):
         (new):
@@ -832,6 +834,13 @@ definitions:
       (takes):
         parameter 1: "@HandlingFailure"
       (result): unknown
+    onNotice?:
+      (takes):
+        parameter 1: "@ConsumerNotice"
+      (result): unknown
+  ConsumerNotice:
+    kind: "'goes on' | 'parked' | 'waits'"
+    text: string
   CoordinatorConfig:
     links:
       pingMs: number
@@ -1891,6 +1900,7 @@ definitions:
     wasLost: boolean
     used: "@Committed | null"
     isBusy: boolean
+    longestWaitMs: number
     on:
       (takes):
         parameter 1: string

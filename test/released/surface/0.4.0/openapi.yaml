@@ -98,6 +98,8 @@ members:
   GET /v1/messages:
     (takes):
       query at: string
+      query pageSize?: number 0..1000
+      query after?: string
     status 200:
       (application/json): "@topics"
     status default:
