@@ -70,7 +70,14 @@ test("a text that is not of its type is never written into a statement", () => {
   }
 });
 
-test.each([[new Map()], [new Date(Number.NaN)], [decimal("1e3")], [[[[[[[[1]]]]]]]], [{ a: 1n }], [Promise.resolve()]])(
+const circle: Record<string, unknown> = {};
+circle["self"] = circle;
+
+test.each([[new Map()], [new Date(Number.NaN)], [decimal("1e3")], [[[[[[[[1]]]]]]]], [circle], [Promise.resolve()]])(
   "parameter %# has no meaning in SQL, and is refused by its number",
   (value) => expect(() => workOf([1, value])).toThrow(/^Parameter 2 of/),
 );
+
+test("a bigint in an object is written with its digits", () => {
+  expect(workOf([{ id: 9_007_199_254_740_993n }]).toString()).toContain('{"id":9007199254740993}');
+});
