@@ -28,9 +28,9 @@ const fromCiOn = [
   "test/tools/{soak,spec,tiers}.test.ts",
 ];
 
-/** Files that CI leaves to the soak: bounds on memory, power cuts, and kills under the protocols that are no default. */
+/** Files that CI leaves to the soak: bounds on memory, power cuts, kills at random, and under protocols that are no default. */
 const fromSoakOn = [
-  "test/system/{million,old-copies}.test.ts",
+  "test/system/{kill-at-random,million,old-copies,pipeline}.test.ts",
   "test/system/kill-at-write/{2pc-*,3pc,paxos-commit-*}.test.ts",
 ];
 

@@ -62,7 +62,7 @@ test.runIf(inSoak)("the demonstration ends VALID over one directory, with seed 1
   }
 });
 
-test("data that was deleted is new at the next start, whoever remembers it", async () => {
+test.runIf(inSoak)("data that was deleted is new at the next start, whoever remembers it", async () => {
   const data = join(directory, "deleted");
   for (const deleted of [[], ["bank-a.db", "acceptor-1", "coordinator-1"]]) {
     for (const name of deleted) rmSync(join(data, name), { recursive: true });

@@ -208,16 +208,19 @@ test("the files for containers and systemd have no mistakes", async () => {
 });
 
 // Last, since it changes the installation.
-test("a project that pins the oldest drivers installs the package, and a pg that can't work is refused by name", async () => {
-  const project = join(nemcon, "..", "..");
-  for (const file of globSync(join(directory, "package", "nemcon", "*.tgz")))
-    cpSync(file, join(project, basename(file)));
-  await run("npm", ["install", "--save-exact", "--prefer-offline", "pg@8.1.0", "mariadb@3.0.0"], { cwd: project });
-  const [port, coordinatorPort] = await freePorts(2);
-  const database = `postgres://app@127.0.0.1:${port}/orders`;
-  const participant = ["participant", "--node", "orders", "--database", database, "--listen", "127.0.0.1:0"];
-  participant.push("--coordinators", `127.0.0.1:${coordinatorPort}`);
-  await expect(
-    run(process.execPath, [join(nemcon, "bin", "nemcon.cjs"), ...participant], { cwd: directory }),
-  ).rejects.toThrow(/needs the driver pg 8\.2 or newer/);
-});
+test.runIf(inSoak)(
+  "a project that pins the oldest drivers installs the package, and a pg that can't work is refused by name",
+  async () => {
+    const project = join(nemcon, "..", "..");
+    for (const file of globSync(join(directory, "package", "nemcon", "*.tgz")))
+      cpSync(file, join(project, basename(file)));
+    await run("npm", ["install", "--save-exact", "--prefer-offline", "pg@8.1.0", "mariadb@3.0.0"], { cwd: project });
+    const [port, coordinatorPort] = await freePorts(2);
+    const database = `postgres://app@127.0.0.1:${port}/orders`;
+    const participant = ["participant", "--node", "orders", "--database", database, "--listen", "127.0.0.1:0"];
+    participant.push("--coordinators", `127.0.0.1:${coordinatorPort}`);
+    await expect(
+      run(process.execPath, [join(nemcon, "bin", "nemcon.cjs"), ...participant], { cwd: directory }),
+    ).rejects.toThrow(/needs the driver pg 8\.2 or newer/);
+  },
+);

@@ -86,42 +86,45 @@ test.each(inSoak ? (["2pc", "paxos-commit"] as const) : (["2pc"] as const))(
   },
 );
 
-test("a transaction that the bank alone decided, and never told, is unknown until its database is found", async () => {
-  cluster = await Cluster.open();
-  await cluster.start();
-  await cluster.meshed();
-  const { client, coordinator } = cluster;
-  const [, bank] = cluster.participants;
-  if (bank === undefined) throw new Error("no bank-b");
-  // It commits, and dies before it tells.
-  await bank.kill();
-  await bank.start(["--fault-kill-after-write", "1"]);
-  await cluster.linked();
-  const pending = client.submit({ branches: [add("bank-b", 1)], timeoutMs: 5_000 });
-  await bank.ended;
-  const retire = [
-    "operator",
-    "retire",
-    "bank-b",
-    "--at",
-    coordinator.address,
-    "--reason",
-    "scrapped",
-    "--yes",
-    "--json",
-  ];
-  const retired = JSON.parse((await nemcon(retire)).stdout) as Retired;
-  const outcome = await pending;
-  expect(outcome.kind).toBe("unknown");
-  const id = outcome.transaction ?? "";
-  expect(retired.coordinators[0]).toMatchObject({ lost: [{ transaction: id, participants: ["bank-b"] }], open: [] });
-  expect(await client.transaction(id)).toMatchObject({ state: "heuristic" });
+test.runIf(inSoak)(
+  "a transaction that the bank alone decided, and never told, is unknown until its database is found",
+  async () => {
+    cluster = await Cluster.open();
+    await cluster.start();
+    await cluster.meshed();
+    const { client, coordinator } = cluster;
+    const [, bank] = cluster.participants;
+    if (bank === undefined) throw new Error("no bank-b");
+    // It commits, and dies before it tells.
+    await bank.kill();
+    await bank.start(["--fault-kill-after-write", "1"]);
+    await cluster.linked();
+    const pending = client.submit({ branches: [add("bank-b", 1)], timeoutMs: 5_000 });
+    await bank.ended;
+    const retire = [
+      "operator",
+      "retire",
+      "bank-b",
+      "--at",
+      coordinator.address,
+      "--reason",
+      "scrapped",
+      "--yes",
+      "--json",
+    ];
+    const retired = JSON.parse((await nemcon(retire)).stdout) as Retired;
+    const outcome = await pending;
+    expect(outcome.kind).toBe("unknown");
+    const id = outcome.transaction ?? "";
+    expect(retired.coordinators[0]).toMatchObject({ lost: [{ transaction: id, participants: ["bank-b"] }], open: [] });
+    expect(await client.transaction(id)).toMatchObject({ state: "heuristic" });
 
-  await follow(await refusal(bank));
-  await cluster.start();
-  const { rows } = await client.query("bank-b", "SELECT balance FROM checking WHERE customer = 1");
-  expect(rows).toEqual([[100_001]]);
-});
+    await follow(await refusal(bank));
+    await cluster.start();
+    const { rows } = await client.query("bank-b", "SELECT balance FROM checking WHERE customer = 1");
+    expect(rows).toEqual([[100_001]]);
+  },
+);
 
 test.runIf(inSoak)(
   "a coordinator that has never seen the participant refuses it, too, and no server misses it",

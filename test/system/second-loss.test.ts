@@ -79,17 +79,20 @@ test("lost twice, and the clock was ahead the first time: the later copy serves,
   expect(cluster.knownTo(cluster.coordinator)).toContain(node);
 });
 
-test("the coordinator crashed with the participant, and can't know yet what the copy lacks: the list says so", async () => {
-  const { a, file } = await open(settingFor("paxos-commit"));
-  const copy = await backUp(file);
-  await commit();
-  await Promise.all([cluster.coordinator.kill(), a.kill()]);
-  await cluster.coordinator.start();
-  expect(await restored(a, file, copy)).toMatchObject({
-    complete: false,
-    gaps: ["c does not know yet how its last transactions ended"],
-  });
-});
+test.runIf(inSoak)(
+  "the coordinator crashed with the participant, and can't know yet what the copy lacks: the list says so",
+  async () => {
+    const { a, file } = await open(settingFor("paxos-commit"));
+    const copy = await backUp(file);
+    await commit();
+    await Promise.all([cluster.coordinator.kill(), a.kill()]);
+    await cluster.coordinator.start();
+    expect(await restored(a, file, copy)).toMatchObject({
+      complete: false,
+      gaps: ["c does not know yet how its last transactions ended"],
+    });
+  },
+);
 
 /** Waits until an entry is in the journal of bank-b. */
 async function written(what: string, isMeant: (entry: WrittenEntry) => boolean): Promise<void> {

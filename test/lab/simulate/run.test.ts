@@ -32,7 +32,7 @@ test("a trace that is kept changes nothing", async () => {
   }
 });
 
-test.runIf(inCi)("how many threads run it changes nothing", async () => {
+test.runIf(inSoak)("how many threads run it changes nothing", async () => {
   const batch = { protocol: "2pc", seed: 1, schedules: 110 } as const;
   const [one] = await simulate([batch], { bug: null, workers: 1 });
   const [two] = await simulate([batch], { bug: null, workers: 2 });
