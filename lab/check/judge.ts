@@ -245,6 +245,8 @@ class TraceJudge {
 
   private tells(facts: Facts, event: Of<"step">, answer: string): void {
     if (answer !== "committed" && answer !== "aborted") return;
+    // An operator may make a coordinator answer before there is a decision. That is listed as heuristic.
+    if (facts.heuristic.has(event.node)) return;
     const decision: TracedDecision = answer === "committed" ? "commit" : "abort";
     facts.isOut = true;
     if (facts.told !== null && facts.told !== decision)

@@ -82,6 +82,12 @@ test.each([...names, "mixed"] as const)("the traces of %s pass the judges of rea
   }
 });
 
+test("an answer that an operator has forced is listed as heuristic, and breaks no rule of traces", async () => {
+  const events: TraceEvent[] = [];
+  await runSchedule(drawSchedule("3pc", 85_867_112), { trace: (event) => events.push(event) });
+  expect(judgeTrace(mergeTraces([events]))).toMatchObject({ violations: [], heuristic: ["C C.0001.00000001"] });
+});
+
 test.runIf(inSoak)("3pc-plain breaks where a slow node is taken for a dead one", async () => {
   const [tally] = await simulate([{ protocol: "3pc-plain", seed: 1, schedules: 20_000, faults: "all" }], {
     bug: null,
