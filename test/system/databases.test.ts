@@ -63,6 +63,15 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
 
       const load = new Load(cluster, protocol);
       onTestFinished(() => void load.stop());
+      // Convoys pause after aborts, so there may be none once the kills have begun.
+      let seen = 0;
+      const hasConvoy = async (): Promise<boolean> => {
+        const id = load.ids[seen];
+        if (id === undefined) return false;
+        seen += 1;
+        return (await cluster.client.transaction(id)).detail.includes("convoy") || hasConvoy();
+      };
+      if (protocol === "2pc") await eventually("a convoy commits", hasConvoy, BOUND_MS);
       const moreOfMariadb = Array.from({ length: kills - 1 }, () => servers.slice(1)).flat();
       const prepared = async () => (await Promise.all(servers.map((server) => server.prepared()))).flat();
       let longestMs = 0;
@@ -94,7 +103,7 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
         expect(await read(at, "SELECT sum(coins) FROM pot"), name).toEqual([expected.length]);
       }
       const statuses = [];
-      for (const id of load.ids.slice(0, 500)) statuses.push(await cluster.client.transaction(id));
+      for (const id of load.ids.slice(0, Math.max(seen, 500))) statuses.push(await cluster.client.transaction(id));
       const inConvoys = statuses.filter(({ detail }) => detail.includes("convoy")).length;
       process.stdout.write(
         `${protocol}: ${load.committed.length} commits, ${inConvoys} of the first ${statuses.length} in convoys, ${kills} kills of MariaDB, prepared for at most ${Math.round(longestMs)} ms after a start\n`,
