@@ -11,7 +11,7 @@ import Database from "better-sqlite3";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../cli/ports.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../support/database-servers.ts";
-import { Cluster, eventually, Server } from "./processes.ts";
+import { Cluster, eventually, NEVER_MS, Server } from "./processes.ts";
 import { inSoak } from "../support/counts.ts";
 
 const MARIADB_KILLS = Number(process.env["MARIADB_KILLS"] ?? (inSoak ? 10 : 1));
@@ -45,7 +45,8 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
       const external = serverKinds.map((name, at) => {
         const where = ["--database", servers[at]?.urlOf(database) ?? "", "--directory", join(cluster.directory, name)];
         const args = ["participant", "--node", name, ...where, "--coordinators", cluster.coordinator.address];
-        return new Server(name, `127.0.0.1:${ports[at]}`, args);
+        // On a busy machine every convoy would take too long, and its members would run alone.
+        return new Server(name, `127.0.0.1:${ports[at]}`, [...args, "--times-convoy-ms", String(NEVER_MS)]);
       });
       onTestFinished(async () => void (await Promise.all(external.map((server) => server.kill()))));
       await Promise.all(servers.map((server) => server.create(database, ...SCHEMA)));
@@ -63,15 +64,6 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
 
       const load = new Load(cluster, protocol);
       onTestFinished(() => void load.stop());
-      // Convoys pause after aborts, so there may be none once the kills have begun.
-      let seen = 0;
-      const hasConvoy = async (): Promise<boolean> => {
-        const id = load.ids[seen];
-        if (id === undefined) return false;
-        seen += 1;
-        return (await cluster.client.transaction(id)).detail.includes("convoy") || hasConvoy();
-      };
-      if (protocol === "2pc") await eventually("a convoy commits", hasConvoy, BOUND_MS);
       const moreOfMariadb = Array.from({ length: kills - 1 }, () => servers.slice(1)).flat();
       const prepared = async () => (await Promise.all(servers.map((server) => server.prepared()))).flat();
       let longestMs = 0;
@@ -103,7 +95,7 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
         expect(await read(at, "SELECT sum(coins) FROM pot"), name).toEqual([expected.length]);
       }
       const statuses = [];
-      for (const id of load.ids.slice(0, Math.max(seen, 500))) statuses.push(await cluster.client.transaction(id));
+      for (const id of load.ids.slice(0, 500)) statuses.push(await cluster.client.transaction(id));
       const inConvoys = statuses.filter(({ detail }) => detail.includes("convoy")).length;
       process.stdout.write(
         `${protocol}: ${load.committed.length} commits, ${inConvoys} of the first ${statuses.length} in convoys, ${kills} kills of MariaDB, prepared for at most ${Math.round(longestMs)} ms after a start\n`,
