@@ -16,9 +16,10 @@ const pattern = new RegExp(
     String.raw`(?<string>'(?:[^']|'')*')`,
     String.raw`(?<quoted>"(?:[^"]|"")*"|\x60(?:[^\x60]|\x60\x60)*\x60|\[[^\]]*\])`,
     String.raw`(?<number>0[xX][0-9a-fA-F_]+|(?:\d[\d_]*(?:\.[\d_]*)?|\.\d[\d_]*)(?:[eE][+-]?\d[\d_]*)?)`,
-    String.raw`(?<parameter>\?\d*|[:@$#][\w$\u0080-\uffff]+(?:::[\w$]+)*(?:\([^)\s]*\))?)`,
+    String.raw`(?<parameter>\?\d*|[:@$#][\w$\u0080-\uffff]+(?:::[\w$]+)*(?:\([^)\s]*\)?)?)`,
     String.raw`(?<word>[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*)`,
-    String.raw`(?<symbol>\|\||->>?|<[=<>]|>[=>]|==|!=|[^])`,
+    // A bracket that is never closed takes the rest, or each further one would search it again.
+    String.raw`(?<symbol>\[[^]*|\|\||->>?|<[=<>]|>[=>]|==|!=|[^])`,
   ].join("|"),
   "gy",
 );

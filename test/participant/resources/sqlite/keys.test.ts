@@ -156,3 +156,7 @@ test.each([
   expect(db.pragma("foreign_key_list(t)")).toEqual([]);
   db.close();
 });
+
+test.each(["[a, [b, [c", ":a(:b(:c("])("%s is never closed, and is read as one token", (text) => {
+  expect(tokensOf(`SELECT ${text}`).map((token) => token.text)).toEqual(["SELECT", text]);
+});
