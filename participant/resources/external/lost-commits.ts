@@ -64,19 +64,20 @@ export function logLostCommits({ journal, isRestored, log }: LostCommitsOptions,
 /** The branches with a part in the database whose commit the journal has recorded after this row. */
 function* commitsAfter(rows: Iterable<ReplayedRow>, after: number): Generator<Commit> {
   const redos = new Map<TransactionId, Uint8Array | null>();
+  const end = (transaction: TransactionId, isListed: boolean): Commit[] => {
+    const redo = redos.get(transaction) ?? null;
+    redos.delete(transaction);
+    return isListed && redo !== null ? commitOf(transaction, redo) : [];
+  };
   for (const { sequence, entries } of rows)
-    for (const entry of entries) {
-      if (entry.kind !== "record" && entry.kind !== "closed") continue;
-      const { transaction } = entry;
-      const record = entry.kind === "record" ? entry.record : null;
-      if (record?.kind === "prepare" || record?.kind === "paxos-prepare") redos.set(transaction, record.redo);
-      const hasCommitted =
-        (entry.kind === "closed" && entry.outcome.outcome === "committed") ||
-        (record?.kind === "heuristic" && record.did === "commit");
-      const redo = redos.get(transaction) ?? null;
-      if (hasCommitted || entry.kind === "closed") redos.delete(transaction);
-      if (hasCommitted && redo !== null && sequence > after) yield* commitOf(transaction, redo);
-    }
+    for (const entry of entries)
+      if (entry.kind === "closed")
+        yield* end(entry.transaction, entry.outcome.outcome === "committed" && sequence > after);
+      else if (entry.kind === "record") {
+        const { transaction, record } = entry;
+        if (record.kind === "prepare" || record.kind === "paxos-prepare") redos.set(transaction, record.redo);
+        if (record.kind === "heuristic" && record.did === "commit") yield* end(transaction, sequence > after);
+      }
 }
 
 function commitOf(transaction: TransactionId, redo: Uint8Array): Commit[] {

@@ -216,7 +216,7 @@ export class SqlBranch implements LockHolder {
     const { connection } = this;
     const { ownership, server } = this.setting;
     if (!this.isExecuting && this.state === "open") void this.rollBack();
-    else if (this.running !== null && connection !== null)
+    else if (connection !== null)
       this.cancelling = ownership.run(...server.cancel(connection.id)).catch(() => connection.close());
   }
 

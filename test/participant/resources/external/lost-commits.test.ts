@@ -50,11 +50,14 @@ test.each([
   ["an operator's commit", 1, [voted("t"), forced("t", "commit")]],
   ["an operator's commit that the decision has confirmed", 1, [voted("t"), forced("t", "commit"), closed("t")]],
   ["an operator's abort", 0, [voted("t"), forced("t", "abort")]],
+  ["an operator's commit that the copy has", 0, [voted("t"), forced("t", "commit")], 2],
   ["an abort", 0, [voted("t"), closed("t", "aborted")]],
   ["an undecided branch", 0, [voted("t")]],
   ["a commit without a vote of yes", 0, [closed("t")]],
   ["a commit without a part in the database", 0, [voted("t", { isInDatabase: false }), closed("t")]],
-])("%s is listed %i time(s)", (_, count, entries) => expect(listed(entries).lost).toHaveLength(count));
+])("%s is listed %i time(s)", (_, count, entries, sequence = 0) =>
+  expect(listed(entries, { sequence }).lost).toHaveLength(count),
+);
 
 test("the copy has the commits up to its row and those with a mark; prepared ones are to be committed there", () => {
   const entries = [voted("late"), ...committed("old"), closed("late"), ...committed("marked"), ...committed("held")];

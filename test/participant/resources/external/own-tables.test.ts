@@ -339,3 +339,29 @@ test("a journal transaction that is repeated stores a message once, and counts a
   resource.rolledBack();
   expect([await end("commit", "t"), senders(), tables.own.keys.bytes]).toEqual([[OK], ["t"], bytes]);
 });
+
+test("after a restart a branch's message also comes before later ones with other keys", async () => {
+  const before = await started();
+  const b = await before.redoOf("b", [WRITE, MESSAGE]);
+  const { prepare, end, confirm, senders } = await started(before.journal, { b });
+  await prepare("a", [{ ...MESSAGE, key: "other" }]);
+  expect(await end("commit", "a", "b")).toEqual([LATER, LATER]);
+  await confirm("b");
+  await end("commit", "a", "b");
+  expect(senders()).toEqual(["b", "a"]);
+});
+
+test("a branch keeps its locks until a journal transaction with its commit has lasted, and frees them once", async () => {
+  const { prepare, work, end, resource, callOf, journal } = await started();
+  await prepare("t", [fence()]);
+  journal.database.exec("BEGIN");
+  resource.apply([callOf("t", { act: "commit" })]);
+  journal.database.exec("ROLLBACK");
+  resource.rolledBack();
+  await end("commit");
+  expect(await work("u", [fence()])).toMatchObject({ kind: "blocked", by: ["t"] });
+  await end("commit", "t");
+  expect(resource.hasReleased()).toBe(true);
+  await end("commit");
+  expect(resource.hasReleased()).toBe(false);
+});
