@@ -5,15 +5,17 @@
  */
 
 import { unescape } from "node:querystring";
-import { jetstreamManager, type JetStreamManager } from "@nats-io/jetstream";
+import { jetstreamManager, type JetStreamManager, type MsgRequest } from "@nats-io/jetstream";
 import { connect, type NatsConnection, type NodeConnectionOptions } from "@nats-io/transport-node";
 import type { ReceivedMessage } from "../client/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import { cloudEvent, uniqueId } from "./event.ts";
 import { connectionOptions } from "./nats-access.ts";
 import { TooLarge, troubleOf } from "./nats-errors.ts";
-import { isInStream, marksWith, type Marks } from "./marks.ts";
+import { isInStream, markName, marksWith, type Marks } from "./marks.ts";
 import { headersOf, marksOf } from "./nats-marks.ts";
+import { isMissing } from "./nats-search.ts";
+import { sourceText } from "./source.ts";
 import type { Answer, Lane, Source, Target, TargetOptions } from "./target.ts";
 
 /** How long a connection may take, in milliseconds. */
@@ -26,6 +28,7 @@ const OVERHEAD_BYTES = 256;
 /** The subject, as the relay saw it last. */
 interface Known {
   readonly manager: JetStreamManager;
+  readonly stream: string;
   /** The stream's `max_bytes`. */
   readonly mostBytes: number;
   /** The number of its last message in the stream; 0: there is none. */
@@ -103,7 +106,7 @@ export class JetStream implements Target {
   /** @returns the subject afterwards; null: it is not known */
   private async publish(known: Known, message: ReceivedMessage, lane: Lane, payload: Buffer): Promise<Known | null> {
     const { source, subject } = this;
-    if (isInStream(known.marks, source, lane, message)) return known;
+    if (await this.has(known, message, lane)) return known;
     const marks = marksWith(known.marks, source, lane, message);
     const { head, sizeBytes } = headersOf(marks, source, message.position);
     // A stream that discards old messages would acknowledge this one, and then discard it with all the others.
@@ -120,6 +123,17 @@ export class JetStream implements Target {
     return duplicate ? null : { ...known, sequence: seq, marks };
   }
 
+  private async has(
+    { manager, stream, sequence, marks }: Known,
+    message: ReceivedMessage,
+    lane: Lane,
+  ): Promise<boolean> {
+    const { source, subject } = this;
+    if (!isInStream(marks, source, lane, message)) return false;
+    const from = (seq: number) => manager.streams.getMessage(stream, { seq, next_by_subj: subject } as MsgRequest);
+    return !(await isMissing({ sequence, from }, markName(sourceText(source), lane), message));
+  }
+
   private async look(): Promise<Known> {
     const { subject } = this;
     if (this.connection === null || this.connection.isClosed()) this.connection = await connect(this.options);
@@ -134,7 +148,7 @@ export class JetStream implements Target {
     // The relay's user need not have the right to ask.
     const info = await manager.streams.info(stream).catch(() => null);
     const mostBytes = info !== null && info.config.max_bytes > 0 ? info.config.max_bytes : Number.POSITIVE_INFINITY;
-    return { manager, mostBytes, sequence: last?.seq ?? 0, marks };
+    return { manager, stream, mostBytes, sequence: last?.seq ?? 0, marks };
   }
 
   private explain(thrown: unknown): string {

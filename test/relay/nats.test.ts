@@ -89,7 +89,29 @@ describe.skipIf(program === null)("NATS", () => {
     const { relay, stored } = await withStream();
     await deliver(relay(), [1, 2, 3]);
     await deliver(relay(), [1, 2], { transaction: "new", committedAt: new Date(1) });
+    await deliver(relay(), [1, 2], { ...afterWindow, committedAt: new Date(1) });
     expect(await stored()).toEqual([1, 2, 3, 1, 2]);
+  });
+
+  test.each([
+    ["at positions that the stream has", [1, 2, 3, 4, 5], [4, 5]],
+    ["between them, since its keys fall into other lanes", [1, 2, 3, 9], [6, 9]],
+  ])("a database whose clock is behind loses no message %s", async (_where, first, second) => {
+    const { relay, stored } = await withStream();
+    await deliver(relay(), first, { committedAt: new Date(2_000) });
+    await deliver(relay({ topic: "refunds" }), [7]);
+    await deliver(relay(), [2, 3], { ...afterWindow, committedAt: new Date(2_000) });
+    await deliver(relay(), second, { transaction: "new", committedAt: new Date(1_000) });
+    expect(await stored()).toEqual([...first, 7, ...second]);
+  });
+
+  test("a message that the stream has removed is not stored again while the marks are there", async () => {
+    const { relay, stored } = await withStream({ max_msgs: 2 });
+    await deliver(relay(), [1, 2, 3]);
+    await deliver(relay({ topic: "refunds" }), [7]);
+    await deliver(relay({ topic: "refunds" }), [8], { committedAt: new Date(5) });
+    await deliver(relay(), [2, 3], afterWindow);
+    expect(await stored()).toEqual([7, 8]);
   });
 
   test("a message is stored once, also if the participant's clock was set back after it", async () => {
