@@ -1,6 +1,6 @@
 /**
- * The consumer of a relay that was given no name. It is named after the address; a user or a query, which may be secret,
- * adds a fingerprint.
+ * The consumer of a relay that was given no name. It is named after the address; a user, a query or a token in the
+ * path, which may be secret, adds a fingerprint.
  *
  * Relays up to version 0.3 use the plain name for such an address too. So a consumer with a fingerprint begins where the
  * plain one is, and forgets that one once it is idle, since it would keep all messages for ever. A relay to the plain
@@ -13,7 +13,7 @@ import type { Client, Operation } from "../client/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import { limits } from "../runtime/values/index.ts";
 import { digest } from "./source.ts";
-import type { Source, Target } from "./target.ts";
+import { withoutTokens, type Source, type Target } from "./target.ts";
 
 interface TopicStatus {
   readonly last: number;
@@ -67,12 +67,13 @@ export class DefaultConsumer {
     const { hidden } = this.target;
     const { signal } = this.ports;
     if (hidden === null) return plain;
-    // A slow hash, so that a short secret can't be guessed from it.
-    const name =
-      hidden === "" ? plain : `${plain.slice(0, PLAIN_LENGTH)} #${scryptSync(hidden, plain, 6).toString("hex")}`;
+    const name = hidden === "" ? plain : withFingerprint(plain, hidden);
+    const shown = withoutTokens(`relay to ${this.target.address}`);
+    const tokenless = shown.includes("…") ? withFingerprint(shown, this.target.address + hidden) : null;
     const untilMs = performance.now() + START_MS;
     while (!signal.aborted)
       try {
+        if (tokenless !== null && !(await this.exists([name, plain]))) return tokenless;
         await (name === plain ? this.submit(OWNER, []) : this.inherit(name));
         break;
       } catch (thrown) {
@@ -112,6 +113,10 @@ export class DefaultConsumer {
     clearInterval(this.timer);
   }
 
+  private async exists(names: readonly string[]): Promise<boolean> {
+    return (await this.ports.status())?.consumers.some(({ consumer }) => names.includes(consumer)) === true;
+  }
+
   private advise(): void {
     const { participant, topic } = this.ports.source;
     this.ports.note(
@@ -146,4 +151,9 @@ export class DefaultConsumer {
     if (outcome.kind === "aborted" && !outcome.retryable) return false;
     throw new NemconError("PARTICIPANT_UNREACHABLE", `${participant} can't register the relay's consumer now.`);
   }
+}
+
+/** A slow hash, so that a short secret can't be guessed from it. */
+function withFingerprint(name: string, secret: string): string {
+  return `${name.slice(0, PLAIN_LENGTH)} #${scryptSync(secret, name, 6).toString("hex")}`;
 }

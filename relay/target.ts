@@ -66,3 +66,8 @@ export function refuseUnused(access: Access, unused: readonly (keyof Access)[], 
   const given = unused.find((name) => access[name] !== undefined);
   if (given !== undefined) throw new NemconError("USAGE", `${flags[given]} is not for ${system} (docs/relays.md).`);
 }
+
+/** Many services put a webhook's secret into its path. */
+export function withoutTokens(text: string): string {
+  return text.replaceAll(/(?<=[^/]\/)[^/\s"]{20,}/g, (part) => (/[\dA-Z]/.test(part) ? "…" : part));
+}

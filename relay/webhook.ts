@@ -6,7 +6,15 @@
 import { STATUS_CODES } from "node:http";
 import type { ReceivedMessage } from "../client/index.ts";
 import { cloudEvent, uniqueId } from "./event.ts";
-import { refuseUnused, type Answer, type Lane, type Source, type Target, type TargetOptions } from "./target.ts";
+import {
+  refuseUnused,
+  withoutTokens,
+  type Answer,
+  type Lane,
+  type Source,
+  type Target,
+  type TargetOptions,
+} from "./target.ts";
 import { WebhookHeaders } from "./webhook-headers.ts";
 
 /** How long a receiver may take for one event, in milliseconds. */
@@ -70,7 +78,10 @@ export class Webhook implements Target {
     } catch (thrown) {
       const cause = thrown instanceof Error && thrown.cause instanceof Error ? thrown.cause : thrown;
       const what = cause instanceof Error ? cause.message : String(cause);
-      return { kind: "unavailable", why: `${this.address} gave no answer${what === "" ? "" : ` (${what})`}` };
+      return {
+        kind: "unavailable",
+        why: `${withoutTokens(this.address)} gave no answer${what === "" ? "" : ` (${what})`}`,
+      };
     }
   }
 
@@ -80,16 +91,16 @@ export class Webhook implements Target {
 
   private answerOf({ ok, status, headers }: Response, { position }: ReceivedMessage): Answer {
     if (ok) return { kind: "accepted" };
-    const { address } = this;
+    const address = withoutTokens(this.address);
     // The receiver's own words may repeat a secret.
     const answered = `answered ${status} ${STATUS_CODES[status] ?? ""}`.trim();
     const kind = statuses[status] ?? "unavailable";
     if (kind === "final") return { kind, why: `${address} ${answered}: it wants no more events` };
-    const location = URL.parse(headers.get("location") ?? "", address);
+    const location = URL.parse(headers.get("location") ?? "", this.address);
     const elsewhere =
       location === null || !headers.has("location")
         ? ""
-        : `; give the relay the address that it names: ${location.origin}${location.pathname}`;
+        : `; give the relay the address that it names: ${withoutTokens(location.origin + location.pathname)}`;
     const retryAfterMs = retryAfterOf(headers);
     const why = `${address} ${answered}${elsewhere}`;
     if (kind === "refused") return { kind, why: `${address} refused the message at ${position}: it ${answered}` };

@@ -69,13 +69,11 @@ async function run(topic: string, options: Options, shell: Shell): Promise<void>
   const { output, signal } = shell;
   const access = accessOf(options);
   // Loaded here, so that --help and usage errors don't wait for gRPC and NATS.
-  const [{ connect }, { RemoteCoordinator }, { carry, DefaultConsumer, openTarget }] = await Promise.all([
-    import("../../client/index.ts"),
-    import("../../client/coordinator.ts"),
-    import("../../relay/index.ts"),
-  ]);
+  const [{ connect }, { RemoteCoordinator }, { carry, DefaultConsumer, openTarget, withoutTokens }] = await Promise.all(
+    [import("../../client/index.ts"), import("../../client/coordinator.ts"), import("../../relay/index.ts")],
+  );
   const source = { participant: at, topic };
-  const note = (text: string): void => output.note(text);
+  const note = (text: string): void => output.note(withoutTokens(text));
   const addresses = coordinator.split(",").map((address) => address.trim());
   const client = connect(addresses);
   const remotes = addresses.map((address) => new RemoteCoordinator(address));

@@ -49,6 +49,17 @@ test.each([
   }
 });
 
+test("a token in the path is sent, and not shown", async () => {
+  const path = "/services/T01/hush0hush1hush2hush3hush4";
+  answer = { status: 301, headers: { location: `/new${path}` } };
+  const told = [await deliver({}, `http://${host}${path}`)];
+  server.close();
+  told.push(await deliver({}, `http://${host}${path}`));
+  expect(got[0]?.url).toBe(path);
+  expect(told).toMatchObject(told.map(() => ({ why: expect.stringContaining("/services/T01/… ") })));
+  expect(JSON.stringify(told)).not.toContain("hush");
+});
+
 test("a receiver that is down is waited for", async () => {
   server.close();
   expect(await deliver()).toEqual({ kind: "unavailable", why: expect.stringMatching(/\/in gave no answer/) });

@@ -165,6 +165,16 @@ test("addresses that differ in query or user get consumers of their own, which g
   await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBeUndefined();
 });
 
+test("a token in the path is in no new name, and a consumer that has one keeps its position", async () => {
+  const { plain, run, open } = await withPlainConsumer("tokens");
+  const at = (end: string): string => `http://127.0.0.1/in/hush0hush1hush2hush3-${end}`;
+  await run({ take: { ...plain, consumer: `relay to ${at("old")}`, after: 0, through: 1 } });
+  await expect.poll(async () => (await open(at("old"))).name).toBe(`relay to ${at("old")}`);
+  const names = [(await open(at("a"))).name, (await open(at("b"))).name];
+  expect(names[0]).toMatch(/^relay to http:\/\/127.0.0.1\/in\/… #\w{12}$/);
+  expect(names[0]).not.toBe(names[1]);
+});
+
 test("the consumer of a relay to the plain address is never forgotten, even while that relay is stopped", async () => {
   const { plain, open, behind } = await withPlainConsumer("owned");
   expect((await open("http://127.0.0.1/in")).name).toBe(plain.consumer);
