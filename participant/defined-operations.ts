@@ -107,7 +107,7 @@ export interface DefinedOperationsOptions {
   /** Finds the names of a statement's parameters. Default: by the rules of SQLite. */
   readonly parameterNames?: ((sql: string) => string[]) | undefined;
   /** Whether a caller with this right may run an operation, or one of these groups of them. Default: each may run all. */
-  readonly mayRun?: (caller: string, operation: string, right: "submit" | "operate") => boolean;
+  readonly mayRun?: (caller: string, operation: string | null, right: "submit" | "operate") => boolean;
   /** Told of each admitted request to delete a consumer, which is an operator's act. Default: nobody is. */
   readonly onForget?: (caller: string, operation: ForgetOperation) => void;
 }
@@ -194,6 +194,9 @@ export class DefinedOperations {
   admit(work: BranchWork): RefusedOperation | null {
     const forbidden = this.forbidden(work);
     if (forbidden !== null) return forbidden;
+    // The home of a key may get no operation at all.
+    if (work.heading.kind === "key" && !this.mayRun(work.caller, null, "submit"))
+      return mayNot(work.caller, `keep idempotency keys at ${this.participant}`);
     for (const operation of work.operations) if (operation.kind === "forget") this.onForget(work.caller, operation);
     return null;
   }
@@ -204,9 +207,7 @@ export class DefinedOperations {
       const name = each.kind === "call" ? each.name : groupOf[each.kind];
       return !this.mayRun(caller, name, each.kind === "forget" ? "operate" : "submit");
     });
-    if (operation === undefined) return null;
-    const who = caller === "" ? "Callers without a certificate or token" : caller;
-    return { reason: "OPERATION_FORBIDDEN", detail: `${who} may not ${this.inWords(operation)}.` };
+    return operation === undefined ? null : mayNot(caller, this.inWords(operation));
   }
 
   private inWords(operation: BranchOperation): string {
@@ -224,6 +225,11 @@ export class DefinedOperations {
 
 function isCall({ kind }: BranchWork["operations"][number]): boolean {
   return kind === "call";
+}
+
+function mayNot(caller: string, what: string): RefusedOperation {
+  const who = caller === "" ? "Callers without a certificate or token" : caller;
+  return { reason: "OPERATION_FORBIDDEN", detail: `${who} may not ${what}.` };
 }
 
 function refusal(detail: string): RefusedOperation {

@@ -163,13 +163,15 @@ export class Callers {
    * Whether a caller may run an operation at this participant.
    *
    * @param name empty: none is known
-   * @param operation the name of one that the owner defines, or an `OperationGroup`
+   * @param operation the name of one that the owner defines, or an `OperationGroup`; null: the rights alone count
    * @param needed one of these rights is enough
    */
-  mayRun(name: string, operation: string, needed: readonly Right[] = ["submit"]): boolean {
+  mayRun(name: string, operation: string | null, needed: readonly Right[] = ["submit"]): boolean {
     if (this.known === null || this.options.own.includes(name)) return true;
     const { rights: own, operations } = this.of(name);
-    return needed.some((right) => own.includes(right)) && (operations?.includes(operation) ?? true);
+    return (
+      needed.some((right) => own.includes(right)) && (operation === null || (operations?.includes(operation) ?? true))
+    );
   }
 
   /** The nodes for which a caller speaks: it passes on what their callers ask. @param name as in its certificate */

@@ -146,6 +146,18 @@ test("a refused operation is named", async () => {
   expect((await submit("shop", operations.sql)).detail).toContain("shop may not use SQL at payments.");
 });
 
+test("a participant keeps the keys only of callers who may submit there", async () => {
+  const branches = [{ participant: "orders", operations: [operations.sql] }];
+  const body = JSON.stringify({ key: "at home", keyAt: "payments", branches });
+  const told = async (name: string): Promise<unknown> =>
+    JSON.parse((await nodes.ask(coordinator, "/v1/transactions", callers[name] ?? {}, body))?.text ?? "{}");
+  expect(await told("worker")).toMatchObject({ outcome: "committed" });
+  expect(await told("stranger")).toMatchObject({
+    reason: "OPERATION_FORBIDDEN",
+    detail: expect.stringContaining("stranger may not keep idempotency keys at payments"),
+  });
+});
+
 test("two callers can use the same idempotency key", async () => {
   const keyed = (name: string) => submit(name, operations.charge, "payments", "order 1");
   const first = await keyed("shop");
