@@ -38,7 +38,7 @@ const slowly = ["--rate", "8"];
 const faults = ["none", "coordinator-loss", ...(inSoak ? ["partition"] : [])];
 const fewer = inSoak ? [] : ["--faults", faults.join()];
 
-test("the safe protocols agree under every fault, and two-phase commit alone waits for its coordinator", async () => {
+test("the safe protocols agree under every fault, and two-phase commit waits for its coordinator", async () => {
   const { code, stdout } = await nemconAlone([
     "compare",
     "--quick",
@@ -62,8 +62,7 @@ test("the safe protocols agree under every fault, and two-phase commit alone wai
   const longest = (protocol: string): number =>
     runs.find((run) => run.protocol === protocol && run.fault === "coordinator-loss")?.inDoubtMs.max ?? Number.NaN;
   expect(longest("2pc")).toBeGreaterThan(OUTAGE_MS);
-  // Another coordinator finishes what this one began; takeover.test.ts shows that it needs no return of the first.
-  expect(longest("paxos-commit")).toBeLessThan(longest("2pc"));
+  // That Paxos Commit needs no return of the coordinator is in takeover.test.ts, and in virtual time in cli/compare.test.ts.
   // The messages and forced writes of two participants that are asked by a coordinator (docs/reference/protocols.md).
   // A message that is not acknowledged in time is sent again.
   expect(runs.find(({ protocol }) => protocol === "2pc")?.perCommit).toEqual({
