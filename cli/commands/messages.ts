@@ -26,7 +26,7 @@ export function define(command: Command, shell: Shell): void {
     .requiredOption("--at <participant>", "the participant whose database has the messages")
     .addOption(coordinatorOption())
     .option("--after <position>", "print only messages after this position", position, 0)
-    .option("--limit <number>", "the most messages to print", positive, 100)
+    .option("--limit <number>", "the most messages to print, or topics", positive, 100)
     .option("--follow", "print messages as they are committed, until Ctrl-C")
     .option("--parked", "print the messages that consumers could not handle, and why")
     .option("--as <consumer>", "for --parked, --retry, --drop, --skip and --lanes: the consumer")
@@ -45,9 +45,9 @@ export function define(command: Command, shell: Shell): void {
         await import("../messages/actions.ts");
       const place = { coordinator, participant: at };
       if (topic === undefined) {
-        if (follow || skip || options.parked === true || retry !== undefined || drop !== undefined)
+        if (follow || skip || options.parked === true || (retry ?? drop ?? options.lanes) !== undefined)
           throw usage("Name the topic: nemcon messages TOPIC --at PARTICIPANT.");
-        return listTopics(shell, place);
+        return listTopics(shell, place, command.getOptionValueSource("limit") === "default" ? undefined : limit);
       }
       if (retry !== undefined || drop !== undefined) {
         if (consumer === "" || (retry !== undefined && drop !== undefined))

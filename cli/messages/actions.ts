@@ -32,10 +32,10 @@ const WAIT_MS = 20_000;
 /** How long the last transaction may take to be applied, in milliseconds. */
 const APPLIED_MS = 500;
 
-export async function listTopics(shell: Shell, place: Place): Promise<void> {
+export async function listTopics(shell: Shell, place: Place, limit?: number): Promise<void> {
   const { output } = shell;
   const { participant } = place;
-  const topics = await allTopics(shell, place);
+  const topics = (await allTopics(shell, place)).slice(0, limit);
   if (output.json) output.document({ participant, topics: topics.map(topicToJson) });
   else if (topics.length === 0) output.answer(`${participant} has no messages, and never had any.`);
   else output.answer(topicTable(topics));

@@ -130,6 +130,7 @@ test("more topics than a page has are all listed, the largest first", async () =
   const { answer } = await run("messages", "--at", "shop");
   const listed = namesIn(answer).filter((topic) => topic.startsWith("many"));
   expect([listed[0], listed.toSorted()]).toEqual(["many 999", names.toSorted()]);
+  expect(namesIn((await run("messages", "--at", "shop", "--limit", "1")).answer)).toEqual(["many 999"]);
   const page = async (query: string) => (await fetch(`http://${address}/v1/messages?at=shop&${query}`)).json();
   expect(namesIn(await page("pageSize=2&after=many 0"))).toEqual(["many 1", "many 10"]);
   expect(await page("after=many 0")).toMatchObject({ reason: "INVALID_REQUEST" });
