@@ -10,6 +10,9 @@ import { unavailable } from "./resources/external/resource.ts";
 import type { Inspection } from "./resources/external/sql-server.ts";
 import { HttpApplication } from "./resources/http/index.ts";
 
+/** Without the keys that programs of earlier releases do not give. */
+type ExaminedConfig = Omit<ParticipantConfig, "names">;
+
 export interface Examination extends Inspection {
   /** Why the database gave no answer, which may pass; null: it has answered. */
   readonly unreachable: string | null;
@@ -19,7 +22,7 @@ export interface Examination extends Inspection {
 const OWNER = "doctor";
 
 /** Connects to the server or the application of a participant. @throws NemconError if it will not let one in */
-export async function examineDatabase(config: ParticipantConfig): Promise<Examination> {
+export async function examineDatabase(config: ExaminedConfig): Promise<Examination> {
   const { database: url, node: service, isolation, connections, times } = config;
   const common = { url, service, owner: OWNER, warn: () => undefined };
   try {
@@ -37,7 +40,7 @@ export async function examineDatabase(config: ParticipantConfig): Promise<Examin
 }
 
 /** @throws NemconError if a participant would not start with its file of operations */
-export function examineOperations(config: ParticipantConfig): void {
+export function examineOperations(config: ExaminedConfig): void {
   const { node: participant, operations: file, sql } = config;
   void new DefinedOperations({ participant, file, sql, parameterNames: parameterNamesFor(config) });
 }

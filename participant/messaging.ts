@@ -2,6 +2,7 @@
 
 import type { Clock, Scheduler } from "../runtime/engine/index.ts";
 import {
+  firstPage,
   limits,
   type ParkedMessage,
   type ParkedPlace,
@@ -14,7 +15,7 @@ import type { SqliteResource, SqliteResourceOptions } from "./resources/sqlite/i
 import { StoreLimits, type StoreLimitsOptions } from "./store-limits.ts";
 import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
 
-export interface MessagingOptions extends Pick<StoreLimitsOptions, "messageBytes" | "keyBytes"> {
+export interface MessagingOptions extends Pick<StoreLimitsOptions, "messageBytes" | "keyBytes" | "nameBytes"> {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }
@@ -74,15 +75,9 @@ export class Messaging {
     const { topics } = this.opened.tables;
     if (name !== "") return topics.named(name).map((topic) => this.statusOf(topic));
     if (pageSize === 0) return topics.largest().map((topic) => this.statusOf(topic));
-    const page: TopicStatus[] = [];
-    let bytes = 0;
-    for (const topic of topics.after(afterTopic, Math.min(pageSize, limits.itemsPerPage))) {
-      const status = this.statusOf(topic);
-      bytes += Buffer.byteLength(JSON.stringify(status));
-      if (page.length > 0 && bytes > limits.bytesPerPage) break;
-      page.push(status);
-    }
-    return page;
+    const rows = topics.after(afterTopic, Math.min(pageSize, limits.itemsPerPage));
+    const described = rows.values().map((topic) => this.statusOf(topic));
+    return firstPage(described, pageSize).items;
   }
 
   private statusOf(topic: Omit<TopicStatus, "consumers">): TopicStatus {

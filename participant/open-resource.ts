@@ -53,7 +53,9 @@ export function journalOf({ database: file, directory }: ParticipantConfig): Nod
 }
 
 /** How the names of a statement's parameters are found in the database's dialect; undefined: as in SQLite. */
-export function parameterNamesFor({ database }: ParticipantConfig): ((sql: string) => string[]) | undefined {
+export function parameterNamesFor({
+  database,
+}: Pick<ParticipantConfig, "database">): ((sql: string) => string[]) | undefined {
   const kind = databaseKindOf(database);
   if (kind !== "postgres" && kind !== "mariadb") return undefined;
   return (sql) => namesIn(kind === "postgres" ? postgres.piecesOf(sql) : mariadb.splitterFor()(sql));

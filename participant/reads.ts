@@ -12,6 +12,7 @@ import {
   type AwaitLockAnswer,
   type AwaitLockMessage,
   type ListBranchesAnswer,
+  type ListBranchesMessage,
   type QueryAnswer,
   type QueryMessage,
   type Call,
@@ -20,7 +21,14 @@ import {
   type ReadMessagesMessage,
 } from "../runtime/link/index.ts";
 import type { Callers, OperationGroup } from "../runtime/index.ts";
-import { limits, type MessageBatch, type OperationResult, type SqlOperation } from "../runtime/values/index.ts";
+import {
+  afterTransaction,
+  firstPage,
+  limits,
+  type MessageBatch,
+  type OperationResult,
+  type SqlOperation,
+} from "../runtime/values/index.ts";
 import type { Messaging } from "./messaging.ts";
 import type { ResultLimits } from "./resources/external/sql-server.ts";
 import { Refusal, type SqliteResource } from "./resources/sqlite/index.ts";
@@ -82,19 +90,28 @@ export class ReadRequests {
     }
   }
 
-  branches(participant: string): ListBranchesAnswer {
+  branches({ participant, pageSize, afterLock, ...request }: ListBranchesMessage): ListBranchesAnswer {
     this.checkName(participant);
     const nowMs = Date.now();
     const { resource } = this.options;
+    const open = this.options.participant.branches();
+    const wanted = pageSize === 0 ? open : afterTransaction(open, request.afterTransaction);
+    const described = wanted.values().map(({ participants, sinceMs, waitsFor, ...branch }) => ({
+      ...branch,
+      participants: [...participants],
+      waitsFor: [...waitsFor],
+      sinceMs: Math.max(0, nowMs - sinceMs),
+      locks: resource.locks(branch.transaction),
+    }));
+    const branches = firstPage(described, pageSize);
+    const leases = firstPage(
+      resource.tables.leases(afterLock, pageSize === 0 ? -1 : limits.itemsPerPage + 1),
+      pageSize,
+    );
     return {
-      branches: this.options.participant.branches().map(({ participants, sinceMs, waitsFor, ...branch }) => ({
-        ...branch,
-        participants: [...participants],
-        waitsFor: [...waitsFor],
-        sinceMs: Math.max(0, nowMs - sinceMs),
-        locks: resource.locks(branch.transaction),
-      })),
-      leases: resource.tables.leases().map(({ leftMs, ...lease }) => ({ ...lease, leftMs: Math.ceil(leftMs) })),
+      branches: branches.items,
+      leases: leases.items.map(({ leftMs, ...lease }) => ({ ...lease, leftMs: Math.ceil(leftMs) })),
+      hasMore: branches.hasMore || leases.hasMore,
     };
   }
 
@@ -124,7 +141,7 @@ export class ReadRequests {
       if (answer.length <= MOST_ANSWER_BYTES) return { kind: "return", id, ok: true, payload: answer };
       throw new NemconError(
         "MESSAGE_TOO_LARGE",
-        `The answer has ${answer.length} bytes, and may have ${MOST_ANSWER_BYTES}. Ask for less, such as for one topic, or for a page of them.`,
+        `The answer has ${answer.length} bytes, and may have ${MOST_ANSWER_BYTES}. Ask for a page, or for one topic.`,
       );
     } catch (thrown) {
       const { reason, message } = NemconError.from(thrown);
@@ -139,7 +156,7 @@ export class ReadRequests {
       case "query":
         return Query.responseSerialize(await this.query(Query.requestDeserialize(request)));
       case "list-branches":
-        return ListBranches.responseSerialize(this.branches(ListBranches.requestDeserialize(request).participant));
+        return ListBranches.responseSerialize(this.branches(ListBranches.requestDeserialize(request)));
       case "await-lock":
         return AwaitLock.responseSerialize(await this.awaitLock(AwaitLock.requestDeserialize(request)));
       case "read-messages":

@@ -64,7 +64,11 @@ export function prepareParticipant(
 ): PreparedNode<NodeParts & { readonly core: Participant }> {
   return prepareNode("participant", input, journalOf, options, (host, config) => {
     const { times } = config;
-    const limits = { messageBytes: config.messages.maxBytes, keyBytes: config.keys.maxBytes };
+    const limits = {
+      messageBytes: config.messages.maxBytes,
+      keyBytes: config.keys.maxBytes,
+      nameBytes: config.names.maxBytes,
+    };
     const messaging = new Messaging({ ...host.ports, ...limits });
     const { node: name, operations: file, sql } = config;
     const defined = new DefinedOperations({
@@ -249,7 +253,7 @@ function handlers(
       reads.check(identityOf(call) ?? "", "query");
       return reads.query(request);
     }),
-    ListBranches: unary(({ participant }) => reads.branches(participant)),
+    ListBranches: unary((request) => reads.branches(request)),
     AwaitLock: unary((request, call) => {
       reads.check(identityOf(call) ?? "", "await-lock");
       return reads.awaitLock(request);

@@ -1,11 +1,13 @@
-/** Limits for what a participant keeps by itself: messages that are parked or not taken yet, and idempotency keys. */
+/** Limits for what a participant keeps by itself: messages that are parked or not taken yet, idempotency keys, and names. */
 
 import type { Deliveries } from "./deliveries.ts";
+import { NameLimit, type NameLimitOptions } from "./name-limit.ts";
 import type { SqliteResource } from "./resources/sqlite/index.ts";
 import { sizeOfMessage, type ResolvedWork, type TableChange, type UndecidedChanges } from "./tables/index.ts";
 
-export interface StoreLimitsOptions {
-  readonly tables: Pick<SqliteResource["tables"], "topics" | "keys" | "consumers" | "parkedBytes">;
+export interface StoreLimitsOptions extends NameLimitOptions {
+  readonly tables: NameLimitOptions["tables"] &
+    Pick<SqliteResource["tables"], "topics" | "keys" | "consumers" | "parkedBytes">;
   readonly deliveries: Pick<Deliveries, "status">;
   readonly messageBytes: number;
   readonly keyBytes: number;
@@ -18,6 +20,7 @@ const NOTHING: UndecidedChanges = { before: [], others: () => [] };
 
 export class StoreLimits {
   private readonly options: StoreLimitsOptions;
+  private readonly names: NameLimit;
   /** At least the bytes of all messages: only when that is too much, what was deleted meanwhile is looked at. */
   private mostBytes = Number.POSITIVE_INFINITY;
   /** null: not counted since it has changed. */
@@ -25,10 +28,12 @@ export class StoreLimits {
 
   constructor(options: StoreLimitsOptions) {
     this.options = options;
+    this.names = new NameLimit(options);
   }
 
   committed(changes: readonly TableChange[]): void {
     if (changes.some(({ table }) => table === "parked" || table === "consumers")) this.parkedBytes = null;
+    if (changes.some(({ table }) => table === "consumers")) this.names.countAgain();
   }
 
   /** Why these operations are refused, for people; null: they are not. */
@@ -36,6 +41,8 @@ export class StoreLimits {
     const { tables, messageBytes, keyBytes } = this.options;
     if (heading.kind === "key" && tables.keys.bytes >= keyBytes)
       return `The idempotency keys of the last day take ${tables.keys.bytes} bytes, and keys.maxBytes allows ${keyBytes}.`;
+    const tooManyNames = this.names.refusal(operations);
+    if (tooManyNames !== null) return tooManyNames;
     let [addedBytes, most] = [0, messageBytes];
     for (const operation of operations)
       if (operation.kind === "message") addedBytes += sizeOfMessage(operation);

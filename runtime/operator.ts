@@ -23,6 +23,7 @@ import {
 import type { Log } from "./logs/index.ts";
 import { checkReason } from "./operator-reason.ts";
 import { retire } from "./retirement.ts";
+import { afterTransaction, firstPage } from "./values/index.ts";
 
 /** The functions and properties of a node that the operator service uses. */
 export interface OperatedNode extends AskedNode {
@@ -57,12 +58,11 @@ export function operatorService(operated: OperatedNode): OperatorHandlers {
     return { ...operated, log: operated.log.child({ caller: identityOf(call) ?? "" }) };
   };
   return {
-    ListInDoubt: unary(() => ({
-      node,
-      role,
-      transactions: [...waitingTransactions(operated)],
-      servers: [...knownServers(operated)],
-    })),
+    ListInDoubt: unary(({ pageSize, afterTransaction: after }) => {
+      const waiting = waitingTransactions(operated);
+      const { items, hasMore } = firstPage(pageSize === 0 ? waiting : afterTransaction(waiting, after), pageSize);
+      return { node, role, transactions: items, servers: [...knownServers(operated)], hasMore };
+    }),
     Resolve: unary((request, call) => resolve(by(call), request)),
     Forget: unary((request, call) => forget(by(call), request)),
     ListAcceptors: unary(() => listAcceptors(operated)),

@@ -131,6 +131,7 @@ export class SimulatedCluster {
       scheduler: { after, soon: (run: () => void) => void after(0, run) },
       messageBytes: Number.POSITIVE_INFINITY,
       keyBytes: Number.POSITIVE_INFINITY,
+      nameBytes: Number.POSITIVE_INFINITY,
     };
     try {
       for (const [name, schema] of Object.entries(participants))

@@ -1,45 +1,35 @@
 /** `nemcon lock --list`: which locks are held at a participant, and by whom. */
 
 import { exit } from "../../runtime/errors/index.ts";
-import { hostOf, ParticipantStub, type ListBranchesAnswerRead } from "../../runtime/link/index.ts";
-import { call, errorOf } from "../calls.ts";
+import { branchesAndLocks } from "../branch-pages.ts";
+import { errorOf } from "../calls.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
-
-const ANSWER_MS = 10_000;
 
 export async function listLocks(shell: Shell, coordinators: string, participant: string): Promise<void> {
   const { output, signal } = shell;
   const [address = ""] = coordinators.split(",");
-  hostOf(address);
-  const stub = new ParticipantStub(address);
-  try {
-    const asked = call<ListBranchesAnswerRead>({ address, signal, errorOf }, ANSWER_MS, (options, done) =>
-      stub.ListBranches({ participant }, options, done),
+  const asked = branchesAndLocks({ address, signal, errorOf }, participant);
+  const { leases } = await output.progress(`waiting for ${address}`, asked);
+  const locks = leases.map(({ lock, holder, token, leftMs }) => ({
+    lock,
+    holder,
+    token: Number(token),
+    leftMs: Number(leftMs),
+  }));
+  if (output.json) output.document({ locks });
+  else if (locks.length === 0) output.answer(`Nobody holds a lock at ${participant}.`);
+  else
+    output.answer(
+      table(
+        ["LOCK", "HOLDER", "TOKEN", "ENDS IN, IF NOT RENEWED"],
+        locks.map(({ lock, holder, token, leftMs }) => [
+          lock,
+          holder,
+          String(token),
+          `${(leftMs / 1_000).toFixed(1)} s`,
+        ]),
+      ),
     );
-    const { leases } = await output.progress(`waiting for ${address}`, asked);
-    const locks = leases.map(({ lock, holder, token, leftMs }) => ({
-      lock,
-      holder,
-      token: Number(token),
-      leftMs: Number(leftMs),
-    }));
-    if (output.json) output.document({ locks });
-    else if (locks.length === 0) output.answer(`Nobody holds a lock at ${participant}.`);
-    else
-      output.answer(
-        table(
-          ["LOCK", "HOLDER", "TOKEN", "ENDS IN, IF NOT RENEWED"],
-          locks.map(({ lock, holder, token, leftMs }) => [
-            lock,
-            holder,
-            String(token),
-            `${(leftMs / 1_000).toFixed(1)} s`,
-          ]),
-        ),
-      );
-    shell.exitCode = exit.done;
-  } finally {
-    stub.close();
-  }
+  shell.exitCode = exit.done;
 }

@@ -3,15 +3,14 @@
  */
 
 import { exit, NemconError } from "../../runtime/errors/index.ts";
-import { hostOf, ParticipantStub, type ListBranchesAnswerRead } from "../../runtime/link/index.ts";
+import type { ListBranchesAnswerRead } from "../../runtime/link/index.ts";
 import { usage } from "../arguments.ts";
-import { call, errorOf } from "../calls.ts";
+import { branchesAndLocks } from "../branch-pages.ts";
+import { errorOf } from "../calls.ts";
 import type { Json } from "../../service/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { duration } from "./show.ts";
-
-const ANSWER_MS = 10_000;
 
 type Branch = ListBranchesAnswerRead["branches"][number];
 
@@ -26,18 +25,13 @@ const why: Readonly<Record<string, string>> = {
 
 export async function showLocks(shell: Shell, at: string, participant: string): Promise<void> {
   const { output, signal } = shell;
-  hostOf(at);
-  const stub = new ParticipantStub(at);
   try {
     const called = {
       address: at,
       signal,
       errorOf: (error: Parameters<typeof errorOf>[0], address: string) => errorOf(error, address, "server", "--at"),
     };
-    const asked = call<ListBranchesAnswerRead>(called, ANSWER_MS, (options, done) =>
-      stub.ListBranches({ participant }, options, done),
-    );
-    const { branches } = await output.progress(`waiting for ${at}`, asked);
+    const { branches } = await output.progress(`waiting for ${at}`, branchesAndLocks(called, participant));
     if (output.json) output.document(locksJson(branches));
     else output.answer(locksText(branches));
     shell.exitCode = exit.done;
@@ -46,18 +40,15 @@ export async function showLocks(shell: Shell, at: string, participant: string): 
     throw usage(
       `Missing argument 'participant': ${at} is a coordinator's address, and locks are held at participants. See nemcon operator locks --help.`,
     );
-  } finally {
-    stub.close();
   }
 }
 
 /** Sorts branches by how many others wait for their locks, most first. */
 function byWaiting(branches: readonly Branch[]): { readonly branch: Branch; readonly waiting: string[] }[] {
+  const waits = branches.flatMap(({ transaction, waitsFor }) => waitsFor.map((holder) => ({ holder, transaction })));
+  const byHolder = Map.groupBy(waits, ({ holder }) => holder);
   return branches
-    .map((branch) => ({
-      branch,
-      waiting: branches.filter(({ waitsFor }) => waitsFor.includes(branch.transaction)).map((each) => each.transaction),
-    }))
+    .map((branch) => ({ branch, waiting: byHolder.get(branch.transaction)?.map((each) => each.transaction) ?? [] }))
     .filter(({ branch, waiting }) => branch.locks.length + branch.waitsFor.length + waiting.length > 0)
     .toSorted((a, b) => b.waiting.length - a.waiting.length || Number(b.branch.sinceMs) - Number(a.branch.sinceMs));
 }

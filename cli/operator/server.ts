@@ -11,6 +11,7 @@ import {
   type ReconfigureAnswerRead,
   type RetireAnswerRead,
 } from "../../runtime/link/index.ts";
+import { limits } from "../../runtime/values/index.ts";
 import { call, errorOf } from "../calls.ts";
 import type { Shell } from "../shell.ts";
 
@@ -30,8 +31,17 @@ export class Operator {
     this.stub = new OperatorStub(at);
   }
 
-  list(timeoutMs = ANSWER_MS): Promise<ListInDoubtAnswerRead> {
-    return call(this.called(), timeoutMs, (options, done) => this.stub.ListInDoubt({}, options, done));
+  /** Reads all pages. */
+  async list(timeoutMs = ANSWER_MS): Promise<ListInDoubtAnswerRead> {
+    let transactions: ListInDoubtAnswerRead["transactions"] = [];
+    for (;;) {
+      const request = { pageSize: limits.itemsPerPage, afterTransaction: transactions.at(-1)?.transaction ?? "" };
+      const page = await call<ListInDoubtAnswerRead>(this.called(), timeoutMs, (options, done) =>
+        this.stub.ListInDoubt(request, options, done),
+      );
+      transactions = transactions.concat(page.transactions);
+      if (!page.hasMore) return { ...page, transactions };
+    }
   }
 
   resolve(transaction: string, act: "commit" | "abort", reason: string): Promise<{ readonly state: string }> {

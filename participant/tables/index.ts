@@ -28,4 +28,12 @@ export {
   type TableChange,
   type ValuesOf,
 } from "./tables.ts";
-export { MESSAGE_BYTES, sizeOfMessage, slotOf, type LaneMessages, type StoredTopics } from "./topics.ts";
+export {
+  MESSAGE_BYTES,
+  NAME_BYTES,
+  sizeOfMessage,
+  sizeOfName,
+  slotOf,
+  type LaneMessages,
+  type StoredTopics,
+} from "./topics.ts";

@@ -39,3 +39,10 @@ export const MESSAGE_BYTES = 64;
 export function sizeOfMessage({ key, body }: Pick<NewMessage, "key" | "body">): number {
   return Buffer.byteLength(key) + Buffer.byteLength(body) + MESSAGE_BYTES;
 }
+
+/** What the row of a topic, a consumer, a lane or a lock takes besides its name, in bytes. */
+export const NAME_BYTES = 64;
+
+export function sizeOfName(name: string): number {
+  return Buffer.byteLength(name) + NAME_BYTES;
+}

@@ -71,6 +71,17 @@ const keys = z
   .prefault({})
   .describe("Idempotency keys (docs/messaging.md).");
 
+const names = z
+  .strictObject({
+    maxBytes: bytes(0, 1024 * GiB)
+      .default(GiB)
+      .describe(
+        "Each takes its length and 64 bytes. Past this, transactions with a new name are refused with STORE_FULL.",
+      ),
+  })
+  .prefault({})
+  .describe("Names of topics, consumers and locks, which are kept for good.");
+
 export const participantSchema = z
   .strictObject({
     cluster,
@@ -107,6 +118,7 @@ export const participantSchema = z
     limits: nodeLimits,
     messages,
     keys,
+    names,
     ...common,
   })
   .describe("The configuration of a nemcon participant.");

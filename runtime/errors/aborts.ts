@@ -129,7 +129,7 @@ export const aborts: Readonly<Record<string, AbortEntry>> = {
     retryable: false,
   },
   STORE_FULL: {
-    meaning: "The participant keeps as many keys or messages as its configuration allows.",
+    meaning: "The participant keeps as many keys, messages or names as its configuration allows.",
     remedy: "Raise the limit that the detail names, or see to the consumer that is behind (docs/reference/limits.md).",
     retryable: true,
   },

@@ -59,6 +59,7 @@ export type { ExecuteRequest__Output as ExecuteMessage } from "./gen/nemcon/v1/E
 export type { ExecuteResponse__Output as ExecuteAnswer } from "./gen/nemcon/v1/ExecuteResponse.ts";
 export type { AwaitLockRequest__Output as AwaitLockMessage } from "./gen/nemcon/v1/AwaitLockRequest.ts";
 export type { AwaitLockResponse as AwaitLockAnswer } from "./gen/nemcon/v1/AwaitLockResponse.ts";
+export type { ListBranchesRequest__Output as ListBranchesMessage } from "./gen/nemcon/v1/ListBranchesRequest.ts";
 export type { ListBranchesResponse as ListBranchesAnswer } from "./gen/nemcon/v1/ListBranchesResponse.ts";
 export type { QueryRequest__Output as QueryMessage } from "./gen/nemcon/v1/QueryRequest.ts";
 export type { QueryResponse as QueryAnswer } from "./gen/nemcon/v1/QueryResponse.ts";

@@ -8,6 +8,7 @@ export { newKey, timeOfKey } from "./keys.ts";
 export * from "./messages.ts";
 export { inNameOrder } from "./name-order.ts";
 export { isList } from "./notes.ts";
+export { afterTransaction, firstPage } from "./pages.ts";
 export { mistakeInText, wallClockOf } from "./typed.ts";
 export * from "./values.ts";
 export {

@@ -3,7 +3,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { connect } from "../../client/index.ts";
+import { ParticipantStub } from "../../runtime/link/index.ts";
 import { freshDirectory, logged, nemcon, nemconAlone, serving, start, type Finished, type Running } from "./nemcon.ts";
 import { main as command } from "../support/command.ts";
 
@@ -98,6 +100,36 @@ test("a transaction of the command aborts if the lock was lost before it", async
     code: 1,
     stdout: expect.stringMatching(/LOCK_LOST at shop/),
   });
+});
+
+test("more locks and branches than a page has are all listed", async () => {
+  const client = connect(coordinator.address);
+  onTestFinished(() => client.close());
+  const names = Array.from({ length: 1_001 }, (_, at) => `many ${at}`);
+  for (const some of [names.slice(0, 500), names.slice(500)]) {
+    const operations = some.map((lock) => ({ lease: { lock, holder: "me", keepMs: 3_600_000 } }));
+    const outcome = await client.submit({ branches: [{ participant: "shop", operations }] });
+    expect(outcome).toMatchObject({ kind: "committed" });
+  }
+  const { stdout } = await nemcon(["lock", "--list", "--at", "shop", "--json"], { environment });
+  const listed = (JSON.parse(stdout) as { locks: { lock: string }[] }).locks.map(({ lock }) => lock);
+  expect(listed.filter((lock) => lock.startsWith("many"))).toEqual(names.toSorted());
+
+  const open = [await client.begin(), await client.begin()];
+  for (const each of open) await each.on("shop").sql("SELECT 1");
+  const stub = new ParticipantStub(coordinator.address);
+  onTestFinished(() => stub.close());
+  const pageAfter = (afterTransaction: string) =>
+    new Promise((resolve, reject) => {
+      const request = { participant: "shop", pageSize: 1, afterTransaction, afterLock: "z" };
+      stub.ListBranches(request, (error, page) => (error === null ? resolve(page) : reject(error)));
+    });
+  const [first = "", second] = open.map(({ id }) => id);
+  expect([await pageAfter(""), await pageAfter(first)]).toMatchObject([
+    { branches: [{ transaction: first }], hasMore: true },
+    { branches: [{ transaction: second }], hasMore: false },
+  ]);
+  for (const each of open) await each.abort();
 });
 
 test("a command whose lock can't be renewed is ended, with what it has started, also if it ignores SIGTERM", async () => {

@@ -361,6 +361,31 @@ test("the parked messages of a consumer that is forgotten count toward the limit
   expect(shop.run([large])).toEqual([expect.anything()]);
 });
 
+test.each<[string, (name: string) => BranchOperation]>([
+  ["topics", (topic) => ({ kind: "message", topic, key: "", body: "1", delayMs: 0 })],
+  ["consumers", (consumer) => take(0, 0, { ...lane, consumer })],
+  ["locks", (lock) => ({ kind: "lease", lock, holder: "me", keepMs: 1, token: 0 })],
+  ["locks of others", (lock) => ({ kind: "fence", at: "other", lock, token: 1 })],
+])("past the limit for names new %s are refused, also after a crash, and known ones go on", (_kind, use) => {
+  shop.close();
+  shop = new Shop({ nameBytes: 1_000 });
+  const answers = Array.from({ length: 20 }, (_, at) => shop.run([use(`name ${at}`)]));
+  expect(answers.indexOf("STORE_FULL")).toBeGreaterThan(5);
+  shop.crash();
+  expect(shop.prepare([use("one more")]).answer).toMatchObject({ detail: expect.stringContaining("names.maxBytes") });
+  expect(shop.run([use("name 0")])).toEqual([expect.anything()]);
+});
+
+test("a consumer that is forgotten makes room for another name", () => {
+  shop.close();
+  shop = new Shop({ nameBytes: 200 });
+  const other = take(0, 0, { ...lane, consumer: "billing" });
+  shop.run([take(0, 0)]);
+  expect(shop.run([other])).toBe("STORE_FULL");
+  shop.run([{ kind: "forget", topic: "orders", consumer: "shipping" }]);
+  expect(shop.run([other])).toEqual([expect.anything()]);
+});
+
 test("topics are listed in pages, by rows and by bytes", () => {
   const names = Array.from({ length: 1_003 }, (_, at) => `t${String(at).padStart(4, "0")}`);
   for (const some of [names.slice(0, 500), names.slice(500)])

@@ -36,6 +36,7 @@ export class Shop {
       scheduler: { after, soon: (run) => void after(0, run) },
       messageBytes: Number.POSITIVE_INFINITY,
       keyBytes: Number.POSITIVE_INFINITY,
+      nameBytes: Number.POSITIVE_INFINITY,
       ...options,
     });
     this.opened = this.open();

@@ -1,6 +1,7 @@
 /** A branch in doubt that a person ends, over real processes: told what it breaks, never without a reason, reported, kept until it is looked after. */
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { OperatorStub } from "../../runtime/link/index.ts";
 import { nemcon, type Finished } from "../cli/nemcon.ts";
 import { Cluster, eventually } from "./processes.ts";
 import { Stubs } from "./stubs.ts";
@@ -77,6 +78,12 @@ test("listed with its locks, for how long, and that its coordinator is gone; the
   expect(found?.locks.length).toBeGreaterThan(0);
   expect(found?.forMs).toBeGreaterThanOrEqual(0);
   expect((await operator(at, "in-doubt")).stdout).toMatch(/c \(no link\)/);
+  const stub = new OperatorStub(at);
+  const pageAfter = (afterTransaction: string) =>
+    new Promise((resolve) => stub.ListInDoubt({ pageSize: 1, afterTransaction }, (_error, page) => resolve(page)));
+  const pages = [await pageAfter(""), await pageAfter(id)];
+  stub.close();
+  expect(pages).toMatchObject([{ transactions: [{ transaction: id }], hasMore: false }, { transactions: [] }]);
   const decision = ["--decision", "abort"];
   const refused = [
     [[id, ...decision, "--yes"], /--reason/],

@@ -8,6 +8,7 @@ import {
   definitionsOf,
   MESSAGE_BYTES,
   MessageOrder,
+  NAME_BYTES,
   sizeOfMessage,
   ownTables,
   type Columns,
@@ -161,6 +162,24 @@ export class SqliteTables implements StoredTables {
     return this.database.prepare<[], number>(sql).pluck().get() ?? 0;
   }
 
+  /** The bytes of all names of topics, consumers and locks, as `sizeOfName` counts them. Reads their whole tables. */
+  nameBytes(): number {
+    const sum = (table: string, name: string, rows = "1"): string =>
+      `(SELECT total((octet_length(${name}) + ${NAME_BYTES}) * ${rows}) FROM main.nemcon_${table})`;
+    const sums = [
+      sum("topics", "topic"),
+      sum("consumers", "topic || consumer", "(1 + lanes)"),
+      sum("locks", "lock"),
+      sum("fences", "at || lock"),
+    ];
+    return (
+      this.database
+        .prepare<[], number>(`SELECT ${sums.join(" + ")}`)
+        .pluck()
+        .get() ?? 0
+    );
+  }
+
   /** How many messages each consumer has parked. */
   parkedCounts(topic: string): ReadonlyMap<string, number> {
     const sql = "SELECT consumer, count(*) FROM main.nemcon_parked WHERE topic = ? GROUP BY consumer";
@@ -173,11 +192,13 @@ export class SqliteTables implements StoredTables {
     return this.database.prepare<[number], number>(sql).pluck().get(this.ageMs) === 1;
   }
 
-  /** The locks that are held. */
-  leases(): Lease[] {
+  /** The locks that are held, after this one by their names. */
+  leases(after = "", most = -1): Lease[] {
     const sql = `SELECT lock, holder, token, granted + duration - ? AS "leftMs" FROM main.nemcon_locks
-      WHERE "leftMs" > 0 AND token > ? ORDER BY lock`;
-    return this.database.prepare<[number, number], Lease>(sql).all(this.ageMs, this.lastLostNumber);
+      WHERE "leftMs" > 0 AND token > ? AND lock > ? ORDER BY lock LIMIT ?`;
+    return this.database
+      .prepare<[number, number, string, number], Lease>(sql)
+      .all(this.ageMs, this.lastLostNumber, after, most);
   }
 
   message(topic: string, position: number): StoredMessage | null {

@@ -39,7 +39,7 @@ export class SqlStore implements Store {
 
   constructor(file: string, node: string, way: keyof typeof schemas) {
     const { clock, scheduler } = this;
-    const messaging = { clock, scheduler, messageBytes: 1_000_000, keyBytes: 1_000_000 };
+    const messaging = { clock, scheduler, messageBytes: 1_000_000, keyBytes: 1_000_000, nameBytes: 1_000_000 };
     this.store = new SqliteStore(file, node, `${schemas[way]}; ${common}`, messaging);
   }
 

@@ -3,8 +3,14 @@
 
 export interface ListBranchesRequest {
   'participant'?: (string);
+  'pageSize'?: (number);
+  'afterTransaction'?: (string);
+  'afterLock'?: (string);
 }
 
 export interface ListBranchesRequest__Output {
   'participant': (string);
+  'pageSize': (number);
+  'afterTransaction': (string);
+  'afterLock': (string);
 }

@@ -6,9 +6,11 @@ import type { Lease as _nemcon_v1_Lease, Lease__Output as _nemcon_v1_Lease__Outp
 export interface ListBranchesResponse {
   'branches'?: (_nemcon_v1_BranchStatus)[];
   'leases'?: (_nemcon_v1_Lease)[];
+  'hasMore'?: (boolean);
 }
 
 export interface ListBranchesResponse__Output {
   'branches': (_nemcon_v1_BranchStatus__Output)[];
   'leases': (_nemcon_v1_Lease__Output)[];
+  'hasMore': (boolean);
 }

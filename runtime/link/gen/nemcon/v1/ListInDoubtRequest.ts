@@ -2,7 +2,11 @@
 
 
 export interface ListInDoubtRequest {
+  'pageSize'?: (number);
+  'afterTransaction'?: (string);
 }
 
 export interface ListInDoubtRequest__Output {
+  'pageSize': (number);
+  'afterTransaction': (string);
 }

@@ -8,6 +8,7 @@ export interface ListInDoubtResponse {
   'role'?: (string);
   'transactions'?: (_nemcon_v1_InDoubt)[];
   'servers'?: (_nemcon_v1_KnownServer)[];
+  'hasMore'?: (boolean);
 }
 
 export interface ListInDoubtResponse__Output {
@@ -15,4 +16,5 @@ export interface ListInDoubtResponse__Output {
   'role': (string);
   'transactions': (_nemcon_v1_InDoubt__Output)[];
   'servers': (_nemcon_v1_KnownServer__Output)[];
+  'hasMore': (boolean);
 }

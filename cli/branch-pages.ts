@@ -1,0 +1,35 @@
+/** Reads all pages of a participant's branches and locks. */
+
+import { hostOf, ParticipantStub, type ListBranchesAnswerRead } from "../runtime/link/index.ts";
+import { limits } from "../runtime/values/index.ts";
+import { call, type Called } from "./calls.ts";
+
+const ANSWER_MS = 10_000;
+
+/** @throws NemconError */
+export async function branchesAndLocks(
+  called: Called,
+  participant: string,
+): Promise<Pick<ListBranchesAnswerRead, "branches" | "leases">> {
+  hostOf(called.address);
+  const stub = new ParticipantStub(called.address);
+  const all: Pick<ListBranchesAnswerRead, "branches" | "leases"> = { branches: [], leases: [] };
+  try {
+    for (;;) {
+      const request = {
+        participant,
+        pageSize: limits.itemsPerPage,
+        afterTransaction: all.branches.at(-1)?.transaction ?? "",
+        afterLock: all.leases.at(-1)?.lock ?? "",
+      };
+      const page = await call<ListBranchesAnswerRead>(called, ANSWER_MS, (options, done) =>
+        stub.ListBranches(request, options, done),
+      );
+      all.branches = all.branches.concat(page.branches);
+      all.leases = all.leases.concat(page.leases);
+      if (!page.hasMore) return all;
+    }
+  } finally {
+    stub.close();
+  }
+}
