@@ -59,8 +59,9 @@ test.each(["stopped", "killed"] as const)(
     const replace = async (server: Server): Promise<void> => {
       await server.kill(how === "stopped" ? "SIGTERM" : "SIGKILL");
       // The other coordinator answers while this one is down. Only a death leaves clients that wait for their outcomes.
-      expect(await submit(SPARE_CUSTOMER)).toMatchObject({ kind: "committed" });
+      // A submit would be one of them if it left before the client has seen the connection end; a begin is repeated.
       expect(await stepByStep(SPARE_CUSTOMER)).toMatchObject({ kind: "committed" });
+      expect(await submit(SPARE_CUSTOMER)).toMatchObject({ kind: "committed" });
       answered.clear();
       if (how === "stopped") await expect.poll(() => answered.size).toBe(2 * CLIENTS);
       await server.start();

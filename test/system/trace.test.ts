@@ -3,12 +3,19 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { countsOf, type TraceEvent } from "../../trace/index.ts";
 import { tracesOf } from "./checks.ts";
-import { Cluster } from "./processes.ts";
+import { Cluster, NEVER_MS } from "./processes.ts";
 import { shareOf } from "../../lab/index.ts";
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.open({ banks: 3, trace: true });
+  // Nothing that comes late on a busy machine is sent again, or asked for.
+  const never = (...times: string[]): string[] => times.flatMap((name) => [`--times-${name}-ms`, String(NEVER_MS)]);
+  cluster = await Cluster.open({
+    banks: 3,
+    trace: true,
+    coordinatorArgs: never("vote", "acknowledgement", "retry-cap"),
+    participantArgs: never("decision", "retry-cap"),
+  });
   await cluster.start();
 });
 afterAll(async () => {
