@@ -12,9 +12,9 @@ const command = join(dist, "cli", "command.js");
 const bundle = join(dist, "bundle");
 
 rmSync(dist, { recursive: true, force: true });
-// The command's project refers to all others that the package has. Types are checked by `npm run check`.
+// Types are checked by `npm run check`.
 const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
-execFileSync(process.execPath, [tsc, "--build", "cli", "--noCheck"], { cwd: root, stdio: "inherit" });
+execFileSync(process.execPath, [tsc, "--build", "--noCheck"], { cwd: root, stdio: "inherit" });
 cpSync(join(root, "proto"), join(dist, "proto"), { recursive: true });
 
 const built = await joinModules(command, bundle);

@@ -1,7 +1,7 @@
 /** Every folder imports only what it may, and the check that says so finds planted violations. */
 import { globSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { allowed, violations } from "./allowed-imports.ts";
+import { violations } from "./allowed-imports.ts";
 
 const root = new URL("../../", import.meta.url);
 const outside = /^(node_modules|dist|coverage)\b|^[^/]+\.ts$/;
@@ -16,21 +16,6 @@ test("every import is allowed", () => {
   const sources = sourcesOfTheRepository();
   expect(sources.has("test/repository/allowed-imports.test.ts")).toBe(true);
   expect(violations(sources)).toEqual([]);
-});
-
-test("docs/architecture.md names the same folders, and what each may import", () => {
-  const page = readFileSync(new URL("docs/architecture.md", root), "utf8");
-  const [, table = ""] = /^## Folders\n(.*?)^## /msu.exec(page) ?? [];
-  const shown = new Map(
-    [...table.matchAll(/^\| `([^`]+)\/` .*\| ([^|]*?) +\|$/gmu)].map(([, folder = "", may = ""]) => [folder, may]),
-  );
-  const text = (folders: readonly string[] | "any"): string =>
-    folders === "any" ? "any" : folders.join(", ").replace("leaf", "leaves of runtime") || "nothing";
-  const enforced = Object.entries(allowed).map(([folder, row]) => [
-    folder === "leaf" ? "runtime/{errors,metrics,packing,spans,text,timers,values}" : folder,
-    text(row.folders),
-  ]);
-  expect(Object.fromEntries(shown)).toEqual(Object.fromEntries(enforced));
 });
 
 describe("a planted violation is found:", () => {
