@@ -1,7 +1,6 @@
 /** Parses arguments and options of the command line. */
 
 import { InvalidArgumentError, Option } from "commander";
-import { NemconError } from "../runtime/errors/index.ts";
 import { millisecondsIn } from "../runtime/text/index.ts";
 
 const LARGEST_PORT = 65_535;
@@ -62,10 +61,6 @@ export const timeoutMs = milliseconds(0, 2 ** 32 - 1);
 /** The coordinators that a command calls. */
 export function coordinatorOption(description = "address of the coordinator"): Option {
   return new Option("--coordinator <address>", description).default("127.0.0.1:7410").env("NEMCON_COORDINATOR");
-}
-
-export function usage(message: string): NemconError {
-  return new NemconError("USAGE", message);
 }
 
 /** Parses the number of a forced write, counted from 1. */

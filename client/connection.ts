@@ -8,8 +8,8 @@ import {
   type ClientReadableStream,
   type ServiceError,
 } from "@grpc/grpc-js";
+import { channelOptions } from "../runtime/link/channel.ts";
 import {
-  channelOptions,
   channelTo,
   defaultKeepalive,
   environmentSecurity,

@@ -8,6 +8,7 @@ import {
   type TransactionOutcome,
   type SubmitRequest,
 } from "../service/index.ts";
+import { NemconError } from "../runtime/errors/index.ts";
 import { checkDial, environmentSecurity } from "../runtime/link/index.ts";
 import { grpcDial } from "./connection.ts";
 import { Deadline, LONGEST_MS } from "./deadline.ts";
@@ -67,4 +68,30 @@ export class RemoteCoordinator extends RemoteTransactions {
 
 function deadlineOf({ leftMs, signal }: Caller): Deadline {
   return new Deadline(Math.min(leftMs, LONGEST_MS), signal);
+}
+
+/** How long an answer may take beyond the time that the transaction itself has. */
+const GRACE_MS = 5000;
+/** How long to wait where the request has no timeout: well past any sensible default of a coordinator. */
+const USUAL_MS = 30_000;
+
+/** Connects to a coordinator, runs `work` with it, and always closes the connection. */
+export async function withCoordinator<T>(
+  signal: AbortSignal,
+  address: string,
+  work: (coordinator: RemoteCoordinator, caller: Caller) => Promise<T>,
+  timeoutMs = 0,
+): Promise<T> {
+  const coordinator = new RemoteCoordinator(address);
+  const caller = { leftMs: timeoutMs === 0 ? USUAL_MS : timeoutMs + GRACE_MS, signal };
+  try {
+    return await work(coordinator, caller);
+  } catch (thrown) {
+    if (signal.aborted) throw new NemconError("DEADLINE_EXCEEDED", "Interrupted before the answer came.");
+    if (!NemconError.is(thrown, "COORDINATOR_UNREACHABLE")) throw thrown;
+    const message = `${thrown.message} Another coordinator is named with --coordinator.`;
+    throw new NemconError("COORDINATOR_UNREACHABLE", message, { cause: thrown, details: thrown.details });
+  } finally {
+    coordinator.close();
+  }
 }

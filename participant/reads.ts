@@ -30,8 +30,9 @@ import {
   type SqlOperation,
 } from "../runtime/values/index.ts";
 import type { Messaging } from "./messaging.ts";
-import type { ResultLimits } from "./resources/external/sql-server.ts";
-import { Refusal, type SqliteResource } from "./resources/sqlite/index.ts";
+import type { ResultLimits } from "./sql/results.ts";
+import { Refusal } from "./sql/refusal.ts";
+import type { SqliteResource } from "./resources/sqlite/index.ts";
 import type { Participant } from "./participant.ts";
 
 const DEFAULT_MS = 10_000;

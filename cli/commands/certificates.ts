@@ -2,7 +2,8 @@
 
 import type { Command } from "commander";
 import { isAddress } from "../../runtime/link/index.ts";
-import { positive, usage } from "../arguments.ts";
+import { positive } from "../arguments.ts";
+import { usage } from "../../runtime/errors/index.ts";
 import type { Holder } from "../certificates/make.ts";
 import { withExamples, type Shell } from "../shell.ts";
 

@@ -5,9 +5,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import { Option, type Command } from "commander";
 import { comparedFaultNames, moments, type ComparedRun, type ComparedFaultName, type Moment } from "../../lab/index.ts";
 import { isProtocolName, protocols as machines, type ProtocolName } from "../../protocols/index.ts";
-import { exit, suggestion } from "../../runtime/errors/index.ts";
+import { exit, suggestion, usage } from "../../runtime/errors/index.ts";
 import type { Json } from "../../service/index.ts";
-import { between, count, usage } from "../arguments.ts";
+import { between, count } from "../arguments.ts";
 import { codeOf } from "../child.ts";
 import { withExamples, type Shell } from "../shell.ts";
 

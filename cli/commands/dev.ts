@@ -2,9 +2,9 @@
 
 import { basename } from "node:path";
 import { Option, type Command } from "commander";
-import { exit } from "../../runtime/errors/index.ts";
+import { exit, usage } from "../../runtime/errors/index.ts";
 import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
-import { count, port, positive, usage } from "../arguments.ts";
+import { count, port, positive } from "../arguments.ts";
 import type { DevLayout } from "../dev/cluster.ts";
 import type { DemoFigures } from "../dev/demo.ts";
 import { Orders } from "../dev/orders.ts";

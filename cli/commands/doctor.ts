@@ -1,10 +1,9 @@
 /** `nemcon doctor`: checks an installation, a configuration, a data directory or a journal. */
 
 import { Option, type Command } from "commander";
-import { exit } from "../../runtime/errors/index.ts";
+import { exit, usage } from "../../runtime/errors/index.ts";
 import { roles, type Role } from "../../runtime/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
-import { usage } from "../arguments.ts";
 import { verdictOf, type Check } from "../doctor/check.ts";
 import { checkConfig, checkDatabase, checkDirectory, checkMachine, damageExit } from "../doctor/data.ts";
 import { checkParticipant, configFor } from "../doctor/database.ts";

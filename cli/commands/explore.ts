@@ -19,9 +19,9 @@ import {
   type SpecName,
 } from "../../lab/index.ts";
 import { protocols, type ProtocolName } from "../../protocols/index.ts";
-import { exit, type ExitCode } from "../../runtime/errors/index.ts";
+import { exit, usage, type ExitCode } from "../../runtime/errors/index.ts";
 import { mergeTraces } from "../../trace/index.ts";
-import { between, usage } from "../arguments.ts";
+import { between } from "../arguments.ts";
 import {
   budgetOrAny,
   budgetsOf,

@@ -1,7 +1,8 @@
 /** `nemcon lock`: runs a command while it holds a lock, and shows who holds which. */
 
 import type { Command } from "commander";
-import { coordinatorOption, milliseconds, timeoutMs, usage } from "../arguments.ts";
+import { coordinatorOption, milliseconds, timeoutMs } from "../arguments.ts";
+import { usage } from "../../runtime/errors/index.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
 interface LockCommandOptions {

@@ -2,7 +2,8 @@
 
 import type { Command } from "commander";
 import { limits } from "../../runtime/values/index.ts";
-import { between, coordinatorOption, position, positive, usage } from "../arguments.ts";
+import { between, coordinatorOption, position, positive } from "../arguments.ts";
+import { usage } from "../../runtime/errors/index.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
 interface MessagesOptions {

@@ -3,7 +3,7 @@
 import { parse } from "node:path";
 import type { Command } from "commander";
 import { isUrl, splitAddress } from "../../runtime/values/index.ts";
-import { usage } from "../arguments.ts";
+import { usage } from "../../runtime/errors/index.ts";
 import { configFrom, withConfigOptions } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
 

@@ -16,8 +16,8 @@ import {
   type Tally,
 } from "../../lab/index.ts";
 import { protocols as shipped, type ProtocolName } from "../../protocols/index.ts";
-import { exit, type ExitCode } from "../../runtime/errors/index.ts";
-import { between, positive, usage } from "../arguments.ts";
+import { exit, usage, type ExitCode } from "../../runtime/errors/index.ts";
+import { between, positive } from "../arguments.ts";
 import type { Json } from "../../service/index.ts";
 import { type Output, counted } from "../output.ts";
 import { withExamples, type Shell } from "../shell.ts";

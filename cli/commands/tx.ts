@@ -1,8 +1,8 @@
 /** `nemcon tx`: runs and inspects transactions. */
 
 import { Option, type Command } from "commander";
-import { coordinatorOption, positive, requestName, timeoutMs, usage } from "../arguments.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import { coordinatorOption, positive, requestName, timeoutMs } from "../arguments.ts";
+import { usage, NemconError } from "../../runtime/errors/index.ts";
 import { readTextFile, WrongEncoding } from "../../runtime/text/index.ts";
 import type { TransactionDocument } from "../../service/document/index.ts";
 import type { FenceOperation } from "../../runtime/values/index.ts";

@@ -3,7 +3,7 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { LinkProxies, SmallDisk, type Bank } from "../../lab/index.ts";
-import { usage } from "../arguments.ts";
+import { usage } from "../../runtime/errors/index.ts";
 import { DevBranches } from "../dev/branches.ts";
 import { layOut, startCluster, type DevLayout } from "../dev/cluster.ts";
 import { linked } from "../dev/linked.ts";

@@ -8,7 +8,7 @@ import { percentile } from "../../lab/index.ts";
 import { yamlContentOf } from "../../runtime/index.ts";
 import type { ProtocolName } from "../../protocols/index.ts";
 import { simulatedCluster, type SimulatedCluster } from "../../testing/index.ts";
-import { usage } from "../arguments.ts";
+import { usage } from "../../runtime/errors/index.ts";
 
 export interface Regions {
   readonly title: string;

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { usage } from "../arguments.ts";
+import { usage } from "../../runtime/errors/index.ts";
 import type { DevLayout } from "./cluster.ts";
 import { databaseOf, isSchema, type OwnParticipant } from "./own-participants.ts";
 import { runSchemaFile } from "./schema-file.ts";

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { withoutSecrets } from "../../runtime/text/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
-import { usage } from "../arguments.ts";
+import { usage } from "../../runtime/errors/index.ts";
 
 export interface OwnParticipant {
   readonly name: string;

@@ -3,7 +3,8 @@
 import { InvalidArgumentError } from "commander";
 import { loadBugs, withinBudgets, type Budget, type Budgets, type Bug, type Model } from "../../lab/index.ts";
 import { protocols, type ProtocolName } from "../../protocols/index.ts";
-import { between, usage } from "../arguments.ts";
+import { between } from "../arguments.ts";
+import { usage } from "../../runtime/errors/index.ts";
 import type { Json } from "../../service/index.ts";
 import { counted } from "../output.ts";
 

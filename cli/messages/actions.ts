@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { RemoteCoordinator } from "../../client/coordinator.ts";
+import { withCoordinator, type RemoteCoordinator } from "../../client/coordinator.ts";
 import { NemconError, type ExitCode } from "../../runtime/errors/index.ts";
 import {
   parseJson,
@@ -17,7 +17,6 @@ import {
 import type { Caller, Json, TransactionOutcome } from "../../service/index.ts";
 import { counted, oneLine, table } from "../output.ts";
 import type { Shell } from "../shell.ts";
-import { withCoordinator } from "../tx/actions.ts";
 import { printOutcome } from "../tx/show.ts";
 
 interface Place {
@@ -43,7 +42,7 @@ export async function listTopics(shell: Shell, place: Place, limit?: number): Pr
 
 /** The largest first. */
 function allTopics(shell: Shell, { coordinator, participant }: Place): Promise<TopicStatus[]> {
-  return withCoordinator(shell, coordinator, async ({ messages }, caller) => {
+  return withCoordinator(shell.signal, coordinator, async ({ messages }, caller) => {
     const all = new Map<string, TopicStatus>();
     for (let afterTopic = "", known = -1; all.size > known;) {
       known = all.size;
@@ -97,7 +96,7 @@ export async function printMessages(
     }
   };
   try {
-    await withCoordinator(shell, coordinator, read);
+    await withCoordinator(shell.signal, coordinator, read);
     if (!follow && limit === wanted.limit) await explainNothing(shell, { coordinator, participant }, topic);
   } catch (thrown) {
     // Ctrl-C is how following ends.
@@ -133,7 +132,7 @@ export async function skipMessages(
       `${topic} at ${participant} has no consumer ${consumer}${known.length === 0 ? "" : `; it has ${oneLine(known.join(", "))}`}. Add --new to create one that begins with the next message.`,
     );
   const worker = randomUUID();
-  const skipped = await withCoordinator(shell, coordinator, async (remote, caller) => {
+  const skipped = await withCoordinator(shell.signal, coordinator, async (remote, caller) => {
     for (let count = 0; ;) {
       const request = requestOf({ participant, topic, after: 0, limit: MOST, waitMs: APPLIED_MS });
       const batch = await whenReady(() =>
@@ -169,7 +168,7 @@ export async function changeLanes(
   { coordinator, participant }: Place,
   { topic, consumer, lanes }: { readonly topic: string; readonly consumer: string; readonly lanes: number },
 ): Promise<void> {
-  const [status] = await withCoordinator(shell, coordinator, ({ messages }, caller) =>
+  const [status] = await withCoordinator(shell.signal, coordinator, ({ messages }, caller) =>
     messages.topics(caller, participant, topic),
   );
   const known = status?.consumers.find((each) => each.consumer === consumer);
@@ -190,13 +189,13 @@ export async function changeLanes(
     return { kind: "take", ...place, lane, lanes, after: 0, through: status.last };
   });
   const operations: TableOperation[] = [{ kind: "forget", ...place }, ...moved];
-  shell.exitCode = await withCoordinator(shell, coordinator, async (remote, caller) =>
+  shell.exitCode = await withCoordinator(shell.signal, coordinator, async (remote, caller) =>
     printOutcome(await submit(remote, caller, participant, operations), coordinator, shell.output),
   );
 }
 
 async function consumersOf(shell: Shell, { coordinator, participant }: Place, topic: string): Promise<string[]> {
-  const [status] = await withCoordinator(shell, coordinator, ({ messages }, caller) =>
+  const [status] = await withCoordinator(shell.signal, coordinator, ({ messages }, caller) =>
     messages.topics(caller, participant, topic),
   );
   return (status?.consumers ?? []).map((each) => each.consumer);
@@ -237,7 +236,7 @@ export async function printParked(
   const { output } = shell;
   const parked: ParkedMessage[] = [];
   for (;;) {
-    const page = await withCoordinator(shell, coordinator, ({ messages }, caller) =>
+    const page = await withCoordinator(shell.signal, coordinator, ({ messages }, caller) =>
       messages.parked(caller, participant, topic, consumer, parked.at(-1)),
     );
     // Servers before 0.4.0 know only the first page.
@@ -282,7 +281,7 @@ export async function settleParked(
   parked: Pick<ParkedOperation, "topic" | "consumer" | "position" | "state">,
 ): Promise<void> {
   const { topic, consumer, position } = parked;
-  const known = await withCoordinator(shell, coordinator, ({ messages }, caller) =>
+  const known = await withCoordinator(shell.signal, coordinator, ({ messages }, caller) =>
     messages.parked(caller, participant, topic, consumer, { consumer, position: Math.max(0, position - 1) }),
   );
   // Servers before 0.4.0 answer with the first thousand.
@@ -306,7 +305,7 @@ export async function forgetConsumer(
   topic: string,
   consumer: string,
 ): Promise<void> {
-  const [status] = await withCoordinator(shell, coordinator, ({ messages }, caller) =>
+  const [status] = await withCoordinator(shell.signal, coordinator, ({ messages }, caller) =>
     messages.topics(caller, participant, topic),
   );
   const known = status?.consumers.find((each) => each.consumer === consumer);
@@ -326,7 +325,7 @@ function submitAlone(
   participant: string,
   operation: ParkedOperation | ForgetOperation,
 ): Promise<ExitCode> {
-  return withCoordinator(shell, address, async (coordinator, caller) =>
+  return withCoordinator(shell.signal, address, async (coordinator, caller) =>
     printOutcome(await submit(coordinator, caller, participant, [operation]), address, shell.output),
   );
 }

@@ -35,7 +35,7 @@ export interface Reconfigure {
  * shown.
  */
 export function act(shell: Shell, { at, transaction, act: what, reason: given, yes }: Act): Promise<void> {
-  return using(shell, at, async (operator) => {
+  return using(shell.signal, at, async (operator) => {
     const { output } = shell;
     const answer = await operator.list();
     const found = answer.transactions.find((each) => each.transaction === transaction);
@@ -61,7 +61,7 @@ export function act(shell: Shell, { at, transaction, act: what, reason: given, y
 }
 
 export function acceptors(shell: Shell, at: string): Promise<void> {
-  return using(shell, at, async (operator) => {
+  return using(shell.signal, at, async (operator) => {
     const { output } = shell;
     const answer = await output.progress(`waiting for ${at}`, operator.acceptors());
     if (output.json) output.document(acceptorsJson(answer));
@@ -71,7 +71,7 @@ export function acceptors(shell: Shell, at: string): Promise<void> {
 }
 
 export function reconfigure(shell: Shell, { at, acceptors: named, reason: given, yes }: Reconfigure): Promise<void> {
-  return using(shell, at, async (operator) => {
+  return using(shell.signal, at, async (operator) => {
     const { output } = shell;
     const text = reconfigureText(await operator.acceptors(), readGroup(named));
     const unasked = "This replaces the acceptors of new transactions.";

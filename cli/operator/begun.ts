@@ -3,7 +3,6 @@
 import { parseTransactionId } from "../../protocols/index.ts";
 import { withoutArchived } from "../../runtime/journal/index.ts";
 import type { CommittedRead } from "../../runtime/link/index.ts";
-import type { Shell } from "../shell.ts";
 import { newestFirst, Respondents, type Compared, type Comparing } from "./respondents.ts";
 import { using } from "./server.ts";
 
@@ -15,11 +14,11 @@ import { using } from "./server.ts";
  * @throws NemconError where a node of `addresses` does not answer
  */
 export async function compareCoordinator(
-  shell: Shell,
+  signal: AbortSignal,
   comparing: Comparing,
   addresses: readonly string[],
 ): Promise<Compared> {
-  const comparison = new Comparison(shell, comparing);
+  const comparison = new Comparison(signal, comparing);
   for (const at of addresses) await comparison.ask(at);
   if (addresses.length === 0) await comparison.askAcceptor();
   return comparison.end();
@@ -29,19 +28,19 @@ class Comparison {
   private readonly missing = new Map<string, CommittedRead>();
   private readonly respondents: Respondents;
   private isParticipantAsked = false;
-  private readonly shell: Shell;
+  private readonly signal: AbortSignal;
   private readonly comparing: Comparing;
 
-  constructor(shell: Shell, comparing: Comparing) {
-    this.shell = shell;
+  constructor(signal: AbortSignal, comparing: Comparing) {
+    this.signal = signal;
     this.comparing = comparing;
-    this.respondents = new Respondents(shell, comparing);
+    this.respondents = new Respondents(signal, comparing);
   }
 
   async ask(at: string): Promise<void> {
     const { service } = this.comparing;
     const { respondents } = this;
-    await using(this.shell, at, async (operator) => {
+    await using(this.signal, at, async (operator) => {
       const { node, role } = await operator.list();
       if (respondents.has(node)) return;
       const told = await operator.committed({ coordinator: service }, [], (transactions) => {

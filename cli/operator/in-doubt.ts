@@ -79,7 +79,7 @@ async function askAll(shell: Shell, at: string): Promise<Everywhere> {
 }
 
 async function ask(shell: Shell, place: string, timeoutMs?: number): Promise<ListInDoubtAnswerRead> {
-  const operator = new Operator(place, shell);
+  const operator = new Operator(place, shell.signal);
   try {
     return await operator.list(timeoutMs);
   } finally {

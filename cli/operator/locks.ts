@@ -2,9 +2,8 @@
  * `nemcon operator locks`: which transactions hold locks at a participant, since when and why, and which wait for them.
  */
 
-import { exit, NemconError } from "../../runtime/errors/index.ts";
+import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
 import type { ListBranchesAnswerRead } from "../../runtime/link/index.ts";
-import { usage } from "../arguments.ts";
 import { branchesAndLocks } from "../branch-pages.ts";
 import { errorOf } from "../calls.ts";
 import type { Json } from "../../service/index.ts";

@@ -6,8 +6,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import type { CommittedRead } from "../../runtime/link/index.ts";
 import type { JournalCopy } from "../../runtime/journal/index.ts";
 import type { Caller, TransactionService, TransactionStatus } from "../../service/index.ts";
-import type { Shell } from "../shell.ts";
-import { withCoordinator } from "../tx/actions.ts";
+import { withCoordinator } from "../../client/coordinator.ts";
 import { newestFirst, Respondents, type Compared, type Comparing, type KnownDecision } from "./respondents.ts";
 import { using, type Operator } from "./server.ts";
 
@@ -20,11 +19,11 @@ import { using, type Operator } from "./server.ts";
  * @throws NemconError where one of them does not answer
  */
 export async function compareParticipant(
-  shell: Shell,
+  signal: AbortSignal,
   comparing: Comparing,
   addresses: readonly string[],
 ): Promise<Compared> {
-  const comparison = new Comparison(shell, comparing);
+  const comparison = new Comparison(signal, comparing);
   for (const at of addresses) await comparison.ask(at);
   return comparison.end();
 }
@@ -35,7 +34,7 @@ class Comparison {
   private readonly forced: Map<string, KnownDecision | null>;
   private readonly respondents: Respondents;
   private isCoordinatorAsked = false;
-  private readonly shell: Shell;
+  private readonly signal: AbortSignal;
   private readonly copy: JournalCopy;
   private readonly service: string;
   /**
@@ -44,10 +43,10 @@ class Comparison {
    */
   private readonly owner: string;
 
-  constructor(shell: Shell, comparing: Comparing) {
+  constructor(signal: AbortSignal, comparing: Comparing) {
     const { copy, service } = comparing;
-    this.shell = shell;
-    this.respondents = new Respondents(shell, comparing);
+    this.signal = signal;
+    this.respondents = new Respondents(signal, comparing);
     this.copy = copy;
     this.service = service;
     this.owner = copy.meta?.succession?.service ?? copy.meta?.node ?? "";
@@ -56,7 +55,7 @@ class Comparison {
   }
 
   async ask(at: string): Promise<void> {
-    await using(this.shell, at, async (operator) => {
+    await using(this.signal, at, async (operator) => {
       const { node, role } = await operator.list();
       if (this.respondents.has(node)) return;
       if (role === "coordinator") await this.askDecisions(at);
@@ -76,7 +75,7 @@ class Comparison {
 
   private async askDecisions(at: string): Promise<void> {
     const untilMs = performance.now() + CONFIRMED_MS;
-    await withCoordinator(this.shell, at, async (coordinator, caller) => {
+    await withCoordinator(this.signal, at, async (coordinator, caller) => {
       for (const branches of [this.prepared, this.forced])
         for (const [transaction, decision] of branches)
           if (decision === null) {

@@ -1,39 +1,8 @@
 /** What a restored copy lacks, as JSON and as text. */
 
 import { table, counted } from "../output.ts";
+import type { CopyReport, RestoredReport } from "./decide.ts";
 import type { KnownDecision } from "./respondents.ts";
-
-/** Types and not interfaces, so that they are JSON to the compiler. */
-export type CopyReport = {
-  /** The name that clients use. */
-  readonly service: string;
-  /** Why a part of the copy's journal can't be read; "": all of it can. */
-  readonly unreadable: string;
-  /** Committed transactions that the copy lacks, newest first. */
-  readonly missing: readonly {
-    readonly transaction: string;
-    readonly state: string;
-    /** 0: not known. */
-    readonly endedAtMs: number;
-    readonly participants: readonly string[];
-  }[];
-  readonly complete: boolean;
-  /** Why there may be more. */
-  readonly gaps: readonly string[];
-  /** Branches that the copy holds prepared; `decision` null: nobody knows it. */
-  readonly prepared: readonly { readonly transaction: string; readonly decision: KnownDecision | null }[];
-  /** true: the copy is only a journal, and the data is in a server or an application. */
-  readonly external?: boolean;
-};
-
-export type RestoredReport = CopyReport & {
-  /** The node's new name. */
-  readonly node: string;
-  /** Branches that could not be committed, with details. */
-  readonly damaged: readonly (readonly [transaction: string, detail: string])[];
-  readonly reason: string;
-  readonly restoredAt: string;
-};
 
 const EXTERNAL =
   "The copy is a journal: of transactions that it lacks only their keys, messages and locks are lost, and their rows are in the database. Branches that are still prepared there end as their coordinators decide, once the participant runs.";

@@ -3,7 +3,6 @@
 import { NemconError } from "../../runtime/errors/index.ts";
 import type { JournalCopy, Predecessors } from "../../runtime/journal/index.ts";
 import type { CommittedRead, ListCommittedAnswerRead } from "../../runtime/link/index.ts";
-import type { Shell } from "../shell.ts";
 
 export type KnownDecision = "commit" | "abort";
 
@@ -31,7 +30,7 @@ export interface Compared {
 export class Respondents {
   /** Why the answers may lack transactions. */
   readonly gaps: string[] = [];
-  private readonly shell: Shell;
+  private readonly signal: AbortSignal;
   private readonly comparing: Comparing;
   private readonly asked = new Set<string>();
   /** Where other participants are, `name@host:port`, by name; "": unknown. */
@@ -40,8 +39,8 @@ export class Respondents {
   private readonly journals = new Set<string>();
   private sinceMs = 0;
 
-  constructor(shell: Shell, comparing: Comparing) {
-    this.shell = shell;
+  constructor(signal: AbortSignal, comparing: Comparing) {
+    this.signal = signal;
     this.comparing = comparing;
   }
 
@@ -89,7 +88,7 @@ export class Respondents {
       await ask(at);
       return true;
     } catch (thrown) {
-      if (this.shell.signal.aborted || !NemconError.is(thrown) || thrown.reason === "NOT_AVAILABLE") throw thrown;
+      if (this.signal.aborted || !NemconError.is(thrown) || thrown.reason === "NOT_AVAILABLE") throw thrown;
       return false;
     }
   }

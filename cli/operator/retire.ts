@@ -1,9 +1,8 @@
 /** `nemcon operator retire`: a participant never comes back, so nothing waits for it any more. */
 
-import { exit, NemconError } from "../../runtime/errors/index.ts";
+import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
 import type { InDoubtMessageRead, RetireAnswerRead } from "../../runtime/link/index.ts";
 import type { Json } from "../../service/index.ts";
-import { usage } from "../arguments.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { agreed } from "./agree.ts";
@@ -33,7 +32,7 @@ export async function retire(shell: Shell, { participant, at, reason: given, yes
     .filter((each) => each !== "");
   if (addresses.length === 0) throw usage("Name at least one coordinator: --at 127.0.0.1:7410");
   const ask = async (address: string, reason: string | null, isKnownElsewhere: boolean): Promise<RetireAnswerRead> => {
-    const operator = new Operator(address, shell);
+    const operator = new Operator(address, shell.signal);
     try {
       return await operator.retire(participant, reason, isKnownElsewhere);
     } finally {

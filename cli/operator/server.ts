@@ -13,7 +13,6 @@ import {
 } from "../../runtime/link/index.ts";
 import { limits } from "../../runtime/values/index.ts";
 import { call, errorOf } from "../calls.ts";
-import type { Shell } from "../shell.ts";
 
 /** How long to wait for an answer: the server forces a record before it answers, and may wait for links. */
 const ANSWER_MS = 30_000;
@@ -21,13 +20,13 @@ const ANSWER_MS = 30_000;
 export class Operator {
   private readonly stub: InstanceType<typeof OperatorStub>;
   private readonly at: string;
-  private readonly shell: Shell;
+  private readonly signal: AbortSignal;
 
   /** @param at `host:port`, or `name@host:port` for one of several nodes there @throws NemconError ADDRESS_INVALID */
-  constructor(at: string, shell: Shell) {
+  constructor(at: string, signal: AbortSignal) {
     hostOf(at);
     this.at = at;
-    this.shell = shell;
+    this.signal = signal;
     this.stub = new OperatorStub(at);
   }
 
@@ -93,7 +92,7 @@ export class Operator {
   ): Promise<Omit<ListCommittedAnswerRead, "transactions">> {
     const stream = this.stub.ListCommitted({ ...about, from: [...from] });
     const cancel = (): void => stream.cancel();
-    this.shell.signal.addEventListener("abort", cancel);
+    this.signal.addEventListener("abort", cancel);
     let told: Omit<ListCommittedAnswerRead, "transactions"> = {
       node: "",
       forgotten: "",
@@ -113,7 +112,7 @@ export class Operator {
     } catch (error) {
       throw errorOf(error as ServiceError, this.at, "server", "--at");
     } finally {
-      this.shell.signal.removeEventListener("abort", cancel);
+      this.signal.removeEventListener("abort", cancel);
     }
   }
 
@@ -124,14 +123,18 @@ export class Operator {
   private called() {
     return {
       address: this.at,
-      signal: this.shell.signal,
+      signal: this.signal,
       errorOf: (error: Parameters<typeof errorOf>[0], address: string) => errorOf(error, address, "server", "--at"),
     };
   }
 }
 
-export async function using(shell: Shell, at: string, work: (operator: Operator) => Promise<void>): Promise<void> {
-  const operator = new Operator(at, shell);
+export async function using(
+  signal: AbortSignal,
+  at: string,
+  work: (operator: Operator) => Promise<void>,
+): Promise<void> {
+  const operator = new Operator(at, signal);
   try {
     await work(operator);
   } finally {

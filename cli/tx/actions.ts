@@ -2,49 +2,23 @@
  * The subcommands of `nemcon tx`. They are a module of their own, so that gRPC is loaded only when one of them runs.
  */
 
-import { RemoteCoordinator } from "../../client/coordinator.ts";
-import { exit, NemconError, type ExitCode } from "../../runtime/errors/index.ts";
+import { withCoordinator, type RemoteCoordinator } from "../../client/coordinator.ts";
+import { exit, type ExitCode } from "../../runtime/errors/index.ts";
+import type { FenceOperation } from "../../runtime/values/index.ts";
+import type { BranchDocument, TransactionDocument } from "../../service/document/index.ts";
 import {
   resultsToJson,
   statusToJson,
+  withKeyHome,
   withResults,
   type Caller,
   type TransactionStatus,
-  withKeyHome,
 } from "../../service/index.ts";
-import type { BranchDocument, TransactionDocument } from "../../service/document/index.ts";
-import type { FenceOperation } from "../../runtime/values/index.ts";
 import type { Shell } from "../shell.ts";
 import { changeText, exitOf, printOutcome, printResults, transactionTable, transactionText } from "./show.ts";
 
 const PAGE = 1000;
 const over = ["committed", "aborted", "heuristic", "forgotten"];
-/** How long an answer may take beyond the time that the transaction itself has. */
-const GRACE_MS = 5000;
-/** How long to wait where the request has no timeout: well past any sensible default of a coordinator. */
-const USUAL_MS = 30_000;
-
-/** Connects to a coordinator, runs `work` with it, and always closes the connection. */
-export async function withCoordinator<T>(
-  shell: Shell,
-  address: string,
-  work: (coordinator: RemoteCoordinator, caller: Caller) => Promise<T>,
-  timeoutMs = 0,
-): Promise<T> {
-  const { signal } = shell;
-  const coordinator = new RemoteCoordinator(address);
-  const caller = { leftMs: timeoutMs === 0 ? USUAL_MS : timeoutMs + GRACE_MS, signal };
-  try {
-    return await work(coordinator, caller);
-  } catch (thrown) {
-    if (signal.aborted) throw new NemconError("DEADLINE_EXCEEDED", "Interrupted before the answer came.");
-    if (!NemconError.is(thrown, "COORDINATOR_UNREACHABLE")) throw thrown;
-    const message = `${thrown.message} Another coordinator is named with --coordinator.`;
-    throw new NemconError("COORDINATOR_UNREACHABLE", message, { cause: thrown, details: thrown.details });
-  } finally {
-    coordinator.close();
-  }
-}
 
 /** Runs a subcommand that waits for one answer: shows progress meanwhile, and sets the exit code. */
 async function using(
@@ -53,7 +27,7 @@ async function using(
   timeoutMs: number,
   work: (coordinator: RemoteCoordinator, caller: Caller) => Promise<ExitCode>,
 ): Promise<void> {
-  const done = withCoordinator(shell, address, work, timeoutMs);
+  const done = withCoordinator(shell.signal, address, work, timeoutMs);
   shell.exitCode = await shell.output.progress(`waiting for ${address}`, done);
 }
 
@@ -213,7 +187,7 @@ export async function watch(shell: Shell, address: string, id: string): Promise<
     return code;
   };
   try {
-    shell.exitCode = await withCoordinator(shell, address, follow);
+    shell.exitCode = await withCoordinator(shell.signal, address, follow);
   } catch (thrown) {
     if (!signal.aborted) throw thrown;
     shell.exitCode = id === "" ? exit.done : exit.unknown;

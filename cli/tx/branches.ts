@@ -7,7 +7,7 @@
 import type { Command } from "commander";
 import { millisecondsIn } from "../../runtime/text/index.ts";
 import type { CallOperation, MessageOperation, SqlOperation } from "../../runtime/values/index.ts";
-import { usage } from "../arguments.ts";
+import { usage } from "../../runtime/errors/index.ts";
 import type { BranchDocument } from "../../service/document/index.ts";
 
 interface Step {

@@ -1,7 +1,7 @@
 /** A closed loop: a fixed number of transactions is running at any time, and each answer starts the next one. */
 
-import type { OneShot } from "../index.ts";
-import { Samples, latencyOf, type Latency } from "../index.ts";
+import type { OneShot } from "../workloads/workload.ts";
+import { Samples, latencyOf, type Latency } from "../statistics.ts";
 import type { WayAnswer, Way } from "./ways/way.ts";
 
 export interface Loop {

@@ -3,7 +3,7 @@
  */
 
 import { STREAMED, UNARY, type MachineLimits, type Measurement, type StorageMeasurement } from "./measurement.ts";
-import { spreadOf, type Spread } from "../index.ts";
+import { spreadOf, type Spread } from "../statistics.ts";
 
 export type FigureName =
   | "atomicity"

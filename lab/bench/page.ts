@@ -2,7 +2,7 @@
 
 import type { Figure, FigureName } from "./figures.ts";
 import type { BenchReport } from "./run.ts";
-import { spreadOf } from "../index.ts";
+import { spreadOf } from "../statistics.ts";
 import { measuredFigures, said, type PrintedTable } from "./tables.ts";
 
 const BAR_CELLS = 48;

@@ -3,7 +3,7 @@
 import type { Figure } from "./figures.ts";
 import type { MachineLimits, Measurement, StorageMeasurement } from "./measurement.ts";
 import type { BenchReport } from "./run.ts";
-import { spreadOf } from "../index.ts";
+import { spreadOf } from "../statistics.ts";
 
 export interface PrintedTable {
   readonly head: readonly string[];

@@ -24,3 +24,8 @@ function invalid(what: string, expected: string, value: unknown): NemconError {
   const got = typeof value === "string" ? JSON.stringify(value) : value === null ? "null" : typeof value;
   return new NemconError("INVALID_REQUEST", `${what} must be ${expected}, and is ${got}.`);
 }
+
+/** A command was given invalid arguments. */
+export function usage(message: string): NemconError {
+  return new NemconError("USAGE", message);
+}

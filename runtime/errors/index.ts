@@ -1,7 +1,7 @@
 /** Public API: the error class, its reasons, and what abort reasons mean. */
 
 export { aborts, type AbortEntry } from "./aborts.ts";
-export { checkFunction, checkName, checkTime } from "./arguments.ts";
+export { checkFunction, checkName, checkTime, usage } from "./arguments.ts";
 export { code, exit, type Code, type ExitCode } from "./codes.ts";
 export { errorDomain, NemconError, type ErrorOptions } from "./error.ts";
 export { isReason, reasons, type Reason, type ReasonEntry } from "./reasons.ts";

@@ -3,7 +3,8 @@
 export { Links, type PeerStatus } from "./links.ts";
 export { connectLink } from "./connect.ts";
 export type { LinkSocket } from "./socket.ts";
-export { channelOptions, defaultKeepalive } from "./options.ts";
+export { channelOptions } from "./channel.ts";
+export { defaultKeepalive } from "./options.ts";
 export type { Keepalive, LinkEvents, LinkLog, LinkOptions, LinkTuning, Peer, RefusedPeer } from "./options.ts";
 export {
   checkHello,

@@ -1,6 +1,5 @@
 /** The settings of a node's links: its description, its callbacks, and the limits. */
 
-import type { ChannelOptions } from "@grpc/grpc-js";
 import type { NodeId } from "../../protocols/index.ts";
 import type { Envelope, JournalPosition, PeerRole } from "../engine/index.ts";
 import { defaultBackoff, type Backoff } from "./backoff.ts";
@@ -103,19 +102,4 @@ export const defaultTuning: LinkTuning = {
   handshakeMs: 5_000,
   openCalls: 1_024,
   random: Math.random,
-};
-
-/** The largest packet on a link, and the largest gRPC message, in bytes: a full frame and one more item of the largest size. */
-export const linkMessageBytes = 16 * 1024 * 1024;
-
-/** Options for each channel to a nemcon server. */
-export const channelOptions: ChannelOptions = {
-  // HTTP proxies from the environment are for the web: they can't reach this machine or a private network.
-  "grpc.enable_http_proxy": 0,
-  // Only the caller knows which calls are safe to repeat.
-  "grpc.enable_retries": 0,
-  "grpc.enable_channelz": 0,
-  "grpc.use_local_subchannel_pool": 1,
-  "grpc.max_receive_message_length": linkMessageBytes,
-  "grpc.max_send_message_length": linkMessageBytes,
 };

@@ -8,7 +8,7 @@ import type { OperatorClient, OperatorDefinition } from "./gen/nemcon/v1/Operato
 import type { ParticipantClient, ParticipantDefinition } from "./gen/nemcon/v1/Participant.ts";
 import type { MessagesDefinition } from "./gen/nemcon/v1/Messages.ts";
 import type { LinkMessage, LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
-import { channelOptions } from "./options.ts";
+import { channelOptions } from "./channel.ts";
 import { interceptorTo, splitPlace } from "./route.ts";
 import { channelTo, type Security } from "./security.ts";
 

@@ -5,7 +5,8 @@ import { TLSSocket } from "node:tls";
 import type { LinkMessage, LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
 import { isHttp2, ONLY_GRPC } from "./earlier-links.ts";
 import { refusal, type HandshakeRefusal } from "./handshake.ts";
-import { linkMessageBytes, type Keepalive } from "./options.ts";
+import { linkMessageBytes } from "./channel.ts";
+import type { Keepalive } from "./options.ts";
 import { framePacket, LENGTH_BYTES, MESSAGE_BYTES, messagePacket, readPacket, type Frame } from "./packet.ts";
 import type { PeerCertificate } from "./tls.ts";
 

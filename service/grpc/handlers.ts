@@ -16,7 +16,8 @@ import {
   type SubmitMessage,
 } from "../../runtime/link/index.ts";
 import { traceparentIn } from "../../runtime/spans/index.ts";
-import { answerWhenOf, type Caller, type SubmitRequest, type TransactionService } from "../index.ts";
+import { answerWhenOf } from "../outcome.ts";
+import type { Caller, SubmitRequest, TransactionService } from "../transactions.ts";
 import { outcomeMessageIn, packedOperationsOf } from "./earlier/packing-1.ts";
 import { outcomeMessage, transactionMessage } from "./messages.ts";
 

@@ -11,7 +11,8 @@ import {
   type TransactionMessageRead,
 } from "../../runtime/link/index.ts";
 import type { OperationResult } from "../../runtime/values/index.ts";
-import { aborted, unknown, type TransactionOutcome, type TransactionStatus } from "../index.ts";
+import { aborted, unknown, type TransactionOutcome } from "../outcome.ts";
+import type { TransactionStatus } from "../transactions.ts";
 
 export function outcomeMessage(outcome: TransactionOutcome): OutcomeMessage {
   const { transaction, kind } = outcome;

@@ -16,7 +16,8 @@ import type {
   TopicPage,
   TopicStatus,
 } from "../../runtime/values/index.ts";
-import type { Caller, MessageService } from "../index.ts";
+import type { Caller } from "../transactions.ts";
+import type { MessageService } from "../messages.ts";
 import type { Connection } from "./remote.ts";
 
 const { messages } = services;

@@ -12,12 +12,12 @@ import type {
   ExecuteRequest,
   Executed,
   ListRequest,
-  TransactionOutcome,
   Page,
   SubmitRequest,
   TransactionService,
   TransactionStatus,
-} from "../index.ts";
+} from "../transactions.ts";
+import type { TransactionOutcome } from "../outcome.ts";
 import { outcomeFrom, statusFrom } from "./messages.ts";
 
 /** What a caller needs of a gRPC method. */

@@ -10,8 +10,6 @@ import {
 import { afterEach, expect, test } from "vitest";
 import { compareCoordinator } from "../../cli/operator/begun.ts";
 import { compareParticipant } from "../../cli/operator/missing.ts";
-import { Output } from "../../cli/output.ts";
-import { Shell } from "../../cli/shell.ts";
 import type { JournalCopy } from "../../runtime/journal/index.ts";
 import { newMeta } from "../../runtime/journal/meta.ts";
 import { services } from "../../runtime/link/index.ts";
@@ -75,8 +73,7 @@ function copyOf(role: "coordinator" | "participant", prepared: JournalCopy["prep
   };
 }
 
-const silent = { write: () => true };
-const shell = new Shell(new Output({ json: true, stdout: silent, stderr: silent, environment: {} }));
+const { signal } = new AbortController();
 
 test.each([
   ["", []],
@@ -84,7 +81,7 @@ test.each([
   [idOf(5), [`c no longer keeps all outcomes of its transactions up to ${idOf(5)}`]],
 ])("a participant's copy, where the coordinator has forgotten outcomes up to %j", async (forgotten, gaps) => {
   const comparing = { copy: copyOf("participant"), service: "bank-a", isDryRun: true };
-  expect((await compareParticipant(shell, comparing, [await serve("coordinator", forgotten)])).gaps).toEqual(gaps);
+  expect((await compareParticipant(signal, comparing, [await serve("coordinator", forgotten)])).gaps).toEqual(gaps);
 });
 
 test.each([
@@ -93,7 +90,7 @@ test.each([
   [idOf(5), ["the journal of bank-b no longer reaches back to the time of the copy"]],
 ])("a coordinator's copy, where a participant has dropped outcomes up to %j", async (dropped, gaps) => {
   const comparing = { copy: copyOf("coordinator"), service: "c", isDryRun: true };
-  expect((await compareCoordinator(shell, comparing, [await serve("participant", dropped)])).gaps).toEqual(gaps);
+  expect((await compareCoordinator(signal, comparing, [await serve("participant", dropped)])).gaps).toEqual(gaps);
 });
 
 test.each([
@@ -102,6 +99,6 @@ test.each([
 ])("a branch that is prepared in the copy: %s", async (_what, status, decision) => {
   const prepared = [{ transaction: idOf(4), redo: new Uint8Array(0), isBound: true }];
   const comparing = { copy: copyOf("participant", prepared), service: "bank-a", isDryRun: true };
-  const compared = await compareParticipant(shell, comparing, [await serve("coordinator", "", status)]);
+  const compared = await compareParticipant(signal, comparing, [await serve("coordinator", "", status)]);
   expect(compared.prepared).toEqual(new Map([[idOf(4), decision]]));
 });

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { spreadOf } from "../../index.ts";
+import { spreadOf } from "../../statistics.ts";
 import type { Figure } from "../figures.ts";
 import { thisMachine } from "../machine.ts";
 import { Processes, type StartedWorker } from "../processes.ts";

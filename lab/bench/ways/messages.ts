@@ -4,9 +4,10 @@
  */
 
 import type { SqlStatement } from "../../../client/index.ts";
-import { channelOptions, CoordinatorStub, operationToProto } from "../../../runtime/link/index.ts";
+import { channelOptions } from "../../../runtime/link/channel.ts";
+import { CoordinatorStub, operationToProto } from "../../../runtime/link/index.ts";
 import type { SqlOperation } from "../../../runtime/values/index.ts";
-import type { JobBranch } from "../../index.ts";
+import type { JobBranch } from "../../workloads/workload.ts";
 
 /** The same options as in the client library. */
 export const clientOptions = {

@@ -1,7 +1,7 @@
 /** The interface for the different ways to send transactions. */
 
 import type { OutcomeMessageRead } from "../../../runtime/link/index.ts";
-import type { OneShot } from "../../index.ts";
+import type { OneShot } from "../../workloads/workload.ts";
 
 /** The outcome that a client was told. */
 export type WayAnswer = "committed" | "aborted" | "unknown";

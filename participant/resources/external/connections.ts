@@ -2,15 +2,9 @@
 
 import { assert } from "../../../protocols/index.ts";
 import type { OperationResult } from "../../../runtime/values/index.ts";
-import { Refusal } from "../sqlite/index.ts";
-import {
-  isCallers,
-  statement,
-  type DriverConnection,
-  type ResultLimits,
-  type RunStatements,
-  type ServerStatement,
-} from "./sql-server.ts";
+import { Refusal } from "../../sql/refusal.ts";
+import { isCallers, statement, type DriverConnection, type RunStatements, type ServerStatement } from "./sql-server.ts";
+import type { ResultLimits } from "../../sql/results.ts";
 
 /** How long the server may take for a statement of nemcon's own, in milliseconds. */
 export const OWN_STATEMENT_MS = 10_000;

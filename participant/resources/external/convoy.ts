@@ -1,7 +1,7 @@
 /** The statements of several transactions in one branch (coordinator/convoys.ts). After a no vote each runs by itself. */
 
 import type { OperationResult } from "../../../runtime/values/index.ts";
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
 import type { BranchFailure } from "./resource.ts";
 import type { CallerStatement, ServerStatement, SqlServer } from "./sql-server.ts";
 

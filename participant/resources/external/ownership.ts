@@ -5,7 +5,7 @@
 
 import { randomUUID } from "node:crypto";
 import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
 import { ServerConnection } from "./connections.ts";
 import type { JournalTables } from "./journal-tables.ts";
 import type { DatabaseCopy } from "./lost-commits.ts";

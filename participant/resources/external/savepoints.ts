@@ -1,6 +1,6 @@
 /** A caller's savepoints in a branch. */
 
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
 import type { SqlPiece } from "./sql-text.ts";
 
 export interface SavepointAct {

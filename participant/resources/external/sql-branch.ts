@@ -3,9 +3,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { assert, type Decision, type ResourceResult, type TransactionId } from "../../../protocols/index.ts";
 import type { LockHolder } from "../../../runtime/engine/index.ts";
-import { limits, packResults, type OperationResult } from "../../../runtime/values/index.ts";
+import { packResults, type OperationResult } from "../../../runtime/values/index.ts";
 import type { DefinedStatement } from "../../tables/index.ts";
-import { Refusal, unmetBy } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
+import { BRANCH_LIMITS, unmetBy } from "../../sql/results.ts";
 import type { DatabaseCall } from "./branch.ts";
 import { OWN_STATEMENT_MS, type ServerConnection } from "./connections.ts";
 import { convoyWork, MEMBER_MS, plainWork, SLOW_CONVOY } from "./convoy.ts";
@@ -31,7 +32,6 @@ export interface SqlBranchSetting {
   readonly convoyMs: number;
 }
 
-const MOST = { rows: limits.rowsPerResult, bytes: limits.resultBytesPerBranch };
 /** SQLSTATE: another transaction has changed a row since this one's snapshot. */
 const SERIALIZATION_FAILURE = "40001";
 /** How long a prepared branch keeps a connection that it is pinned to, in milliseconds. */
@@ -150,7 +150,7 @@ export class SqlBranch implements LockHolder {
     try {
       const all = await connection.runAll(
         [...before, ...work.statements, ...after],
-        MOST,
+        BRANCH_LIMITS,
         statementMs + OWN_STATEMENT_MS,
       );
       if (prepares) this.prepared();

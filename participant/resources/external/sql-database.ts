@@ -3,7 +3,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
 import type { OperationResult, SqlOperation } from "../../../runtime/values/index.ts";
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
 import type { DatabaseCall } from "./branch.ts";
 import { NoAnswer, type ServerConnection } from "./connections.ts";
 import type { EarlierBranches, ForeignBranch } from "./earlier-branches.ts";
@@ -12,7 +12,8 @@ import { Ownership, type OwnershipOptions } from "./ownership.ts";
 import { ConnectionPool } from "./pool.ts";
 import { unavailable, type BranchEnding, type ExternalDatabase } from "./resource.ts";
 import { resultsOf, SqlBranch, type SqlBranchSetting } from "./sql-branch.ts";
-import { amended, statement, type ConnectionUse, type ResultLimits, type SqlServerOptions } from "./sql-server.ts";
+import { amended, statement, type ConnectionUse, type SqlServerOptions } from "./sql-server.ts";
+import type { ResultLimits } from "../../sql/results.ts";
 
 export interface SqlDatabaseOptions extends OwnershipOptions, SqlServerOptions, Pick<SqlBranchSetting, "convoyMs"> {
   readonly earlier: Pick<EarlierBranches, "take">;

@@ -1,6 +1,6 @@
 /** Whether FOR UPDATE at the end of a statement locks what the statement reads. Views and functions can't be looked into. */
 
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
 import type { SqlOutline } from "./sql-text.ts";
 
 type Place = "with" | "columns" | "from" | "condition";

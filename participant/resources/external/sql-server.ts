@@ -3,7 +3,8 @@
 import type { AbortReason, Decision, TransactionId } from "../../../protocols/index.ts";
 import { sqlFailureText, type SqlFailure } from "../../../runtime/errors/index.ts";
 import type { OperationResult, ParameterValue, SqlOperation } from "../../../runtime/values/index.ts";
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
+import type { ResultLimits } from "../../sql/results.ts";
 import type { SavepointAct } from "./savepoints.ts";
 
 export interface ServerStatement {
@@ -60,13 +61,6 @@ export function amended(statements: readonly CallerStatement[], error: unknown):
   if (!(error instanceof ServerRefusal)) return null;
   const others = statements.map((each) => (each.text === error.statement?.text ? each.instead?.(error) : null));
   return others.some(Boolean) ? statements.map((each, at) => others[at] ?? each) : null;
-}
-
-export interface ResultLimits {
-  /** Rows of one statement. */
-  readonly rows: number;
-  /** Bytes of all statements together. */
-  readonly bytes: number;
 }
 
 /** Drivers read a whole row, or a whole result, before it can be counted. Past so many bytes they are not let go on. */

@@ -1,7 +1,7 @@
 /** Callers' SQL in the form that a server takes: `?` and `:name` become its placeholders or values. */
 
 import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
 
 /** A word, a parameter, a parenthesis or a semicolon, outside of strings, quoted names and comments. */
 export interface SqlPiece {

@@ -7,7 +7,7 @@ import { limits, packResults, parseJson, type Json } from "../../../runtime/valu
 import type { DatabaseCall } from "../external/branch.ts";
 import type { EarlierBranches, ForeignBranch } from "../external/earlier-branches.ts";
 import { refusal, unavailable, type BranchEnding, type ExternalDatabase } from "../external/resource.ts";
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
 import { ApplicationConnection, WrongAnswer } from "./connection.ts";
 import { branchesAnswer, callToJson, endAnswer, resultOf, voteAnswer } from "./statements.ts";
 

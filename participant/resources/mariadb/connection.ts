@@ -6,14 +6,9 @@
 import type { Socket } from "node:net";
 import type { Connection, FieldInfo, SqlError, UpsertResult } from "mariadb";
 import type { OperationResult } from "../../../runtime/values/index.ts";
-import {
-  isCallers,
-  mostWireBytes,
-  type DriverConnection,
-  type ResultLimits,
-  type ServerStatement,
-} from "../external/sql-server.ts";
-import { countRow, Refusal, resultsTooLarge } from "../sqlite/index.ts";
+import { isCallers, mostWireBytes, type DriverConnection, type ServerStatement } from "../external/sql-server.ts";
+import { countRow, resultsTooLarge, type ResultLimits } from "../../sql/results.ts";
+import { Refusal } from "../../sql/refusal.ts";
 import type { MariadbSession } from "./connect.ts";
 import { failureOf } from "./failures.ts";
 import { typeOf, valueOf } from "./values.ts";

@@ -1,6 +1,6 @@
 /** What a participant needs of MariaDB and MySQL, each with the statement that mends it. */
 
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
 import { statement, type Finding, type RunStatements } from "../external/sql-server.ts";
 
 export const TABLES = [

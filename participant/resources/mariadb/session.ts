@@ -3,7 +3,7 @@
 import { ServerConnection } from "../external/connections.ts";
 import { refusedByServer } from "../external/driver.ts";
 import { statement, type RunStatements } from "../external/sql-server.ts";
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
 import type { MariadbAddress } from "./address.ts";
 import { openSession } from "./connect.ts";
 import { MariadbConnection } from "./connection.ts";

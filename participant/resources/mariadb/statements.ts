@@ -13,7 +13,7 @@ import {
   type SqlOutline,
   type SqlPiece,
 } from "../external/sql-text.ts";
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
 import { geometryOf, isGeoJson, literalOf } from "./values.ts";
 
 /** @param sqlMode the session's, which says where a string ends */

@@ -9,10 +9,10 @@ import {
   ServerRefusal,
   statement,
   type DriverConnection,
-  type ResultLimits,
   type ServerStatement,
 } from "../external/sql-server.ts";
-import { countRow, Refusal, resultsTooLarge } from "../sqlite/index.ts";
+import { countRow, resultsTooLarge, type ResultLimits } from "../../sql/results.ts";
+import { Refusal } from "../../sql/refusal.ts";
 import type { PostgresSession } from "./connect.ts";
 import { parameterOf, valueOf } from "./values.ts";
 import { reasonOf } from "./failures.ts";

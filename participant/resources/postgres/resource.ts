@@ -12,7 +12,7 @@ import {
   type SqlServerOptions,
 } from "../external/sql-server.ts";
 import { refusedByServer } from "../external/driver.ts";
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
 import { readAddress } from "./address.ts";
 import { Connector } from "./connect.ts";
 import { PostgresConnection, type TypeNames } from "./connection.ts";

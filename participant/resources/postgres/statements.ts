@@ -5,7 +5,7 @@ import { savepointIn } from "../external/savepoints.ts";
 import type { CallerStatement, ServerRefusal } from "../external/sql-server.ts";
 import { lockFor, noLock } from "../external/sql-locks.ts";
 import { edited, endingWith, outlines, placesOf, type SqlPiece } from "../external/sql-text.ts";
-import { Refusal } from "../sqlite/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
 
 const PIECE = new RegExp(
   [

@@ -9,7 +9,7 @@ import nodeModule from "node:module";
 import { fileURLToPath } from "node:url";
 import type { OperationResult } from "../../../runtime/values/index.ts";
 import type { QueryAnswer, QueryRequest } from "./query-process.ts";
-import { Refusal } from "./statements/failure.ts";
+import { Refusal } from "../../sql/refusal.ts";
 
 /** More queries at once wait for each other. */
 const MOST = 4;

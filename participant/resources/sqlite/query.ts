@@ -2,7 +2,8 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { limits, type OperationResult, type SqlOperation, type SqlValue } from "../../../runtime/values/index.ts";
-import { failureOf, Refusal, refused } from "./statements/failure.ts";
+import { failureOf } from "./statements/failure.ts";
+import { Refusal, refused } from "../../sql/refusal.ts";
 import { bind } from "./statements/parameters.ts";
 import { bindings } from "./statements/reads.ts";
 import { isReserved } from "./statements/schema.ts";

@@ -12,7 +12,7 @@ import {
   type DriverConnection,
   type SqlServer,
 } from "../../../participant/resources/external/sql-server.ts";
-import { Refusal } from "../../../participant/resources/sqlite/index.ts";
+import { Refusal } from "../../../participant/sql/refusal.ts";
 import { unpackResults, type SqlOperation } from "../../../runtime/values/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 

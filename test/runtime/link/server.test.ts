@@ -18,8 +18,8 @@ import { loadSync, type ServiceDefinition } from "@grpc/proto-loader";
 import { protoPath as healthProto } from "grpc-health-check";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { NemconError } from "../../../runtime/errors/index.ts";
+import { channelOptions } from "../../../runtime/link/channel.ts";
 import {
-  channelOptions,
   CoordinatorStub,
   fromServiceError,
   serve,

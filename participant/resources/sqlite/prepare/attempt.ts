@@ -2,25 +2,27 @@
 
 import type { AbortReason, TransactionId } from "../../../../protocols/index.ts";
 import type { OperationResult, SqlOperation } from "../../../../runtime/values/index.ts";
-import type { DatabaseOperation, DefinedStatement, FunctionOperation } from "../../../tables/index.ts";
-import { type Failure, failureOf, Refusal, refused } from "../statements/failure.ts";
+import { Refusal, refused } from "../../../sql/refusal.ts";
+import { unmetBy, type ResultBudget } from "../../../sql/results.ts";
+import type { DatabaseOperation, FunctionOperation } from "../../../tables/index.ts";
+import type { WorkConnection } from "../connection.ts";
 import type { Savepoint } from "../rows/branch.ts";
+import { effectOf, locksOfPoint, type ChangedRow, type Footprint } from "../rows/footprint.ts";
 import { checkForeignKeys } from "../rows/foreign-keys.ts";
-import { type ChangedRow, effectOf, type Footprint, locksOfPoint } from "../rows/footprint.ts";
-import { type Lock, tableLock } from "../rows/locks.ts";
+import { tableLock, type Lock } from "../rows/locks.ts";
+import type { Changes, RowChange } from "../rows/redo.ts";
+import { rowKeyText, type RowKey, type Rows } from "../rows/rows.ts";
+import { failureOf, type Failure } from "../statements/failure.ts";
 import { bind, type Bound } from "../statements/parameters.ts";
-import { callFunction } from "./call-function.ts";
-import { passingOver } from "./pass-over.ts";
 import { pointOf } from "../statements/point.ts";
 import type { Analysis } from "../statements/reads.ts";
-import { replay } from "./replay.ts";
-import { type ResultBudget, run } from "./run.ts";
-import type { Changes, RowChange } from "../rows/redo.ts";
-import { type RowKey, rowKeyText, type Rows } from "../rows/rows.ts";
 import type { Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
 import { isWord } from "../statements/tokens.ts";
-import type { WorkConnection } from "../connection.ts";
+import { callFunction } from "./call-function.ts";
+import { passingOver } from "./pass-over.ts";
+import { replay } from "./replay.ts";
+import { run } from "./run.ts";
 
 export interface Done {
   readonly ok: true;
@@ -277,17 +279,6 @@ class Attempt {
       );
     return new Map([...this.before.changes.marks, ...raised]);
   }
-}
-
-/** What is wrong with the number of rows, in words; null: nothing. */
-export function unmetBy(
-  verb: Statement["verb"],
-  rowsAffected: number,
-  { expectRows: expected, otherwise }: DefinedStatement,
-): string | null {
-  if (expected === null || rowsAffected === expected) return null;
-  if (otherwise !== undefined) return otherwise;
-  return `The statement ${verb === "select" ? "returned" : "changed"} ${rowsAffected} row(s) where ${expected} were expected.`;
 }
 
 /** What it reads through cursors of its own, and what triggers read. Whole tables, but for the one whose row the statement names by key. */

@@ -2,8 +2,9 @@
 
 import { limits, type OperationResult, type SqlOperation } from "../../../../runtime/values/index.ts";
 import type { FunctionOperation } from "../../../tables/index.ts";
-import { type Failure, failureOf, Refusal } from "../statements/failure.ts";
-import { countRow, type ResultBudget } from "./run.ts";
+import { type Failure, failureOf } from "../statements/failure.ts";
+import { Refusal } from "../../../sql/refusal.ts";
+import { countRow, type ResultBudget } from "../../../sql/results.ts";
 
 /** The first statement of a function that failed. */
 interface FailedStatement {

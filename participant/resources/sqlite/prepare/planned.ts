@@ -12,8 +12,10 @@ import {
   type SqlValue,
 } from "../../../../runtime/values/index.ts";
 import type { DatabaseOperation, ResolvedWork } from "../../../tables/index.ts";
-import { type BranchSoFar, type Done, type Failed, unmetBy } from "./attempt.ts";
-import { codeOf, Refusal } from "../statements/failure.ts";
+import type { BranchSoFar, Done, Failed } from "./attempt.ts";
+import { unmetBy, sizeOf } from "../../../sql/results.ts";
+import { codeOf } from "../statements/failure.ts";
+import { Refusal } from "../../../sql/refusal.ts";
 import { checkForeignKeys } from "../rows/foreign-keys.ts";
 import { type ChangedRow, effectOf, locksOfPoint } from "../rows/footprint.ts";
 import { type Sharing, sharingOf } from "../statements/group.ts";
@@ -25,7 +27,6 @@ import { isKey, type NewValue, type Plan, planOf, type Source } from "../stateme
 import { type Operand, type Point, pointOf, valueOf } from "../statements/point.ts";
 import { bindings } from "../statements/reads.ts";
 import { type FullRow, type Image, type RowKey, rowKeyText, type Rows, type RowUpdate } from "../rows/rows.ts";
-import { sizeOf } from "./run.ts";
 import type { Column, Schema, Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
 import { quoteName } from "../statements/tokens.ts";

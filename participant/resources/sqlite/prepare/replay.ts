@@ -6,7 +6,7 @@ import type { Changes } from "../rows/redo.ts";
 import { isGuard, type Schema, type Table } from "../statements/schema.ts";
 import { isSymbol, isWord, nameOf, type Token } from "../statements/tokens.ts";
 import type { WorkConnection } from "../connection.ts";
-import { Refusal } from "../statements/failure.ts";
+import { Refusal } from "../../../sql/refusal.ts";
 
 /**
  * Neither user triggers nor foreign keys may act again. Both are compiled in from the schema, and foreign_keys

@@ -1,22 +1,13 @@
 /** One statement, run on the work connection, and what it returns, within the limits. */
 
 import type Database from "better-sqlite3";
-import { limits, type OperationResult, type SqlOperation, type SqlValue } from "../../../../runtime/values/index.ts";
+import type { OperationResult, SqlOperation, SqlValue } from "../../../../runtime/values/index.ts";
+import { refused } from "../../../sql/refusal.ts";
+import { countRow, type ResultBudget } from "../../../sql/results.ts";
+import type { WorkConnection } from "../connection.ts";
 import type { Bound } from "../statements/parameters.ts";
 import { bindings } from "../statements/reads.ts";
 import type { Statement } from "../statements/statement.ts";
-import type { WorkConnection } from "../connection.ts";
-import { Refusal, refused } from "../statements/failure.ts";
-
-/** Bytes returned so far by the operations of one call. */
-export interface ResultBudget {
-  bytes: number;
-}
-
-const MOST: { readonly rows: number; readonly bytes: number } = {
-  rows: limits.rowsPerResult,
-  bytes: limits.resultBytesPerBranch,
-};
 
 type Prepared = Database.Statement<unknown[], SqlValue[]>;
 
@@ -56,30 +47,6 @@ export function collect(
     countRow(row, rows.length, budget);
   }
   return { columns, rows };
-}
-
-/** @param number the row's in its result, from 1 @throws Refusal LIMIT_EXCEEDED */
-export function countRow(row: readonly SqlValue[], number: number, budget: ResultBudget, most = MOST): void {
-  if (number > most.rows)
-    throw new Refusal(
-      "LIMIT_EXCEEDED",
-      `The statement returns more than ${most.rows} rows. Ask for fewer, with LIMIT or a narrower WHERE.`,
-    );
-  for (const value of row) budget.bytes += sizeOf(value);
-  if (budget.bytes > most.bytes) throw resultsTooLarge(most.bytes);
-}
-
-export function resultsTooLarge(mostBytes: number): Refusal {
-  return new Refusal(
-    "LIMIT_EXCEEDED",
-    `The results are larger than ${mostBytes} bytes. Ask for fewer rows or columns.`,
-  );
-}
-
-/** Bytes that a value takes in a result, about. */
-export function sizeOf(value: SqlValue): number {
-  if (typeof value === "string") return 3 + Buffer.byteLength(value);
-  return value instanceof Uint8Array ? 3 + value.length : 9;
 }
 
 /** A rollback inside a statement (RAISE(ROLLBACK) out of sight) ends the transaction under it. */

@@ -11,11 +11,12 @@ import { adaptToSchema } from "../rows/follow.ts";
 import { differenceFrom } from "../rows/images.ts";
 import type { Lock } from "../rows/locks.ts";
 import type { Rows } from "../rows/rows.ts";
-import { failureOf, Refusal, refused } from "../statements/failure.ts";
+import { failureOf } from "../statements/failure.ts";
+import { Refusal, refused } from "../../../sql/refusal.ts";
 import { bind } from "../statements/parameters.ts";
 import { parseSavepoint, type SavepointStatement } from "../statements/savepoint.ts";
-import { attempt, type BranchSoFar, type Done, type Failed, unmetBy } from "./attempt.ts";
-import type { ResultBudget } from "./run.ts";
+import { attempt, type BranchSoFar, type Done, type Failed } from "./attempt.ts";
+import { unmetBy, type ResultBudget } from "../../../sql/results.ts";
 
 type Operations = ResolvedWork["operations"];
 

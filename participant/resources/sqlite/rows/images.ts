@@ -4,7 +4,8 @@ import { isSame } from "./keys.ts";
 import { changedAt, type Changes, type RowChange } from "./redo.ts";
 import { type Image, imageOf, type Rows, type RowUpdate } from "./rows.ts";
 import type { Schema, Table } from "../statements/schema.ts";
-import { isUncomputable, Refusal } from "../statements/failure.ts";
+import { isUncomputable } from "../statements/failure.ts";
+import { Refusal } from "../../../sql/refusal.ts";
 
 /** The table of a change; the signature was checked before. */
 function tableOf(schema: Schema, change: RowChange): Table {

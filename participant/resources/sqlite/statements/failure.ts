@@ -1,6 +1,7 @@
 /** Why a statement failed or was refused, as a reason of an abort. */
 
 import type { AbortReason } from "../../../../protocols/index.ts";
+import { Refusal } from "../../../sql/refusal.ts";
 
 export interface Failure {
   readonly reason: AbortReason;
@@ -53,23 +54,4 @@ function detailOf(code: string, message: string): string {
   if (code === "SQLITE_FULL")
     return "The disk of the database is full, or an AUTOINCREMENT column has used its last number. Nothing was done: free space, then try again.";
   return reasonOf(code) === "RESOURCE_FAILED" ? `SQLite could not work on the file: ${message} (${code}).` : message;
-}
-
-/** A statement that can't go on: thrown only within resources. */
-export class Refusal extends Error {
-  override readonly name = "Refusal";
-  readonly reason: AbortReason;
-  /** As in `Failure`; from an SQL server, the SQLSTATE. */
-  readonly code: string;
-
-  /** @param detail sentences for people: what, why, what to do */
-  constructor(reason: AbortReason, detail: string, code = "") {
-    super(detail);
-    this.reason = reason;
-    this.code = code;
-  }
-}
-
-export function refused(detail: string): Refusal {
-  return new Refusal("STATEMENT_REFUSED", detail);
 }

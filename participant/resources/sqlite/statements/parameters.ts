@@ -8,7 +8,7 @@ import {
   type SqlValue,
 } from "../../../../runtime/values/index.ts";
 import type { Token } from "./tokens.ts";
-import { Refusal } from "./failure.ts";
+import { Refusal } from "../../../sql/refusal.ts";
 
 /** Values for nameless parameters in their order, values for named ones. */
 export interface Bound {

@@ -6,7 +6,7 @@ import { type Pattern, patternOf } from "./point.ts";
 import { has, isReserved, type Schema } from "./schema.ts";
 import { parseStatement, type Statement } from "./statement.ts";
 import { isWord, nameOf, type Token } from "./tokens.ts";
-import { refused } from "./failure.ts";
+import { refused } from "../../../sql/refusal.ts";
 
 export interface Analysis {
   /** Tables that the statement reads through cursors of their own. */

@@ -1,6 +1,6 @@
 import { has } from "./schema.ts";
 import { depthsOf, isSymbol, isWord, nameOf, type Token, tokensOf } from "./tokens.ts";
-import { Refusal, refused } from "./failure.ts";
+import { Refusal, refused } from "../../../sql/refusal.ts";
 
 export interface Statement {
   readonly tokens: readonly Token[];

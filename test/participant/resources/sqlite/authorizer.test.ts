@@ -10,7 +10,7 @@ import { bind } from "../../../../participant/resources/sqlite/statements/parame
 import { Analyst } from "../../../../participant/resources/sqlite/statements/reads.ts";
 import { isReserved, readSchema } from "../../../../participant/resources/sqlite/statements/schema.ts";
 import { Dice, randomShape, randomStatement, type RandomStatement, type Shape } from "./generate.ts";
-import { Refusal } from "../../../../participant/resources/sqlite/statements/failure.ts";
+import { Refusal } from "../../../../participant/sql/refusal.ts";
 import { byTier, firstSeed } from "../../../support/counts.ts";
 
 const { AUTHORIZER_SEED, AUTHORIZER_RUNS } = process.env;
