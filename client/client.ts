@@ -13,18 +13,18 @@ import {
   type TransactionStatus,
   withKeyHome,
 } from "../service/index.ts";
-import { defaultBudget, RetryBudget, type BudgetOptions } from "./budget.ts";
-import { Consumer, type ConsumeOptions, type ConsumerPorts, type Handler } from "./consume.ts";
-import { Coordinators } from "./coordinators.ts";
-import { grpcDial, type Dial } from "./connection.ts";
+import { defaultBudget, RetryBudget, type BudgetOptions } from "./connection/budget.ts";
+import { Consumer, type ConsumeOptions, type ConsumerPorts, type Handler } from "./messaging/consume.ts";
+import { Coordinators } from "./connection/coordinators.ts";
+import { grpcDial, type Dial } from "./connection/connection.ts";
 import { Deadline } from "./deadline.ts";
-import { closedError } from "./endpoint.ts";
-import { withLock, type HeldLock, type LockOptions, type LockSurroundings } from "./lock.ts";
+import { closedError } from "./connection/endpoint.ts";
+import { withLock, type HeldLock, type LockOptions, type LockSurroundings } from "./messaging/lock.ts";
 import { outcomeOf, type Outcome } from "./outcome.ts";
-import { pauseMs } from "./pace.ts";
+import { pauseMs } from "./connection/pace.ts";
 import { activeTraceparent, inSpan } from "./spans.ts";
 import { resultReader, type ResultOptions, type ResultReader } from "./results.ts";
-import type { SubmissionResult } from "./submission.ts";
+import type { SubmissionResult } from "./submit/submission.ts";
 import { systemTime, type Time } from "./time.ts";
 import {
   FIRST,
@@ -40,7 +40,7 @@ import {
 import { Transaction, type CallOptions } from "./transaction.ts";
 import { toBranchOperation, type Operation } from "./values.ts";
 import { watch } from "./watch.ts";
-import { workOf } from "./work.ts";
+import { workOf } from "./submit/work.ts";
 
 export interface ConnectOptions extends ResultOptions {
   /** The timeout of calls without `timeoutMs`, in milliseconds. Default 10,000. */
@@ -182,7 +182,7 @@ export class Client {
     for (;;) {
       const coordinator = this.coordinators.next();
       // With its age a submit takes a row from interactive transactions that began later. But other submits that have
-      // voted refuse it, since only younger ones may wait for them (runtime/engine/lock-order.ts). So every other try
+      // voted refuse it, since only younger ones may wait for them (runtime/engine/locks/order.ts). So every other try
       // begins anew, and waits for its turn.
       const answer = await coordinator.pipeline.run(work, deadline, conflicts % 2 === 0 ? 0 : firstMs);
       if (answer.kind === "refused") refused = answer.error;

@@ -3,7 +3,7 @@
 import { NemconError } from "../runtime/errors/index.ts";
 import { Client, type ConnectOptions } from "./client.ts";
 import { checkDial, checkToken, environmentSecurity, securityOf, type Security } from "../runtime/link/index.ts";
-import { grpcDial } from "./connection.ts";
+import { grpcDial } from "./connection/connection.ts";
 import { systemTime } from "./time.ts";
 
 /**
@@ -47,11 +47,11 @@ function addressesGiven(): readonly string[] {
 export { NemconError } from "../runtime/errors/index.ts";
 export { Decimal, decimal, newKey, Real, real, Result } from "../runtime/values/index.ts";
 export type { Expectation, Parameter, Parameters, SqlStatement, Value } from "../runtime/values/index.ts";
-export type { BudgetOptions } from "./budget.ts";
+export type { BudgetOptions } from "./connection/budget.ts";
 export type { BeginOptions, Client, ConnectOptions, SubmitOptions, TransactOptions } from "./client.ts";
 export type { SubmitOptions as SubmitRequest } from "./client.ts";
-export type { ConsumeOptions, ConsumerNotice, HandlingFailure, ReceivedMessage } from "./consume.ts";
-export type { HeldLock, LockOptions } from "./lock.ts";
+export type { ConsumeOptions, ConsumerNotice, HandlingFailure, ReceivedMessage } from "./messaging/consume.ts";
+export type { HeldLock, LockOptions } from "./messaging/lock.ts";
 export { AlreadyCommitted, TransactionAborted } from "./outcome.ts";
 export type { Aborted, AbortReason, Forgotten, TransactionStatus, Unknown } from "../service/index.ts";
 export type { Committed, Outcome } from "./outcome.ts";

@@ -4,7 +4,7 @@ import { backoffMs, type Backoff } from "../runtime/link/index.ts";
 import { parseJsonForProgram } from "../runtime/values/index.ts";
 import { unknown, type AbortReason } from "../service/index.ts";
 import { AlreadyCommitted, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
-import { pauseMs } from "./pace.ts";
+import { pauseMs } from "./connection/pace.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** The outcome of `transact`. If committed, it includes the value that the function returned. */

@@ -11,10 +11,10 @@ import {
 } from "../runtime/values/index.ts";
 import { timeForServer } from "../service/grpc/index.ts";
 import { aborted, unknown, type TransactionOutcome, type TransactionService } from "../service/index.ts";
-import type { KnownCoordinator, Coordinators } from "./coordinators.ts";
+import type { KnownCoordinator, Coordinators } from "./connection/coordinators.ts";
 import { Deadline } from "./deadline.ts";
 import { AlreadyCommitted, outcomeOf, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
-import { pauseMs } from "./pace.ts";
+import { pauseMs } from "./connection/pace.ts";
 import type { ResultReader } from "./results.ts";
 import { inSpan } from "./spans.ts";
 import type { Time } from "./time.ts";

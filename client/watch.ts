@@ -1,7 +1,7 @@
 /** Merges the changes of state from several coordinators into one iterator. */
 
 import type { TransactionStatus } from "../service/index.ts";
-import type { Coordinators } from "./coordinators.ts";
+import type { Coordinators } from "./connection/coordinators.ts";
 import type { Deadline } from "./deadline.ts";
 
 type Changes = AsyncIterator<TransactionStatus, unknown>;

@@ -36,25 +36,25 @@ import {
 } from "../runtime/engine/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { Metric } from "../runtime/metrics/index.ts";
-import { DownNodes, DOWN_AFTER_MS, RETURN_MS } from "./down-nodes.ts";
-import { Admission, type Refusals } from "./admission.ts";
-import { AppliedAnswers } from "./applied-answers.ts";
-import { ResourceKinds } from "./resource-kinds.ts";
-import { RequestChecks } from "./checks.ts";
-import { ProtocolSelector } from "./protocol-selector.ts";
-import { FullDisks } from "./full-disks.ts";
-import { Groups, type AcceptorAddress } from "./groups.ts";
-import { coordinatorIdKnowledge } from "./identity.ts";
-import { Ids, type Block } from "./ids.ts";
-import { keptGroups, type KeptGroup } from "./kept-groups.ts";
-import { withLostResults } from "./lost-results.ts";
-import { Queries } from "./queries.ts";
-import { ClientPresence } from "./client-presence.ts";
-import { KeyedSubmits } from "./keyed.ts";
-import { TransactionRunner, type TransactionSpans } from "./runner.ts";
-import { Sessions } from "./sessions.ts";
-import { ClosedIds } from "./closed-ids.ts";
-import type { EarlierIds } from "./earlier-ids.ts";
+import { DownNodes, DOWN_AFTER_MS, RETURN_MS } from "./cluster/down-nodes.ts";
+import { Admission, type Refusals } from "./admission/admission.ts";
+import { AppliedAnswers } from "./transactions/applied-answers.ts";
+import { ResourceKinds } from "./cluster/resource-kinds.ts";
+import { RequestChecks } from "./transactions/checks.ts";
+import { ProtocolSelector } from "./transactions/protocol-selector.ts";
+import { FullDisks } from "./admission/full-disks.ts";
+import { Groups, type AcceptorAddress } from "./cluster/groups.ts";
+import { coordinatorIdKnowledge } from "./ids/identity.ts";
+import { Ids, type Block } from "./ids/ids.ts";
+import { keptGroups, type KeptGroup } from "./cluster/kept-groups.ts";
+import { withLostResults } from "./transactions/lost-results.ts";
+import { Queries } from "./transactions/queries.ts";
+import { ClientPresence } from "./transactions/client-presence.ts";
+import { KeyedSubmits } from "./transactions/keyed.ts";
+import { TransactionRunner, type TransactionSpans } from "./transactions/runner.ts";
+import { Sessions } from "./transactions/sessions.ts";
+import { ClosedIds } from "./ids/closed-ids.ts";
+import type { EarlierIds } from "./ids/earlier-ids.ts";
 
 /** The lab explores these together with the machines. */
 export { coordinatorIdKnowledge, Ids };
@@ -386,7 +386,7 @@ export class Coordinator {
   }
 
   /**
-   * Retires a participant that never comes back (runtime/engine/retirement.ts). Transactions that need its work or its
+   * Retires a participant that never comes back (runtime/engine/cluster/retirement.ts). Transactions that need its work or its
    * vote abort; decided ones no longer wait for it. The retirement is in the journal when this returns.
    *
    * @param reason the operator's own words

@@ -3,9 +3,9 @@
 import type { NodeId, TransactionId } from "../protocols/index.ts";
 import type { Page, TransactionStatus } from "../service/index.ts";
 import { Coordinator } from "./coordinator.ts";
-import type { TellOutcome } from "./enlistment.ts";
-import type { SubmitCall, TransactionRunner } from "./runner.ts";
-import type { ExecutedWork } from "./sessions.ts";
+import type { TellOutcome } from "./transactions/enlistment.ts";
+import type { SubmitCall, TransactionRunner } from "./transactions/runner.ts";
+import type { ExecutedWork } from "./transactions/sessions.ts";
 
 /** A status as clients get it. Those of an embedded coordinator also have their times as numbers. */
 export interface EmbeddedStatus extends TransactionStatus {

@@ -3,11 +3,11 @@
 import { NemconError } from "../runtime/errors/index.ts";
 import type { ParticipantConfig } from "../runtime/index.ts";
 import { databaseKindOf } from "../runtime/values/index.ts";
-import { DefinedOperations } from "./defined-operations.ts";
+import { DefinedOperations } from "./operations/defined-operations.ts";
 import { parameterNamesFor, sqlServerOf } from "./open-resource.ts";
-import { ServerConnection } from "./resources/external/connections.ts";
+import { ServerConnection } from "./resources/sql-server/connections.ts";
 import { unavailable } from "./resources/external/resource.ts";
-import type { Inspection } from "./resources/external/sql-server.ts";
+import type { Inspection } from "./resources/sql-server/server.ts";
 import { HttpApplication } from "./resources/http/index.ts";
 
 /** Without the keys that programs of earlier releases do not give. */

@@ -12,7 +12,7 @@ export {
   type ArgumentTypes,
   type OperationBranch,
   type OperationFunction,
-} from "./operation-functions.ts";
+} from "./operations/operation-functions.ts";
 export { decisionIn } from "./decisions.ts";
 export { examineDatabase, examineOperations, type Examination } from "./examine.ts";
 export { hasExternalDatabase, restoreParticipant, type Restored } from "./restore.ts";

@@ -29,7 +29,7 @@ import {
   type OperationResult,
   type SqlOperation,
 } from "../runtime/values/index.ts";
-import type { Messaging } from "./messaging.ts";
+import type { Messaging } from "./messaging/messaging.ts";
 import type { ResultLimits } from "./sql/results.ts";
 import { Refusal } from "./sql/refusal.ts";
 import type { SqliteResource } from "./resources/sqlite/index.ts";

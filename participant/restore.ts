@@ -15,7 +15,8 @@ import {
 import { NO_INHERITANCE, readInheritance, type Inheritance } from "./resources/external/inheritance.ts";
 import { isExternalJournal } from "./resources/external/journal-tables.ts";
 import { restoreJournalTables } from "./resources/external/restore.ts";
-import { openSqliteResource, skipWhatWasUsed } from "./resources/sqlite/index.ts";
+import { openSqliteResource } from "./resources/sqlite/index.ts";
+import { skipWhatWasUsed } from "./tables/sqlite/tables.ts";
 
 export interface Restored extends Renewed {
   /** Branches that could not be committed because another program has changed their rows, with details. */

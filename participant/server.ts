@@ -22,11 +22,11 @@ import {
 import type { HttpServices } from "../http/index.ts";
 import { identityOf, operationsFromProto, services, unary, type ParticipantHandlers } from "../runtime/link/index.ts";
 import { WorkForwarder } from "./forward.ts";
-import { Messaging } from "./messaging.ts";
+import { Messaging } from "./messaging/messaging.ts";
 import { RosterLinks } from "./roster-links.ts";
 import { ReadRequests } from "./reads.ts";
-import { DefinedOperations } from "./defined-operations.ts";
-import type { OperationFunction } from "./operation-functions.ts";
+import { DefinedOperations } from "./operations/defined-operations.ts";
+import type { OperationFunction } from "./operations/operation-functions.ts";
 import { journalOf, openResource, parameterNamesFor, type OpenResource } from "./open-resource.ts";
 import { Participant } from "./participant.ts";
 

@@ -91,7 +91,7 @@ async function tell(asked: AskedNode, stream: Stream): Promise<void> {
 
 /** Whether this node is waiting to learn if a transaction that is asked about has committed. */
 function isUndecided({ engine, groups }: AskedNode, question: Question, server: NodeId): boolean {
-  // A restarted coordinator asks its participants how its last transactions ended (coordinator/earlier-ids.ts).
+  // A restarted coordinator asks its participants how its last transactions ended (coordinator/ids/earlier-ids.ts).
   if (!question.isAboutCoordinator && groups?.list().some(({ unknown }) => unknown) === true) return true;
   return [...engine.liveIds()].some((id) => {
     const view = engine.live(id)?.view;

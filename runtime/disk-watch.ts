@@ -6,7 +6,7 @@ import type { Log } from "./logs/index.ts";
 
 /** Time between two checks of the disk while nothing is written, in milliseconds. */
 const LOOK_MS = 250;
-/** A shortage is reported at every fourth check, since coordinators forget it soon (coordinator/full-disks.ts). */
+/** A shortage is reported at every fourth check, since coordinators forget it soon (coordinator/admission/full-disks.ts). */
 const REPORT_LOOKS = 4;
 
 export class DiskWatch {

@@ -1,6 +1,6 @@
 /**
  * What clients can ask of a coordinator, independent of the transport. A coordinator implements it within its process
- * (coordinator/transactions.ts), a client over gRPC (grpc/remote.ts).
+ * (coordinator/api/transactions.ts), a client over gRPC (grpc/remote.ts).
  */
 
 import type { BranchOperation, OperationResult, SqlOperation } from "../runtime/values/index.ts";
@@ -64,7 +64,7 @@ export interface BeginRequest {
   readonly key: string;
   /** The participant that holds the key, and alone is asked for it; empty: each one that the transaction changes does. */
   readonly keyAt?: string;
-  /** The client that keeps it open (coordinator/client-presence.ts); empty: only times end it if its client dies. */
+  /** The client that keeps it open (coordinator/transactions/client-presence.ts); empty: only times end it if its client dies. */
   readonly client: string;
 }
 

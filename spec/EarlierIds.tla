@@ -23,8 +23,8 @@
 (* Leaders that hear of it late, or never, still must not bring about      *)
 (* anything else.                                                          *)
 (*                                                                         *)
-(* In the code: coordinator/earlier-ids.ts, participant/wiring.ts,         *)
-(* runtime/engine/earlier-branches.ts.                                     *)
+(* In the code: coordinator/ids/earlier-ids.ts, participant/wiring.ts,         *)
+(* runtime/engine/cluster/earlier-branches.ts.                                     *)
 (***************************************************************************)
 
 EXTENDS PaxosCommitRecovery

@@ -28,7 +28,7 @@
 (* branches have not voted yet: a leader ends it, and when it is begun     *)
 (* after all, it aborts.                                                   *)
 (*                                                                         *)
-(* In the code: coordinator/groups.ts, ids.ts.                             *)
+(* In the code: coordinator/cluster/groups.ts, ids.ts.                             *)
 (***************************************************************************)
 
 EXTENDS PaxosCommitRecovery

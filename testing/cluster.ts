@@ -28,7 +28,7 @@ import {
   type Result,
   type SqlOperation,
 } from "../runtime/values/index.ts";
-import type { Messaging } from "../participant/messaging.ts";
+import type { Messaging } from "../participant/messaging/messaging.ts";
 import { dialSimulated } from "./connection.ts";
 import { SqliteStore } from "./store.ts";
 

@@ -5,10 +5,10 @@
 
 import { duplexPair, type Duplex } from "node:stream";
 import { Metadata, type ClientDuplexStream, type ClientReadableStream, type ServiceError } from "@grpc/grpc-js";
-import type { Dial, OpenConnection } from "../client/connection.ts";
-import { serveTransactions, type ServedTransactions, type TransactionsOptions } from "../coordinator/handlers.ts";
-import { RefusalPace } from "../coordinator/pace.ts";
-import type { LocalOptions } from "../coordinator/transactions.ts";
+import type { Dial, OpenConnection } from "../client/connection/connection.ts";
+import { serveTransactions, type ServedTransactions, type TransactionsOptions } from "../coordinator/api/handlers.ts";
+import { RefusalPace } from "../coordinator/admission/pace.ts";
+import type { LocalOptions } from "../coordinator/api/transactions.ts";
 import type { CoordinatorHost } from "../lab/index.ts";
 import { code } from "../runtime/errors/index.ts";
 import { services } from "../runtime/link/index.ts";

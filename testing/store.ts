@@ -6,7 +6,7 @@
 import { copyFileSync, existsSync, renameSync, rmSync } from "node:fs";
 import Database from "better-sqlite3";
 import type { Store } from "../lab/index.ts";
-import { Messaging, type MessagingOptions } from "../participant/messaging.ts";
+import { Messaging, type MessagingOptions } from "../participant/messaging/messaging.ts";
 import { openSqliteResource, type SqliteResource } from "../participant/index.ts";
 import { openJournal, type JournalOptions, type SqliteJournal } from "../runtime/journal/index.ts";
 

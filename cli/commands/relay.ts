@@ -70,7 +70,7 @@ async function run(topic: string, options: Options, shell: Shell): Promise<void>
   const access = accessOf(options);
   // Loaded here, so that --help and usage errors don't wait for gRPC and NATS.
   const [{ connect }, { RemoteCoordinator }, { carry, DefaultConsumer, openTarget, withoutTokens }] = await Promise.all(
-    [import("../../client/index.ts"), import("../../client/coordinator.ts"), import("../../relay/index.ts")],
+    [import("../../client/index.ts"), import("../../client/connection/coordinator.ts"), import("../../relay/index.ts")],
   );
   const source = { participant: at, topic };
   const note = (text: string): void => output.note(withoutTokens(text));

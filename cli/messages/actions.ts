@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { withCoordinator, type RemoteCoordinator } from "../../client/coordinator.ts";
+import { withCoordinator, type RemoteCoordinator } from "../../client/connection/coordinator.ts";
 import { NemconError, type ExitCode } from "../../runtime/errors/index.ts";
 import {
   parseJson,

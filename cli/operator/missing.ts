@@ -6,7 +6,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import type { CommittedRead } from "../../runtime/link/index.ts";
 import type { JournalCopy } from "../../runtime/journal/index.ts";
 import type { Caller, TransactionService, TransactionStatus } from "../../service/index.ts";
-import { withCoordinator } from "../../client/coordinator.ts";
+import { withCoordinator } from "../../client/connection/coordinator.ts";
 import { newestFirst, Respondents, type Compared, type Comparing, type KnownDecision } from "./respondents.ts";
 import { using, type Operator } from "./server.ts";
 

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import Database from "better-sqlite3";
-import { AnyCoordinator } from "../../client/any-coordinator.ts";
+import { AnyCoordinator } from "../../client/connection/any-coordinator.ts";
 import { serveParticipant } from "../../participant/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { openLog, type ParticipantConfig } from "../../runtime/index.ts";

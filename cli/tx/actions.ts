@@ -2,7 +2,7 @@
  * The subcommands of `nemcon tx`. They are a module of their own, so that gRPC is loaded only when one of them runs.
  */
 
-import { withCoordinator, type RemoteCoordinator } from "../../client/coordinator.ts";
+import { withCoordinator, type RemoteCoordinator } from "../../client/connection/coordinator.ts";
 import { exit, type ExitCode } from "../../runtime/errors/index.ts";
 import type { FenceOperation } from "../../runtime/values/index.ts";
 import type { BranchDocument, TransactionDocument } from "../../service/document/index.ts";

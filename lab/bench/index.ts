@@ -1,8 +1,8 @@
 /** Public API of the benchmark. */
 
-export { pageOf } from "./page.ts";
+export { pageOf } from "./report/page.ts";
 export { parts } from "./rounds.ts";
 export { bench, type BenchReport } from "./run.ts";
-export { said } from "./tables.ts";
+export { said } from "./report/tables.ts";
 export { postgresPageOf, postgresTables } from "./postgres/page.ts";
 export { benchPostgres, type PostgresReport } from "./postgres/run.ts";

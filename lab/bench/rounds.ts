@@ -1,6 +1,6 @@
 /** Runs one round: each measurement once, and as near in time as possible to what it is compared with. */
 
-import type { LoadRequest, LoadResult, LoadTurns } from "./load.ts";
+import type { LoadRequest, LoadResult, LoadTurns } from "./workers/load.ts";
 import {
   FLOODED,
   STREAMED,
@@ -13,7 +13,7 @@ import {
   type MeasuredSystem,
 } from "./measurement.ts";
 import type { StartedWorker } from "./processes.ts";
-import type { Replay, ReplayTimes } from "./storage.ts";
+import type { Replay, ReplayTimes } from "./workers/storage.ts";
 import type { Cluster, Target } from "./targets.ts";
 import { lastRow, rowsAfter } from "./turns.ts";
 import type { WorkloadOptions } from "./workload.ts";

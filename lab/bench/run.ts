@@ -3,7 +3,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { figuresOf, type Figure } from "./figures.ts";
+import { figuresOf, type Figure } from "./report/figures.ts";
 import { isInMemory, thisMachine, type MachineFacts } from "./machine.ts";
 import type { MachineLimits, Measurement, Plant, StorageMeasurement } from "./measurement.ts";
 import { Processes } from "./processes.ts";

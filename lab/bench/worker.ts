@@ -3,13 +3,13 @@
 import { answerCalls, type Methods, type WorkerRole } from "./calls.ts";
 
 const roles = {
-  load: () => import("./load.ts"),
+  load: () => import("./workers/load.ts"),
   postgres: () => import("./postgres/load.ts"),
-  "fan-out": () => import("./fan-out-server.ts"),
-  storage: () => import("./storage.ts"),
-  echo: () => import("./echo.ts"),
-  limits: () => import("./limits.ts"),
-  collector: () => import("./collector.ts"),
+  "fan-out": () => import("./workers/fan-out-server.ts"),
+  storage: () => import("./workers/storage.ts"),
+  echo: () => import("./workers/echo.ts"),
+  limits: () => import("./workers/limits.ts"),
+  collector: () => import("./workers/collector.ts"),
 } as const satisfies Readonly<Record<WorkerRole, () => Promise<{ readonly methods: Methods }>>>;
 
 const role = process.argv[2] as WorkerRole;

@@ -3,8 +3,8 @@
 import type { ProtocolName } from "../../protocols/index.ts";
 import type { Budgets } from "../explore/machines/budgets.ts";
 import type { Vote } from "../explore/machines/model.ts";
-import type { FaultClass, WorkloadKind } from "../simulate/scheduled.ts";
-import type { RuleName } from "../simulate/judges.ts";
+import type { FaultClass, WorkloadKind } from "../simulate/schedule/scheduled.ts";
+import type { RuleName } from "../simulate/checks/judges.ts";
 import type { PlantedInPorts } from "../simulate/setting.ts";
 import type { Wrapped } from "./machines.ts";
 

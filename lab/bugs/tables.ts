@@ -5,9 +5,9 @@ import type { TransactionId } from "../../protocols/index.ts";
 import { isInStream } from "../../relay/marks.ts";
 import type { ResourceAnswer, ResourceCall } from "../../runtime/engine/index.ts";
 import type { StoredMessage } from "../../runtime/values/index.ts";
-import { FakeResource } from "../simulate/resource.ts";
-import { changedTables, type SimulatedTables, type SimulatedTopic } from "../simulate/tables.ts";
-import { operations, packRedo, unpacked, unpackRedo } from "../simulate/work.ts";
+import { FakeResource } from "../simulate/world/resource.ts";
+import { changedTables, type SimulatedTables, type SimulatedTopic } from "../simulate/world/tables.ts";
+import { operations, packRedo, unpacked, unpackRedo } from "../simulate/world/work.ts";
 import type { Bug } from "./bug.ts";
 
 export const tableBugs: readonly Bug[] = [

@@ -3,12 +3,12 @@
  */
 
 import type { Protocols } from "./capabilities.ts";
-import { joinHashes } from "./digest.ts";
-import { faultNames, namesOf, type FaultName } from "./faults.ts";
-import type { ScheduleViolation } from "./judges.ts";
+import { joinHashes } from "./world/digest.ts";
+import { faultNames, namesOf, type FaultName } from "./world/faults.ts";
+import type { ScheduleViolation } from "./checks/judges.ts";
 import { runSchedule, type RunOptions } from "./run.ts";
-import { drawSchedule } from "./schedule.ts";
-import type { FaultClass, WorkloadKind } from "./scheduled.ts";
+import { drawSchedule } from "./schedule/schedule.ts";
+import type { FaultClass, WorkloadKind } from "./schedule/scheduled.ts";
 import type { StorageKind } from "./setting.ts";
 
 export interface Batch {

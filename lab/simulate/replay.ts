@@ -6,13 +6,13 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import { diagramOf, diagramText, mergeTraces, type TraceEvent, traceLine } from "../../trace/index.ts";
 import { loadBugs } from "../load-bugs.ts";
 import type { BrokenSchedule } from "./batch.ts";
-import type { ScheduleViolation } from "./judges.ts";
+import type { ScheduleViolation } from "./checks/judges.ts";
 import { type RunOptions, runSchedule } from "./run.ts";
-import { drawSchedule } from "./schedule.ts";
-import type { FaultClass, WorkloadKind } from "./scheduled.ts";
+import { drawSchedule } from "./schedule/schedule.ts";
+import type { FaultClass, WorkloadKind } from "./schedule/scheduled.ts";
 import type { StorageKind } from "./setting.ts";
 import { shrink } from "./shrink.ts";
-import { describeSchedule } from "./story.ts";
+import { describeSchedule } from "./schedule/story.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 
 export interface ReplayOptions {

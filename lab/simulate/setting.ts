@@ -13,15 +13,15 @@ import type {
   IncarnationStart,
   Scheduler,
 } from "../../runtime/engine/index.ts";
-import type { Deliveries } from "../../participant/deliveries.ts";
+import type { Deliveries } from "../../participant/messaging/deliveries.ts";
 import type { isInStream } from "../../relay/marks.ts";
-import type { DiskImage } from "./disk.ts";
+import type { DiskImage } from "./world/disk.ts";
 import type { TraceEvent } from "../../trace/index.ts";
-import type { Receiver } from "./network.ts";
-import type { Probe } from "./probe.ts";
-import type { FakeResource, ResourceHooks } from "./resource.ts";
-import type { SimulatedTables } from "./tables.ts";
-import type { Timeline } from "./timeline.ts";
+import type { Receiver } from "./world/network.ts";
+import type { Probe } from "./world/probe.ts";
+import type { FakeResource, ResourceHooks } from "./world/resource.ts";
+import type { SimulatedTables } from "./world/tables.ts";
+import type { Timeline } from "./world/timeline.ts";
 
 /**
  * Bugs that a test plants in the simulated ports. Bugs in state machines are planted in the registry of protocols
@@ -124,7 +124,7 @@ export interface WorldOptions {
   readonly latencyMs: number;
 }
 
-export type { SimulatedWork } from "./plan.ts";
+export type { SimulatedWork } from "./schedule/plan.ts";
 
 export const defaultTimes: Times = {
   voteMs: 2_000,

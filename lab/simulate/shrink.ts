@@ -4,13 +4,13 @@
  */
 
 import { needsAcceptors } from "./capabilities.ts";
-import type { ByHandAct } from "./by-hand.ts";
-import type { Fault } from "./faults.ts";
-import { found, type RuleName } from "./judges.ts";
+import type { ByHandAct } from "./actors/operator.ts";
+import type { Fault } from "./world/faults.ts";
+import { found, type RuleName } from "./checks/judges.ts";
 import { runSchedule, type ScheduleOutcome, type RunOptions } from "./run.ts";
-import { isBalanced } from "./transfers.ts";
-import { nodesOf, replacedIn } from "./schedule.ts";
-import type { ClientRetry, KeyedRequest, PlannedTransaction, PlannedWorker, Schedule } from "./scheduled.ts";
+import { isBalanced } from "./actors/transfers.ts";
+import { nodesOf, replacedIn } from "./schedule/schedule.ts";
+import type { ClientRetry, KeyedRequest, PlannedTransaction, PlannedWorker, Schedule } from "./schedule/scheduled.ts";
 
 export interface Shrunk {
   readonly schedule: Schedule;

@@ -13,11 +13,11 @@ import {
 } from "../../protocols/index.ts";
 import { Engine, type AnyMachine } from "./engine.ts";
 import type { Entry } from "./entry.ts";
-import { otherIdKnowledge } from "./id-knowledge.ts";
-import { namesOf, type Admittance, type NodeHello } from "./membership.ts";
+import { otherIdKnowledge } from "./outcomes/id-knowledge.ts";
+import { namesOf, type Admittance, type NodeHello } from "./cluster/membership.ts";
 import type { Clock, Envelope, Journal, Network, Observer, Random, Resource, Scheduler } from "./ports.ts";
-import type { RetentionTimes } from "./retention.ts";
-import { admitNode } from "./services.ts";
+import type { RetentionTimes } from "./outcomes/retention.ts";
+import { admitNode } from "./cluster/services.ts";
 
 export interface EngineHostOptions {
   readonly node: NodeId;

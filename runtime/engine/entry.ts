@@ -44,13 +44,13 @@ export type Entry =
   | ({ readonly kind: "peer"; readonly node: NodeId; readonly role: PeerRole } & SeenJournal)
   /** The peer's journal has reached this row since its `peer` entry, in the same incarnation. */
   | { readonly kind: "heard"; readonly node: NodeId; readonly sequence: number }
-  /** The acceptors that decide this coordinator's transactions from the id `from` on (coordinator/groups.ts). */
+  /** The acceptors that decide this coordinator's transactions from the id `from` on (coordinator/cluster/groups.ts). */
   | {
       readonly kind: "group";
       readonly version: number;
       readonly from: TransactionId;
       readonly acceptors: readonly { readonly node: NodeId; readonly address: string }[];
-      /** Ids below this one may be of this group although they name none (coordinator/groups.ts); absent: none is. */
+      /** Ids below this one may be of this group although they name none (coordinator/cluster/groups.ts); absent: none is. */
       readonly unnamedBelow?: TransactionId;
       /** true: no transaction of this coordinator needs this version any more. */
       readonly isOver: boolean;

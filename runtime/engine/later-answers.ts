@@ -6,7 +6,7 @@
  */
 
 import type { Input, TransactionId } from "../../protocols/index.ts";
-import type { PendingRequest } from "./lock-waits.ts";
+import type { PendingRequest } from "./locks/waits.ts";
 
 interface Awaited {
   readonly pending: PendingRequest;

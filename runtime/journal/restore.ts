@@ -121,7 +121,7 @@ class CopyReader {
     const forced: ForcedBranch[] = [];
     // Nodes that were replaced never serve again, and the new node must know that, to wait for none of them.
     const final = [...this.services.values(), ...this.closed.values()];
-    // A coordinator asks the participants about outcomes that the copy lacks (coordinator/earlier-ids.ts).
+    // A coordinator asks the participants about outcomes that the copy lacks (coordinator/ids/earlier-ids.ts).
     if (meta?.role === "coordinator") final.push(...this.participants.values());
     for (const [transaction, entries] of this.records) {
       const records = entries.map(({ record }) => record);

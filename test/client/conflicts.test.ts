@@ -1,7 +1,7 @@
 /** A submit that is tried again after conflicts. The coordinator only says so: the network and the clock are simulated. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { TransactionRunner } from "../../coordinator/runner.ts";
+import { TransactionRunner } from "../../coordinator/transactions/runner.ts";
 import { simulatedCluster } from "../../testing/index.ts";
 
 test("every other try begins anew, and those between have the age of the first", async () => {

@@ -4,11 +4,11 @@
  */
 import { describe, expect, test } from "vitest";
 import type { ProtocolName } from "../../protocols/index.ts";
-import type { Tail } from "../../lab/simulate/disk.ts";
-import { Judges } from "../../lab/simulate/judges.ts";
-import type { CrashPoint } from "../../lab/simulate/journal.ts";
+import type { Tail } from "../../lab/simulate/world/disk.ts";
+import { Judges } from "../../lab/simulate/checks/judges.ts";
+import type { CrashPoint } from "../../lab/simulate/world/journal.ts";
 import { C, type StorageKind } from "../../lab/simulate/setting.ts";
-import { World } from "../../lab/simulate/world.ts";
+import { World } from "../../lab/simulate/world/world.ts";
 import { type Capabilities, capabilitiesOf, names } from "../../lab/simulate/capabilities.ts";
 import { byTier, inCi } from "../support/counts.ts";
 

@@ -5,10 +5,10 @@
  */
 import { expect, test } from "vitest";
 import { names, type Protocols } from "../../lab/simulate/capabilities.ts";
-import { Trace } from "../../lab/simulate/trace.ts";
+import { Trace } from "../../lab/simulate/world/trace.ts";
 import { runSchedule } from "../../lab/simulate/run.ts";
-import { drawSchedule } from "../../lab/simulate/schedule.ts";
-import type { WorkloadKind } from "../../lab/simulate/scheduled.ts";
+import { drawSchedule } from "../../lab/simulate/schedule/schedule.ts";
+import type { WorkloadKind } from "../../lab/simulate/schedule/scheduled.ts";
 import type { StorageKind } from "../../lab/simulate/setting.ts";
 import { byTier, inSoak } from "../support/counts.ts";
 

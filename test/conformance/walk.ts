@@ -13,7 +13,7 @@ import {
 import { withMachines } from "../../lab/bugs/machines.ts";
 import { capabilitiesOf } from "../../lab/simulate/capabilities.ts";
 import { runSchedule } from "../../lab/simulate/run.ts";
-import { drawSchedule } from "../../lab/simulate/schedule.ts";
+import { drawSchedule } from "../../lab/simulate/schedule/schedule.ts";
 
 export type AnyMachine = Machine<unknown, LogRecord>;
 

@@ -3,9 +3,9 @@
 import { describe, expect, test } from "vitest";
 import type { Answer, ProtocolName } from "../../protocols/index.ts";
 import { C, type SimulatedWork } from "../../lab/simulate/setting.ts";
-import { bytes } from "../../lab/simulate/work.ts";
-import { World } from "../../lab/simulate/world.ts";
-import { DOWN_AFTER_MS } from "../../coordinator/down-nodes.ts";
+import { bytes } from "../../lab/simulate/world/work.ts";
+import { World } from "../../lab/simulate/world/world.ts";
+import { DOWN_AFTER_MS } from "../../coordinator/cluster/down-nodes.ts";
 import { UNLINKED_MS } from "../../participant/participant.ts";
 
 /** A few messages there and back, and the flush of an acceptor that has not all votes. */

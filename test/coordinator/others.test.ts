@@ -3,11 +3,11 @@
 import { describe, expect, test } from "vitest";
 import { parseTransactionId, transactionId, type TransactionId } from "../../protocols/index.ts";
 import { IdRanges, Outcomes } from "../../runtime/engine/index.ts";
-import { rangeOf } from "../../runtime/engine/ranges.ts";
-import { unknownAfter } from "../../coordinator/closed-ids-report.ts";
+import { rangeOf } from "../../runtime/engine/outcomes/ranges.ts";
+import { unknownAfter } from "../../coordinator/ids/closed-ids-report.ts";
 import type { NemconError } from "../../runtime/errors/index.ts";
 import { defaultTimes, type WorldOptions } from "../../lab/simulate/setting.ts";
-import { World } from "../../lab/simulate/world.ts";
+import { World } from "../../lab/simulate/world/world.ts";
 
 interface Word {
   readonly below: string;

@@ -1,7 +1,7 @@
 /** The figures of a server's dashboard are read from its metrics, and tell of the last seconds alone. */
 
 import { expect, test } from "vitest";
-import { DecisionCounts } from "../../coordinator/decision-counts.ts";
+import { DecisionCounts } from "../../coordinator/transactions/decision-counts.ts";
 import { durationText } from "../../http/pages/format.ts";
 import { boundOf, rateOf, type Sample } from "../../http/pages/history.ts";
 import { readMetrics } from "../../http/pages/metrics.ts";

@@ -8,10 +8,10 @@ import { expect, test } from "vitest";
 import type { Bug } from "../../lab/bugs/bug.ts";
 import { bugs, withBug, plantedModel } from "../../lab/bugs/plant.ts";
 import { exploreMachines } from "../../lab/explore/machines/index.ts";
-import { found, type RuleName } from "../../lab/simulate/judges.ts";
+import { found, type RuleName } from "../../lab/simulate/checks/judges.ts";
 import { runSchedule } from "../../lab/simulate/run.ts";
-import { drawSchedule } from "../../lab/simulate/schedule.ts";
-import type { Schedule } from "../../lab/simulate/scheduled.ts";
+import { drawSchedule } from "../../lab/simulate/schedule/schedule.ts";
+import type { Schedule } from "../../lab/simulate/schedule/scheduled.ts";
 import { keptSeed } from "./kept-seeds.ts";
 
 const { HUNT } = process.env;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { Timeline } from "../../lab/simulate/timeline.ts";
+import { Timeline } from "../../lab/simulate/world/timeline.ts";
 import type { Resource, ResourceAnswer, ResourceCall } from "../../runtime/engine/index.ts";
 import { NOBODY, readCopy } from "../../runtime/journal/index.ts";
 import {
@@ -17,7 +17,7 @@ import {
   type OperationResult,
 } from "../../runtime/values/index.ts";
 import { restoreParticipant } from "../../participant/index.ts";
-import type { Messaging, MessagingOptions } from "../../participant/messaging.ts";
+import type { Messaging, MessagingOptions } from "../../participant/messaging/messaging.ts";
 import { SqliteStore } from "../../testing/store.ts";
 
 export class Shop {

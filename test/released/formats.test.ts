@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, test } from "vitest";
-import { DefinedOperations } from "../../participant/defined-operations.ts";
+import { DefinedOperations } from "../../participant/operations/defined-operations.ts";
 import { serveParticipant } from "../../participant/index.ts";
 import { slotOf } from "../../participant/tables/topics.ts";
 import { readCallers } from "../../runtime/callers.ts";

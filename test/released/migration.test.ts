@@ -3,12 +3,12 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { Groups } from "../../coordinator/groups.ts";
+import { Groups } from "../../coordinator/cluster/groups.ts";
 import { transactionId } from "../../protocols/index.ts";
 import { restoreParticipant } from "../../participant/index.ts";
 import { readSchema } from "../../participant/resources/sqlite/statements/schema.ts";
 import { unpackRedo } from "../../participant/resources/sqlite/rows/redo.ts";
-import { admitPeer, seenOf } from "../../runtime/engine/membership.ts";
+import { admitPeer, seenOf } from "../../runtime/engine/cluster/membership.ts";
 import {
   acceptJournal,
   describeJournal,

@@ -136,16 +136,21 @@ function forbidden(file: string, target: string): string[] {
   // A planted bug changes a machine from outside, and has to know its inside.
   if (file.startsWith("lab/bugs/") && to === "protocols") return [];
   // A client over connections of its own, and the coordinator's end of them.
-  if (from === "testing" && (to === "client" || to === "coordinator" || target === "participant/messaging.ts"))
+  if (
+    from === "testing" &&
+    (to === "client" || to === "coordinator" || target === "participant/messaging/messaging.ts")
+  )
     return [];
   // What any resource does with nemcon's own tables, also a simulated one, and who reads messages in them.
-  if (from === "lab" && ["participant/tables/index.ts", "participant/deliveries.ts"].includes(target)) return [];
+  if (from === "lab" && ["participant/tables/index.ts", "participant/messaging/deliveries.ts"].includes(target))
+    return [];
   // What any external database is behind, also a simulated one.
   if (from === "lab" && target === "participant/resources/external/resource.ts") return [];
   // What a relay knows of a stream, also of a simulated one.
   if (from === "lab" && target === "relay/marks.ts") return [];
   // A coordinator's service from afar, without what the library makes of it.
-  if (from === "cli" && ["client/coordinator.ts", "client/any-coordinator.ts"].includes(target)) return [];
+  if (from === "cli" && ["client/connection/coordinator.ts", "client/connection/any-coordinator.ts"].includes(target))
+    return [];
   const entry = from === "lab" && roles.includes(to) ? `${to}.ts` : "index.ts";
   return target === `${to}/${entry}` ? [] : [`${file}: ${target} is internal to ${to}: import ${to}/${entry}`];
 }

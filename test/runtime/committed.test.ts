@@ -2,7 +2,7 @@
 
 import { EventEmitter } from "node:events";
 import { expect, test } from "vitest";
-import { World } from "../../lab/simulate/world.ts";
+import { World } from "../../lab/simulate/world/world.ts";
 import { listCommitted } from "../../runtime/committed.ts";
 import type { ListCommittedAnswer } from "../../runtime/link/index.ts";
 

@@ -1,7 +1,7 @@
 /** What `nemcon operator retire` refuses, and what it lists, where a restored copy served as the participant. */
 
 import { beforeEach, expect, test } from "vitest";
-import { World } from "../../lab/simulate/world.ts";
+import { World } from "../../lab/simulate/world/world.ts";
 import { silentLog } from "../../runtime/index.ts";
 import { retire } from "../../runtime/retirement.ts";
 

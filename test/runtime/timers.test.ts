@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { TimerWheel } from "../../runtime/timers/index.ts";
 import { randomFor } from "../../lab/random.ts";
-import { Timeline } from "../../lab/simulate/timeline.ts";
+import { Timeline } from "../../lab/simulate/world/timeline.ts";
 
 const TICK_MS = 8;
 

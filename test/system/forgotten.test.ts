@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { rangeOf } from "../../runtime/engine/ranges.ts";
+import { rangeOf } from "../../runtime/engine/outcomes/ranges.ts";
 import { describeJournal } from "../../runtime/journal/inspect.ts";
 import type { SubmitStreamRead } from "../../runtime/link/index.ts";
 import { Cluster, eventually } from "./processes.ts";

@@ -7,7 +7,7 @@ import { connect as connectNats } from "@nats-io/transport-node";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../cli/ports.ts";
 import { connect, type Client, type Operation } from "../../client/index.ts";
-import { RemoteCoordinator } from "../../client/coordinator.ts";
+import { RemoteCoordinator } from "../../client/connection/coordinator.ts";
 import { DefaultConsumer, openTarget } from "../../relay/index.ts";
 import { nemcon } from "../cli/nemcon.ts";
 import { natsProgram, NatsServer } from "../support/nats.ts";

@@ -1,6 +1,6 @@
 /**
  * A greedy caller that has filled a coordinator is refused, and a modest one beside it is not. How much each of them gets
- * done under load is held in virtual time by test/coordinator/admission.test.ts.
+ * done under load is held in virtual time by test/coordinator/admission/admission.test.ts.
  */
 
 import { hash } from "node:crypto";

@@ -1,7 +1,7 @@
 /** The report of `nemcon bench --databases postgres` as tables, and as a page of the documentation. */
 
-import { aligned, bullets, fenced, machineLines } from "../page.ts";
-import { figureTable, median, ranged, type PrintedTable } from "../tables.ts";
+import { aligned, bullets, fenced, machineLines } from "../report/page.ts";
+import { figureTable, median, ranged, type PrintedTable } from "../report/tables.ts";
 import { transferWays, type PostgresReport } from "./run.ts";
 
 export function postgresTables(report: PostgresReport): readonly PrintedTable[] {

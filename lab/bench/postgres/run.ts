@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { spreadOf } from "../../statistics.ts";
-import type { Figure } from "../figures.ts";
+import type { Figure } from "../report/figures.ts";
 import { thisMachine } from "../machine.ts";
 import { Processes, type StartedWorker } from "../processes.ts";
 import { within, type BenchOptions, type BenchReport } from "../run.ts";

@@ -363,7 +363,7 @@ export class Moves {
     const { node, isUp, life, state, timers, isBegun, disk, tail, facts } = site;
     const isLive = state !== null;
     // With acceptors, a coordinator knows only for ids of its current incarnation that they are closed
-    // (coordinator/closed-ids-report.ts).
+    // (coordinator/ids/closed-ids-report.ts).
     const knows = life === 1 || this.model.machines.acceptor === null;
     return {
       node,

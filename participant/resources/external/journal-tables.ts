@@ -4,7 +4,7 @@ import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../protocols/index.ts";
 import type { SqliteJournal } from "../../../runtime/journal/index.ts";
 import type { TableChange } from "../../tables/index.ts";
-import { SqliteTables, type EndedBranch } from "../sqlite/index.ts";
+import { SqliteTables, type EndedBranch } from "../../tables/sqlite/tables.ts";
 
 const TABLES = `
 CREATE TABLE IF NOT EXISTS nemcon_external (id INTEGER PRIMARY KEY CHECK (id = 1), generation INTEGER NOT NULL) STRICT;

@@ -3,7 +3,7 @@
 import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../protocols/index.ts";
 import type { JournalCopy } from "../../../runtime/journal/index.ts";
-import { SqliteTables } from "../sqlite/index.ts";
+import { SqliteTables } from "../../tables/sqlite/tables.ts";
 import { unpackBranch } from "./branch.ts";
 import type { Inheritance, InheritedBranch } from "./inheritance.ts";
 import { createExternalTables, generationIn, isAppliedIn } from "./journal-tables.ts";

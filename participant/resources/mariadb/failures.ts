@@ -2,7 +2,7 @@
 
 import type { SqlError } from "mariadb";
 import type { AbortReason } from "../../../protocols/index.ts";
-import { isCallers, ServerRefusal, type ServerStatement } from "../external/sql-server.ts";
+import { isCallers, ServerRefusal, type ServerStatement } from "../sql-server/server.ts";
 import { messageOf } from "./connect.ts";
 
 const reasons: Readonly<Record<number, AbortReason>> = {

@@ -1,8 +1,8 @@
 /** Sets a new session of MariaDB up, and notes how to do that again after a reset. */
 
-import { ServerConnection } from "../external/connections.ts";
-import { refusedByServer } from "../external/driver.ts";
-import { statement, type RunStatements } from "../external/sql-server.ts";
+import { ServerConnection } from "../sql-server/connections.ts";
+import { refusedByServer } from "../sql-server/driver.ts";
+import { statement, type RunStatements } from "../sql-server/server.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { MariadbAddress } from "./address.ts";
 import { openSession } from "./connect.ts";

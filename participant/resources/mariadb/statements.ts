@@ -1,9 +1,9 @@
 /** Callers' statements for MariaDB and MySQL. */
 
 import type { SqlOperation } from "../../../runtime/values/index.ts";
-import { savepointIn } from "../external/savepoints.ts";
-import { lockFor, noLock } from "../external/sql-locks.ts";
-import type { CallerStatement } from "../external/sql-server.ts";
+import { savepointIn } from "../sql-server/savepoints.ts";
+import { lockFor, noLock } from "../sql-server/locks.ts";
+import type { CallerStatement } from "../sql-server/server.ts";
 import {
   edited,
   endingWith,
@@ -12,7 +12,7 @@ import {
   type SqlEdit,
   type SqlOutline,
   type SqlPiece,
-} from "../external/sql-text.ts";
+} from "../sql-server/text.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { geometryOf, isGeoJson, literalOf } from "./values.ts";
 

@@ -2,8 +2,8 @@
 
 import type { Client, ClientConfig, DatabaseError } from "pg";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { isUntrusted, tlsOptionsOf } from "../external/address.ts";
-import { driverTooOld, loadDriver, noTls, refusedByServer, untrusted } from "../external/driver.ts";
+import { isUntrusted, tlsOptionsOf } from "../sql-server/address.ts";
+import { driverTooOld, loadDriver, noTls, refusedByServer, untrusted } from "../sql-server/driver.ts";
 import type { PostgresAddress, PostgresHost } from "./address.ts";
 
 export interface PostgresSession {

@@ -1,6 +1,6 @@
 /** What a participant needs of PostgreSQL, each with the statement that mends it. */
 
-import { statement, type Finding, type RunStatements, type SqlServerOptions } from "../external/sql-server.ts";
+import { statement, type Finding, type RunStatements, type SqlServerOptions } from "../sql-server/server.ts";
 
 export const TABLES = [
   "CREATE TABLE IF NOT EXISTS nemcon.marks (owner text, id text, PRIMARY KEY (owner, id))",

@@ -1,6 +1,6 @@
 /** PostgreSQL, by PREPARE TRANSACTION (protocols §A.13). */
 
-import { ServerConnection } from "../external/connections.ts";
+import { ServerConnection } from "../sql-server/connections.ts";
 import {
   statement,
   type DriverConnection,
@@ -10,8 +10,8 @@ import {
   type ServerStatement,
   type SqlServer,
   type SqlServerOptions,
-} from "../external/sql-server.ts";
-import { refusedByServer } from "../external/driver.ts";
+} from "../sql-server/server.ts";
+import { refusedByServer } from "../sql-server/driver.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { readAddress } from "./address.ts";
 import { Connector } from "./connect.ts";

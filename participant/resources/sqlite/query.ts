@@ -8,7 +8,7 @@ import { bind } from "./statements/parameters.ts";
 import { bindings } from "./statements/reads.ts";
 import { isReserved } from "./statements/schema.ts";
 import { parseStatement, type Statement } from "./statements/statement.ts";
-import { isWord, nameOf } from "./statements/tokens.ts";
+import { isWord, nameOf } from "../../sql/tokens.ts";
 
 export interface QueryLimits {
   /** Rows at most; 10 000 where absent. */

@@ -4,14 +4,10 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { sqlServerOf } from "../../../participant/open-resource.ts";
 import type { DatabaseCall } from "../../../participant/resources/external/branch.ts";
-import { NoAnswer, ServerConnection } from "../../../participant/resources/external/connections.ts";
-import { ConnectionPool } from "../../../participant/resources/external/pool.ts";
-import { SqlBranch, type SqlBranchSetting } from "../../../participant/resources/external/sql-branch.ts";
-import {
-  statement,
-  type DriverConnection,
-  type SqlServer,
-} from "../../../participant/resources/external/sql-server.ts";
+import { NoAnswer, ServerConnection } from "../../../participant/resources/sql-server/connections.ts";
+import { ConnectionPool } from "../../../participant/resources/sql-server/pool.ts";
+import { SqlBranch, type SqlBranchSetting } from "../../../participant/resources/sql-server/branch.ts";
+import { statement, type DriverConnection, type SqlServer } from "../../../participant/resources/sql-server/server.ts";
 import { Refusal } from "../../../participant/sql/refusal.ts";
 import { unpackResults, type SqlOperation } from "../../../runtime/values/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";

@@ -2,8 +2,8 @@
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { sqlServerOf } from "../../../participant/open-resource.ts";
-import { ServerConnection } from "../../../participant/resources/external/connections.ts";
-import { statement, type SqlServerOptions } from "../../../participant/resources/external/sql-server.ts";
+import { ServerConnection } from "../../../participant/resources/sql-server/connections.ts";
+import { statement, type SqlServerOptions } from "../../../participant/resources/sql-server/server.ts";
 import type { ParameterValue } from "../../../runtime/values/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 

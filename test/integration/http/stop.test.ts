@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { AnyCoordinator } from "../../../client/any-coordinator.ts";
+import { AnyCoordinator } from "../../../client/connection/any-coordinator.ts";
 import type { Transaction } from "../../../client/index.ts";
 import { serveParticipant, type RunningParticipant } from "../../../participant/index.ts";
 import { loadConfig, silentLog } from "../../../runtime/index.ts";

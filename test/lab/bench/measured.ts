@@ -1,6 +1,6 @@
 /** A run that nobody measured: every figure lies well within its goal, and a test changes what it asks about. */
 
-import type { Measured } from "../../../lab/bench/figures.ts";
+import type { Measured } from "../../../lab/bench/report/figures.ts";
 import type { MachineLimits, Measurement } from "../../../lab/bench/measurement.ts";
 
 const streamed: Measurement = {

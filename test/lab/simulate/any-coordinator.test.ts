@@ -1,10 +1,10 @@
 /** Clients whose coordinator is gone ask another one, in simulated runs; it comes back at the end, so that both are judged. */
 
 import { expect, test } from "vitest";
-import type { Probe } from "../../../lab/simulate/probe.ts";
+import type { Probe } from "../../../lab/simulate/world/probe.ts";
 import { runSchedule } from "../../../lab/simulate/run.ts";
-import { drawSchedule } from "../../../lab/simulate/schedule.ts";
-import type { Schedule } from "../../../lab/simulate/scheduled.ts";
+import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
+import type { Schedule } from "../../../lab/simulate/schedule/scheduled.ts";
 
 const SEEDS = 300;
 const DOWN_MS = 5_000;

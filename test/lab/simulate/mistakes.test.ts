@@ -3,18 +3,18 @@
  * that know nothing of it.
  */
 import { afterEach, expect, test, vi } from "vitest";
-import { Admission } from "../../../coordinator/admission.ts";
-import { TransactionRunner } from "../../../coordinator/runner.ts";
-import { Sessions } from "../../../coordinator/sessions.ts";
+import { Admission } from "../../../coordinator/admission/admission.ts";
+import { TransactionRunner } from "../../../coordinator/transactions/runner.ts";
+import { Sessions } from "../../../coordinator/transactions/sessions.ts";
 import type { Protocols } from "../../../lab/simulate/capabilities.ts";
-import { found, type RuleName } from "../../../lab/simulate/judges.ts";
+import { found, type RuleName } from "../../../lab/simulate/checks/judges.ts";
 import { runSchedule } from "../../../lab/simulate/run.ts";
-import { drawSchedule } from "../../../lab/simulate/schedule.ts";
-import type { WorkloadKind } from "../../../lab/simulate/scheduled.ts";
-import { Deliveries } from "../../../participant/deliveries.ts";
+import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
+import type { WorkloadKind } from "../../../lab/simulate/schedule/scheduled.ts";
+import { Deliveries } from "../../../participant/messaging/deliveries.ts";
 import { TableWork } from "../../../participant/tables/operations.ts";
 import { Engine } from "../../../runtime/engine/index.ts";
-import { LockWaits } from "../../../runtime/engine/lock-waits.ts";
+import { LockWaits } from "../../../runtime/engine/locks/waits.ts";
 import { packResults, type OperationResult } from "../../../runtime/values/index.ts";
 import { keptSeed } from "../kept-seeds.ts";
 

@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import { withBug } from "../../../lab/bugs/plant.ts";
 import { safeRuns } from "../../../lab/simulate/capabilities.ts";
 import { runSchedule } from "../../../lab/simulate/run.ts";
-import { drawSchedule } from "../../../lab/simulate/schedule.ts";
+import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
 import { shrink } from "../../../lab/simulate/shrink.ts";
-import { isBalanced, transferOf } from "../../../lab/simulate/transfers.ts";
+import { isBalanced, transferOf } from "../../../lab/simulate/actors/transfers.ts";
 import { keptSeed } from "../kept-seeds.ts";
 import { inSoak } from "../../support/counts.ts";
 

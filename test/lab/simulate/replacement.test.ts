@@ -1,8 +1,8 @@
 /** An acceptor that is lost for good, and its successor, in simulated runs (protocols §E.4, §E.6). */
 import { expect, test } from "vitest";
 import { runSchedule } from "../../../lab/simulate/run.ts";
-import type { Probe } from "../../../lab/simulate/probe.ts";
-import { drawSchedule } from "../../../lab/simulate/schedule.ts";
+import type { Probe } from "../../../lab/simulate/world/probe.ts";
+import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
 
 /** Which versions of a group are voted in after the first acceptor is lost, and by whom. */
 class Votes implements Probe {

@@ -4,13 +4,13 @@ import { judgeTrace } from "../../../lab/check/judge.ts";
 import { withBug } from "../../../lab/bugs/plant.ts";
 import { addTallies, runBatch } from "../../../lab/simulate/batch.ts";
 import { names, safeNames } from "../../../lab/simulate/capabilities.ts";
-import { describeFault, faultNames } from "../../../lab/simulate/faults.ts";
-import { found } from "../../../lab/simulate/judges.ts";
+import { describeFault, faultNames } from "../../../lab/simulate/world/faults.ts";
+import { found } from "../../../lab/simulate/checks/judges.ts";
 import { simulate } from "../../../lab/simulate/pool.ts";
 import { runSchedule } from "../../../lab/simulate/run.ts";
-import { drawSchedule } from "../../../lab/simulate/schedule.ts";
+import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
 import { shrink } from "../../../lab/simulate/shrink.ts";
-import { describeSchedule } from "../../../lab/simulate/story.ts";
+import { describeSchedule } from "../../../lab/simulate/schedule/story.ts";
 import { mergeTraces, type TraceEvent } from "../../../trace/index.ts";
 import { byTier, firstSeed, inCi, inSoak } from "../../support/counts.ts";
 

@@ -9,7 +9,7 @@ session.connect();
 await session.post("Profiler.enable");
 await session.post("Profiler.startPreciseCoverage", { callCount: true, detailed: false });
 const { runSchedule } = await import("../../../lab/simulate/run.ts");
-const { drawSchedule } = await import("../../../lab/simulate/schedule.ts");
+const { drawSchedule } = await import("../../../lab/simulate/schedule/schedule.ts");
 for (const protocol of [...protocolNames, "mixed"] as const)
   for (let seed = 1; seed <= 400; seed += 1) {
     const schedule = drawSchedule(protocol, seed);

@@ -1,8 +1,15 @@
 /** The simulator's work as SQL: its schedules and judges run over the shipped journal and SQLite resource (testing/store.ts). */
 
 import type { Store, StoreProcess } from "../../../lab/simulate/setting.ts";
-import { nameOf, noTables } from "../../../lab/simulate/tables.ts";
-import { bytes, mayChange, type SimulatedOperation, operations, unpacked, UNTOLD } from "../../../lab/simulate/work.ts";
+import { nameOf, noTables } from "../../../lab/simulate/world/tables.ts";
+import {
+  bytes,
+  mayChange,
+  type SimulatedOperation,
+  operations,
+  unpacked,
+  UNTOLD,
+} from "../../../lab/simulate/world/work.ts";
 import type { SqliteResource } from "../../../participant/index.ts";
 import { unpackRedo } from "../../../participant/resources/sqlite/rows/redo.ts";
 import type { ResourceRequest, ResourceResult, TransactionId } from "../../../protocols/index.ts";

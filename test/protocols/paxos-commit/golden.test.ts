@@ -5,11 +5,11 @@
 
 import { expect, test } from "vitest";
 import type { ProtocolName } from "../../../protocols/index.ts";
-import type { Sending } from "../../../lab/simulate/network.ts";
+import type { Sending } from "../../../lab/simulate/world/network.ts";
 import { C } from "../../../lab/simulate/setting.ts";
-import { Trace } from "../../../lab/simulate/trace.ts";
-import { bytes } from "../../../lab/simulate/work.ts";
-import { World } from "../../../lab/simulate/world.ts";
+import { Trace } from "../../../lab/simulate/world/trace.ts";
+import { bytes } from "../../../lab/simulate/world/work.ts";
+import { World } from "../../../lab/simulate/world/world.ts";
 import { act, LONG_MS, type Story, transfer } from "../two-phase/stories.ts";
 
 /** Messages that are lost until the function that it gives is called. */

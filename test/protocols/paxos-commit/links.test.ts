@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { Answer, ProtocolName } from "../../../protocols/index.ts";
 import { C } from "../../../lab/simulate/setting.ts";
-import { World } from "../../../lab/simulate/world.ts";
+import { World } from "../../../lab/simulate/world/world.ts";
 import { transfer } from "../two-phase/stories.ts";
 
 const names: ProtocolName[] = ["paxos-commit", "paxos-commit-fast"];

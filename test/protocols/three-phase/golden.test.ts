@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import type { ProtocolName } from "../../../protocols/index.ts";
 import { C } from "../../../lab/simulate/setting.ts";
-import { Trace } from "../../../lab/simulate/trace.ts";
-import { World } from "../../../lab/simulate/world.ts";
+import { Trace } from "../../../lab/simulate/world/trace.ts";
+import { World } from "../../../lab/simulate/world/world.ts";
 import { act } from "../two-phase/stories.ts";
 
 type Story = (world: World) => Promise<unknown>;

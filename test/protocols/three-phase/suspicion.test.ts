@@ -4,9 +4,9 @@
  */
 import { expect, test } from "vitest";
 import type { ProtocolName } from "../../../protocols/index.ts";
-import { Judges, type RuleName } from "../../../lab/simulate/judges.ts";
+import { Judges, type RuleName } from "../../../lab/simulate/checks/judges.ts";
 import { randomFor } from "../../../lab/random.ts";
-import { World } from "../../../lab/simulate/world.ts";
+import { World } from "../../../lab/simulate/world/world.ts";
 
 const SEEDS = 300;
 

@@ -4,10 +4,10 @@
  */
 import { expect, test } from "vitest";
 import type { Message, NodeId, ProtocolName, TransactionId } from "../../../protocols/index.ts";
-import { Judges } from "../../../lab/simulate/judges.ts";
-import type { CrashPoint } from "../../../lab/simulate/journal.ts";
+import { Judges } from "../../../lab/simulate/checks/judges.ts";
+import type { CrashPoint } from "../../../lab/simulate/world/journal.ts";
 import { C } from "../../../lab/simulate/setting.ts";
-import { World } from "../../../lab/simulate/world.ts";
+import { World } from "../../../lab/simulate/world/world.ts";
 
 interface Row {
   readonly point: string;

@@ -6,8 +6,8 @@
 import { expect, test } from "vitest";
 import type { ProtocolName, TransactionId } from "../../../protocols/index.ts";
 import { C } from "../../../lab/simulate/setting.ts";
-import { Trace } from "../../../lab/simulate/trace.ts";
-import { World } from "../../../lab/simulate/world.ts";
+import { Trace } from "../../../lab/simulate/world/trace.ts";
+import { World } from "../../../lab/simulate/world/world.ts";
 import { act, lose, LONG_MS, type Story, transfer } from "./stories.ts";
 
 const PrN = "2pc-presumed-nothing";

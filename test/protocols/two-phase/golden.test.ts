@@ -5,9 +5,9 @@
 
 import { expect, test } from "vitest";
 import { lose, LONG_MS, type Story, transfer } from "./stories.ts";
-import { Trace } from "../../../lab/simulate/trace.ts";
+import { Trace } from "../../../lab/simulate/world/trace.ts";
 import { C } from "../../../lab/simulate/setting.ts";
-import { World } from "../../../lab/simulate/world.ts";
+import { World } from "../../../lab/simulate/world/world.ts";
 
 /** Kills a node at its next forced write and brings it back a second later. */
 async function dieAt(world: World, name: string, when: "before" | "after", skip = 0): Promise<void> {

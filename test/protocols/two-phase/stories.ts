@@ -1,8 +1,8 @@
 /** What the stories of golden traces share: messages that are lost, and people who act. */
 
 import type { NodeId, OperatorAct, TransactionId } from "../../../protocols/index.ts";
-import type { Host } from "../../../lab/simulate/host.ts";
-import type { World } from "../../../lab/simulate/world.ts";
+import type { Host } from "../../../lab/simulate/world/host.ts";
+import type { World } from "../../../lab/simulate/world/world.ts";
 
 export type Story = (world: World) => Promise<unknown>;
 

@@ -4,10 +4,10 @@
  */
 import { describe, expect, test } from "vitest";
 import type { TransactionId } from "../../../protocols/index.ts";
-import { Judges } from "../../../lab/simulate/judges.ts";
+import { Judges } from "../../../lab/simulate/checks/judges.ts";
 import { type Wrapped, withMachines } from "../../../lab/bugs/machines.ts";
 import { C, type SimulatedWork } from "../../../lab/simulate/setting.ts";
-import { World } from "../../../lab/simulate/world.ts";
+import { World } from "../../../lab/simulate/world/world.ts";
 import { lose } from "./stories.ts";
 
 interface Ran {

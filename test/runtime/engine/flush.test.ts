@@ -1,6 +1,6 @@
 /** What is unforced reaches the journal in the order in which it was learned, also when its flush comes between two turns. */
 import { expect, test } from "vitest";
-import { World } from "../../../lab/simulate/world.ts";
+import { World } from "../../../lab/simulate/world/world.ts";
 
 test("how far a peer was heard is written after the note of its link, and known after a restart", async () => {
   const world = new World({});

@@ -2,11 +2,11 @@
 import { expect, test } from "vitest";
 import { protocols, type LogRecord, type Message } from "../../../protocols/index.ts";
 import { Engine } from "../../../runtime/engine/index.ts";
-import { Disk } from "../../../lab/simulate/disk.ts";
-import { FakeJournal } from "../../../lab/simulate/journal.ts";
+import { Disk } from "../../../lab/simulate/world/disk.ts";
+import { FakeJournal } from "../../../lab/simulate/world/journal.ts";
 import { steady } from "../../../lab/random.ts";
 import { envOf } from "../../../lab/simulate/setting.ts";
-import { Timeline } from "../../../lab/simulate/timeline.ts";
+import { Timeline } from "../../../lab/simulate/world/timeline.ts";
 
 const ID = "C.0001.00000001";
 

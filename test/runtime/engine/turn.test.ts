@@ -3,12 +3,12 @@ import { describe, expect, test } from "vitest";
 import { protocols, transactionId } from "../../../protocols/index.ts";
 import { otherIdKnowledge, Engine, type Entry, type Resource } from "../../../runtime/engine/index.ts";
 import { LaterAnswers } from "../../../runtime/engine/later-answers.ts";
-import type { PendingRequest } from "../../../runtime/engine/lock-waits.ts";
-import { Disk } from "../../../lab/simulate/disk.ts";
-import type { Probe } from "../../../lab/simulate/probe.ts";
+import type { PendingRequest } from "../../../runtime/engine/locks/waits.ts";
+import { Disk } from "../../../lab/simulate/world/disk.ts";
+import type { Probe } from "../../../lab/simulate/world/probe.ts";
 import { C, envOf } from "../../../lab/simulate/setting.ts";
-import { Timeline } from "../../../lab/simulate/timeline.ts";
-import { World } from "../../../lab/simulate/world.ts";
+import { Timeline } from "../../../lab/simulate/world/timeline.ts";
+import { World } from "../../../lab/simulate/world/world.ts";
 
 const transfer = { P1: ["add x -5"], P2: ["add y 5"] } as const;
 const NOTHING = new Uint8Array(0);

@@ -5,7 +5,7 @@ import type { OperationResult, SqlOperation } from "../../../../runtime/values/i
 import { Refusal, refused } from "../../../sql/refusal.ts";
 import { unmetBy, type ResultBudget } from "../../../sql/results.ts";
 import type { DatabaseOperation, FunctionOperation } from "../../../tables/index.ts";
-import type { WorkConnection } from "../connection.ts";
+import type { WorkConnection } from "./connection.ts";
 import type { Savepoint } from "../rows/branch.ts";
 import { effectOf, locksOfPoint, type ChangedRow, type Footprint } from "../rows/footprint.ts";
 import { checkForeignKeys } from "../rows/foreign-keys.ts";
@@ -18,7 +18,7 @@ import { pointOf } from "../statements/point.ts";
 import type { Analysis } from "../statements/reads.ts";
 import type { Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
-import { isWord } from "../statements/tokens.ts";
+import { isWord } from "../../../sql/tokens.ts";
 import { callFunction } from "./call-function.ts";
 import { passingOver } from "./pass-over.ts";
 import { replay } from "./replay.ts";

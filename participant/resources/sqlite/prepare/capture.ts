@@ -4,7 +4,7 @@ import type Database from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { type RowKey, rowKeyText } from "../rows/rows.ts";
 import type { Schema, Table } from "../statements/schema.ts";
-import { quoteName } from "../statements/tokens.ts";
+import { quoteName } from "../../../sql/tokens.ts";
 
 export interface Touched {
   readonly table: Table;

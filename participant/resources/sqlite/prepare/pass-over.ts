@@ -6,8 +6,8 @@ import type { RowChange } from "../rows/redo.ts";
 import { equals } from "../rows/rows.ts";
 import { columnAt, type ForeignKey, has, type Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
-import { isWord, quoteName } from "../statements/tokens.ts";
-import type { WorkConnection } from "../connection.ts";
+import { isWord, quoteName } from "../../../sql/tokens.ts";
+import type { WorkConnection } from "./connection.ts";
 
 const LAST = 2n ** 63n - 1n;
 

@@ -29,8 +29,8 @@ import { bindings } from "../statements/reads.ts";
 import { type FullRow, type Image, type RowKey, rowKeyText, type Rows, type RowUpdate } from "../rows/rows.ts";
 import type { Column, Schema, Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
-import { quoteName } from "../statements/tokens.ts";
-import type { WorkConnection } from "../connection.ts";
+import { quoteName } from "../../../sql/tokens.ts";
+import type { WorkConnection } from "./connection.ts";
 
 type Prepared = ReturnType<Rows["prepare"]>;
 

@@ -9,7 +9,7 @@ import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { keyNames } from "../rows/rows.ts";
 import { keysOf } from "../rows/keys.ts";
 import { isGuard, type Schema, type Table } from "../statements/schema.ts";
-import { isSymbol, isWord, quoteName, type Token, tokensOf } from "../statements/tokens.ts";
+import { isSymbol, isWord, quoteName, type Token, tokensOf } from "../../../sql/tokens.ts";
 
 export class Reentry {
   private readonly db: Database.Database;

@@ -4,8 +4,8 @@ import { GUARDS } from "../rows/guard-triggers.ts";
 import { counted, writeImages } from "../rows/images.ts";
 import type { Changes } from "../rows/redo.ts";
 import { isGuard, type Schema, type Table } from "../statements/schema.ts";
-import { isSymbol, isWord, nameOf, type Token } from "../statements/tokens.ts";
-import type { WorkConnection } from "../connection.ts";
+import { isSymbol, isWord, nameOf, type Token } from "../../../sql/tokens.ts";
+import type { WorkConnection } from "./connection.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 
 /**

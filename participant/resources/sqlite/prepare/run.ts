@@ -4,7 +4,7 @@ import type Database from "better-sqlite3";
 import type { OperationResult, SqlOperation, SqlValue } from "../../../../runtime/values/index.ts";
 import { refused } from "../../../sql/refusal.ts";
 import { countRow, type ResultBudget } from "../../../sql/results.ts";
-import type { WorkConnection } from "../connection.ts";
+import type { WorkConnection } from "./connection.ts";
 import type { Bound } from "../statements/parameters.ts";
 import { bindings } from "../statements/reads.ts";
 import type { Statement } from "../statements/statement.ts";

@@ -5,7 +5,7 @@
 
 import type { OperationResult, SqlOperation } from "../../../../runtime/values/index.ts";
 import type { DatabaseOperation, ResolvedWork } from "../../../tables/index.ts";
-import type { WorkConnection } from "../connection.ts";
+import type { WorkConnection } from "./connection.ts";
 import type { Savepoint } from "../rows/branch.ts";
 import { adaptToSchema } from "../rows/follow.ts";
 import { differenceFrom } from "../rows/images.ts";

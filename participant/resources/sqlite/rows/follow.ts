@@ -16,7 +16,7 @@ import type { Lock } from "./locks.ts";
 import type { Changes, RowChange } from "./redo.ts";
 import { type FullRow, type Image, keyNames, type Rows } from "./rows.ts";
 import { type Column, layoutOf, type Schema, type Table } from "../statements/schema.ts";
-import { quoteName, tokensOf } from "../statements/tokens.ts";
+import { quoteName, tokensOf } from "../../../sql/tokens.ts";
 
 /** From a table as it was to the table as it is. */
 interface Step {

@@ -8,7 +8,7 @@ import type { TouchedRow } from "./foreign-keys.ts";
 import type { RowChange } from "./redo.ts";
 import { equals, type FullRow, imageOf, type RowKey, rowKeyText, type Rows } from "./rows.ts";
 import type { Table, UniqueIndex } from "../statements/schema.ts";
-import { quoteName } from "../statements/tokens.ts";
+import { quoteName } from "../../../sql/tokens.ts";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 
 export interface ChangedRow extends TouchedRow {

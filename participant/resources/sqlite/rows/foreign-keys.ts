@@ -6,7 +6,7 @@ import { type Lock, rowLock, tableLock, valueLock } from "./locks.ts";
 import { comparesAsIs } from "../statements/point.ts";
 import { equals, type FullRow, keyNames, rowKeyText, type Rows } from "./rows.ts";
 import { columnAt, type ForeignKey, parentIndex, type Schema, type Table } from "../statements/schema.ts";
-import { quoteName } from "../statements/tokens.ts";
+import { quoteName } from "../../../sql/tokens.ts";
 
 export interface TouchedRow {
   readonly table: Table;

@@ -17,7 +17,7 @@ import {
   schemaVersion,
   type Table,
 } from "../statements/schema.ts";
-import { isSymbol, nameOf, quoteName, tokensOf } from "../statements/tokens.ts";
+import { isSymbol, nameOf, quoteName, tokensOf } from "../../../sql/tokens.ts";
 
 /** What an application is told. SQLite takes no expression here before 3.47, so it names no row. */
 function refusal(table: string): string {

@@ -27,7 +27,7 @@ export interface Changes {
   readonly marks: ReadonlyMap<string, bigint>;
 }
 
-/** What decides who waits for a branch that has voted (runtime/engine/lock-order.ts). */
+/** What decides who waits for a branch that has voted (runtime/engine/locks/order.ts). */
 export interface VoteTurn {
   readonly began: number;
   readonly votedAtOnce: boolean;

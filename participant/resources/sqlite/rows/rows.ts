@@ -4,7 +4,7 @@ import type Database from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { keyOf, keysOf, rowidKey } from "./keys.ts";
 import type { Schema, Table } from "../statements/schema.ts";
-import { quoteName } from "../statements/tokens.ts";
+import { quoteName } from "../../../sql/tokens.ts";
 import { refused } from "../../../sql/refusal.ts";
 
 /** The rowid, or the primary key's columns of a WITHOUT ROWID table. */

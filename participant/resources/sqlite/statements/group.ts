@@ -10,7 +10,7 @@ import type { Pattern } from "./point.ts";
 import type { Analysis } from "./reads.ts";
 import { has, type Schema, type Table } from "./schema.ts";
 import type { Statement } from "./statement.ts";
-import { isWord } from "./tokens.ts";
+import { isWord } from "../../../sql/tokens.ts";
 
 /** `unless-null`: not where one of the values is NULL, for SQLite would choose a rowid then. */
 export type Sharing = "always" | "unless-null" | "never";

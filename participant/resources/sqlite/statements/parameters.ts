@@ -7,7 +7,7 @@ import {
   type SqlOperation,
   type SqlValue,
 } from "../../../../runtime/values/index.ts";
-import type { Token } from "./tokens.ts";
+import type { Token } from "../../../sql/tokens.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 
 /** Values for nameless parameters in their order, values for named ones. */

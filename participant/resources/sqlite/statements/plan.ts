@@ -9,7 +9,7 @@ import { indexOfParameter } from "./parameters.ts";
 import type { Analysis } from "./reads.ts";
 import { type Column, has, type Schema, type Table } from "./schema.ts";
 import { type Statement, targetAt } from "./statement.ts";
-import { depthsOf, isSymbol, isWord, nameOf, quoteName, type Token, tokensOf } from "./tokens.ts";
+import { depthsOf, isSymbol, isWord, nameOf, quoteName, type Token, tokensOf } from "../../../sql/tokens.ts";
 
 /** A parameter of the planned SELECT: one of the statement's own, or the value that an INSERT has for a column. */
 export type Source = { readonly parameter: number } | { readonly excluded: number };

@@ -4,7 +4,7 @@ import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { type Bound, indexOfParameter } from "./parameters.ts";
 import { type Affinity, type Schema, type Table } from "./schema.ts";
 import { type Statement, targetAt } from "./statement.ts";
-import { depthsOf, isSymbol, isWord, nameOf, type Token } from "./tokens.ts";
+import { depthsOf, isSymbol, isWord, nameOf, type Token } from "../../../sql/tokens.ts";
 
 /** A unique key and the values that the statement asks for. */
 export interface Point {

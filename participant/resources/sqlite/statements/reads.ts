@@ -5,7 +5,7 @@ import type { Bound } from "./parameters.ts";
 import { type Pattern, patternOf } from "./point.ts";
 import { has, isReserved, type Schema } from "./schema.ts";
 import { parseStatement, type Statement } from "./statement.ts";
-import { isWord, nameOf, type Token } from "./tokens.ts";
+import { isWord, nameOf, type Token } from "../../../sql/tokens.ts";
 import { refused } from "../../../sql/refusal.ts";
 
 export interface Analysis {

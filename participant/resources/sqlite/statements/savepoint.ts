@@ -1,6 +1,6 @@
 /** SAVEPOINT, RELEASE and ROLLBACK TO, by SQLite's grammar. SQLite never sees them (prepare/savepoints.ts). */
 
-import { isSymbol, isWord, nameOf, tokensOf } from "./tokens.ts";
+import { isSymbol, isWord, nameOf, tokensOf } from "../../../sql/tokens.ts";
 
 export interface SavepointStatement {
   readonly verb: "savepoint" | "release" | "rollback";

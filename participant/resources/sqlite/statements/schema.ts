@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import type Database from "better-sqlite3";
 import { isUncomputable } from "./failure.ts";
-import { type Token, isSymbol, isWord, quoteName, tokensOf } from "./tokens.ts";
+import { type Token, isSymbol, isWord, quoteName, tokensOf } from "../../../sql/tokens.ts";
 
 export type Affinity = "integer" | "numeric" | "real" | "text" | "blob";
 export type Collation = "BINARY" | "NOCASE" | "RTRIM";

@@ -1,5 +1,5 @@
 import { has } from "./schema.ts";
-import { depthsOf, isSymbol, isWord, nameOf, type Token, tokensOf } from "./tokens.ts";
+import { depthsOf, isSymbol, isWord, nameOf, type Token, tokensOf } from "../../../sql/tokens.ts";
 import { Refusal, refused } from "../../../sql/refusal.ts";
 
 export interface Statement {

@@ -4,7 +4,7 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import SqliteDatabase from "better-sqlite3";
-import { DefinedOperations } from "../../../../participant/defined-operations.ts";
+import { DefinedOperations } from "../../../../participant/operations/defined-operations.ts";
 import type { OperationFunction } from "../../../../participant/index.ts";
 import {
   openSqliteResource,

@@ -1,7 +1,7 @@
 import Database from "better-sqlite3";
 import { expect, test } from "vitest";
-import type { KeyRow } from "../../../../participant/resources/sqlite/keys.ts";
-import { SqliteTables } from "../../../../participant/resources/sqlite/own-tables.ts";
+import type { KeyRow } from "../../../../participant/tables/sqlite/keys.ts";
+import { SqliteTables } from "../../../../participant/tables/sqlite/tables.ts";
 
 const values = { transaction: "t", payload: Buffer.of(1), results: Buffer.of(2), value: "", age: 5 };
 

@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { afterEach, expect, test } from "vitest";
-import { skipWhatWasUsed } from "../../../../participant/resources/sqlite/index.ts";
+import { skipWhatWasUsed } from "../../../../participant/tables/sqlite/tables.ts";
 import type { ResourceAnswer } from "../../../../runtime/engine/index.ts";
 import type { FenceOperation, LeaseOperation } from "../../../../runtime/values/index.ts";
 import { Bench, id, redoOf, resultsOf, sql, voteOf } from "./bench.ts";

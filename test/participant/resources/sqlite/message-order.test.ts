@@ -3,7 +3,7 @@
 import Database from "better-sqlite3";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { SqliteTables } from "../../../../participant/resources/sqlite/index.ts";
+import { SqliteTables } from "../../../../participant/tables/sqlite/tables.ts";
 import type { TableChange } from "../../../../participant/tables/index.ts";
 
 const KEYS = ["a", "b"];

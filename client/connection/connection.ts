@@ -1,0 +1,136 @@
+/** An open connection to a coordinator, and how gRPC opens one. */
+
+import {
+  Client as GrpcClient,
+  connectivityState,
+  Metadata,
+  type ClientDuplexStream,
+  type ClientReadableStream,
+  type ServiceError,
+} from "@grpc/grpc-js";
+import { channelOptions } from "../../runtime/link/channel.ts";
+import {
+  channelTo,
+  defaultKeepalive,
+  environmentSecurity,
+  hostOf,
+  troubleWithTls,
+  type Security,
+} from "../../runtime/link/index.ts";
+import { NemconError } from "../../runtime/errors/index.ts";
+import type { Method } from "../../service/grpc/index.ts";
+
+export interface OpenConnection {
+  /** Whether calls can be sent now. */
+  readonly isReady: boolean;
+  /** @param traceparent sent as metadata; undefined: none */
+  unary<Request, Answer>(
+    method: Method<Request, Answer>,
+    request: Request,
+    timeoutMs: number,
+    traceparent: string | undefined,
+    done: (error: ServiceError | null, answer?: Answer) => void,
+  ): { cancel(): void };
+  /** A stream in both directions, without a deadline. */
+  duplex<Request, Answer>(method: Method<Request, Answer>): ClientDuplexStream<Request, Answer>;
+  /** A stream of answers to one request. */
+  answers<Request, Answer>(method: Method<Request, Answer>, request: Request): ClientReadableStream<Answer>;
+  close(): void;
+}
+
+/**
+ * Connects to an address; null: nothing answers there.
+ *
+ * @param signal cancels the attempt
+ * @throws NemconError COORDINATOR_UNREACHABLE if it is known why there is no connection
+ */
+export type Dial = (address: string, signal: AbortSignal) => Promise<OpenConnection | null>;
+
+/** The timeout of an attempt to connect, in milliseconds. */
+const CONNECT_MS = 5_000;
+/** How many bytes a server may send on a stream before the client has read them. */
+const FLOW_CONTROL_BYTES = 1024 * 1024;
+
+/** Connects over gRPC. @param security default: that of the environment */
+export function grpcDial(security: Security = environmentSecurity()): Dial {
+  return async (address, signal) => {
+    const { credentials, options } = channelTo(address, security);
+    const client = new GrpcClient(address, credentials, {
+      ...channelOptions,
+      ...options,
+      "grpc.keepalive_time_ms": defaultKeepalive.timeMs,
+      "grpc.keepalive_timeout_ms": defaultKeepalive.timeoutMs,
+      "grpc-node.flow_control_window": FLOW_CONTROL_BYTES,
+    });
+    const giveUp = (): void => client.close();
+    signal.addEventListener("abort", giveUp);
+    const ready = await isReady(client);
+    signal.removeEventListener("abort", giveUp);
+    if (ready) return new GrpcConnection(client);
+    client.close();
+    const trouble = signal.aborted ? "" : await troubleWithTls(...hostAndPort(address), security.identity);
+    if (trouble !== "")
+      throw new NemconError("COORDINATOR_UNREACHABLE", `No connection to the coordinator at ${address}. ${trouble}`, {
+        details: { address },
+      });
+    return null;
+  };
+}
+
+function hostAndPort(address: string): [host: string, port: number] {
+  return [hostOf(address), Number(address.slice(address.lastIndexOf(":") + 1))];
+}
+
+class GrpcConnection implements OpenConnection {
+  private readonly client: GrpcClient;
+
+  constructor(client: GrpcClient) {
+    this.client = client;
+  }
+
+  get isReady(): boolean {
+    return this.client.getChannel().getConnectivityState(false) === connectivityState.READY;
+  }
+
+  unary<Request, Answer>(
+    { path, requestSerialize, responseDeserialize }: Method<Request, Answer>,
+    request: Request,
+    timeoutMs: number,
+    traceparent: string | undefined,
+    done: (error: ServiceError | null, answer?: Answer) => void,
+  ): { cancel(): void } {
+    const options = { deadline: Date.now() + timeoutMs };
+    const metadata = new Metadata();
+    if (traceparent !== undefined) metadata.set("traceparent", traceparent);
+    return this.client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, metadata, options, done);
+  }
+
+  duplex<Request, Answer>(method: Method<Request, Answer>): ClientDuplexStream<Request, Answer> {
+    const { path, requestSerialize, responseDeserialize } = method;
+    return this.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
+  }
+
+  answers<Request, Answer>(method: Method<Request, Answer>, request: Request): ClientReadableStream<Answer> {
+    const { path, requestSerialize, responseDeserialize } = method;
+    return this.client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, request);
+  }
+
+  close(): void {
+    this.client.close();
+  }
+}
+
+/** Resolves to false when the first attempt fails: gRPC itself would go on trying, with its own back-off. */
+function isReady(client: GrpcClient): Promise<boolean> {
+  const channel = client.getChannel();
+  const untilMs = Date.now() + CONNECT_MS;
+  return new Promise((resolve) => {
+    const look = (): void => {
+      const state = channel.getConnectivityState(true);
+      if (state === connectivityState.READY) resolve(true);
+      else if (state === connectivityState.TRANSIENT_FAILURE || state === connectivityState.SHUTDOWN) resolve(false);
+      else channel.watchConnectivityState(state, untilMs, (late) => (late === undefined ? look() : resolve(false)));
+    };
+    look();
+  });
+}

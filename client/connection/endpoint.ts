@@ -1,0 +1,265 @@
+/** The connection to one coordinator, opened when needed and with back-off. Waiting calls share an attempt. */
+
+import { randomUUID } from "node:crypto";
+import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
+import { code, NemconError, type Reason } from "../../runtime/errors/index.ts";
+import { errorOfServer, fromServiceError, services } from "../../runtime/link/index.ts";
+import { RemoteTransactions, type Connection, type Method } from "../../service/grpc/index.ts";
+import type { BeginRequest, Begun, Caller } from "../../service/index.ts";
+import type { Dial, OpenConnection } from "./connection.ts";
+import { pauseMs } from "./pace.ts";
+import type { Time } from "../time.ts";
+
+/** How long a coordinator that is stopping gets no new work while its connection stays open, in milliseconds. */
+const STOPPING_MS = 2_000;
+/** How long the coordinator is shown that this client is there after it had an open transaction, in milliseconds. */
+const SHOWN_MS = 2_000;
+/** How long `close` may take to abort open transactions, in milliseconds. */
+const ABORT_MS = 1_000;
+
+/** A coordinator's TransactionService over one open connection. */
+export class Connected extends RemoteTransactions {
+  readonly open: OpenConnection;
+  private readonly endpoint: Endpoint;
+
+  constructor(endpoint: Endpoint, open: OpenConnection) {
+    super(endpoint.callsOver(open));
+    this.open = open;
+    this.endpoint = endpoint;
+  }
+
+  override begin(caller: Caller, request: BeginRequest): Promise<Begun> {
+    this.endpoint.keepOpen(this.open);
+    return super.begin(caller, { ...request, client: this.endpoint.client });
+  }
+
+  duplex<Request, Answer>(method: Method<Request, Answer>): ClientDuplexStream<Request, Answer> {
+    return this.endpoint.tracked(this.open.duplex(method));
+  }
+}
+
+export class Endpoint {
+  readonly address: string;
+  /** Ids of interactive transactions that began here and whose commit was not requested yet. */
+  readonly open = new Set<string>();
+  /** The client's name for this coordinator. */
+  readonly client = randomUUID();
+  private readonly dialOnce: Dial;
+  private readonly time: Time;
+  private readonly calls = new Set<{ cancel(): void }>();
+  private connection: Connected | null = null;
+  private dialing: Promise<Connected> | null = null;
+  private failures = 0;
+  /** Whether there was ever a connection: then the address is right, and the coordinator will probably be back. */
+  wasConnected = false;
+  private notBeforeMs = 0;
+  private stopsUntilMs = 0;
+  /** The connection over which the coordinator is shown that this client is there. */
+  private shownOver: OpenConnection | null = null;
+  private readonly gone = new AbortController();
+
+  constructor(address: string, dial: Dial, time: Time) {
+    this.address = address;
+    this.dialOnce = dial;
+    this.time = time;
+  }
+
+  private get closed(): boolean {
+    return this.gone.signal.aborted;
+  }
+
+  /** Whether the last attempt to connect failed, or the coordinator is stopping. */
+  get isDown(): boolean {
+    return this.failures > 0 || this.time.nowMs() < this.stopsUntilMs;
+  }
+
+  /** The coordinator is stopping. It is tried again soon: behind a proxy, the next one may use the same connection. */
+  stops(): void {
+    this.stopsUntilMs = this.time.nowMs() + STOPPING_MS;
+  }
+
+  /** Tries to connect to a coordinator that was down, in the background and no more often than the back-off allows. */
+  probe(): void {
+    if (this.dialing === null && this.time.nowMs() >= this.notBeforeMs) this.connected().catch(() => undefined);
+  }
+
+  /** Connects if needed. If it throws, nothing was sent. @throws NemconError COORDINATOR_UNREACHABLE, CLIENT_CLOSED */
+  async connected(): Promise<Connected> {
+    if (this.closed) throw closedError();
+    if (this.connection?.open.isReady === true) return this.connection;
+    this.dialing ??= this.dial().finally(() => {
+      this.dialing = null;
+    });
+    return this.dialing;
+  }
+
+  /** Shows the coordinator that this client is there, as long as it has open transactions: they end with it. */
+  keepOpen(over: OpenConnection): void {
+    if (this.shownOver === over) return;
+    this.shownOver = over;
+    const call = this.tracked(over.answers(services.coordinator.KeepOpen, { client: this.client }));
+    const ended = (): void => {
+      timer.cancel();
+      if (this.shownOver === over) this.shownOver = null;
+    };
+    // An open call would keep the application's process alive.
+    const look = (): void => {
+      if (this.open.size === 0) call.cancel();
+      else timer = this.time.after(SHOWN_MS, look);
+    };
+    let timer = this.time.after(SHOWN_MS, look);
+    for (const event of ["error", "end"] as const) call.on(event, ended);
+    call.resume();
+  }
+
+  /** Makes calls over one connection, without retries. */
+  callsOver(open: OpenConnection): Connection {
+    return {
+      call: (method, request, caller) => this.call(open, method, request, caller),
+      answers: (method, request, caller) => this.answers(open, method, request, caller),
+    };
+  }
+
+  /** Converts a gRPC error, with the server's reason if it has one. @param timeoutMs the timeout of the call */
+  errorOf(error: ServiceError | null, timeoutMs: number | null = null): NemconError {
+    if (this.closed) return closedError();
+    const { address } = this;
+    if (error === null)
+      return new NemconError("COORDINATOR_UNREACHABLE", `${address} ended the call without an answer.`);
+    const told = fromServiceError(error);
+    const { code: status, message } = told;
+    const own = errorOfServer(told);
+    if (own !== null) return own;
+    if (status === code.deadlineExceeded && timeoutMs !== null)
+      return new NemconError("DEADLINE_EXCEEDED", `${address} did not answer within ${Math.round(timeoutMs)} ms.`);
+    return new NemconError(reasonOf(status), `${address}: ${message}`, { cause: error, details: { address } });
+  }
+
+  /** Ends all calls at once, and aborts open interactive transactions, which nobody can commit any more. */
+  close(): void {
+    if (this.closed) return;
+    this.gone.abort();
+    for (const call of this.calls) call.cancel();
+    const { connection } = this;
+    if (connection === null) return;
+    // If the abort fails, the transaction's own timeout ends it.
+    const caller: Caller = { leftMs: ABORT_MS, signal: null };
+    const aborts = [...this.open].map((transaction) => connection.abort(caller, transaction));
+    void Promise.allSettled(aborts).then(() => connection.open.close());
+  }
+
+  /** Registers a stream, so that `close` cancels it. */
+  tracked<S extends { cancel(): void; on(event: "status", listener: () => void): unknown }>(stream: S): S {
+    this.calls.add(stream);
+    stream.on("status", () => this.calls.delete(stream));
+    return stream;
+  }
+
+  private call<Request, Answer>(
+    open: OpenConnection,
+    method: Method<Request, Answer>,
+    request: Request,
+    { leftMs, signal, traceparent }: Caller,
+  ): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      const cancel = (): void => {
+        reject(signal?.reason);
+        call.cancel();
+      };
+      const call = open.unary(method, request, leftMs, traceparent, (error, answer) => {
+        this.calls.delete(call);
+        signal?.removeEventListener("abort", cancel);
+        if (error === null && answer !== undefined) resolve(answer);
+        else reject(this.errorOf(error, leftMs));
+      });
+      this.calls.add(call);
+      if (signal?.aborted === true) cancel();
+      else signal?.addEventListener("abort", cancel, { once: true });
+    });
+  }
+
+  /** Reads a stream of answers that should not end: if the server ends it, this throws. @throws the signal's reason */
+  private async *answers<Request, Answer>(
+    open: OpenConnection,
+    method: Method<Request, Answer>,
+    request: Request,
+    { signal }: Caller,
+  ): AsyncGenerator<Answer, void, undefined> {
+    signal?.throwIfAborted();
+    const stream = this.tracked(open.answers(method, request));
+    // The iterator reports errors while it is read. Later ones, for example of its own cancellation, are ignored.
+    stream.on("error", () => undefined);
+    const cancel = (): void => stream.cancel();
+    signal?.addEventListener("abort", cancel, { once: true });
+    try {
+      for await (const answer of stream as AsyncIterable<Answer>) yield answer;
+      throw this.errorOf(null);
+    } catch (thrown) {
+      signal?.throwIfAborted();
+      throw isServiceError(thrown) ? this.errorOf(thrown) : thrown;
+    } finally {
+      signal?.removeEventListener("abort", cancel);
+      cancel();
+    }
+  }
+
+  private async dial(): Promise<Connected> {
+    await this.pause(this.notBeforeMs - this.time.nowMs());
+    this.connection?.open.close();
+    this.connection = null;
+    if (this.closed) throw closedError();
+    let why = new NemconError(
+      "COORDINATOR_UNREACHABLE",
+      `No connection to the coordinator at ${this.address}. Does it run?`,
+      { details: { address: this.address } },
+    );
+    const open = await this.dialOnce(this.address, this.gone.signal).catch((thrown: unknown) => {
+      why = NemconError.from(thrown);
+      return null;
+    });
+    if (this.closed) {
+      open?.close();
+      throw closedError();
+    }
+    if (open === null) {
+      this.failures += 1;
+      this.notBeforeMs = this.time.nowMs() + pauseMs(this.failures, null, this.time.random());
+      throw why;
+    }
+    this.failures = 0;
+    this.wasConnected = true;
+    this.stopsUntilMs = 0;
+    this.connection = new Connected(this, open);
+    return this.connection;
+  }
+
+  private pause(ms: number): Promise<void> {
+    if (ms <= 0) return Promise.resolve();
+    return new Promise((resolve) => {
+      const { signal } = this.gone;
+      const stop = (): void => {
+        timer.cancel();
+        signal.removeEventListener("abort", stop);
+        resolve();
+      };
+      const timer = this.time.after(ms, stop);
+      signal.addEventListener("abort", stop);
+    });
+  }
+}
+
+export function closedError(): NemconError {
+  return new NemconError("CLIENT_CLOSED", "The client is closed.");
+}
+
+/** The reason for a status that does not come from the coordinator, but from gRPC or a proxy. */
+function reasonOf(status: number): Reason {
+  if (status === code.unavailable) return "COORDINATOR_UNREACHABLE";
+  if (status === code.deadlineExceeded) return "DEADLINE_EXCEEDED";
+  if (status === code.resourceExhausted) return "MESSAGE_TOO_LARGE";
+  return status === code.unimplemented ? "NOT_AVAILABLE" : "INTERNAL";
+}
+
+function isServiceError(thrown: unknown): thrown is ServiceError {
+  return thrown instanceof Error && "code" in thrown && "metadata" in thrown;
+}

@@ -1,0 +1,75 @@
+/** Serves a coordinator's transactions, and participants' messages, to callers in its process and over gRPC. */
+
+import {
+  batchToProto,
+  identityOf,
+  parkedPlaceFromProto,
+  parkedToProto,
+  topicsToProto,
+  unary,
+  type CoordinatorHandlers,
+  type MessagesHandlers,
+  type ParticipantHandlers,
+} from "../../runtime/link/index.ts";
+import { callersOf, transactionHandlers, type HandlerOptions } from "../../service/grpc/index.ts";
+import type { MessageService } from "../../service/index.ts";
+import { serveMessageStream } from "./message-stream.ts";
+import { LocalMessages, type MessagesOptions } from "./messages.ts";
+import type { RefusalPace } from "../admission/pace.ts";
+import { serveStream } from "./stream.ts";
+import { LocalTransactions, type LocalOptions } from "./transactions.ts";
+import type { Coordinator } from "../coordinator.ts";
+
+export interface TransactionsOptions extends LocalOptions, HandlerOptions {
+  readonly pace: RefusalPace;
+  readonly participants: Omit<MessagesOptions, "coordinator">;
+}
+
+export interface ServedTransactions {
+  readonly transactions: LocalTransactions;
+  readonly messageService: MessageService;
+  readonly messages: MessagesHandlers;
+  readonly coordinator: CoordinatorHandlers;
+  readonly participant: Pick<ParticipantHandlers, "Execute" | "Query" | "AwaitLock">;
+}
+
+export function serveTransactions(coordinator: Coordinator, options: TransactionsOptions): ServedTransactions {
+  const { pace, scheduler } = options;
+  const transactions = new LocalTransactions(coordinator, options);
+  const handlers = transactionHandlers(transactions, options);
+  const messages = new LocalMessages({ ...options.participants, coordinator });
+  const callerOf = callersOf(options.calendarMs);
+  const answered: typeof unary = (run) => unary(run, options.later);
+  return {
+    transactions,
+    messageService: messages,
+    coordinator: {
+      ...handlers.coordinator,
+      KeepOpen: (call) => {
+        const leave = coordinator.clients.arrived(call.request.client);
+        for (const event of ["cancelled", "close", "error"]) call.on(event, leave);
+      },
+      // Most load arrives on this stream, so its submits use callbacks and packed results.
+      SubmitStream: (stream) => {
+        serveStream(stream, { identity: identityOf(stream), coordinator, transactions, pace, scheduler });
+      },
+    },
+    participant: handlers.participant,
+    messages: {
+      ReadMessages: answered(async ({ after, ...request }, call) => {
+        return batchToProto(await messages.read(callerOf(call), { ...request, after: Number(after) }));
+      }),
+      StreamMessages: (stream) => serveMessageStream(stream, identityOf(stream), messages, scheduler),
+      FreeMessages: answered(async (request, call) => {
+        await messages.free(callerOf(call), request);
+        return {};
+      }),
+      ListTopics: answered(async ({ participant, topic, ...page }, call) =>
+        topicsToProto(await messages.topics(callerOf(call), participant, topic, page)),
+      ),
+      ListParked: answered(async ({ participant, topic, consumer, ...after }, call) =>
+        parkedToProto(await messages.parked(callerOf(call), participant, topic, consumer, parkedPlaceFromProto(after))),
+      ),
+    },
+  };
+}

@@ -1,0 +1,136 @@
+/** MessageService for callers in the coordinator's own process: participants are asked over their links. */
+
+import type { Answer, NodeId } from "../../protocols/index.ts";
+import { aborts, NemconError } from "../../runtime/errors/index.ts";
+import {
+  limits,
+  packWork,
+  type FreeRequest,
+  type MessageBatch,
+  type MessagesRequest,
+  type ParkedMessage,
+  type ParkedPlace,
+  type TopicPage,
+  type TopicStatus,
+} from "../../runtime/values/index.ts";
+import type { Caller, MessageService } from "../../service/index.ts";
+import type { Coordinator } from "../coordinator.ts";
+
+export interface MessagesOptions {
+  readonly coordinator: Pick<Coordinator, "checks" | "runner">;
+  /** Asks a participant that has a link. `client` is who asks; empty: nobody is known. */
+  readonly read: (node: NodeId, request: MessagesRequest, client: string) => Promise<MessageBatch>;
+  readonly free: (node: NodeId, request: FreeRequest, client: string) => Promise<void>;
+  readonly topics: (node: NodeId, topic: string, client: string, page?: TopicPage) => Promise<readonly TopicStatus[]>;
+  readonly parked: (
+    node: NodeId,
+    topic: string,
+    consumer: string,
+    client: string,
+    after?: ParkedPlace,
+  ) => Promise<readonly ParkedMessage[]>;
+}
+
+/** The answer is sent this much before the caller's deadline. */
+const MARGIN_MS = 100;
+const LONGEST_WAIT_MS = 60_000;
+const REGISTER_MS = 10_000;
+const APPLIED_MS = 50;
+
+export class LocalMessages implements MessageService {
+  private readonly options: MessagesOptions;
+
+  constructor(options: MessagesOptions) {
+    this.options = options;
+  }
+
+  /** @throws NemconError UNKNOWN_PARTICIPANT, PARTICIPANT_UNREACHABLE, OVERLOADED, … */
+  async read({ identity, leftMs }: Caller, request: MessagesRequest): Promise<MessageBatch> {
+    const client = identity ?? "";
+    const { coordinator, read } = this.options;
+    if (request.lanes > limits.lanes) {
+      const message = `A consumer has at most ${limits.lanes} lanes, not ${request.lanes}.`;
+      throw new NemconError("INVALID_REQUEST", message);
+    }
+    const node = coordinator.checks.nodeOf(request.participant);
+    const waitMs = Math.max(0, Math.min(request.waitMs, leftMs - MARGIN_MS, LONGEST_WAIT_MS));
+    try {
+      return await read(node, { ...request, waitMs }, client);
+    } catch (thrown) {
+      if (!NemconError.is(thrown, "UNKNOWN_CONSUMER")) throw thrown;
+      await this.register(client, request);
+    }
+    try {
+      return await read(node, { ...request, waitMs }, client);
+    } catch (thrown) {
+      if (!NemconError.is(thrown, "UNKNOWN_CONSUMER")) throw thrown;
+      // The registration has committed, and the participant is still applying it.
+      throw new NemconError("OVERLOADED", thrown.message, { cause: thrown, retryAfterMs: APPLIED_MS });
+    }
+  }
+
+  /** @throws NemconError UNKNOWN_PARTICIPANT, PARTICIPANT_RETIRED */
+  check(participant: string): void {
+    this.options.coordinator.checks.nodeOf(participant);
+  }
+
+  async free({ identity }: Caller, request: FreeRequest): Promise<void> {
+    return this.options.free(this.options.coordinator.checks.nodeOf(request.participant), request, identity ?? "");
+  }
+
+  async topics(
+    { identity }: Caller,
+    participant: string,
+    topic: string,
+    page?: TopicPage,
+  ): Promise<readonly TopicStatus[]> {
+    return this.options.topics(this.options.coordinator.checks.nodeOf(participant), topic, identity ?? "", page);
+  }
+
+  async parked(
+    { identity }: Caller,
+    participant: string,
+    topic: string,
+    consumer: string,
+    after?: ParkedPlace,
+  ): Promise<readonly ParkedMessage[]> {
+    return this.options.parked(
+      this.options.coordinator.checks.nodeOf(participant),
+      topic,
+      consumer,
+      identity ?? "",
+      after,
+    );
+  }
+
+  /** Makes a consumer known before it reads: from then on no message is deleted that it has not taken. */
+  private async register(caller: string, { participant, topic, consumer, lanes }: MessagesRequest): Promise<void> {
+    const lane = { topic, consumer, lane: 0, lanes: Math.max(1, lanes) };
+    const work = packWork([{ kind: "take", ...lane, after: 0, through: 0 }]);
+    await new Promise<void>((resolve, reject) => {
+      const branches = [{ participant, work: () => work }];
+      const call = { caller, id: null, protocol: "", timeoutMs: REGISTER_MS, patienceMs: REGISTER_MS, branches };
+      this.options.coordinator.runner.submit(call, (answer) => {
+        // Another worker may have been faster.
+        const isDone = answer.outcome === "committed" || (answer.outcome === "aborted" && isOfOther(answer.reason));
+        if (isDone) resolve();
+        else reject(notRegistered(consumer, topic, answer));
+      });
+    });
+  }
+}
+
+function isOfOther(reason: string): boolean {
+  return reason === "CURSOR_MOVED" || reason === "STATEMENT_REFUSED" || reason === "CONFLICT";
+}
+
+function notRegistered(consumer: string, topic: string, answer: Answer): NemconError {
+  const [isFinal, why] =
+    answer.outcome === "aborted"
+      ? [aborts[answer.reason]?.retryable === false, answer.detail]
+      : [false, "the participant did not answer in time"];
+  const message = `The consumer ${consumer} of ${topic} could not be registered, and nothing was read: ${why}`;
+  return isFinal
+    ? new NemconError("INVALID_REQUEST", message)
+    : new NemconError("OVERLOADED", message, { retryAfterMs: 1_000 });
+}

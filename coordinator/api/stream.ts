@@ -1,0 +1,209 @@
+/** SubmitStream: a client submits transactions without waiting. Answers come in any order, with the client's tag. */
+
+import type { ServerDuplexStream } from "@grpc/grpc-js";
+import type { Answer as EngineAnswer } from "../../protocols/index.ts";
+import type { Scheduler } from "../../runtime/engine/index.ts";
+import { NemconError } from "../../runtime/errors/index.ts";
+import {
+  statusOf,
+  type SubmitMessage,
+  type SubmitStreamAnswer,
+  type TaggedAnswer as AnswerMessage,
+} from "../../runtime/link/index.ts";
+import { UnreadableBytes } from "../../runtime/packing/index.ts";
+import { limits, PACKING } from "../../runtime/values/index.ts";
+import {
+  outcomeMessageIn,
+  packAnswers,
+  refusalIn,
+  submitRequest,
+  unpackSubmits,
+  type TaggedAnswer,
+} from "../../service/grpc/index.ts";
+import type { TellOutcome } from "../transactions/enlistment.ts";
+import type { Block } from "../ids/ids.ts";
+import { outcomeOf, returnedBy, unpacked } from "./outcome.ts";
+import type { RefusalPace } from "../admission/pace.ts";
+import type { LocalTransactions } from "./transactions.ts";
+import type { Coordinator } from "../coordinator.ts";
+
+interface Request {
+  readonly submits: readonly { readonly tag: number; readonly submit: SubmitMessage | null }[];
+  readonly packedSubmits: Uint8Array;
+}
+
+interface Submit {
+  readonly tag: number;
+  readonly request: Parameters<LocalTransactions["start"]>[0] | null;
+  readonly traceparent?: string | undefined;
+  /** Of a submit that is a protobuf message: its field of this name. */
+  readonly packing?: number | undefined;
+}
+
+type Answer = TaggedAnswer<Uint8Array> & Pick<Submit, "packing">;
+
+const BLOCK_IDS = 1_024;
+/** If a stream's blocks have fewer unused ids than this, it gets another block. */
+const REFILL_AT = 512;
+/** The most bytes of results in a message of several answers, since gRPC clients limit the message size. */
+const MESSAGE_BYTES = 256 * 1024;
+/** The most answers in a message. Larger ones live long enough to cost garbage collection time at both ends. */
+const MESSAGE_ANSWERS = 128;
+/** Estimated size of an outcome without results. */
+const ANSWER_BYTES = 128;
+
+export interface StreamOptions {
+  /** The name of the stream's caller; null: none is known. */
+  readonly identity: string | null;
+  readonly coordinator: Pick<Coordinator, "openBlock" | "unusedIn" | "retire">;
+  readonly transactions: Pick<LocalTransactions, "start">;
+  readonly pace: RefusalPace;
+  readonly scheduler: Pick<Scheduler, "after">;
+}
+
+export function serveStream(
+  stream: Pick<
+    ServerDuplexStream<Request, SubmitStreamAnswer>,
+    "write" | "end" | "emit" | "pause" | "resume" | "on" | "writableNeedDrain"
+  >,
+  { identity, coordinator, transactions, pace, scheduler }: StreamOptions,
+): void {
+  const caller = { identity, leftMs: Number.POSITIVE_INFINITY };
+  let blocks: Block[] = [];
+  let left = 0;
+  let open = 0;
+  let ended = false;
+  let gone = false;
+  /** Whether the client's last submits came packed, and answers go back in that form. */
+  let isPacked = false;
+  // All answers of one turn are sent in one message.
+  let answers: Answer[] = [];
+  let bytes = 0;
+  let pause: { cancel(): void } | null = null;
+
+  const write = (message: SubmitStreamAnswer): void => {
+    // If a client does not read its answers, its requests are not read either.
+    if (!gone && !stream.write(message)) stream.pause();
+  };
+  const resume = (): void => {
+    if (!gone && pause === null && !stream.writableNeedDrain) stream.resume();
+  };
+  const hold = (): void => {
+    const pauseMs = pace.pauseMs();
+    if (pauseMs === 0 || pause !== null || gone) return;
+    stream.pause();
+    pause = scheduler.after(pauseMs, () => {
+      pause = null;
+      resume();
+    });
+  };
+  const writeAnswers = (): void => {
+    if (answers.length > 0)
+      write(isPacked ? { packedAnswers: packAnswers(answers) } : { answers: answers.map(answerMessage) });
+    answers = [];
+    bytes = 0;
+  };
+  const flush = (): void => {
+    writeAnswers();
+    if (ended && open === 0 && !gone) stream.end();
+  };
+  const answer = (tagged: Answer, sizeBytes: number): void => {
+    open -= 1;
+    if (gone) return;
+    if (answers.length === 0) queueMicrotask(flush);
+    else if (answers.length === MESSAGE_ANSWERS || bytes + sizeBytes > MESSAGE_BYTES) writeAnswers();
+    answers.push(tagged);
+    bytes += sizeBytes;
+  };
+  const refill = (): void => {
+    // Counted again, since retries use no new ids; used blocks are removed.
+    blocks = blocks.filter((each) => coordinator.unusedIn(each) > 0);
+    left = blocks.reduce((sum, each) => sum + coordinator.unusedIn(each), 0);
+    if (left >= REFILL_AT) return;
+    const block = coordinator.openBlock(BLOCK_IDS, identity ?? "");
+    blocks.push(block);
+    left += BLOCK_IDS;
+    write({ ids: { ...block, groupProtocols: [...block.groupProtocols], packing: PACKING, skipsNotes: true } });
+  };
+  /** Starts a submit. @returns false if it was refused for load */
+  const take = ({ tag, request, traceparent, packing }: Submit): boolean => {
+    open += 1;
+    try {
+      if (request === null) throw new NemconError("INVALID_REQUEST", "The message has no submit.");
+      const tell: TellOutcome = (told, transaction) =>
+        answer({ tag, answer: outcomeOf(transaction, told, request.branches.length), packing }, resultBytes(told));
+      transactions.start(request, caller, tell, traceparent);
+      pace.taken();
+      // A refused request does not use its id.
+      if (request.transaction !== null) left -= 1;
+      if (left < REFILL_AT) refill();
+      return true;
+    } catch (thrown) {
+      const error = NemconError.from(thrown);
+      answer({ tag, answer: refusalIn(packing, request?.transaction ?? null, error) }, ANSWER_BYTES);
+      if (error.reason !== "OVERLOADED") return true;
+      pace.refused();
+      return false;
+    }
+  };
+  const leave = (): void => {
+    gone = true;
+    pause?.cancel();
+    for (const block of blocks) coordinator.retire(block);
+    blocks = [];
+  };
+
+  refill();
+  stream.on("data", (request: Request) => {
+    isPacked = request.packedSubmits.length > 0;
+    const submits = submitsIn(request);
+    if (submits instanceof NemconError) {
+      stream.emit("error", statusOf(submits));
+      return;
+    }
+    let refused = false;
+    for (const submit of submits) if (!take(submit)) refused = true;
+    if (refused) hold();
+  });
+  stream.on("drain", resume);
+  stream.on("end", () => {
+    ended = true;
+    flush();
+  });
+  stream.on("cancelled", leave);
+  stream.on("error", leave);
+  stream.on("close", leave);
+}
+
+/** @returns an error if they are too many, or packed and can't be read */
+function submitsIn({ submits, packedSubmits }: Request): readonly Submit[] | NemconError {
+  if (packedSubmits.length === 0)
+    return (
+      tooMany(submits) ??
+      submits.map(({ tag, submit }) => ({ tag, request: submit && submitRequest(submit), packing: submit?.packing }))
+    );
+  try {
+    const all = unpackSubmits(packedSubmits);
+    return tooMany(all) ?? all;
+  } catch (thrown) {
+    if (thrown instanceof UnreadableBytes)
+      return new NemconError("INVALID_REQUEST", "The packed submits can't be read.");
+    throw thrown;
+  }
+}
+
+function tooMany({ length }: readonly unknown[]): NemconError | null {
+  const most = limits.submitsPerMessage;
+  if (length <= most) return null;
+  return new NemconError("MESSAGE_TOO_LARGE", `A message may have ${most} submits. Send them in several.`);
+}
+
+function answerMessage({ tag, answer, packing = 0 }: Answer): AnswerMessage {
+  if (!(answer instanceof NemconError)) return { tag, outcome: outcomeMessageIn(packing, unpacked(answer)) };
+  const { code, reason, message, retryAfterMs } = answer;
+  return { tag, refusal: { code, reason, message, retryAfterMs: retryAfterMs ?? 0 } };
+}
+
+function resultBytes(answer: EngineAnswer): number {
+  return ANSWER_BYTES + (answer.outcome === "committed" ? returnedBy(answer.results).sizeBytes : 0);
+}

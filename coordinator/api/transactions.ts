@@ -1,0 +1,431 @@
+/** TransactionService for callers in the coordinator's own process. */
+
+import type { NodeId, TransactionId } from "../../protocols/index.ts";
+import type { Scheduler } from "../../runtime/engine/index.ts";
+import { aborts, NemconError } from "../../runtime/errors/index.ts";
+import {
+  countOperations,
+  limits,
+  packWork,
+  type BranchOperation,
+  type OperationResult,
+  type SqlOperation,
+  timeOfKey,
+  type TransactionKey,
+  withHeading,
+} from "../../runtime/values/index.ts";
+import {
+  aborted,
+  checkKeyHome,
+  unknown,
+  withResults,
+  type AwaitLockRequest,
+  type BeginRequest,
+  type Begun,
+  type BranchRequest,
+  type Caller,
+  type CommitRequest,
+  type ExecuteRequest,
+  type Executed,
+  type ListRequest,
+  type TransactionOutcome,
+  type Page,
+  type SubmitRequest,
+  type TransactionService,
+  type TransactionStatus,
+} from "../../service/index.ts";
+import { outcomeOf, resultsOf, unpacked, UNDECIDED } from "./outcome.ts";
+import type { TellOutcome } from "../transactions/enlistment.ts";
+import { KeySearch } from "../transactions/key-search.ts";
+import type { KeyedSubmission, UsedKey } from "../transactions/keyed.ts";
+import { Watchers } from "./watchers.ts";
+import type { Coordinator } from "../coordinator.ts";
+
+export interface LocalOptions {
+  readonly scheduler: Pick<Scheduler, "after">;
+  /** The largest number of operations in a branch. */
+  readonly operationLimit: number;
+  /** Reads committed data at a participant that has a link. */
+  readonly query: (
+    node: NodeId,
+    participant: string,
+    operation: SqlOperation,
+    timeoutMs: number,
+    client: string,
+  ) => Promise<OperationResult>;
+  /** The nodes for which a caller speaks. Default: none. */
+  readonly nodesOf?: (caller: string) => readonly string[];
+  /** Waits until a lock is free at a participant that has a link, or the request's time is over. */
+  readonly awaitLock: (node: NodeId, request: AwaitLockRequest, client: string) => Promise<void>;
+}
+
+interface KeyPlace {
+  readonly key: TransactionKey;
+  readonly participants: readonly NodeId[];
+}
+
+/** Packed by the client, or still to be packed. */
+type Operations = readonly BranchOperation[] | Uint8Array;
+
+const NO_WORK = packWork([]);
+const KEY_AGAIN_MS = 100;
+const KEY_AHEAD_MS = 86_400_000;
+const PAGE = 100;
+const DEFAULT_READ_MS = 10_000;
+/** The caller is answered this much before its deadline, if it has one. */
+const DEADLINE_MARGIN_MS = 20;
+const LONGEST_TIMER_MS = 2 ** 31 - 1;
+
+export class LocalTransactions implements TransactionService {
+  private readonly coordinator: Coordinator;
+  private readonly options: LocalOptions;
+  private readonly watchers: Watchers;
+  private readonly keySearch: KeySearch;
+  /** Callers that wait. Each function gives one of them an answer at once, such as the outcome `unknown`. */
+  private readonly waiting = new Set<() => void>();
+
+  constructor(coordinator: Coordinator, options: LocalOptions) {
+    this.coordinator = coordinator;
+    this.options = options;
+    this.watchers = new Watchers((listener) => coordinator.queries.watch(listener));
+    this.keySearch = new KeySearch(coordinator.keyed, options.scheduler);
+  }
+
+  /** To be called before the server stops: who still waits is told by which id to ask. */
+  answerWaiting(): void {
+    for (const hurry of this.waiting) hurry();
+  }
+
+  async submit(caller: Caller, request: SubmitRequest): Promise<TransactionOutcome> {
+    const begin = (tell: TellOutcome) => this.start(request, caller, tell, caller.traceparent);
+    const outcome = await this.outcomeWithin(caller, begin, request.branches.length);
+    return withResults(outcome, (results) => results, request.branches);
+  }
+
+  /**
+   * Submits with a callback instead of a promise, and with packed results.
+   *
+   * @param caller its `leftMs` is how long it waits for an answer; a transaction that would take longer is refused
+   * @param traceparent the caller's trace context
+   * @returns the transaction, or the request if it has a key: it may be tried as one transaction after the other
+   */
+  start(
+    request: SubmitRequest<Operations>,
+    { identity, leftMs: patienceMs }: Pick<Caller, "identity" | "leftMs">,
+    tell: TellOutcome,
+    traceparent: string | undefined,
+  ): TransactionId | KeyedSubmission {
+    const { transaction: id, protocol, timeoutMs, ageMs, key, answerWhen } = request;
+    const branches = request.branches.map((branch) => ({
+      participant: branch.participant,
+      work: () => this.workOf(branch, key !== ""),
+    }));
+    const { runner, keyed } = this.coordinator;
+    const caller = identity ?? "";
+    if (key === "")
+      return runner.submit(
+        { id, protocol, timeoutMs, ageMs, answerWhen, caller, patienceMs, branches, traceparent },
+        tell,
+      );
+    // Written out, since V8 copies an object slowly if the copy gets another field.
+    const call = {
+      id,
+      protocol,
+      timeoutMs,
+      ageMs,
+      answerWhen,
+      caller,
+      patienceMs,
+      branches,
+      traceparent,
+      key: keyOf({ caller }, key),
+    };
+    return keyed.submit(call, tell);
+  }
+
+  async begin(caller: Caller, { protocol, openTimeoutMs, key, keyAt = "", ...request }: BeginRequest): Promise<Begun> {
+    const { runner, engine } = this.coordinator;
+    const { identity, traceparent } = caller;
+    checkKeyHome(key, keyAt);
+    const ownKey = key === "" ? null : keyOf({ caller: identity ?? "" }, key);
+    // A client that repeats a request gets the first outcome before it does anything.
+    if (ownKey !== null && keyAt === "") {
+      const linked = this.coordinator.linkedParticipants().map((node) => engine.services.serviceOf(node));
+      const used = await this.keySearch.find(ownKey, linked);
+      if (used !== null) return notBegun(used);
+    }
+    const options = { openMs: openTimeoutMs, key: ownKey, keyAt, traceparent, caller: identity ?? "" };
+    const begun = runner.begin(protocol, { ...request, ...options });
+    const { id, idleMs, began } = begun;
+    const used = ownKey === null || keyAt === "" ? null : await this.takeKey(caller, id, ownKey, keyAt);
+    if (used !== null) return notBegun(used);
+    return {
+      transaction: id,
+      protocol: begun.protocol,
+      idleTimeoutMs: idleMs,
+      began,
+      used: null,
+      ...(keyAt && { keyAt }),
+    };
+  }
+
+  /**
+   * Locks the key at its home for a new transaction, so that no other run with it begins meanwhile.
+   *
+   * @returns what an earlier transaction has left under the key; then this one has aborted
+   * @throws NemconError if it is not known now whether the key was used
+   */
+  private async takeKey(caller: Caller, id: TransactionId, key: TransactionKey, home: NodeId): Promise<UsedKey | null> {
+    const { runner, sessions } = this.coordinator;
+    const timeoutMs = Math.max(1, Math.floor(Math.min(caller.leftMs, DEFAULT_READ_MS)));
+    const taken = await runner.execute(id, home, NO_WORK, timeoutMs).catch((thrown: unknown) => {
+      if (sessions.get(id) !== undefined) runner.abort(id, () => undefined);
+      throw thrown;
+    });
+    if (taken.kind !== "aborted") return null;
+    const used = await this.recall(caller, key, [home]);
+    // After a refusal that lasts, such as KEY_EXPIRED, the transaction's first call gets that outcome.
+    if (used !== null || (aborts[taken.reason]?.retryable === false && taken.reason !== "KEY_USED")) return used;
+    const message = `${home} could not give the key "${key.key}" to a new transaction: ${taken.detail}`;
+    throw new NemconError("OVERLOADED", message, { retryAfterMs: KEY_AGAIN_MS });
+  }
+
+  async execute(caller: Caller, request: ExecuteRequest): Promise<Executed> {
+    const { transaction, participant, timeoutMs, last } = request;
+    this.checkOwner(caller, transaction, participant);
+    const before = this.keyIn(transaction, participant);
+    const { promise: hurried, resolve } = Promise.withResolvers<null>();
+    const hurry = (): void => resolve(null);
+    this.waiting.add(hurry);
+    const { runner, sessions } = this.coordinator;
+    const isRetry = sessions.get(transaction)?.isRetry === true;
+    const operations = isRetry ? request.operations.map(withOptionalLock) : request.operations;
+    const working = runner.execute(transaction, participant, this.workOf({ participant, operations }), timeoutMs, last);
+    const executed = await Promise.race([working, hurried]).finally(() => this.waiting.delete(hurry));
+    if (executed === null) return { results: [], outcome: unknown(transaction, UNDECIDED) };
+    switch (executed.kind) {
+      case "done":
+        return { results: resultsOf(participant, executed.result), outcome: null };
+      case "ended": {
+        const outcome = unpacked(outcomeOf(transaction, executed.answer));
+        if (outcome.kind === "aborted") return { results: [], outcome: await this.orBefore(caller, before, outcome) };
+        return { results: resultsOf(participant, executed.result), outcome };
+      }
+      case "aborted": {
+        const outcome = aborted(transaction, executed.reason, executed.detail);
+        return { results: [], outcome: await this.orBefore(caller, before, outcome) };
+      }
+      default:
+        return executed satisfies never;
+    }
+  }
+
+  /** What an earlier transaction has left under the key. @throws NemconError if that is not known in time, or before the server stops */
+  private recall({ leftMs }: Caller, key: TransactionKey, participants: readonly NodeId[]): Promise<UsedKey | null> {
+    const { promise: stopped, reject } = Promise.withResolvers<never>();
+    const hurry = (): void =>
+      reject(new NemconError("SHUTTING_DOWN", `It was not known whether the key "${key.key}" was used.`));
+    this.waiting.add(hurry);
+    const recalled = this.coordinator.keyed.recall(key, participants, Math.min(leftMs, DEFAULT_READ_MS));
+    return Promise.race([recalled, stopped]).finally(() => this.waiting.delete(hurry));
+  }
+
+  /**
+   * Participants take the work of an open transaction for that of the caller who began it: nobody else may add any. A
+   * participant passes on what its callers ask, and says who they are: then they count, and not the participant, which may
+   * have begun the transaction for its own application.
+   *
+   * @throws NemconError CALLER_REFUSED
+   */
+  private checkOwner({ identity, askedBy }: Caller, transaction: TransactionId, participant = ""): void {
+    const { runner, engine } = this.coordinator;
+    const owner = runner.callerOf(transaction);
+    const asking = askedBy ?? identity ?? "";
+    if (owner === null || (owner === asking && asking === (identity ?? ""))) return;
+    const nodes = (identity && this.options.nodesOf?.(identity)) || [];
+    const isParticipant = nodes.some((node) => engine.services.nodeOf(node) === engine.services.nodeOf(participant));
+    if (isParticipant && owner === asking) return;
+    throw new NemconError(
+      "CALLER_REFUSED",
+      `${transaction} was begun by another caller: only that one can go on with it.`,
+    );
+  }
+
+  /** The idempotency key of an open transaction, and the participants that may know it; null: it has none. */
+  private keyIn(transaction: TransactionId, ...more: readonly NodeId[]): KeyPlace | null {
+    const { sessions, engine } = this.coordinator;
+    const session = sessions.get(transaction);
+    if (session === undefined || session.key === null) return null;
+    if (session.keyAt !== null) return { key: session.key, participants: engine.services.names([session.keyAt]) };
+    const participants = engine.services.names([...session.branches.keys()]);
+    return { key: session.key, participants: [...new Set([...participants, ...more])] };
+  }
+
+  /**
+   * If an earlier transaction with the same key has committed, its outcome counts, and not the abort of this one. A
+   * conflict is tried again anyway, and is asked about then.
+   */
+  private async orBefore(
+    caller: Caller,
+    before: KeyPlace | null,
+    outcome: TransactionOutcome,
+  ): Promise<TransactionOutcome> {
+    if (before === null || outcome.kind !== "aborted" || outcome.reason === "CONFLICT") return outcome;
+    try {
+      const used = await this.recall(caller, before.key, before.participants);
+      return used === null ? outcome : committedWith(used);
+    } catch (thrown) {
+      if (!NemconError.is(thrown)) throw thrown;
+      return aborted(outcome.transaction, "KEY_IN_PROGRESS", thrown.message);
+    }
+  }
+
+  async commit(caller: Caller, { transaction, timeoutMs, value }: CommitRequest): Promise<TransactionOutcome> {
+    this.checkOwner(caller, transaction);
+    const before = this.keyIn(transaction);
+    if (value !== "") await this.store(transaction, value, timeoutMs);
+    const outcome = await this.outcomeWithin(caller, (tell) => {
+      this.coordinator.runner.commit(transaction, timeoutMs, tell);
+      return transaction;
+    });
+    return this.orBefore(caller, before, outcome);
+  }
+
+  abort(caller: Caller, transaction: string): Promise<TransactionOutcome> {
+    return this.outcomeWithin(caller, (tell) => {
+      this.coordinator.runner.abort(transaction, tell);
+      return transaction;
+    });
+  }
+
+  get(_caller: Caller, transaction: string): Promise<TransactionStatus> {
+    return this.coordinator.queries.status(transaction);
+  }
+
+  async list(_caller: Caller, { state, pageSize, pageToken }: ListRequest): Promise<Page> {
+    const page = this.coordinator.queries.list(
+      state,
+      pageSize === 0 ? PAGE : Math.min(pageSize, limits.itemsPerPage),
+      pageToken,
+    );
+    return new Promise((resolve) => this.coordinator.engine.durability.after(() => resolve(page)));
+  }
+
+  watch({ signal }: Caller, transaction: string): AsyncIterable<TransactionStatus> {
+    return this.watchers.watch(transaction, this.coordinator.queries.openNow(), signal);
+  }
+
+  /** @throws NemconError UNKNOWN_PARTICIPANT */
+  async query({ identity, leftMs }: Caller, participant: string, operation: SqlOperation): Promise<OperationResult> {
+    const timeoutMs = Number.isFinite(leftMs) ? Math.max(1, Math.floor(leftMs)) : DEFAULT_READ_MS;
+    const node = this.coordinator.checks.nodeOf(participant);
+    return this.options.query(node, participant, operation, timeoutMs, identity ?? "");
+  }
+
+  /** @throws NemconError UNKNOWN_PARTICIPANT */
+  async awaitLock({ identity, leftMs }: Caller, request: AwaitLockRequest): Promise<void> {
+    const timeoutMs = Math.max(1, Math.floor(Math.min(request.timeoutMs, leftMs - DEADLINE_MARGIN_MS)));
+    const node = this.coordinator.checks.nodeOf(request.participant);
+    await this.options.awaitLock(node, { ...request, timeoutMs }, identity ?? "");
+  }
+
+  /** Stores a value with the transaction's idempotency key, wherever that is held. */
+  private async store(transaction: TransactionId, value: string, timeoutMs: number): Promise<void> {
+    const { sessions, runner } = this.coordinator;
+    const session = sessions.get(transaction);
+    if (session === undefined || session.key === null) return;
+    if (value.length > limits.keyValueLength)
+      throw new NemconError(
+        "MESSAGE_TOO_LARGE",
+        `What is stored with the idempotency key has ${value.length} characters, and it may have ${limits.keyValueLength}. Store a reference to it.`,
+      );
+    const work = withHeading({ kind: "value", value });
+    // Where it fails, the transaction has aborted, and the commit says why.
+    const holders = session.keyAt === null ? [...session.branches.keys()] : [session.keyAt];
+    await Promise.allSettled(holders.map((participant) => runner.execute(transaction, participant, work, timeoutMs)));
+  }
+
+  /**
+   * The outcome, or `unknown` if the caller's time is over first, or the server stops.
+   *
+   * @param branches as in `outcomeOf`
+   */
+  private outcomeWithin(
+    caller: Caller,
+    begin: (tell: TellOutcome) => TransactionId | KeyedSubmission,
+    branches = 0,
+  ): Promise<TransactionOutcome> {
+    const { scheduler } = this.options;
+    return new Promise((resolve) => {
+      let isTold = false;
+      let timer: { cancel(): void } | null = null;
+      const hurry = (): void => resolve(unknown(typeof begun === "string" ? begun : begun.transaction, UNDECIDED));
+      const begun = begin((answer, transaction) => {
+        isTold = true;
+        timer?.cancel();
+        this.waiting.delete(hurry);
+        resolve(unpacked(outcomeOf(transaction, answer, branches)));
+      });
+      if (isTold) return;
+      this.waiting.add(hurry);
+      const waitMs = caller.leftMs - DEADLINE_MARGIN_MS;
+      if (waitMs < LONGEST_TIMER_MS) timer = scheduler.after(Math.max(0, waitMs), hurry);
+    });
+  }
+
+  /**
+   * @param mayBeEmpty it may only hold an idempotency key
+   * @throws NemconError INVALID_REQUEST, TOO_MANY_OPERATIONS, MESSAGE_TOO_LARGE
+   */
+  private workOf(branch: BranchRequest<Operations>, mayBeEmpty = false): Uint8Array {
+    const { participant, operations } = branch;
+    const count = operations instanceof Uint8Array ? countOperations(operations) : operations.length;
+    const most = this.options.operationLimit;
+    if (count === 0 && mayBeEmpty && (!(operations instanceof Uint8Array) || NO_WORK.equals(operations)))
+      return NO_WORK;
+    if (count === 0) throw new NemconError("INVALID_REQUEST", `The branch of ${participant} has no operations.`);
+    if (count > most)
+      throw new NemconError(
+        "TOO_MANY_OPERATIONS",
+        `The branch of ${participant} has ${count} operations, and it may have ${most}. Split the transaction, or combine statements.`,
+      );
+    const work = operations instanceof Uint8Array ? operations : packWork(operations);
+    // The work of a branch must fit into one message between nodes.
+    if (work.length <= limits.messageBytes) return work;
+    throw new NemconError(
+      "MESSAGE_TOO_LARGE",
+      `The branch of ${participant} has ${work.length} bytes, and it may have ${limits.messageBytes}. Split the transaction.`,
+    );
+  }
+}
+
+/** @throws NemconError INVALID_REQUEST */
+function keyOf({ caller }: Pick<TransactionKey, "caller">, key: string): TransactionKey {
+  if (key.length > limits.keyLength)
+    throw new NemconError(
+      "INVALID_REQUEST",
+      `The idempotency key has ${key.length} characters, and it may have ${limits.keyLength}. Send a hash of it.`,
+    );
+  // A participant keeps such a key until the time that it names.
+  const madeMs = timeOfKey(key) ?? 0;
+  if (madeMs > Date.now() + KEY_AHEAD_MS)
+    throw new NemconError(
+      "INVALID_REQUEST",
+      `The idempotency key says that it was made more than a day from now. Correct the clock of the client, or that of the coordinator.`,
+    );
+  return { caller, key };
+}
+
+function notBegun(used: UsedKey): Begun {
+  return { transaction: "", protocol: "", idleTimeoutMs: 0, began: 0, used: committedWith(used) };
+}
+
+function committedWith({ transaction, results, value }: UsedKey): TransactionOutcome {
+  const outcome = unpacked(outcomeOf(transaction, { outcome: "committed", results, heuristic: false }));
+  return value === "" || outcome.kind !== "committed" ? outcome : { ...outcome, returned: value };
+}
+
+/** In a retry, libraries before 0.3.0 ask for a lock with every statement, and do not say that they can do without. */
+function withOptionalLock(operation: BranchOperation): BranchOperation {
+  return operation.kind === "sql" && operation.forUpdate === true ? { isLockOptional: true, ...operation } : operation;
+}

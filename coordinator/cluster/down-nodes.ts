@@ -1,0 +1,60 @@
+/**
+ * Tracks which participants and acceptors are down. A broken link is usually dialled again within a moment and has no
+ * effect. A participant without a link for longer is down: transactions that need its vote abort, and no new ones begin.
+ * None begin either that would need an acceptor that is down.
+ */
+
+import type { NodeId } from "../../protocols/index.ts";
+import type { Scheduler } from "../../runtime/engine/index.ts";
+
+/** Limit for a node without a link, in milliseconds: enough to dial again, also after a quick restart. */
+export const DOWN_AFTER_MS = 1_000;
+/** The limit after this coordinator's restart: they may dial a second later (runtime/link/backoff.ts). */
+export const RETURN_MS = 2_000;
+
+export class DownNodes {
+  private readonly scheduler: Pick<Scheduler, "after">;
+  /** Called once for each node that is down. */
+  private readonly onDown: (node: NodeId) => void;
+  /** The running timer of each node without a link; null: it is down. */
+  private readonly absent = new Map<NodeId, { cancel(): void } | null>();
+
+  constructor(scheduler: Pick<Scheduler, "after">, onDown: (node: NodeId) => void) {
+    this.scheduler = scheduler;
+    this.onDown = onDown;
+  }
+
+  /** A node has lost its link. @param waitMs how long until it counts as down */
+  begin(node: NodeId, waitMs: number): void {
+    this.end(node);
+    const timer = this.scheduler.after(waitMs, () => {
+      this.absent.set(node, null);
+      this.onDown(node);
+    });
+    this.absent.set(node, timer);
+  }
+
+  /** A node has a link again, or is needed no longer. */
+  end(node: NodeId): void {
+    this.absent.get(node)?.cancel();
+    this.absent.delete(node);
+  }
+
+  /** Ends the watch of nodes that no transaction needs any more. */
+  keep(isNeeded: (node: NodeId) => boolean): void {
+    for (const node of this.absent.keys()) if (!isNeeded(node)) this.end(node);
+  }
+
+  /** Whether any node has no link: then some may be down. */
+  get areAnyAbsent(): boolean {
+    return this.absent.size > 0;
+  }
+
+  isDown(node: NodeId): boolean {
+    return this.absent.get(node) === null;
+  }
+
+  close(): void {
+    for (const node of this.absent.keys()) this.end(node);
+  }
+}

@@ -1,0 +1,169 @@
+/**
+ * The transaction ids that this incarnation gives out: one at a time, or in blocks to clients, which can then ask again
+ * with the same id if they get no answer. Each id is used once; a second use is a retry (protocols §A.3: votes are
+ * never collected twice).
+ */
+
+import {
+  LAST_GROUP,
+  parseTransactionId,
+  SEQUENCE_WIDTH,
+  transactionId,
+  type NodeId,
+  type TransactionId,
+} from "../../protocols/index.ts";
+import type { IdRange } from "../../runtime/engine/index.ts";
+
+export interface Block {
+  readonly first: number;
+  readonly count: number;
+  /** The part of an id before the eight base-36 digits of its sequence number. */
+  readonly prefix: string;
+}
+
+interface OpenBlock {
+  readonly first: number;
+  readonly count: number;
+  /** The name of the caller who has the ids; empty: none is known. */
+  readonly caller: string;
+  readonly used: Uint8Array;
+  /** All offsets below this one are used. */
+  low: number;
+  /** How many ids are unused. */
+  left: number;
+}
+
+export class Ids {
+  private nextSequence: number;
+  /** Blocks with an unused id, in the order of their ids. */
+  private readonly blocks: OpenBlock[] = [];
+  private readonly self: NodeId;
+  private readonly incarnation: number;
+  private readonly first: number;
+  /** What all ids begin with, before the digits of their sequence number. */
+  private readonly prefix: string;
+
+  /** @param first the first sequence number: an older copy of the journal may have used others of this incarnation */
+  constructor(self: NodeId, incarnation: number, first = 1) {
+    this.self = self;
+    this.incarnation = incarnation;
+    this.first = first;
+    this.nextSequence = first;
+    this.prefix = this.idOf(0).slice(0, -SEQUENCE_WIDTH);
+  }
+
+  /**
+   * A new id, which counts as used.
+   *
+   * @param group name of the acceptors' group; "": the protocol has no acceptors
+   */
+  next(group = ""): TransactionId {
+    const id = this.idOf(this.nextSequence, group);
+    this.nextSequence += 1;
+    return id;
+  }
+
+  /** @param caller who may use the ids */
+  openBlock(count: number, caller = ""): Block {
+    const first = this.nextSequence;
+    this.nextSequence += count;
+    this.blocks.push({ first, count, caller, used: new Uint8Array(count), low: 0, left: count });
+    return { first, count, prefix: this.prefix };
+  }
+
+  /** Unused ids of this block can't be used any more. */
+  retire({ first }: Block): void {
+    const at = this.indexOf(first);
+    if (this.blocks[at]?.first === first) this.blocks.splice(at, 1);
+  }
+
+  /** How many ids of a block are unused. */
+  unusedIn({ first }: Block): number {
+    const block = this.blocks[this.indexOf(first)];
+    return block?.first === first ? block.left : 0;
+  }
+
+  /** Marks an id as used. @returns whether it was given out and unused */
+  use(id: TransactionId): boolean {
+    const sequence = this.mine(id);
+    if (sequence === null) return false;
+    const at = this.indexOf(sequence);
+    const block = this.blocks[at];
+    if (block === undefined || !isUnusedIn(block, sequence)) return false;
+    block.used[sequence - block.first] = 1;
+    block.left -= 1;
+    while (block.low < block.count && block.used[block.low] === 1) block.low += 1;
+    // A stream may live as long as the process, so used blocks are removed.
+    if (block.left === 0) this.blocks.splice(at, 1);
+    return true;
+  }
+
+  /** Whether an id was given out in a block and is unused. */
+  isUnused(id: TransactionId): boolean {
+    return this.holderOf(id) !== null;
+  }
+
+  /** The caller to whom an id was given that is unused; null: it is used, or was not given out. */
+  holderOf(id: TransactionId): string | null {
+    const sequence = this.mine(id);
+    if (sequence === null) return null;
+    const block = this.blocks[this.indexOf(sequence)];
+    return block !== undefined && isUnusedIn(block, sequence) ? block.caller : null;
+  }
+
+  /** Whether this incarnation has given out the id. */
+  wasGiven(id: TransactionId): boolean {
+    const sequence = this.mine(id);
+    return sequence !== null && sequence >= this.first && sequence < this.nextSequence;
+  }
+
+  /** The first id that was not given out. */
+  get end(): TransactionId {
+    return this.idOf(this.nextSequence);
+  }
+
+  /** Exactly the unused ids: a range that also covers used ones would keep those from being closed. */
+  unused(): IdRange[] {
+    const ranges: IdRange[] = [];
+    for (const { first, count, used, low } of this.blocks)
+      for (let from = low; from < count;) {
+        const to = placeOf(1, used, from);
+        ranges.push({ first: this.idOf(first + from), last: this.idOf(first + to - 1, LAST_GROUP) });
+        from = placeOf(0, used, to);
+      }
+    return ranges;
+  }
+
+  private idOf(sequence: number, group = ""): TransactionId {
+    return transactionId(this.self, this.incarnation, sequence, group);
+  }
+
+  private mine(id: TransactionId): number | null {
+    const parts = parseTransactionId(id);
+    return parts !== null && parts.coordinator === this.self && parts.incarnation === this.incarnation
+      ? parts.sequence
+      : null;
+  }
+
+  /** The index of the first block that ends after the sequence number: only this one can contain it. */
+  private indexOf(sequence: number): number {
+    let [low, high] = [0, this.blocks.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const block = this.blocks[middle];
+      if (block !== undefined && block.first + block.count <= sequence) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+function isUnusedIn({ first, used }: OpenBlock, sequence: number): boolean {
+  return sequence >= first && used[sequence - first] === 0;
+}
+
+/** The next index with this value, from `from` on; the length if there is none. */
+function placeOf(value: 0 | 1, used: Uint8Array, from: number): number {
+  const place = used.indexOf(value, from);
+  return place < 0 ? used.length : place;
+}

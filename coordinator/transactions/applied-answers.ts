@@ -1,0 +1,98 @@
+/**
+ * Holds back the answer "committed" until all participants have committed their branches. An external database commits
+ * a round trip after the decision, and an application that read its rows in between would see the old ones.
+ */
+
+import type { Answer, TransactionId } from "../../protocols/index.ts";
+import type { Engine, Scheduler } from "../../runtime/engine/index.ts";
+import type { AnswerWhen } from "../../service/index.ts";
+import { convoyIn } from "./convoys.ts";
+import type { ResourceKinds } from "../cluster/resource-kinds.ts";
+
+export interface AppliedAnswersOptions {
+  readonly engine: Pick<Engine, "live" | "isLive" | "outcomes">;
+  readonly scheduler: Pick<Scheduler, "after">;
+  readonly resources: ResourceKinds;
+}
+
+type Tell = (answer: Answer) => void;
+
+interface Held {
+  readonly callers: { readonly answer: Answer & { readonly outcome: "committed" }; readonly tell: Tell }[];
+  readonly timer: { cancel(): void };
+}
+
+/** The longest wait, in milliseconds: a participant that has died after its vote must not keep the outcome from callers. */
+const APPLY_MS = 1_000;
+const UNAPPLIED = "a participant has not confirmed its commit yet, and a read there may still see the old rows";
+
+export class AppliedAnswers {
+  private readonly options: AppliedAnswersOptions;
+  private readonly held = new Map<TransactionId, Held>();
+
+  constructor(options: AppliedAnswersOptions) {
+    this.options = options;
+  }
+
+  get size(): number {
+    return this.held.size;
+  }
+
+  /**
+   * Calls `tell` once, now or later.
+   *
+   * @param id the transaction that the participants know: for a member of a convoy, the convoy
+   * @param when undefined: `applied` if a participant has an external database
+   * @param leftMs how much longer the caller waits
+   */
+  pass(id: TransactionId, answer: Answer, when: AnswerWhen | undefined, leftMs: number, tell: Tell): void {
+    if (answer.outcome !== "committed" || !this.hasToWait(id, when)) return tell(answer);
+    const held = this.held.get(id) ?? {
+      callers: [],
+      timer: this.options.scheduler.after(Math.max(0, Math.min(APPLY_MS, leftMs)), () => this.release(id)),
+    };
+    held.callers.push({ answer, tell });
+    this.held.set(id, held);
+  }
+
+  /** As `pass`, for a retry: its transaction may have been in a convoy, or be from before a restart. */
+  passAgain(id: TransactionId, answer: Answer, when: AnswerWhen | undefined, leftMs: number, tell: Tell): void {
+    if (answer.outcome !== "committed") return tell(answer);
+    const { engine, resources } = this.options;
+    const convoy = convoyIn(engine.outcomes.get(id)?.closed);
+    const isDamaged = convoy !== null && engine.outcomes.get(convoy)?.closed.outcome === "heuristic";
+    if (isDamaged) return tell({ ...answer, heuristic: true });
+    const mayBeExternal = engine.live(convoy ?? id)?.view.participants.some((each) => !resources.hasLinked(each));
+    this.pass(convoy ?? id, answer, when ?? (mayBeExternal === true ? "applied" : undefined), leftMs, tell);
+  }
+
+  private hasToWait(id: TransactionId, when: AnswerWhen | undefined): boolean {
+    const { engine, resources } = this.options;
+    if (when !== undefined) return when === "applied" && engine.isLive(id);
+    if (!resources.areAnyExternal) return false;
+    return engine.live(id)?.view.participants.some((each) => resources.isExternal(each)) === true;
+  }
+
+  /** A committed transaction ends in the engine with its last acknowledgement. */
+  changed(ids: readonly TransactionId[]): void {
+    if (this.held.size === 0) return;
+    for (const id of ids) if (!this.options.engine.isLive(id)) this.release(id);
+  }
+
+  /** Answers all callers now. */
+  releaseAll(): void {
+    for (const id of this.held.keys()) this.release(id);
+  }
+
+  private release(id: TransactionId): void {
+    const { engine } = this.options;
+    const held = this.held.get(id);
+    if (held === undefined) return;
+    this.held.delete(id);
+    held.timer.cancel();
+    const news = engine.isLive(id)
+      ? { detail: UNAPPLIED }
+      : engine.outcomes.recent(id)?.closed.outcome === "heuristic" && { heuristic: true };
+    for (const { answer, tell } of held.callers) tell(news === false ? answer : { ...answer, ...news });
+  }
+}

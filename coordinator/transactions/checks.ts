@@ -1,0 +1,151 @@
+/** What a coordinator checks in requests: that it can answer for an id, and that participants can take part. */
+
+import { parseTransactionId, type NodeId, type TransactionId } from "../../protocols/index.ts";
+import { namesOf, type Engine } from "../../runtime/engine/index.ts";
+import { NemconError } from "../../runtime/errors/index.ts";
+import type { Groups } from "../cluster/groups.ts";
+import type { Ids } from "../ids/ids.ts";
+import type { Sessions } from "./sessions.ts";
+import { unknownTransaction } from "./status.ts";
+
+/** After a restart the other nodes link again within about this time. */
+const UNCONFIRMED_RETRY_MS = 200;
+
+export interface ChecksOptions {
+  readonly node: NodeId;
+  readonly incarnation: number;
+  /** How many branches a transaction may have. */
+  readonly mostBranches: number;
+  readonly engine: Engine;
+  readonly ids: Ids;
+  readonly groups: Groups;
+  readonly sessions: Sessions;
+}
+
+export class RequestChecks {
+  private readonly options: ChecksOptions;
+  private readonly engine: Engine;
+
+  constructor(options: ChecksOptions) {
+    this.options = options;
+    this.engine = options.engine;
+  }
+
+  isMine(id: TransactionId): boolean {
+    return parseTransactionId(id)?.coordinator === this.options.node;
+  }
+
+  /** The node that serves this participant name. @throws NemconError UNKNOWN_PARTICIPANT, PARTICIPANT_RETIRED */
+  nodeOf(participant: string): NodeId {
+    const node = this.engine.services.nodeOf(participant);
+    this.notRetired([node]);
+    if (this.engine.peer(node)?.role === "participant") return node;
+    throw new NemconError(
+      "UNKNOWN_PARTICIPANT",
+      `No participant is called "${participant}" here. Is it running, in this cluster, with this coordinator in its list?`,
+    );
+  }
+
+  /** @throws NemconError PARTICIPANT_RETIRED */
+  notRetired(participants: readonly NodeId[]): void {
+    const { services } = this.engine;
+    if (services.retiredCount === 0) return;
+    for (const participant of participants) {
+      const retirement = services.retirementOf(services.serviceOf(participant));
+      if (retirement === undefined) continue;
+      const { service, reason } = retirement;
+      throw new NemconError(
+        "PARTICIPANT_RETIRED",
+        `An operator retired ${service} for good ("${reason}"): it takes no new work. Nothing was begun there; name another participant.`,
+      );
+    }
+  }
+
+  branches(participants: readonly NodeId[]): void {
+    if (participants.length === 0) throw new NemconError("INVALID_REQUEST", "A transaction needs at least one branch.");
+    const most = this.options.mostBranches;
+    if (participants.length > most)
+      throw new NemconError(
+        "TOO_MANY_PARTICIPANTS",
+        `${participants.length} branches, and a transaction may have ${most}.`,
+      );
+    const twice = participants.find((participant, at) => participants.indexOf(participant) < at);
+    if (twice !== undefined)
+      throw new NemconError("INVALID_REQUEST", `${twice} has two branches: put all its operations into one.`);
+    for (const participant of participants) {
+      if (this.engine.peer(participant)?.role === "participant") continue;
+      const { services } = this.engine;
+      const serving = namesOf(this.engine, "participant").filter((node) => !services.isRetired(node));
+      const known = services.names(serving);
+      const who =
+        known.length === 0 ? "none has connected yet" : `known are ${[...new Set(known)].toSorted().join(", ")}`;
+      throw new NemconError(
+        "UNKNOWN_PARTICIPANT",
+        `No participant is called "${participant}" here; ${who}. Is it running, in this cluster, with this coordinator in its list?`,
+      );
+    }
+  }
+
+  /**
+   * Checks that this coordinator can answer for an id: its own, one that it has finished for another coordinator, or
+   * one whose acceptors it knows.
+   */
+  here(id: TransactionId): void {
+    const isKnown = this.engine.isLive(id) || this.engine.outcomes.get(id) !== undefined;
+    if (!this.isMine(id) && !isKnown && this.options.groups.of(id) === null) this.mine(id);
+  }
+
+  mine(id: TransactionId): void {
+    const parts = parseTransactionId(id);
+    if (parts === null)
+      throw new NemconError(
+        "INVALID_TRANSACTION_ID",
+        `"${id}" is no transaction id: one looks like ${this.options.node}.0001.00000001 and is given out by a coordinator.`,
+      );
+    if (parts.coordinator !== this.options.node) throw this.notMine(id);
+  }
+
+  /** Why this coordinator can't answer for an id that another one gave out. */
+  notMine(id: TransactionId): NemconError {
+    const { coordinator = "", group = "" } = parseTransactionId(id) ?? {};
+    const { node } = this.options;
+    const { services } = this.engine;
+    if (services.successorOf(coordinator) === node)
+      return new NemconError(
+        "RECORD_LOST",
+        `${id} was begun by ${coordinator}, whose newest files were lost, and ${node} serves in its place from an older copy. Neither the copy nor the nodes that were asked at the restore know how it ended. If it is in doubt still, its participants show it (nemcon operator in-doubt --at HOST:PORT); otherwise look at their data.`,
+      );
+    const why =
+      group === ""
+        ? `which alone can tell its outcome: the id names no acceptors`
+        : this.options.groups.of(id) === null
+          ? `and ${node} has never had the acceptors that decide it`
+          : `which is linked to its acceptors, or keeps an outcome that they have forgotten`;
+    return new NemconError("NOT_MINE", `${id} belongs to the coordinator ${coordinator}, ${why}. Ask there.`);
+  }
+
+  /** Rejects a retry whose id was never given out or never used. */
+  retry(id: TransactionId): void {
+    const { coordinator, incarnation } = parseTransactionId(id) ?? { coordinator: "", incarnation: 0 };
+    if (coordinator !== this.options.node) return;
+    const current = this.options.incarnation;
+    if (incarnation > current || (incarnation === current && !this.options.ids.wasGiven(id)))
+      throw unknownTransaction(id);
+    if (this.options.ids.isUnused(id)) throw new NemconError("NOT_ACTIVE", `${id} was given out and not begun yet.`);
+    if (this.options.sessions.get(id) !== undefined)
+      throw new NemconError("NOT_ACTIVE", `${id} is an interactive transaction: commit or abort it.`);
+  }
+
+  /**
+   * Rejects questions about earlier transactions until other nodes have confirmed that this journal is the latest: a
+   * missing record proves nothing before.
+   */
+  confirmed(id: TransactionId): void {
+    if (this.engine.mayTell(id)) return;
+    throw new NemconError(
+      "NOT_CONFIRMED",
+      `${this.options.node} has just started and does not know yet whether its journal is the latest: it waits for a participant or an acceptor that knows it. Ask again for ${id}.`,
+      { retryAfterMs: UNCONFIRMED_RETRY_MS },
+    );
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * A submit under a protocol whose PREPARE can't carry work (protocols §0.3). The work is sent first, under tokens, to
+ * all branches at once; the commit follows when all have answered. The caller sees no difference: one request, and one
+ * outcome with the results of all branches.
+ */
+
+import type { Answer, NodeId, TransactionId } from "../../protocols/index.ts";
+import type { Session } from "./sessions.ts";
+
+/** @param transaction the one whose outcome the answer is: another than the caller's if that has used its idempotency key before */
+export type TellOutcome = (answer: Answer, transaction: TransactionId) => void;
+
+export class WorkFirstSubmit {
+  readonly session: Session;
+  /** When work and votes should have arrived, in milliseconds of the monotonic clock. */
+  readonly deadlineMs: number;
+  private readonly results = new Map<NodeId, Uint8Array>();
+  private readonly tells: TellOutcome[];
+  private missing: number;
+
+  constructor(session: Session, branches: number, deadlineMs: number, tell: TellOutcome) {
+    this.session = session;
+    this.missing = branches;
+    this.deadlineMs = deadlineMs;
+    this.tells = [tell];
+  }
+
+  /** Adds the caller of a retry, who gets the same outcome. */
+  join(tell: TellOutcome): void {
+    this.tells.push(tell);
+  }
+
+  /** A branch has done its work. @returns whether it was the last one */
+  worked(participant: NodeId, result: Uint8Array): boolean {
+    if (result.length > 0) this.results.set(participant, result);
+    this.missing -= 1;
+    return this.missing === 0;
+  }
+
+  /** Tells every caller the outcome of the commit, with the results of the work. */
+  readonly committed: TellOutcome = (answer, transaction) => {
+    // The answer's own results are empty here: statements ran before the vote.
+    this.tell(
+      answer.outcome === "committed" ? { ...answer, results: new Map([...answer.results, ...this.results]) } : answer,
+      transaction,
+    );
+  };
+
+  /** Tells every caller this answer. */
+  readonly tell: TellOutcome = (answer, transaction) => {
+    for (const tell of this.tells) tell(answer, transaction);
+  };
+}

@@ -1,0 +1,372 @@
+/**
+ * Interactive transactions before their commit: their branches, the branches' tokens, and work under way. Nothing here
+ * is durable: a restart ends the sessions and makes their tokens invalid (protocols §0.3).
+ */
+
+import {
+  unlinked,
+  type AbortReason,
+  type Answer,
+  type BranchPlan,
+  type BranchToken,
+  type Cause,
+  type Message,
+  type NodeId,
+  type ProtocolName,
+  type TransactionId,
+} from "../../protocols/index.ts";
+import type { Clock, Envelope, Scheduler } from "../../runtime/engine/index.ts";
+import { NemconError, sqlDetailsIn } from "../../runtime/errors/index.ts";
+import { hasHeading, withCaller, withHeading, type TransactionKey } from "../../runtime/values/index.ts";
+import { Shares } from "../admission/shares.ts";
+
+/** What `execute` returns. A failed statement that leaves the branch usable is thrown instead. */
+export type ExecutedWork =
+  | { readonly kind: "done"; readonly result: Uint8Array }
+  /** The last work began the commit; `answer` is its outcome. */
+  | { readonly kind: "ended"; readonly result: Uint8Array; readonly answer: Answer }
+  | { readonly kind: "aborted"; readonly reason: AbortReason; readonly detail: string };
+
+/** The result of work, with a failed statement as a value, not thrown. */
+type Worked =
+  | Exclude<ExecutedWork, { kind: "ended" }>
+  | { readonly kind: "failed"; readonly reason: AbortReason; readonly detail: string };
+
+interface Item {
+  readonly number: number;
+  readonly work: Uint8Array;
+  readonly deadlineMs: number;
+  /** Fires when the item is to be sent again. */
+  timer: { cancel(): void };
+  done(worked: Worked): void;
+}
+
+interface Branch {
+  token: BranchToken | null;
+  answered: number;
+  /** Whether it has done any work. Statements that failed don't count: a branch without changes needs no key. */
+  hasWorked: boolean;
+  readonly waiting: Item[];
+}
+
+export interface Session {
+  readonly id: TransactionId;
+  readonly protocol: ProtocolName;
+  /** The commit's timeout if `commit` names none, in milliseconds; 0: the coordinator's default. */
+  readonly timeoutMs: number;
+  /** The participant whose last work begins the commit; null: only `commit` begins it. */
+  readonly initiator: NodeId | null;
+  /** When it began, in calendar milliseconds. */
+  readonly sinceMs: number;
+  /** Determines which transaction waits for the other's locks (runtime/engine/locks/start-order.ts). */
+  readonly began: number;
+  /** It does the work of an earlier transaction again. */
+  readonly isRetry: boolean;
+  readonly branches: Map<NodeId, Branch>;
+  /** Its idempotency key; null: none. */
+  readonly key: TransactionKey | null;
+  /** The participant that holds the key; null: each one that it changes does. */
+  readonly keyAt: NodeId | null;
+  /** The name of the caller who began it; empty: none is known. */
+  readonly caller: string;
+  /** The client that keeps it open (client-presence.ts); empty: not known. */
+  readonly client: string;
+  /** The last work is running. No other work may start, since the commit would not include it. */
+  isEnding: boolean;
+  idle: { cancel(): void };
+  /** The timer that aborts a transaction that stays open for too long. */
+  readonly expiry: { cancel(): void };
+}
+
+export interface SessionOptions extends Pick<Session, "timeoutMs" | "began"> {
+  readonly isRetry?: boolean;
+  readonly initiator?: NodeId | null;
+  /** How long the transaction may stay open, in milliseconds; 0: no limit except the idle timeout. */
+  readonly openMs?: number;
+  readonly key?: TransactionKey | null;
+  readonly keyAt?: NodeId | null;
+  readonly client?: string;
+  readonly caller?: string;
+}
+
+export interface SessionPorts {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  send(to: NodeId, envelopes: readonly Envelope[]): void;
+  isUp(node: NodeId): boolean;
+  /** Aborts the transaction of this session. */
+  abandon(session: Session, cause: Cause): void;
+}
+
+export interface SessionTimes {
+  readonly idleMs: number;
+  /** Work without an answer is sent again after this time. */
+  readonly resendMs: number;
+}
+
+/** The most calls of a transaction that wait at one participant. They run one by one: more would only use memory. */
+const MOST_WAITING = 64;
+
+const NO_PAYLOAD = new Uint8Array(0);
+/** In place of a request's hash at a key's home: a key with a payload is stored even if its branch changes nothing. */
+export const AT_HOME = Uint8Array.of(1);
+
+export class Sessions {
+  private readonly open = new Map<TransactionId, Session>();
+  /** How many are each caller's. */
+  readonly shares = new Shares();
+  private readonly ports: SessionPorts;
+  private readonly times: SessionTimes;
+
+  constructor(ports: SessionPorts, times: SessionTimes) {
+    this.ports = ports;
+    this.times = times;
+  }
+
+  get size(): number {
+    return this.open.size;
+  }
+
+  begin(id: TransactionId, protocol: ProtocolName, options: SessionOptions): Session {
+    const {
+      timeoutMs,
+      began,
+      isRetry = false,
+      initiator = null,
+      openMs = 0,
+      key = null,
+      keyAt = null,
+      client = "",
+      caller = "",
+    } = options;
+    const { clock, scheduler } = this.ports;
+    const session: Session = {
+      id,
+      protocol,
+      timeoutMs,
+      initiator,
+      sinceMs: clock.calendarMs(),
+      began,
+      isRetry,
+      branches: new Map(),
+      key,
+      keyAt,
+      client,
+      caller,
+      isEnding: false,
+      idle: { cancel: () => undefined },
+      expiry:
+        openMs === 0
+          ? { cancel: () => undefined }
+          : scheduler.after(openMs, () => {
+              const detail = `its client asked for no commit within its ${openMs} ms`;
+              this.ports.abandon(session, { reason: "TIMEOUT", detail, participant: null });
+            }),
+    };
+    this.open.set(id, session);
+    this.shares.add(caller, 1);
+    this.touch(session);
+    return session;
+  }
+
+  get(id: TransactionId): Session | undefined {
+    return this.open.get(id);
+  }
+
+  all(): IterableIterator<Session> {
+    return this.open.values();
+  }
+
+  /** Removes the session. Waiting calls are told that the transaction has aborted. */
+  end(session: Session, { reason, detail, participant }: Cause): void {
+    if (this.open.delete(session.id)) this.shares.add(session.caller, -1);
+    session.idle.cancel();
+    session.expiry.cancel();
+    const isNamed = participant === null || detail.includes(participant);
+    const why = isNamed ? detail : `${participant}: ${detail}`;
+    for (const branch of session.branches.values()) {
+      for (const item of branch.waiting.splice(0)) {
+        item.timer.cancel();
+        item.done({ kind: "aborted", reason, detail: why });
+      }
+    }
+  }
+
+  /** Cancels all timers when the process stops. Nothing is sent any more. */
+  close(): void {
+    for (const { idle, expiry, branches } of this.open.values()) {
+      idle.cancel();
+      expiry.cancel();
+      for (const { waiting } of branches.values()) for (const { timer } of waiting) timer.cancel();
+    }
+  }
+
+  /** Whether any participant is still working for the session. */
+  isBusy(session: Session): boolean {
+    return [...session.branches.values()].some((branch) => branch.waiting.length > 0);
+  }
+
+  /**
+   * Sends work to a branch, in order; the first work opens the branch.
+   *
+   * @throws NemconError OVERLOADED if too many calls wait for it already; later OPERATION_FAILED
+   */
+  execute(session: Session, participant: NodeId, work: Uint8Array, timeoutMs: number): Promise<ExecutedWork> {
+    const { promise, resolve, reject } = Promise.withResolvers<ExecutedWork>();
+    this.work(session, participant, work, timeoutMs, (worked) => {
+      if (worked.kind !== "failed") return resolve(worked);
+      const { reason: abortReason, detail } = worked;
+      const details = { abortReason, participant, ...sqlDetailsIn(detail) };
+      reject(new NemconError("OPERATION_FAILED", `${participant}: ${detail}`, { details }));
+    });
+    return promise;
+  }
+
+  /** Sends work to a branch like `execute`, with a callback that is called once. @throws NemconError OVERLOADED */
+  work(
+    session: Session,
+    participant: NodeId,
+    work: Uint8Array,
+    timeoutMs: number,
+    done: (worked: Worked) => void,
+  ): void {
+    this.touch(session);
+    let branch = session.branches.get(participant);
+    if (branch === undefined) {
+      branch = { token: null, answered: 0, hasWorked: false, waiting: [] };
+      session.branches.set(participant, branch);
+    }
+    const { waiting, answered } = branch;
+    if (waiting.length >= MOST_WAITING)
+      throw new NemconError(
+        "OVERLOADED",
+        `${waiting.length} calls of ${session.id} wait for ${participant} already. This one was not begun; wait for their answers.`,
+        { retryAfterMs: this.times.resendMs },
+      );
+    const deadlineMs = this.ports.clock.nowMs() + timeoutMs;
+    const number = answered + waiting.length + 1;
+    waiting.push({
+      number,
+      work: this.withHeadings(session, participant, work),
+      deadlineMs,
+      timer: { cancel: () => undefined },
+      done,
+    });
+    if (waiting.length === 1) this.sendFirst(session, participant);
+  }
+
+  /**
+   * Puts the session's caller in front of work, and its idempotency key until the branch has done some: from then on it
+   * has the key. An interactive transaction has no request that could be compared.
+   */
+  withHeadings({ key, keyAt, branches, caller }: Session, participant: NodeId, work: Uint8Array): Uint8Array {
+    if (hasHeading(work)) return work;
+    if (key === null || (keyAt ?? participant) !== participant || branches.get(participant)?.hasWorked === true)
+      return withCaller(caller, work);
+    const payload = keyAt === null ? NO_PAYLOAD : AT_HOME;
+    return withCaller(caller, withHeading({ kind: "key", ...key, payload }, work));
+  }
+
+  /** Handles a participant's answer to work. */
+  answer(from: NodeId, id: TransactionId, body: Message & { kind: "worked" | "work-failed" }): void {
+    const session = this.open.get(id);
+    const branch = session?.branches.get(from);
+    const item = branch?.waiting[0];
+    if (session === undefined || branch === undefined || item === undefined || item.number !== body.item) return;
+    if (branch.token !== null && body.kind === "worked" && !same(branch.token, body.token)) return;
+    if (body.kind === "work-failed" && !body.usable) {
+      const { reason, detail } = body;
+      this.ports.abandon(session, { reason, detail, participant: from });
+      return;
+    }
+    branch.token ??= body.token;
+    branch.answered = item.number;
+    branch.hasWorked ||= body.kind === "worked";
+    branch.waiting.shift();
+    item.timer.cancel();
+    this.touch(session);
+    if (branch.waiting.length > 0) this.sendFirst(session, from);
+    if (body.kind === "worked") item.done({ kind: "done", result: body.result });
+    else item.done({ kind: "failed", reason: body.reason, detail: body.detail });
+  }
+
+  /** A participant has a link again: work that it may have missed is sent again. */
+  reconnected(node: NodeId): void {
+    for (const session of this.open.values()) {
+      if ((session.branches.get(node)?.waiting.length ?? 0) > 0) this.sendItem(session, node);
+    }
+  }
+
+  /** A participant is down: transactions that wait for its work abort. */
+  lost(node: NodeId): void {
+    for (const session of this.open.values())
+      if ((session.branches.get(node)?.waiting.length ?? 0) > 0) this.ports.abandon(session, unlinked([node]));
+  }
+
+  /** The branches of the session, as the commit uses them (protocols §0.1 W5). */
+  plans(session: Session): BranchPlan[] {
+    return [...session.branches].map(([participant, { token, answered }]) => ({
+      participant,
+      token,
+      workCount: answered,
+      work: null,
+    }));
+  }
+
+  private touch(session: Session): void {
+    session.idle.cancel();
+    session.idle = this.ports.scheduler.after(this.times.idleMs, () => {
+      if (this.isBusy(session)) this.touch(session);
+      else {
+        const detail = `no work for ${this.times.idleMs} ms`;
+        this.ports.abandon(session, { reason: "IDLE_TIMEOUT", detail, participant: null });
+      }
+    });
+  }
+
+  private sendFirst(session: Session, to: NodeId): void {
+    const item = this.sendItem(session, to);
+    if (item !== undefined) this.watch(session, to, item);
+  }
+
+  private sendItem(session: Session, to: NodeId): Item | undefined {
+    const branch = session.branches.get(to);
+    const item = branch?.waiting[0];
+    if (branch === undefined || item === undefined) return undefined;
+    const { id: transaction, protocol, began } = session;
+    const timeoutMs = Math.max(1, Math.round(item.deadlineMs - this.ports.clock.nowMs()));
+    this.ports.send(to, [
+      {
+        transaction,
+        protocol,
+        timeoutMs,
+        began,
+        body: { kind: "work", token: branch.token, item: item.number, work: item.work },
+      },
+    ]);
+    return item;
+  }
+
+  /** Sends an item again until it is answered. At its deadline the transaction aborts: the work may have run or not. */
+  private watch(session: Session, to: NodeId, item: Item): void {
+    const leftMs = item.deadlineMs - this.ports.clock.nowMs();
+    item.timer = this.ports.scheduler.after(Math.max(1, Math.min(this.times.resendMs, leftMs)), () => {
+      const current = this.open.get(session.id) === session && session.branches.get(to)?.waiting[0] === item;
+      if (!current) return;
+      if (this.ports.clock.nowMs() >= item.deadlineMs) {
+        this.ports.abandon(session, this.silence(to));
+        return;
+      }
+      this.sendFirst(session, to);
+    });
+  }
+
+  private silence(node: NodeId): Cause {
+    if (!this.ports.isUp(node)) return unlinked([node]);
+    return { reason: "TIMEOUT", detail: `${node} did not answer work in time`, participant: null };
+  }
+}
+
+function same(a: BranchToken, b: BranchToken): boolean {
+  return a.incarnation === b.incarnation && a.number === b.number;
+}

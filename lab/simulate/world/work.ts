@@ -1,0 +1,147 @@
+/**
+ * The work of the simulated resource, as text that a trace can show: operations separated by semicolons. `add k n` adds
+ * n to the value of key k; `read k` reads it; `no` makes the branch vote no; `fail` fails and leaves the branch usable;
+ * `die` fails and ends the branch. Operations on nemcon's own tables (participant/tables):
+ *
+ * - `message t k` adds a message with the key k to the topic t.
+ * - `take t c lane lanes after through` moves the consumer c of the topic t.
+ * - `park t c lane lanes after position` sets a message aside that the consumer can't handle.
+ * - `lease l h ms` takes the lock l for the holder h; `fence l p token` checks its token: the participant p keeps the lock.
+ */
+
+import {
+  type BranchOperation,
+  packWork,
+  type TableOperation,
+  unpackResults,
+  unpackWork,
+  type WorkHeading,
+} from "../../../runtime/values/index.ts";
+
+export type SimulatedOperation =
+  | { readonly kind: "add"; readonly key: string; readonly by: number }
+  | { readonly kind: "read"; readonly key: string }
+  | { readonly kind: "no" | "error" | "die" }
+  | TableOperation;
+
+/** Packed work and results begin with a number below this, and text with a letter. */
+const FIRST_LETTER = 32;
+/** The first letter of columns whose values no client is told. */
+export const UNTOLD = "~";
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+export function bytes(text: string): Uint8Array {
+  return encoder.encode(text);
+}
+
+/** Work and results as text. Packed results (runtime/values) are those of reads that name their column as the key. */
+export function text(packed: Uint8Array): string {
+  if ((packed[0] ?? FIRST_LETTER) >= FIRST_LETTER) return decoder.decode(packed);
+  const read = unpackResults(packed).flatMap(({ columns: [key = UNTOLD], rows }) =>
+    key.startsWith(UNTOLD) ? [] : [`${key}=${String(rows[0]?.[0] ?? 0)}`],
+  );
+  return [...read, "done"].join(" ");
+}
+
+/** Work in the encoding of real clients, whose heading a coordinator can change. The text is its only statement. */
+export function packedWork(work: string): Uint8Array {
+  return packWork([{ kind: "sql", statement: work, parameters: [], expectRows: null }]);
+}
+
+const NO_HEADING: WorkHeading = { kind: "none" };
+
+/** Reads text, or packed work. */
+export function unpacked(work: Uint8Array): { readonly heading: WorkHeading; readonly work: string } {
+  if ((work[0] ?? FIRST_LETTER) >= FIRST_LETTER) return { heading: NO_HEADING, work: text(work) };
+  const { heading, operations } = unpackWork(work);
+  const statementOf = (operation: BranchOperation): string => (operation.kind === "sql" ? operation.statement : "");
+  return { heading, work: operations.map(statementOf).join("; ") };
+}
+
+export function operations(work: string): SimulatedOperation[] {
+  return work === "" ? [] : work.split(";").map((part) => operation(part.trim()));
+}
+
+function operation(part: string): SimulatedOperation {
+  const [kind, name = "", ...rest] = part.split(" ");
+  const [first = "", ...numbers] = rest;
+  switch (kind) {
+    case "add":
+      return { kind, key: name, by: Number(first) };
+    case "read":
+      return { kind, key: name };
+    case "no":
+    case "die":
+      return { kind };
+    case "fail":
+      return { kind: "error" };
+    case "message":
+      return { kind, topic: name, key: first, body: "null", delayMs: 0 };
+    case "take": {
+      const [lane = 0, lanes = 1, after = 0, through = 0] = numbers.map(Number);
+      return { kind, topic: name, consumer: first, lane, lanes, after, through };
+    }
+    case "park": {
+      const [lane = 0, lanes = 1, after = 0, position = 0] = numbers.map(Number);
+      return { kind: "fail", topic: name, consumer: first, lane, lanes, after, position, reason: "odd", attempts: 1 };
+    }
+    case "lease":
+      return { kind, lock: name, holder: first, keepMs: Number(numbers[0]), token: Number(numbers[1] ?? 0) };
+    case "fence":
+      return { kind, lock: name, at: first, token: Number(numbers[0]) };
+    default:
+      throw new Error(`no such work: ${part}`);
+  }
+}
+
+export function isTableOperation(operation: SimulatedOperation): operation is TableOperation {
+  switch (operation.kind) {
+    case "add":
+    case "read":
+    case "no":
+    case "error":
+    case "die":
+      return false;
+    default:
+      return true;
+  }
+}
+
+/** Whether an item of work may change data. Participants note such work when it commits. */
+export function mayChange(item: string): boolean {
+  return operations(item).some((each) => each.kind === "add" || isTableOperation(each));
+}
+
+/** Whether `result` can be the result of `work`: one value for each key that the work reads (resource.ts). */
+export function isResultOf(work: string, result: Uint8Array): boolean {
+  const read = operations(work).flatMap((each) =>
+    each.kind === "read" ? [each.key] : each.kind === "lease" ? [each.lock] : [],
+  );
+  const told = [...text(result).matchAll(/(\S+)=-?\d+/gu)].map(([, key]) => key);
+  return told.join(" ") === read.join(" ");
+}
+
+/** What a prepared branch needs to commit, and to take its locks again after a restart. */
+export interface SimulatedRedo {
+  readonly writes: readonly (readonly [key: string, value: number])[];
+  readonly reads: readonly string[];
+  readonly work: readonly string[];
+  readonly began: number;
+  readonly votedAtOnce: boolean;
+  /** Its changes of nemcon's own tables, packed as in real redo data, in base64; absent: it has none. */
+  readonly own?: string;
+  /** By row of nemcon's own tables (tables.ts): whether it is locked for changes. */
+  readonly rows?: readonly (readonly [name: string, isOwn: boolean])[];
+  /** Of its messages (participant/tables/order.ts); absent: 0. */
+  readonly rank?: number;
+}
+
+export function packRedo(redo: SimulatedRedo): Uint8Array {
+  return bytes(JSON.stringify(redo));
+}
+
+export function unpackRedo(packed: Uint8Array): SimulatedRedo {
+  return JSON.parse(text(packed)) as SimulatedRedo;
+}

@@ -1,0 +1,107 @@
+/** The parts of a participant that look after messages, idempotency keys and locks, put together. */
+
+import type { Clock, Scheduler } from "../../runtime/engine/index.ts";
+import {
+  firstPage,
+  limits,
+  type ParkedMessage,
+  type ParkedPlace,
+  type TopicPage,
+  type TopicStatus,
+} from "../../runtime/values/index.ts";
+import { Deliveries } from "./deliveries.ts";
+import { LeaseQueue } from "./lease-queue.ts";
+import type { SqliteResource, SqliteResourceOptions } from "../resources/sqlite/index.ts";
+import { StoreLimits, type StoreLimitsOptions } from "./store-limits.ts";
+import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
+
+export interface MessagingOptions extends Pick<StoreLimitsOptions, "messageBytes" | "keyBytes" | "nameBytes"> {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+}
+
+interface Parts {
+  readonly tables: SqliteResource["tables"];
+  readonly deliveries: Deliveries;
+  readonly leases: LeaseQueue;
+  readonly limits: StoreLimits;
+  readonly upkeep: Upkeep;
+}
+
+export class Messaging {
+  private readonly options: MessagingOptions;
+  private parts: Parts | null = null;
+  /** What the resource asks and tells. */
+  readonly hooks: Required<Pick<SqliteResourceOptions, "nowMs" | "fullStore" | "onTablesChanged">>;
+
+  constructor(options: MessagingOptions) {
+    this.options = options;
+    this.hooks = {
+      nowMs: () => options.clock.nowMs(),
+      fullStore: (work, undecided) => this.parts?.limits.refusal(work, undecided) ?? null,
+      onTablesChanged: (changes) => {
+        this.parts?.deliveries.committed(changes);
+        this.parts?.limits.committed(changes);
+        this.parts?.leases.committed(changes);
+        this.parts?.upkeep.committed(changes);
+      },
+    };
+  }
+
+  /** To be called before the first transaction. */
+  begin({ tables }: Pick<SqliteResource, "tables">, journal: UpkeepOptions["journal"]): void {
+    const deliveries = new Deliveries({ ...this.options, tables, topics: tables.topics });
+    const storeLimits = new StoreLimits({ ...this.options, tables, deliveries });
+    const leases = new LeaseQueue({ ...this.options, tables });
+    const upkeep = new Upkeep({ ...this.options, journal, tables, deliveries });
+    this.parts = { tables, deliveries, leases, limits: storeLimits, upkeep };
+  }
+
+  get deliveries(): Deliveries {
+    return this.opened.deliveries;
+  }
+
+  get leases(): LeaseQueue {
+    return this.opened.leases;
+  }
+
+  private get opened(): Parts {
+    if (this.parts === null) throw new Error("messages are asked for before the resource is open");
+    return this.parts;
+  }
+
+  /** @param name empty: all topics, or a page of them */
+  topics(name: string, { pageSize, afterTopic }: TopicPage = { pageSize: 0, afterTopic: "" }): TopicStatus[] {
+    const { topics } = this.opened.tables;
+    if (name !== "") return topics.named(name).map((topic) => this.statusOf(topic));
+    if (pageSize === 0) return topics.largest().map((topic) => this.statusOf(topic));
+    const rows = topics.after(afterTopic, Math.min(pageSize, limits.itemsPerPage));
+    const described = rows.values().map((topic) => this.statusOf(topic));
+    return firstPage(described, pageSize).items;
+  }
+
+  private statusOf(topic: Omit<TopicStatus, "consumers">): TopicStatus {
+    const { tables, deliveries } = this.opened;
+    const parked = tables.parkedCounts(topic.topic);
+    const consumers = tables.consumers(topic.topic).map(({ consumer }) => ({
+      consumer,
+      ...deliveries.status(topic.topic, consumer, topic.messages),
+      parked: parked.get(consumer) ?? 0,
+    }));
+    return { ...topic, consumers };
+  }
+
+  /** @param consumer empty: all consumers */
+  parked(
+    { topic, consumer }: { readonly topic: string; readonly consumer: string },
+    after?: ParkedPlace,
+  ): ParkedMessage[] {
+    return this.opened.tables.parked(topic, consumer, after);
+  }
+
+  close(): void {
+    this.parts?.leases.close();
+    this.parts?.upkeep.close();
+    this.parts = null;
+  }
+}

@@ -1,0 +1,176 @@
+/** An SQL server with prepared transactions as an external database (protocols §A.12 to §A.15). */
+
+import { setTimeout as delay } from "node:timers/promises";
+import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
+import type { OperationResult, SqlOperation } from "../../../runtime/values/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
+import type { DatabaseCall } from "../external/branch.ts";
+import { NoAnswer, type ServerConnection } from "./connections.ts";
+import type { EarlierBranches, ForeignBranch } from "../external/earlier-branches.ts";
+import { LockWatch } from "./lock-watch.ts";
+import { Ownership, type OwnershipOptions } from "./ownership.ts";
+import { ConnectionPool } from "./pool.ts";
+import { unavailable, type BranchEnding, type ExternalDatabase } from "../external/resource.ts";
+import { resultsOf, SqlBranch, type SqlBranchSetting } from "./branch.ts";
+import { amended, statement, type ConnectionUse, type SqlServerOptions } from "./server.ts";
+import type { ResultLimits } from "../../sql/results.ts";
+
+export interface SqlDatabaseOptions extends OwnershipOptions, SqlServerOptions, Pick<SqlBranchSetting, "convoyMs"> {
+  readonly earlier: Pick<EarlierBranches, "take">;
+}
+
+const QUERY_CONNECTIONS = 4;
+/** How many marks one statement deletes. */
+const MARKS_AT_ONCE = 500;
+const queryVerbs: ReadonlySet<string> = new Set(["SELECT", "WITH", "VALUES", "TABLE", "SHOW"]);
+
+export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
+  private readonly options: SqlDatabaseOptions;
+  private readonly ownership: Ownership;
+  private readonly setting: SqlBranchSetting;
+  /** A pool of their own: all connections of branches may be waiting for the locks that a commit frees. */
+  private readonly endings: ConnectionPool;
+  private readonly queries: ConnectionPool;
+  private readonly branches = new Map<TransactionId, SqlBranch>();
+  private readonly lockWatch: LockWatch;
+  /** What the names of this participant's branches begin with. */
+  private readonly prefix: string;
+
+  constructor(options: SqlDatabaseOptions) {
+    const { server, connections, owner, warn } = options;
+    this.options = options;
+    this.prefix = `nc1:${owner}:`;
+    const ownership = (this.ownership = new Ownership(options));
+    const onShortage = (error: unknown): void =>
+      warn(
+        `The participant goes on with the connections that it has, since it gets no further one: ${(error as Error).message}`,
+      );
+    const poolOf = (purpose: ConnectionUse, size: number): ConnectionPool =>
+      new ConnectionPool({ size, connect: () => ownership.connect(purpose), onShortage });
+    this.endings = poolOf("own", Math.ceil(connections / 2));
+    this.queries = poolOf("queries", QUERY_CONNECTIONS);
+    this.setting = { ...options, ownership, pool: poolOf("branches", connections) };
+    this.lockWatch = new LockWatch({
+      branches: () => this.branches.values(),
+      lockWaits: () => server.lockWaits(ownership.run),
+      lookMs: server.lockLookMs,
+    });
+  }
+
+  get takesConvoys(): boolean {
+    return this.ownership.cannotPrepare === null;
+  }
+
+  execute(call: DatabaseCall): Promise<ResourceResult> {
+    const { transaction } = call;
+    const branch = this.branches.get(transaction) ?? new SqlBranch(this.setting, call, this.prefix + transaction);
+    this.branches.set(transaction, branch);
+    this.lockWatch.begin();
+    return branch.execute(call);
+  }
+
+  cancel(transaction: TransactionId): void {
+    this.branches.get(transaction)?.stop({ reason: "CANCELLED", detail: "the transaction was aborted" });
+  }
+
+  async end(transaction: TransactionId, decision: Decision): Promise<BranchEnding> {
+    const { server } = this.options;
+    const branch = this.branches.get(transaction);
+    this.branches.delete(transaction);
+    const ending = (await branch?.end(decision)) ?? null;
+    if (ending !== null) return ending;
+    const finish = async (connection: ServerConnection): Promise<BranchEnding> => {
+      const isKnown = await server.finish(connection.run, this.prefix + transaction, decision);
+      // A branch that was pinned has changed sessions, and only its mark proves what became of it.
+      if (isKnown && !server.pinsBranches) return { did: decision };
+      if (await this.hasMark(connection, transaction)) return { did: "commit" };
+      return { did: "abort", ...(branch?.stopped && { failure: branch.stopped }) };
+    };
+    // The server may have no room for a new connection until this branch has freed its locks.
+    return this.endings.isEmpty() ? finish(await this.ownership.held()) : this.endings.use(finish);
+  }
+
+  /** @throws Refusal while the branch is still open or prepared in another session (protocols §A.12) */
+  private async hasMark(connection: ServerConnection, transaction: TransactionId): Promise<boolean> {
+    const { server, owner } = this.options;
+    const { rowsAffected } = await connection.tryOut([statement("START TRANSACTION"), server.probeMark(transaction)]);
+    if (rowsAffected > 0) return false;
+    // The commit may not have reached a synchronous standby. This write returns when the standby has all earlier ones.
+    await connection.run(
+      statement(`UPDATE ${server.tables.nodes} SET generation = generation WHERE owner = '${owner}'`),
+    );
+    return true;
+  }
+
+  async prepared(): Promise<TransactionId[]> {
+    await this.ownership.check();
+    const names = await this.options.server.prepared(this.ownership.run);
+    const foreign = names.filter((name) => name.startsWith("nc1:") && !name.startsWith(this.prefix));
+    await this.reportForeign(this.options.earlier.take(foreign.map((name) => this.foreignBranch(name))));
+    return names.filter((name) => name.startsWith(this.prefix)).map((name) => name.slice(this.prefix.length));
+  }
+
+  private foreignBranch(name: string): ForeignBranch {
+    const [, owner = "", transaction = ""] = name.split(":");
+    const end = (decision: Decision): Promise<boolean> =>
+      this.options.server.finish(this.ownership.run, name, decision);
+    return { owner, transaction, name, end };
+  }
+
+  /** Branches of another journal of this participant may have voted yes, so they are never rolled back from here. */
+  private async reportForeign(branches: readonly ForeignBranch[]): Promise<void> {
+    if (branches.length === 0) return;
+    const { server, service, warn } = this.options;
+    const { rows } = await this.ownership.run(
+      statement(`SELECT owner FROM ${server.tables.nodes} WHERE participant = '${service}'`),
+    );
+    for (const { name, owner } of branches)
+      if (rows.some(([each]) => each === owner))
+        warn(
+          `${name} was prepared by ${service} with another journal, and keeps its locks. Start the participant with that journal; if it is lost, end the transaction by hand as nemcon tx show says (docs/databases.md).`,
+        );
+  }
+
+  async forget(needed: () => ReadonlySet<TransactionId>): Promise<void> {
+    const { server, owner } = this.options;
+    const { run } = this.ownership;
+    const { rows } = await run(statement(`SELECT id FROM ${server.tables.marks} WHERE owner = '${owner}'`));
+    const kept = needed();
+    const over = rows.map(([id]) => String(id)).filter((id) => !kept.has(id));
+    if (over.length > 0 || !this.ownership.hasAdvanced) await this.ownership.advance();
+    for (let at = 0; at < over.length; at += MARKS_AT_ONCE)
+      await run(server.deleteMarks(over.slice(at, at + MARKS_AT_ONCE)));
+  }
+
+  /** Reads committed data. @throws Refusal */
+  async query(operation: SqlOperation, most: ResultLimits, timeoutMs: number): Promise<OperationResult> {
+    const { server } = this.options;
+    const givesUp = () => delay(timeoutMs, null, { ref: false }).then(() => Promise.reject(new NoAnswer()));
+    const read = async (connection: ServerConnection): Promise<OperationResult> => {
+      // Not before there is a connection: how a statement is read depends on the server's settings.
+      let statements = [server.translate({ ...operation, forUpdate: false }, "queries")];
+      if (!statements.every(({ verb }) => queryVerbs.has(verb)))
+        throw new Refusal("STATEMENT_REFUSED", "A query only reads. Send changes as a transaction.");
+      for (;;)
+        try {
+          const result = await connection.tryOut([...server.beginQuery(), ...statements], most, timeoutMs);
+          return resultsOf([operation], statements, [result])[0] as OperationResult;
+        } catch (error) {
+          const others = amended(statements, error);
+          if (others === null) throw error;
+          statements = others;
+        }
+    };
+    try {
+      return await this.queries.use(read, givesUp);
+    } catch (error) {
+      if (error instanceof NoAnswer) throw new Refusal("TIMEOUT", "The query's time was over before its last row.");
+      throw error instanceof Refusal ? error : new Refusal("RESOURCE_FAILED", unavailable(error));
+    }
+  }
+
+  close(): void {
+    this.ownership.close();
+    this.branches.clear();
+  }
+}

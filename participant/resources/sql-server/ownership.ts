@@ -1,0 +1,272 @@
+/**
+ * Makes sure, before any other connection is used, that this process is the only one that serves its participant on the
+ * server, that sessions of earlier processes have ended, and that journal and database belong together (protocols §A.15).
+ */
+
+import { randomUUID } from "node:crypto";
+import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
+import { ServerConnection } from "./connections.ts";
+import type { JournalTables } from "../external/journal-tables.ts";
+import type { DatabaseCopy } from "../external/lost-commits.ts";
+import { statement, type ConnectionUse, type RunStatements, type SqlServer } from "./server.ts";
+
+export interface OwnershipOptions {
+  readonly server: SqlServer;
+  /** Only letters, digits, `_` and `-`, like `service`: both are written into statements. */
+  readonly owner: string;
+  readonly service: string;
+  /** Only one process may hold the lock of this name. */
+  readonly lockName: string;
+  readonly warn: (message: string) => void;
+  readonly journal: Pick<JournalTables, "generation" | "saveGeneration" | "sequence">;
+  /** Lists what an older copy of the database lacks. @returns a summary, in sentences */
+  readonly listLost: (copy: DatabaseCopy) => string;
+  /** The generation that the journal had when it was restored, and the owner under which the database had reached it. */
+  readonly reached: { readonly owner: string; readonly generation: number };
+  /** The first connection has failed in a way that waiting does not mend. */
+  readonly onMisconfigured: (error: NemconError) => void;
+}
+
+/**
+ * The format of nemcon's tables on the server, and of the names of prepared transactions. A later one is the
+ * `generation` of the row of `nodes` whose owner is `format`; no such row means 1.
+ */
+const SERVER_FORMAT = 1;
+
+export class Ownership {
+  /** Why the server can't prepare transactions; null: it can. Known once a connection was made. */
+  cannotPrepare: string | null = null;
+  /** Whether the generation was raised since the lock was taken. */
+  hasAdvanced = false;
+  private readonly options: OwnershipOptions;
+  /** The name of a second lock of the holder. A connection that sees it has reached the same server and database. */
+  private beacon = "";
+  /** The connection that holds the lock. */
+  private holder: ServerConnection | null = null;
+  private claiming: Promise<ServerConnection> | null = null;
+  /** All connections whose sessions may still be there, closed ones too. */
+  private readonly connections = new Set<ServerConnection>();
+  /** The older copy that is refused, by its generation, and the summary of what it lacks; null: none is. */
+  private refused: { readonly generation: number; readonly summary: string } | null = null;
+  private isClosed = false;
+
+  constructor(options: OwnershipOptions) {
+    this.options = options;
+  }
+
+  /** The connection that holds the lock. It is for short statements. */
+  async held(): Promise<ServerConnection> {
+    if (this.holder?.isOpen === true) return this.holder;
+    return (this.claiming ??= this.claim().finally(() => (this.claiming = null)));
+  }
+
+  readonly run: RunStatements = async (...statements) => (await this.held()).run(...statements);
+
+  /** @throws Error if the address leads to another server than that of the connection with the lock */
+  async connect(purpose: ConnectionUse): Promise<ServerConnection> {
+    const holder = await this.held();
+    const connection = await this.open(purpose);
+    try {
+      if (await this.options.server.isLocked(connection.run, this.beacon)) return connection;
+      // Fails if the server has restarted, and the connection with the lock has not noticed it yet.
+      await holder.run(statement("SELECT 1"));
+      throw new Error(
+        `its address now leads to another server, which may be an older copy, while ${this.options.service} is still connected to the first. To move, stop the first server, or restart the participant.`,
+      );
+    } catch (error) {
+      connection.close();
+      throw error;
+    }
+  }
+
+  /** Ends sessions whose connection was lost, and compares the generations. @throws Error if they differ */
+  async check(): Promise<void> {
+    const holder = await this.held();
+    // A pooler can begin to share sessions while its connections stay open.
+    if (Number((await holder.run(this.options.server.sessionId)).rows[0]?.[0]) !== holder.id) {
+      this.closeAll();
+      throw new Error("a connection has got another session, as from a pooler in transaction mode.");
+    }
+    await this.endLostSessions(holder.run);
+    await this.compare(holder.run);
+  }
+
+  /**
+   * To be called after commits: a copy of the database from before them is noticed from now on. Not before a peer has
+   * confirmed the journal: an older copy of it would raise the generation past that of the true one.
+   */
+  async advance(): Promise<void> {
+    const { server, owner, journal } = this.options;
+    const { sequence } = journal;
+    const next = journal.generation + 1;
+    const where = `owner = '${owner}' AND generation IN (${next - 1}, ${next})`;
+    const { rowsAffected } = await this.run(
+      statement(`UPDATE ${server.tables.nodes} SET generation = ${next} WHERE ${where}`),
+    );
+    if (rowsAffected !== 1) throw new Error(`its generation in ${server.tables.nodes} has changed.`);
+    if (!this.isClosed) journal.saveGeneration(next);
+    await this.saveSequence(sequence);
+    this.hasAdvanced = true;
+  }
+
+  /**
+   * Notes that the database has every commit up to this row of the journal. Later commits keep their marks until the
+   * next call. It is a statement of its own, so that it never reaches a copy whose generation was refused.
+   */
+  private async saveSequence(sequence: number): Promise<void> {
+    const { nodes } = this.options.server.tables;
+    const owner = sequenceOwner(this.options.owner);
+    const { rowsAffected } = await this.run(
+      statement(`UPDATE ${nodes} SET generation = ${sequence} WHERE owner = '${owner}'`),
+    );
+    if (rowsAffected === 0) await this.run(statement(`INSERT INTO ${nodes} VALUES ('${owner}', '', ${sequence})`));
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.closeAll();
+  }
+
+  private closeAll(): void {
+    for (const connection of this.connections) connection.close();
+  }
+
+  private async open(purpose: ConnectionUse): Promise<ServerConnection> {
+    const connection = this.isClosed ? null : new ServerConnection(await this.options.server.connect(purpose));
+    if (connection === null || this.isClosed) {
+      connection?.close();
+      throw new Error("the participant is stopping");
+    }
+    this.connections.add(connection);
+    return connection;
+  }
+
+  private async claim(): Promise<ServerConnection> {
+    const { server, service, lockName, onMisconfigured } = this.options;
+    this.closeAll();
+    try {
+      const holder = await this.open("own");
+      const { run, id } = holder;
+      const cannotPrepare = await this.inspect(run);
+      await this.endLostSessions(run);
+      if (!(await server.lock(run, lockName)))
+        throw new Error(
+          `another process serves ${service} on it. Stop that process; if its machine is gone, end its sessions on the server.`,
+        );
+      const earlier = (await server.sessions(run)).filter((session) => session !== id);
+      await this.terminate(run, earlier);
+      if (earlier.length > 0 && (await server.sessions(run)).some((session) => session !== id))
+        throw new Error(`earlier sessions of ${service} have not ended yet.`);
+      await server.setUp(run);
+      await this.checkFormat(run);
+      await this.compare(run);
+      this.beacon = randomUUID();
+      await server.lock(run, this.beacon);
+      [this.cannotPrepare, this.hasAdvanced] = [cannotPrepare, false];
+      return (this.holder = holder);
+    } catch (error) {
+      this.closeAll();
+      if (error instanceof NemconError && this.holder === null && !this.isClosed) onMisconfigured(error);
+      throw error;
+    }
+  }
+
+  /** @returns why the server can't prepare @throws NemconError if it is of no use as it is */
+  private async inspect(run: RunStatements): Promise<string | null> {
+    const { findings, cannotPrepare } = await this.options.server.inspect(run);
+    const failures = findings.filter(({ verdict }) => verdict === "failed").map(({ detail }) => detail);
+    if (failures.length > 0) throw new NemconError("DATABASE_UNUSABLE", failures.join(" "));
+    for (const { verdict, detail } of findings) if (verdict === "warning") this.options.warn(detail);
+    return cannotPrepare;
+  }
+
+  private async endLostSessions(run: RunStatements): Promise<void> {
+    const lost = [...this.connections].filter(({ isOpen }) => !isOpen);
+    if (lost.length === 0) return;
+    const sessions = await this.options.server.sessions(run);
+    // A server that has restarted gives out the same numbers again.
+    const isUsed = (session: number): boolean =>
+      this.connections.values().some(({ id, isOpen }) => isOpen && id === session);
+    await this.terminate(
+      run,
+      sessions.filter((session) => lost.some(({ id }) => id === session) && !isUsed(session)),
+    );
+    for (const connection of lost) this.connections.delete(connection);
+  }
+
+  private async terminate(run: RunStatements, sessions: readonly number[]): Promise<void> {
+    for (const session of sessions)
+      await run(...this.options.server.terminate(session)).catch((error: unknown) => {
+        // The session has ended by itself meanwhile.
+        if (!(error instanceof Refusal)) throw error;
+      });
+  }
+
+  private async checkFormat(run: RunStatements): Promise<void> {
+    const { server, service } = this.options;
+    const { nodes } = server.tables;
+    const format = (await this.numberOf(run, "format")) ?? SERVER_FORMAT;
+    if (format <= SERVER_FORMAT) return;
+    const what = `The table ${nodes} in the database of ${service}`;
+    throw new NemconError("JOURNAL_FORMAT", newerFormatText(what, format, SERVER_FORMAT));
+  }
+
+  /** The `generation` of a row of `nodes`; null: there is no such row. */
+  private async numberOf(run: RunStatements, owner: string): Promise<number | null> {
+    const { nodes } = this.options.server.tables;
+    const [row] = (await run(statement(`SELECT generation FROM ${nodes} WHERE owner = '${owner}'`))).rows;
+    return row === undefined ? null : Number(row[0]);
+  }
+
+  /**
+   * Inserts this owner's row. A restored journal goes on from the generation of its copy, unless the database is older
+   * than that copy. @returns the generation
+   */
+  private async register(run: RunStatements): Promise<number> {
+    const { server, owner, service, reached } = this.options;
+    const generation = Math.min(reached.generation, (await this.numberOf(run, reached.owner)) ?? 0);
+    await run(statement(`INSERT INTO ${server.tables.nodes} VALUES ('${owner}', '${service}', ${generation})`));
+    return generation;
+  }
+
+  /** The database's generation is raised first, so a crash leaves it ahead by one at most. */
+  private async compare(run: RunStatements): Promise<void> {
+    const { server, owner, service, journal } = this.options;
+    const { nodes } = server.tables;
+    const theirs = (await this.numberOf(run, owner)) ?? (await this.register(run));
+    const ours = journal.generation;
+    if (theirs >= ours) this.refused = null;
+    if (theirs === ours || theirs === ours + 1) return;
+    if (theirs < ours && this.refused?.generation !== theirs) {
+      const copy = await this.readCopy(run).finally(() => this.closeAll());
+      this.refused = { generation: theirs, summary: this.options.listLost(copy) };
+    }
+    this.closeAll();
+    const what =
+      theirs < ours
+        ? `it is an older copy of the database that ${service} has served, or another database. ${this.refused?.summary}`
+        : `the journal of ${service} is an older copy, which may lack votes.`;
+    throw new Error(
+      `${what} To go on nevertheless, end the prepared transactions named nc1:${owner}:… by hand, compare the data, and run: UPDATE ${nodes} SET generation = ${ours} WHERE owner = '${owner}' (docs/databases.md).`,
+    );
+  }
+
+  private async readCopy(run: RunStatements): Promise<DatabaseCopy> {
+    const { server, owner } = this.options;
+    const prefix = `nc1:${owner}:`;
+    // In this order, a branch that somebody commits meanwhile is in one of the two.
+    const names = (await server.prepared(run)).filter((name) => name.startsWith(prefix));
+    const { rows } = await run(statement(`SELECT id FROM ${server.tables.marks} WHERE owner = '${owner}'`));
+    return {
+      sequence: await this.numberOf(run, sequenceOwner(owner)),
+      marks: new Set(rows.map(([id]) => String(id))),
+      prepared: new Map(names.map((name) => [name.slice(prefix.length), name])),
+    };
+  }
+}
+
+/** The row of `nodes` whose `generation` is a row number of this owner's journal. The column holds 22 characters. */
+function sequenceOwner(owner: string): string {
+  return `row-${owner.slice(0, 18)}`;
+}

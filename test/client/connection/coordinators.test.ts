@@ -1,0 +1,69 @@
+/** Where a request goes that a coordinator did not take. The servers are what a client sees of a proxy in front of them. */
+
+import { setTimeout as pause } from "node:timers/promises";
+import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";
+import { afterEach, expect, test } from "vitest";
+import { AnyCoordinator } from "../../../client/connection/any-coordinator.ts";
+import { connect, type Client } from "../../../client/index.ts";
+import { code, NemconError } from "../../../runtime/errors/index.ts";
+import { services, statusOf } from "../../../runtime/link/index.ts";
+
+const servers: Server[] = [];
+let client: Client | null = null;
+afterEach(() => {
+  client?.close();
+  for (const server of servers.splice(0)) server.forceShutdown();
+});
+
+type Begin = typeof services.coordinator.Begin;
+const begun = { transaction: "c.0001.00000001", protocol: "2pc", idleTimeoutMs: 1_000, began: 1 };
+
+/** @param error what is wrong with the n-th request, the first being 1; null: it begins */
+async function serve(
+  error: (request: number) => Error | null,
+): Promise<{ readonly address: string; requests: number }> {
+  const server = new Server();
+  servers.push(server);
+  const self = { address: "", requests: 0 };
+  const answer = (_call: ServerUnaryCall<unknown, unknown>, done: sendUnaryData<unknown>): void => {
+    self.requests += 1;
+    done(error(self.requests), begun);
+  };
+  server.addService({ Begin: services.coordinator.Begin satisfies Begin }, { Begin: answer });
+  const port = await new Promise<number>((resolve, reject) =>
+    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (failed, taken) =>
+      failed === null ? resolve(taken) : reject(failed),
+    ),
+  );
+  self.address = `127.0.0.1:${port}`;
+  return self;
+}
+
+test("a proxy that reaches no coordinator is not asked without a pause", async () => {
+  const unavailable = (): Error => Object.assign(new Error("no healthy upstream"), { code: code.unavailable });
+  const [one, other] = [await serve(unavailable), await serve(unavailable)];
+  client = connect([one.address, other.address], { retryBudget: { ratio: 0, reserve: 2 } });
+  await expect(client.begin()).rejects.toMatchObject({ reason: "COORDINATOR_UNREACHABLE" });
+  // Both of them, once and after each retry.
+  expect(one.requests + other.requests).toBeLessThanOrEqual(6);
+});
+
+test("who passes on others' requests passes on a refusal, too, and does not try again in their place", async () => {
+  const full = await serve(() => statusOf(new NemconError("DISK_FULL", "No space.", { retryAfterMs: 1 })));
+  const any = new AnyCoordinator([full.address]);
+  const request = { protocol: "", timeoutMs: 0, openTimeoutMs: 0, initiator: "", since: 0, key: "", client: "" };
+  await expect(any.begin({ leftMs: 5_000, signal: null }, request)).rejects.toMatchObject({ reason: "DISK_FULL" });
+  any.close();
+  expect(full.requests).toBe(1);
+});
+
+test("one that stopped is used again when it is back, also where the connection lasted", async () => {
+  const stopping = statusOf(new NemconError("SHUTTING_DOWN", "It stops."));
+  const [one, other] = [await serve((request) => (request === 1 ? stopping : null)), await serve(() => null)];
+  client = connect([one.address, other.address]);
+  for (let asked = 0; asked < 500 && one.requests < 2; asked += 1) {
+    await client.begin();
+    await pause(20);
+  }
+  expect(one.requests).toBe(2);
+});

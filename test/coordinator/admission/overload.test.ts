@@ -1,0 +1,85 @@
+/** What needs admission at a whole coordinator, over a fake network and clock, and what does not. */
+
+import { expect, test } from "vitest";
+import { LocalTransactions } from "../../../coordinator/api/transactions.ts";
+import type { Coordinator } from "../../../coordinator/coordinator.ts";
+import type { SubmitCall, TransactionRunner } from "../../../coordinator/transactions/runner.ts";
+import { idInBlock } from "../../../runtime/link/index.ts";
+import { bytes } from "../../../lab/simulate/world/work.ts";
+import { World } from "../../../lab/simulate/world/world.ts";
+
+/** Half of the transactions that may be under way wait for P1, which answers nothing. */
+async function full() {
+  const world = new World({});
+  world.startAll();
+  await world.run(20);
+  const { rule } = world.network;
+  world.network.rule = (sending) => (sending.envelope?.body.kind === "vote" ? [] : rule(sending));
+  const { coordinator } = world.coordinator;
+  const open = coordinator.runner.begin("2pc");
+  const block = coordinator.openBlock(1);
+  const known = idInBlock(block, block.first, "");
+  const request = (id: string | null, work = () => bytes("read x")): SubmitCall => ({
+    id,
+    protocol: "2pc",
+    timeoutMs: 60_000,
+    patienceMs: Number.POSITIVE_INFINITY,
+    branches: ["P1", "P2"].map((participant) => ({ participant, work })),
+  });
+  coordinator.runner.submit(request(known), () => undefined);
+  for (let taken = 1; taken < 500; taken += 1) coordinator.runner.submit(request(null), () => undefined);
+  await world.run(20);
+  return { world, coordinator, open, known, request };
+}
+
+test("a full coordinator refuses what begins, before its work is looked at, with a time to come again", async () => {
+  const { coordinator, request } = await full();
+  const unread = request(null, () => expect.unreachable());
+  expect(() => coordinator.runner.submit(unread, () => undefined)).toThrow(
+    expect.objectContaining({ reason: "OVERLOADED", code: 8, retryAfterMs: expect.any(Number) }),
+  );
+  expect(() => coordinator.runner.begin("2pc")).toThrow(expect.objectContaining({ reason: "OVERLOADED" }));
+});
+
+test("a full coordinator takes retries, commits, aborts and status asks; a refused id may be used later", async () => {
+  const { world, coordinator, open, known, request } = await full();
+  coordinator.runner.submit(request(known), () => undefined);
+  expect((await coordinator.queries.status(open.id)).state).toBe("active");
+  const told: string[] = [];
+  coordinator.runner.commit(open.id, 0, ({ outcome }) => told.push(outcome));
+  coordinator.runner.abort(known, ({ outcome }) => told.push(outcome));
+  const free = coordinator.openBlock(1);
+  const later = request(idInBlock(free, free.first, ""));
+  await world.run(50);
+  expect(told).toEqual(["committed", "aborted"]);
+  // The abort has made room for one.
+  const { coordinator: same } = world.coordinator;
+  expect(same.runner.submit(later, () => undefined)).toBe(later.id);
+  expect(() => same.runner.submit(request(null), () => undefined)).toThrow(
+    expect.objectContaining({ reason: "OVERLOADED" }),
+  );
+  expect(same.runner.submit(later, () => undefined)).toBe(later.id);
+});
+
+test("the time that a caller has left is its patience", async () => {
+  const seen: number[] = [];
+  const runner: Pick<TransactionRunner, "submit"> = {
+    submit: ({ patienceMs }, tell) => {
+      seen.push(patienceMs);
+      setImmediate(() => tell({ outcome: "forgotten" }, "c.0001.00000001"));
+      return "c.0001.00000001";
+    },
+  };
+  const transactions = new LocalTransactions({ runner } as unknown as Coordinator, {
+    scheduler: { after: () => ({ cancel: () => undefined }) },
+    operationLimit: 1_000,
+    query: () => expect.unreachable(),
+    awaitLock: () => expect.unreachable(),
+  });
+  const request = { transaction: null, protocol: "", timeoutMs: 0, ageMs: 0, key: "", branches: [] };
+  for (const leftMs of [500, Number.POSITIVE_INFINITY]) {
+    const outcome = await transactions.submit({ leftMs, signal: null }, request);
+    expect(outcome.kind).toBe("forgotten");
+  }
+  expect(seen).toEqual([500, Number.POSITIVE_INFINITY]);
+});
