@@ -1,6 +1,7 @@
 /** Reads all pages of a participant's branches and locks. */
 
-import { hostOf, ParticipantStub, type ListBranchesAnswerRead } from "../runtime/link/index.ts";
+import type * as proto from "../proto/gen/index.ts";
+import { hostOf, ParticipantStub } from "../runtime/link/index.ts";
 import { limits } from "../runtime/values/index.ts";
 import { call, type Called } from "./calls.ts";
 
@@ -10,10 +11,10 @@ const ANSWER_MS = 10_000;
 export async function branchesAndLocks(
   called: Called,
   participant: string,
-): Promise<Pick<ListBranchesAnswerRead, "branches" | "leases">> {
+): Promise<Pick<proto.ListBranchesResponse__Output, "branches" | "leases">> {
   hostOf(called.address);
   const stub = new ParticipantStub(called.address);
-  const all: Pick<ListBranchesAnswerRead, "branches" | "leases"> = { branches: [], leases: [] };
+  const all: Pick<proto.ListBranchesResponse__Output, "branches" | "leases"> = { branches: [], leases: [] };
   try {
     for (;;) {
       const request = {
@@ -22,7 +23,7 @@ export async function branchesAndLocks(
         afterTransaction: all.branches.at(-1)?.transaction ?? "",
         afterLock: all.leases.at(-1)?.lock ?? "",
       };
-      const page = await call<ListBranchesAnswerRead>(called, ANSWER_MS, (options, done) =>
+      const page = await call<proto.ListBranchesResponse__Output>(called, ANSWER_MS, (options, done) =>
         stub.ListBranches(request, options, done),
       );
       all.branches = all.branches.concat(page.branches);

@@ -3,17 +3,10 @@
  * back over the link. A coordinator prepares only the work that it has counted (protocols §0.3).
  */
 
+import type * as proto from "../proto/gen/index.ts";
 import { parseTransactionId } from "../protocols/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import {
-  errorOfServer,
-  fromServiceError,
-  metadataFor,
-  ParticipantStub,
-  type ExecuteAnswer,
-  type ExecuteMessage,
-  type Security,
-} from "../runtime/link/index.ts";
+import { errorOfServer, fromServiceError, metadataFor, ParticipantStub, type Security } from "../runtime/link/index.ts";
 import type { ServiceError } from "@grpc/grpc-js";
 
 type Stub = InstanceType<typeof ParticipantStub>;
@@ -32,9 +25,9 @@ export class WorkForwarder {
   /** @param caller who asks; empty: nobody is known @throws NemconError INVALID_TRANSACTION_ID, COORDINATOR_UNREACHABLE; or the error that the coordinator answered */
   async execute(
     node: string,
-    request: ExecuteMessage,
+    request: proto.ExecuteRequest__Output,
     { caller, deadline }: { readonly caller: string; readonly deadline: Date | number },
-  ): Promise<ExecuteAnswer> {
+  ): Promise<proto.ExecuteResponse__Output> {
     const parts = parseTransactionId(request.transaction);
     if (parts === null)
       throw new NemconError("INVALID_TRANSACTION_ID", `"${request.transaction}" is no transaction id.`);

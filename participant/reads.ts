@@ -1,5 +1,6 @@
 /** Answers queries of committed data, requests for messages and for the open branches, from clients or relayed by a coordinator. */
 
+import type * as proto from "../proto/gen/index.ts";
 import { NemconError, sqlDetailsIn } from "../runtime/errors/index.ts";
 import {
   batchToProto,
@@ -9,16 +10,9 @@ import {
   resultToProto,
   services,
   sqlFromProto,
-  type AwaitLockAnswer,
-  type AwaitLockMessage,
-  type ListBranchesAnswer,
-  type ListBranchesMessage,
-  type QueryAnswer,
-  type QueryMessage,
   type Call,
   type CallMethod,
   type CallResult,
-  type ReadMessagesMessage,
 } from "../runtime/link/index.ts";
 import type { Callers, OperationGroup } from "../runtime/index.ts";
 import {
@@ -72,7 +66,7 @@ export class ReadRequests {
   }
 
   /** @throws NemconError QUERY_REFUSED, QUERY_FAILED, TOO_MANY_ROWS, DEADLINE_EXCEEDED, INVALID_REQUEST */
-  async query({ participant, sql, timeoutMs }: QueryMessage): Promise<QueryAnswer> {
+  async query({ participant, sql, timeoutMs }: proto.QueryRequest__Output): Promise<proto.QueryResponse> {
     this.checkName(participant);
     if (sql === null) throw new NemconError("INVALID_REQUEST", "The query has no sql.");
     if (!this.options.allowsSql) {
@@ -91,7 +85,12 @@ export class ReadRequests {
     }
   }
 
-  branches({ participant, pageSize, afterLock, ...request }: ListBranchesMessage): ListBranchesAnswer {
+  branches({
+    participant,
+    pageSize,
+    afterLock,
+    ...request
+  }: proto.ListBranchesRequest__Output): proto.ListBranchesResponse {
     this.checkName(participant);
     const nowMs = Date.now();
     const { resource } = this.options;
@@ -116,13 +115,18 @@ export class ReadRequests {
     };
   }
 
-  async awaitLock({ participant, lock, waitedMs, timeoutMs }: AwaitLockMessage): Promise<AwaitLockAnswer> {
+  async awaitLock({
+    participant,
+    lock,
+    waitedMs,
+    timeoutMs,
+  }: proto.AwaitLockRequest__Output): Promise<proto.AwaitLockResponse> {
     this.checkName(participant);
     await this.options.messaging.leases.wait(lock, Number(waitedMs), timeoutMs);
     return {};
   }
 
-  private messages({ after, ...request }: ReadMessagesMessage, from: string): Promise<MessageBatch> {
+  private messages({ after, ...request }: proto.ReadMessagesRequest__Output, from: string): Promise<MessageBatch> {
     return this.options.messaging.deliveries.read({ ...request, after: Number(after) }, from);
   }
 

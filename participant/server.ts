@@ -1,5 +1,6 @@
 /** A participant as a server. */
 
+import type * as proto from "../proto/gen/index.ts";
 import { missingFor } from "../runtime/engine/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import {
@@ -20,7 +21,7 @@ import {
   type ServeOptions,
 } from "../runtime/index.ts";
 import type { HttpServices } from "../http/index.ts";
-import { identityOf, operationsFromProto, services, unary, type ParticipantHandlers } from "../runtime/link/index.ts";
+import { identityOf, operationsFromProto, services, unary } from "../runtime/link/index.ts";
 import { WorkForwarder } from "./forward.ts";
 import { Messaging } from "./messaging/messaging.ts";
 import { RosterLinks } from "./roster-links.ts";
@@ -240,7 +241,7 @@ function handlers(
   defined: DefinedOperations,
   reads: ReadRequests,
   forward: WorkForwarder,
-): ParticipantHandlers {
+): proto.ParticipantHandlers {
   return {
     Execute: unary((request, call) => {
       const operations = operationsFromProto(request.operations, node);

@@ -3,11 +3,11 @@
  * (protocols §0.4, §E.4). Other roles refuse these calls.
  */
 
+import type * as proto from "../proto/gen/index.ts";
 import type { NodeId } from "../protocols/index.ts";
 import { readGroup, type NodeAddress } from "./config/index.ts";
 import type { PeerRole } from "./engine/index.ts";
 import { NemconError } from "./errors/index.ts";
-import type { AcceptorGroupMessage, ReconfigureMessage } from "./link/index.ts";
 import type { Log } from "./logs/index.ts";
 import { checkReason } from "./operator-reason.ts";
 
@@ -42,14 +42,14 @@ interface Operated {
   readonly groups: OperatedGroups | null;
 }
 
-export function listAcceptors(operated: Operated): { node: NodeId; groups: AcceptorGroupMessage[] } {
+export function listAcceptors(operated: Operated): { node: NodeId; groups: proto.AcceptorGroup[] } {
   return { node: operated.node, groups: shown(operated, groupsOf(operated)) };
 }
 
 export async function reconfigure(
   operated: Operated,
-  { acceptors, reason }: ReconfigureMessage,
-): Promise<{ node: NodeId; changed: boolean; groups: AcceptorGroupMessage[] }> {
+  { acceptors, reason }: proto.ReconfigureRequest__Output,
+): Promise<{ node: NodeId; changed: boolean; groups: proto.AcceptorGroup[] }> {
   const { node, log } = operated;
   const groups = groupsOf(operated);
   checkReason(reason);
@@ -70,7 +70,7 @@ function groupsOf({ node, role, groups }: Operated): OperatedGroups {
   );
 }
 
-function shown({ isConnected }: Operated, groups: OperatedGroups): AcceptorGroupMessage[] {
+function shown({ isConnected }: Operated, groups: OperatedGroups): proto.AcceptorGroup[] {
   return groups.list().map(({ acceptors, ...group }) => ({
     ...group,
     acceptors: acceptors.map((each) => ({ ...each, linked: isConnected(each.node) })),

@@ -7,6 +7,7 @@ import { once } from "node:events";
 
 import type { ServerWritableStream } from "@grpc/grpc-js";
 
+import type * as proto from "../proto/gen/index.ts";
 import {
   endOfIds,
   parseTransactionId,
@@ -18,7 +19,7 @@ import {
 } from "../protocols/index.ts";
 import type { OperatedGroups } from "./acceptor-groups.ts";
 import { namesOf, type Engine, type Entry, type PeerRole } from "./engine/index.ts";
-import { statusOf, type CommittedMessage, type ListCommittedAnswer, type ListCommittedMessage } from "./link/index.ts";
+import { statusOf } from "./link/index.ts";
 
 /** The functions and properties of a node that answer the question. */
 export interface AskedNode {
@@ -41,7 +42,7 @@ const BATCH = 1_000;
 /** How long the loop may block other work of the node, in milliseconds: a day may have many millions of outcomes. */
 const SLICE_MS = 10;
 
-type Stream = ServerWritableStream<ListCommittedMessage, ListCommittedAnswer>;
+type Stream = ServerWritableStream<proto.ListCommittedRequest__Output, proto.ListCommittedResponse>;
 
 export async function listCommitted(asked: AskedNode, stream: Stream): Promise<void> {
   try {
@@ -68,7 +69,7 @@ async function tell(asked: AskedNode, stream: Stream): Promise<void> {
       .filter((each) => each !== server && !engine.services.isRetired(each))
       .map((each) => ({ node: each, address: addressOf(each) })),
   };
-  let batch: CommittedMessage[] = [];
+  let batch: proto.Committed[] = [];
   const flush = (): void => {
     const forgotten = role === "participant" ? question.droppedThrough : engine.outcomes.forgottenThrough(node);
     stream.write({ ...told, transactions: batch, forgotten });
@@ -111,7 +112,7 @@ class Question {
   /** By coordinator, its first id that is asked for. */
   private readonly first: ReadonlyMap<NodeId, TransactionId>;
 
-  constructor(asked: AskedNode, { participant, coordinator, from }: ListCommittedMessage) {
+  constructor(asked: AskedNode, { participant, coordinator, from }: proto.ListCommittedRequest__Output) {
     this.asked = asked;
     this.isAboutCoordinator = coordinator !== "";
     this.service = coordinator || participant;
@@ -155,7 +156,7 @@ class Question {
     { outcome, participants }: OutcomeRow,
     atMs: number,
     protocol: ProtocolName,
-  ): CommittedMessage | null {
+  ): proto.Committed | null {
     // A participant with a read-only vote or a heuristic outcome does not know the decision.
     const hasCommitted = this.asked.role === "coordinator" ? outcome !== "aborted" : outcome === "committed";
     return hasCommitted && this.isAsked(id) ? this.found(id, outcome, participants, atMs, protocol) : null;
@@ -167,7 +168,7 @@ class Question {
     members: readonly NodeId[],
     endedAtMs: number,
     protocol: ProtocolName,
-  ): CommittedMessage | null {
+  ): proto.Committed | null {
     const { node, role, engine } = this.asked;
     // A participant keeps no members of a transaction that had no other branch.
     const nodes = this.isAboutCoordinator && role === "participant" && members.length === 0 ? [node] : [...members];

@@ -5,21 +5,13 @@
  * (acceptor-groups.ts).
  */
 
+import type * as proto from "../proto/gen/index.ts";
 import type { NodeId, OperatorAct, TransactionId } from "../protocols/index.ts";
 import { listAcceptors, reconfigure, type OperatedGroups } from "./acceptor-groups.ts";
 import { listCommitted, type AskedNode } from "./committed.ts";
 import { needsOperator } from "./engine/index.ts";
 import { NemconError } from "./errors/index.ts";
-import {
-  identityOf,
-  unary,
-  type ForgetAnswer,
-  type ForgetMessage,
-  type InDoubtMessage,
-  type KnownServerMessage,
-  type OperatorHandlers,
-  type ResolveMessage,
-} from "./link/index.ts";
+import { identityOf, unary } from "./link/index.ts";
 import type { Log } from "./logs/index.ts";
 import { checkReason } from "./operator-reason.ts";
 import { retire } from "./retirement.ts";
@@ -46,12 +38,12 @@ export interface OperatedNode extends AskedNode {
 }
 
 /** A transaction that waits for a decision or for a server, or whose heuristic outcome nobody has acknowledged. */
-export type WaitingTransaction = Required<Omit<InDoubtMessage, "forMs">> & {
+export type WaitingTransaction = Required<Omit<proto.InDoubt, "forMs">> & {
   /** Since it began, or since this server started if that was later. */
   readonly forMs: number;
 };
 
-export function operatorService(operated: OperatedNode): OperatorHandlers {
+export function operatorService(operated: OperatedNode): proto.OperatorHandlers {
   const { node, role } = operated;
   /** What an operator does is in the log with the operator's name. */
   const by = (call: Parameters<typeof identityOf>[0]): OperatedNode => {
@@ -73,7 +65,9 @@ export function operatorService(operated: OperatedNode): OperatorHandlers {
 }
 
 /** What an acceptor serves: it has no branch that an operator could end. */
-export function acceptorOperatorService(asked: AskedNode): Pick<OperatorHandlers, "ListInDoubt" | "ListCommitted"> {
+export function acceptorOperatorService(
+  asked: AskedNode,
+): Pick<proto.OperatorHandlers, "ListInDoubt" | "ListCommitted"> {
   const { node, role } = asked;
   return {
     ListInDoubt: unary(() => ({ node, role, transactions: [], servers: [...knownServers(asked)] })),
@@ -82,7 +76,7 @@ export function acceptorOperatorService(asked: AskedNode): Pick<OperatorHandlers
 }
 
 /** The other servers, for an operator who asks all of them. */
-function* knownServers({ engine, addressOf, isNeeded }: AskedNode): Generator<KnownServerMessage> {
+function* knownServers({ engine, addressOf, isNeeded }: AskedNode): Generator<proto.KnownServer> {
   for (const [node, { role }] of engine.allPeers())
     if (isNeeded(node) && !engine.services.isRetired(node)) yield { node, role, address: addressOf(node) };
 }
@@ -141,7 +135,7 @@ function* unattended({ node, role, engine }: OperatedNode): Generator<WaitingTra
 
 async function resolve(
   operated: OperatedNode,
-  { transaction, participant, decision, reason }: ResolveMessage,
+  { transaction, participant, decision, reason }: proto.ResolveRequest__Output,
 ): Promise<{ readonly state: string }> {
   check(operated, participant, reason);
   if (decision === "DECISION_UNSPECIFIED")
@@ -171,8 +165,8 @@ function checkConvoy({ engine, isConvoy }: OperatedNode, transaction: Transactio
 
 async function forget(
   operated: OperatedNode,
-  { transaction, participant, reason }: ForgetMessage,
-): Promise<ForgetAnswer> {
+  { transaction, participant, reason }: proto.ForgetRequest__Output,
+): Promise<proto.ForgetResponse> {
   check(operated, participant, reason);
   const before = stateOf(operated, transaction);
   if (needsOperator(operated.engine, operated.role, transaction)) {

@@ -3,10 +3,10 @@
  * means: the open transactions with a branch there, and the committed ones whose changes are lost with it.
  */
 
+import type * as proto from "../proto/gen/index.ts";
 import { reportersOf, type NodeId, type TransactionId } from "../protocols/index.ts";
 import type { Engine, PeerRole } from "./engine/index.ts";
 import { NemconError } from "./errors/index.ts";
-import type { InDoubtMessage, RetireAnswer, RetireMessage } from "./link/index.ts";
 import type { Log } from "./logs/index.ts";
 import { checkReason } from "./operator-reason.ts";
 
@@ -28,8 +28,8 @@ interface Operated {
  */
 export async function retire(
   operated: Operated,
-  { participant, reason, preview, knownElsewhere }: RetireMessage,
-): Promise<RetireAnswer> {
+  { participant, reason, preview, knownElsewhere }: proto.RetireRequest__Output,
+): Promise<proto.RetireResponse> {
   const { node, engine, log } = operated;
   if (operated.retire === null)
     throw new NemconError(
@@ -98,7 +98,7 @@ async function settled(engine: Engine, transactions: readonly TransactionId[]): 
 }
 
 /** Open transactions with a branch at these nodes, and committed ones that they never acknowledged. */
-function* concerned({ node, engine, missing }: Operated, nodes: ReadonlySet<NodeId>): Generator<InDoubtMessage> {
+function* concerned({ node, engine, missing }: Operated, nodes: ReadonlySet<NodeId>): Generator<proto.InDoubt> {
   const nowMs = Date.now();
   for (const transaction of engine.liveIds()) {
     const live = engine.live(transaction);

@@ -15,7 +15,7 @@ rmSync(dist, { recursive: true, force: true });
 // Types are checked by `npm run check`.
 const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
 execFileSync(process.execPath, [tsc, "--build", "--noCheck"], { cwd: root, stdio: "inherit" });
-cpSync(join(root, "proto"), join(dist, "proto"), { recursive: true });
+cpSync(join(root, "proto"), join(dist, "proto"), { recursive: true, filter: (file) => !file.endsWith(".ts") });
 
 const built = await joinModules(command, bundle);
 await built.write({ dir: bundle, format: "esm" });

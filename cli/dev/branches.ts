@@ -1,6 +1,7 @@
 /** Lists the open branches of all participants. Each participant is asked itself, since the coordinator may be down. */
 
-import { ParticipantStub, type ListBranchesAnswerRead } from "../../runtime/link/index.ts";
+import type * as proto from "../../proto/gen/index.ts";
+import { ParticipantStub } from "../../runtime/link/index.ts";
 import type { Member } from "./cluster.ts";
 
 export interface ListedBranch {
@@ -45,10 +46,14 @@ export class DevBranches {
 
 function listed(participant: string, stub: InstanceType<typeof ParticipantStub>): Promise<ListedBranch[]> {
   return new Promise((resolve, reject) => {
-    stub.ListBranches({}, { deadline: Date.now() + ANSWER_MS }, (error, answer?: ListBranchesAnswerRead) => {
-      if (error !== null || answer === undefined) reject(error ?? new Error("no answer"));
-      else
-        resolve(answer.branches.map(({ transaction, state, locks }) => ({ participant, transaction, state, locks })));
-    });
+    stub.ListBranches(
+      {},
+      { deadline: Date.now() + ANSWER_MS },
+      (error, answer?: proto.ListBranchesResponse__Output) => {
+        if (error !== null || answer === undefined) reject(error ?? new Error("no answer"));
+        else
+          resolve(answer.branches.map(({ transaction, state, locks }) => ({ participant, transaction, state, locks })));
+      },
+    );
   });
 }

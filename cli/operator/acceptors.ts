@@ -1,13 +1,13 @@
 /** The acceptors of a coordinator's transactions, as text and as JSON. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import type { NodeAddress } from "../../runtime/index.ts";
-import type { AcceptorGroupMessageRead } from "../../runtime/link/index.ts";
 import type { Json } from "../../service/index.ts";
 import { table } from "../output.ts";
 
 interface Listed {
   readonly node: string;
-  readonly groups: readonly AcceptorGroupMessageRead[];
+  readonly groups: readonly proto.AcceptorGroup__Output[];
 }
 
 export function acceptorsJson({ node, groups }: Listed): { readonly [key: string]: Json } {
@@ -60,7 +60,7 @@ export function reconfigureText({ node, groups }: Listed, named: readonly NodeAd
   return lines.join("\n");
 }
 
-function keptBy({ open, held, unknown }: AcceptorGroupMessageRead, isCurrent: boolean): string {
+function keptBy({ open, held, unknown }: proto.AcceptorGroup__Output, isCurrent: boolean): string {
   const parts = [
     ...(isCurrent ? ["new transactions"] : []),
     ...(open > 0 ? [`${open} open`] : []),
@@ -70,6 +70,6 @@ function keptBy({ open, held, unknown }: AcceptorGroupMessageRead, isCurrent: bo
   return parts.length === 0 ? "nothing any more" : parts.join(", ");
 }
 
-function acceptorText({ node, address, linked }: AcceptorGroupMessageRead["acceptors"][number]): string {
+function acceptorText({ node, address, linked }: proto.AcceptorGroup__Output["acceptors"][number]): string {
   return `${node}@${address}${linked ? "" : " (no link)"}`;
 }

@@ -1,8 +1,8 @@
 /** Compares a copy of a coordinator's directory with what other nodes know of the transactions that it began. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import { parseTransactionId } from "../../protocols/index.ts";
 import { withoutArchived } from "../../runtime/journal/index.ts";
-import type { CommittedRead } from "../../runtime/link/index.ts";
 import { newestFirst, Respondents, type Compared, type Comparing } from "./respondents.ts";
 import { using } from "./server.ts";
 
@@ -25,7 +25,7 @@ export async function compareCoordinator(
 }
 
 class Comparison {
-  private readonly missing = new Map<string, CommittedRead>();
+  private readonly missing = new Map<string, proto.Committed__Output>();
   private readonly respondents: Respondents;
   private isParticipantAsked = false;
   private readonly signal: AbortSignal;
@@ -76,7 +76,7 @@ class Comparison {
     };
   }
 
-  private take(told: CommittedRead): void {
+  private take(told: proto.Committed__Output): void {
     const { transaction, participants } = told;
     if (this.comparing.copy.has(transaction)) return;
     // Acceptors do not know the participants.

@@ -4,6 +4,7 @@
  */
 
 import { statSync } from "node:fs";
+import type * as proto from "../../proto/gen/index.ts";
 import { hasExternalDatabase, restoreParticipant, type Restored } from "../../participant/index.ts";
 import { protocols, type ProtocolName } from "../../protocols/index.ts";
 import type { Entry } from "../../runtime/engine/index.ts";
@@ -17,7 +18,6 @@ import {
   type JournalCopy,
   type Renewed,
 } from "../../runtime/journal/index.ts";
-import type { CommittedRead } from "../../runtime/link/index.ts";
 import { compareCoordinator } from "./begun.ts";
 import { compareParticipant } from "./missing.ts";
 import type { Compared, KnownDecision } from "./respondents.ts";
@@ -150,7 +150,7 @@ function databaseIn(target: string): string {
 }
 
 /** The entry by which a restored coordinator knows a transaction that the copy lacks. */
-function outcomeOf({ transaction, protocol, state, nodes, endedAtMs }: CommittedRead): readonly Entry[] {
+function outcomeOf({ transaction, protocol, state, nodes, endedAtMs }: proto.Committed__Output): readonly Entry[] {
   if (state === "heuristic" || !isProtocol(protocol)) return [];
   const committed = { outcome: "committed", reason: null, detail: "", result: null, until: "retention" } as const;
   const outcome = { ...committed, participants: nodes };

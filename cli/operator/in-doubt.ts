@@ -4,8 +4,9 @@
  * knows.
  */
 
+import type * as proto from "../../proto/gen/index.ts";
 import { exit, NemconError } from "../../runtime/errors/index.ts";
-import { splitPlace, type KnownServerMessageRead, type ListInDoubtAnswerRead } from "../../runtime/link/index.ts";
+import { splitPlace } from "../../runtime/link/index.ts";
 import type { Json } from "../../service/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
@@ -15,7 +16,7 @@ import { coordinatorText, duration } from "./show.ts";
 /** How long to wait for a server that another one has named: it may be stopped. */
 const OTHER_MS = 5_000;
 
-interface Answered extends ListInDoubtAnswerRead {
+interface Answered extends proto.ListInDoubtResponse__Output {
   readonly address: string;
 }
 
@@ -49,7 +50,7 @@ async function askAll(shell: Shell, at: string): Promise<Everywhere> {
   let news: readonly Answered[] = [first];
   while (news.length > 0) {
     for (const each of news) answers.set(each.node, each);
-    const named = new Map<string, KnownServerMessageRead>();
+    const named = new Map<string, proto.KnownServer__Output>();
     for (const server of news.flatMap(({ servers }) => servers)) {
       const { node, role, address } = server;
       const place = `${node}@${address}`;
@@ -78,7 +79,7 @@ async function askAll(shell: Shell, at: string): Promise<Everywhere> {
   };
 }
 
-async function ask(shell: Shell, place: string, timeoutMs?: number): Promise<ListInDoubtAnswerRead> {
+async function ask(shell: Shell, place: string, timeoutMs?: number): Promise<proto.ListInDoubtResponse__Output> {
   const operator = new Operator(place, shell.signal);
   try {
     return await operator.list(timeoutMs);

@@ -2,8 +2,8 @@
  * `nemcon operator locks`: which transactions hold locks at a participant, since when and why, and which wait for them.
  */
 
+import type * as proto from "../../proto/gen/index.ts";
 import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
-import type { ListBranchesAnswerRead } from "../../runtime/link/index.ts";
 import { branchesAndLocks } from "../branch-pages.ts";
 import { errorOf } from "../calls.ts";
 import type { Json } from "../../service/index.ts";
@@ -11,7 +11,7 @@ import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { duration } from "./show.ts";
 
-type Branch = ListBranchesAnswerRead["branches"][number];
+type Branch = proto.ListBranchesResponse__Output["branches"][number];
 
 /** Why a branch in this state holds its locks, and what releases them. */
 const why: Readonly<Record<string, string>> = {

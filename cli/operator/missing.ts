@@ -1,9 +1,9 @@
 /** Compares a copy of a participant's database with what other nodes know of its transactions. */
 
 import { setTimeout } from "node:timers/promises";
+import type * as proto from "../../proto/gen/index.ts";
 import { decisionIn } from "../../participant/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
-import type { CommittedRead } from "../../runtime/link/index.ts";
 import type { JournalCopy } from "../../runtime/journal/index.ts";
 import type { Caller, TransactionService, TransactionStatus } from "../../service/index.ts";
 import { withCoordinator } from "../../client/connection/coordinator.ts";
@@ -29,7 +29,7 @@ export async function compareParticipant(
 }
 
 class Comparison {
-  private readonly missing = new Map<string, CommittedRead>();
+  private readonly missing = new Map<string, proto.Committed__Output>();
   private readonly prepared: Map<string, KnownDecision | null>;
   private readonly forced: Map<string, KnownDecision | null>;
   private readonly respondents: Respondents;
@@ -101,7 +101,7 @@ class Comparison {
       gaps.push(`${node} no longer keeps all outcomes of its transactions up to ${forgotten}`);
   }
 
-  private take(told: CommittedRead, isCoordinator: boolean): void {
+  private take(told: proto.Committed__Output, isCoordinator: boolean): void {
     const { transaction } = told;
     const isOwn = this.owner === this.service;
     if (isOwn && this.copy.has(transaction)) return;

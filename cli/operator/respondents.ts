@@ -1,8 +1,8 @@
 /** The nodes that are asked what a copy of another node's files lacks, one after the other. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import type { JournalCopy, Predecessors } from "../../runtime/journal/index.ts";
-import type { CommittedRead, ListCommittedAnswerRead } from "../../runtime/link/index.ts";
 
 export type KnownDecision = "commit" | "abort";
 
@@ -16,7 +16,7 @@ export interface Comparing {
 
 export interface Compared {
   /** Committed transactions that the copy lacks, newest first. */
-  readonly missing: readonly CommittedRead[];
+  readonly missing: readonly proto.Committed__Output[];
   /** The decision on each branch that the copy holds prepared; null: no node knows it. */
   readonly prepared: ReadonlyMap<string, KnownDecision | null>;
   /** The decision on each branch that an operator had ended by hand in the copy; null: no node knows it. */
@@ -53,7 +53,7 @@ export class Respondents {
   }
 
   /** Notes the answer of a node. @throws NemconError NOT_AVAILABLE if a node serves in place of the copy now */
-  add(told: Omit<ListCommittedAnswerRead, "transactions">): void {
+  add(told: Omit<proto.ListCommittedResponse__Output, "transactions">): void {
     const { service, isDryRun } = this.comparing;
     const { node, serving } = told;
     if (serving !== "" && !isDryRun)
@@ -94,6 +94,6 @@ export class Respondents {
   }
 }
 
-export function newestFirst(transactions: Iterable<CommittedRead>): readonly CommittedRead[] {
+export function newestFirst(transactions: Iterable<proto.Committed__Output>): readonly proto.Committed__Output[] {
   return [...transactions].toSorted((a, b) => Number(b.endedAtMs) - Number(a.endedAtMs));
 }

@@ -1,7 +1,7 @@
 /** `nemcon operator retire`: a participant never comes back, so nothing waits for it any more. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
-import type { InDoubtMessageRead, RetireAnswerRead } from "../../runtime/link/index.ts";
 import type { Json } from "../../service/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
@@ -31,7 +31,11 @@ export async function retire(shell: Shell, { participant, at, reason: given, yes
     .map((each) => each.trim())
     .filter((each) => each !== "");
   if (addresses.length === 0) throw usage("Name at least one coordinator: --at 127.0.0.1:7410");
-  const ask = async (address: string, reason: string | null, isKnownElsewhere: boolean): Promise<RetireAnswerRead> => {
+  const ask = async (
+    address: string,
+    reason: string | null,
+    isKnownElsewhere: boolean,
+  ): Promise<proto.RetireResponse__Output> => {
     const operator = new Operator(address, shell.signal);
     try {
       return await operator.retire(participant, reason, isKnownElsewhere);
@@ -40,7 +44,7 @@ export async function retire(shell: Shell, { participant, at, reason: given, yes
     }
   };
   /** What it would end. A coordinator that has never seen the participant has to refuse it, too, if it comes back. */
-  const preview = async (): Promise<RetireAnswerRead[]> => {
+  const preview = async (): Promise<proto.RetireResponse__Output[]> => {
     const known = await Promise.allSettled(addresses.map((address) => ask(address, null, false)));
     const failed = known.filter((told) => told.status === "rejected");
     const other = failed.find(({ reason }) => !NemconError.is(reason, "UNKNOWN_PARTICIPANT"));
@@ -52,8 +56,8 @@ export async function retire(shell: Shell, { participant, at, reason: given, yes
       ),
     );
   };
-  const act = async (reason: string): Promise<RetireAnswerRead[]> => {
-    const done: RetireAnswerRead[] = [];
+  const act = async (reason: string): Promise<proto.RetireResponse__Output[]> => {
+    const done: proto.RetireResponse__Output[] = [];
     for (const address of addresses) {
       try {
         done.push(await ask(address, reason, true));
@@ -81,7 +85,7 @@ export async function retire(shell: Shell, { participant, at, reason: given, yes
 }
 
 /** One coordinator failed after others had retired the participant. */
-function incomplete(thrown: unknown, participant: string, done: readonly RetireAnswerRead[]): unknown {
+function incomplete(thrown: unknown, participant: string, done: readonly proto.RetireResponse__Output[]): unknown {
   if (!(thrown instanceof NemconError) || done.length === 0) return thrown;
   const names = done.map(({ node }) => node).join(", ");
   return new NemconError(
@@ -91,11 +95,11 @@ function incomplete(thrown: unknown, participant: string, done: readonly RetireA
   );
 }
 
-function isRetired({ retiredAtMs }: RetireAnswerRead): boolean {
+function isRetired({ retiredAtMs }: proto.RetireResponse__Output): boolean {
   return retiredAtMs !== "0";
 }
 
-function previewText(participant: string, answer: RetireAnswerRead): string {
+function previewText(participant: string, answer: proto.RetireResponse__Output): string {
   if (isRetired(answer)) return `At ${answer.node}: ${participant} is retired already.`;
   const { node, transactions } = answer;
   const decided = transactions.filter(({ state }) => state === "committing").length;
@@ -110,7 +114,7 @@ function previewText(participant: string, answer: RetireAnswerRead): string {
   return lines.join("\n");
 }
 
-function retiredJson({ node, retiredAtMs, reason, transactions }: RetireAnswerRead): Json {
+function retiredJson({ node, retiredAtMs, reason, transactions }: proto.RetireResponse__Output): Json {
   return {
     node,
     retiredAtMs: Number(retiredAtMs),
@@ -127,11 +131,14 @@ function retiredJson({ node, retiredAtMs, reason, transactions }: RetireAnswerRe
 }
 
 /** Whether the transaction committed, or may have, and the participant never said that it had its changes. */
-function isLost({ state }: InDoubtMessageRead): boolean {
+function isLost({ state }: proto.InDoubt__Output): boolean {
   return state === "heuristic";
 }
 
-function retiredText(participant: string, { node, retiredAtMs, reason, transactions }: RetireAnswerRead): string {
+function retiredText(
+  participant: string,
+  { node, retiredAtMs, reason, transactions }: proto.RetireResponse__Output,
+): string {
   const since = new Date(Number(retiredAtMs)).toISOString();
   const lines = [`At ${node}: ${participant} is retired since ${since} (${JSON.stringify(reason)}).`];
   const lost = transactions.filter(isLost);

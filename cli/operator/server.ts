@@ -1,16 +1,8 @@
 /** A client of the gRPC service `Operator`, which a node offers. */
 
 import type { ServiceError } from "@grpc/grpc-js";
-import {
-  hostOf,
-  OperatorStub,
-  type CommittedRead,
-  type ListAcceptorsAnswerRead,
-  type ListCommittedAnswerRead,
-  type ListInDoubtAnswerRead,
-  type ReconfigureAnswerRead,
-  type RetireAnswerRead,
-} from "../../runtime/link/index.ts";
+import type * as proto from "../../proto/gen/index.ts";
+import { hostOf, OperatorStub } from "../../runtime/link/index.ts";
 import { limits } from "../../runtime/values/index.ts";
 import { call, errorOf } from "../calls.ts";
 
@@ -31,11 +23,11 @@ export class Operator {
   }
 
   /** Reads all pages. */
-  async list(timeoutMs = ANSWER_MS): Promise<ListInDoubtAnswerRead> {
-    let transactions: ListInDoubtAnswerRead["transactions"] = [];
+  async list(timeoutMs = ANSWER_MS): Promise<proto.ListInDoubtResponse__Output> {
+    let transactions: proto.ListInDoubtResponse__Output["transactions"] = [];
     for (;;) {
       const request = { pageSize: limits.itemsPerPage, afterTransaction: transactions.at(-1)?.transaction ?? "" };
-      const page = await call<ListInDoubtAnswerRead>(this.called(), timeoutMs, (options, done) =>
+      const page = await call<proto.ListInDoubtResponse__Output>(this.called(), timeoutMs, (options, done) =>
         this.stub.ListInDoubt(request, options, done),
       );
       transactions = transactions.concat(page.transactions);
@@ -56,11 +48,11 @@ export class Operator {
     );
   }
 
-  acceptors(): Promise<ListAcceptorsAnswerRead> {
+  acceptors(): Promise<proto.ListAcceptorsResponse__Output> {
     return call(this.called(), ANSWER_MS, (options, done) => this.stub.ListAcceptors({}, options, done));
   }
 
-  reconfigure(acceptors: readonly string[], reason: string): Promise<ReconfigureAnswerRead> {
+  reconfigure(acceptors: readonly string[], reason: string): Promise<proto.ReconfigureResponse__Output> {
     return call(this.called(), ANSWER_MS, (options, done) =>
       this.stub.Reconfigure({ acceptors: [...acceptors], reason }, options, done),
     );
@@ -70,7 +62,7 @@ export class Operator {
    * @param reason null: nothing is changed, and the answer tells what is open with the participant
    * @param knownElsewhere whether another coordinator knows the participant, so that its name is no mistake
    */
-  retire(participant: string, reason: string | null, knownElsewhere: boolean): Promise<RetireAnswerRead> {
+  retire(participant: string, reason: string | null, knownElsewhere: boolean): Promise<proto.RetireResponse__Output> {
     const request = { participant, reason: reason ?? "", preview: reason === null, knownElsewhere };
     return call(this.called(), ANSWER_MS, (options, done) => this.stub.Retire(request, options, done));
   }
@@ -88,12 +80,12 @@ export class Operator {
   async committed(
     about: { readonly participant: string } | { readonly coordinator: string },
     from: readonly string[],
-    take: (transactions: readonly CommittedRead[]) => void,
-  ): Promise<Omit<ListCommittedAnswerRead, "transactions">> {
+    take: (transactions: readonly proto.Committed__Output[]) => void,
+  ): Promise<Omit<proto.ListCommittedResponse__Output, "transactions">> {
     const stream = this.stub.ListCommitted({ ...about, from: [...from] });
     const cancel = (): void => stream.cancel();
     this.signal.addEventListener("abort", cancel);
-    let told: Omit<ListCommittedAnswerRead, "transactions"> = {
+    let told: Omit<proto.ListCommittedResponse__Output, "transactions"> = {
       node: "",
       forgotten: "",
       serving: "",
@@ -104,7 +96,7 @@ export class Operator {
       participants: [],
     };
     try {
-      for await (const answer of stream as AsyncIterable<ListCommittedAnswerRead>) {
+      for await (const answer of stream as AsyncIterable<proto.ListCommittedResponse__Output>) {
         take(answer.transactions);
         told = answer;
       }

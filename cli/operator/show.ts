@@ -1,6 +1,6 @@
 /** What an operator is told of a transaction in doubt, and of the consequences of ending it by hand. */
 
-import type { InDoubtMessageRead, ListInDoubtAnswerRead } from "../../runtime/link/index.ts";
+import type * as proto from "../../proto/gen/index.ts";
 import { oneLine } from "../output.ts";
 
 export function duration(ms: number): string {
@@ -10,7 +10,7 @@ export function duration(ms: number): string {
   return minutes < 60 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }
 
-export function coordinatorText({ coordinator, coordinatorConnected, replacedBy }: InDoubtMessageRead): string {
+export function coordinatorText({ coordinator, coordinatorConnected, replacedBy }: proto.InDoubt__Output): string {
   const link = coordinatorConnected ? "linked" : "no link";
   return `${coordinator} (${replacedBy === "" ? link : `replaced by ${replacedBy}, ${link}`})`;
 }
@@ -18,8 +18,8 @@ export function coordinatorText({ coordinator, coordinatorConnected, replacedBy 
 /** Describes the consequences, before the operator confirms them. */
 export function actText(
   act: "commit" | "abort" | "forget",
-  answer: ListInDoubtAnswerRead,
-  found: InDoubtMessageRead,
+  answer: proto.ListInDoubtResponse__Output,
+  found: proto.InDoubt__Output,
 ): string {
   const { node, role } = answer;
   const {

@@ -1,5 +1,6 @@
 /** Forwards requests to participants over their links, so that a participant may be behind a firewall. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import type { NodeId } from "../../protocols/index.ts";
 import { NemconError, sqlDetailsIn } from "../../runtime/errors/index.ts";
 import {
@@ -13,7 +14,6 @@ import {
   topicsFromProto,
   unary,
   type CallMethod,
-  type ParticipantHandlers,
 } from "../../runtime/link/index.ts";
 import type { MessagesOptions } from "./messages.ts";
 import type { LocalOptions } from "./transactions.ts";
@@ -83,7 +83,10 @@ export function messagesOver(relay: Relay): Omit<MessagesOptions, "coordinator">
   };
 }
 
-export function listBranchesOver(relay: Relay, coordinator: Coordinator): Pick<ParticipantHandlers, "ListBranches"> {
+export function listBranchesOver(
+  relay: Relay,
+  coordinator: Coordinator,
+): Pick<proto.ParticipantHandlers, "ListBranches"> {
   return {
     ListBranches: unary(async (request, call) => {
       const node = coordinator.checks.nodeOf(request.participant);

@@ -1,5 +1,6 @@
 /** Serves a coordinator's transactions, and participants' messages, to callers in its process and over gRPC. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import {
   batchToProto,
   identityOf,
@@ -7,9 +8,6 @@ import {
   parkedToProto,
   topicsToProto,
   unary,
-  type CoordinatorHandlers,
-  type MessagesHandlers,
-  type ParticipantHandlers,
 } from "../../runtime/link/index.ts";
 import { callersOf, transactionHandlers, type HandlerOptions } from "../../service/grpc/index.ts";
 import type { MessageService } from "../../service/index.ts";
@@ -28,9 +26,9 @@ export interface TransactionsOptions extends LocalOptions, HandlerOptions {
 export interface ServedTransactions {
   readonly transactions: LocalTransactions;
   readonly messageService: MessageService;
-  readonly messages: MessagesHandlers;
-  readonly coordinator: CoordinatorHandlers;
-  readonly participant: Pick<ParticipantHandlers, "Execute" | "Query" | "AwaitLock">;
+  readonly messages: proto.MessagesHandlers;
+  readonly coordinator: proto.CoordinatorHandlers;
+  readonly participant: Pick<proto.ParticipantHandlers, "Execute" | "Query" | "AwaitLock">;
 }
 
 export function serveTransactions(coordinator: Coordinator, options: TransactionsOptions): ServedTransactions {

@@ -1,15 +1,11 @@
 /** SubmitStream: a client submits transactions without waiting. Answers come in any order, with the client's tag. */
 
 import type { ServerDuplexStream } from "@grpc/grpc-js";
+import type * as proto from "../../proto/gen/index.ts";
 import type { Answer as EngineAnswer } from "../../protocols/index.ts";
 import type { Scheduler } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
-import {
-  statusOf,
-  type SubmitMessage,
-  type SubmitStreamAnswer,
-  type TaggedAnswer as AnswerMessage,
-} from "../../runtime/link/index.ts";
+import { statusOf } from "../../runtime/link/index.ts";
 import { UnreadableBytes } from "../../runtime/packing/index.ts";
 import { limits, PACKING } from "../../runtime/values/index.ts";
 import {
@@ -28,7 +24,7 @@ import type { LocalTransactions } from "./transactions.ts";
 import type { Coordinator } from "../coordinator.ts";
 
 interface Request {
-  readonly submits: readonly { readonly tag: number; readonly submit: SubmitMessage | null }[];
+  readonly submits: readonly { readonly tag: number; readonly submit: proto.SubmitRequest__Output | null }[];
   readonly packedSubmits: Uint8Array;
 }
 
@@ -63,7 +59,7 @@ export interface StreamOptions {
 
 export function serveStream(
   stream: Pick<
-    ServerDuplexStream<Request, SubmitStreamAnswer>,
+    ServerDuplexStream<Request, proto.SubmitStreamResponse>,
     "write" | "end" | "emit" | "pause" | "resume" | "on" | "writableNeedDrain"
   >,
   { identity, coordinator, transactions, pace, scheduler }: StreamOptions,
@@ -81,7 +77,7 @@ export function serveStream(
   let bytes = 0;
   let pause: { cancel(): void } | null = null;
 
-  const write = (message: SubmitStreamAnswer): void => {
+  const write = (message: proto.SubmitStreamResponse): void => {
     // If a client does not read its answers, its requests are not read either.
     if (!gone && !stream.write(message)) stream.pause();
   };
@@ -198,7 +194,7 @@ function tooMany({ length }: readonly unknown[]): NemconError | null {
   return new NemconError("MESSAGE_TOO_LARGE", `A message may have ${most} submits. Send them in several.`);
 }
 
-function answerMessage({ tag, answer, packing = 0 }: Answer): AnswerMessage {
+function answerMessage({ tag, answer, packing = 0 }: Answer): proto.TaggedAnswer {
   if (!(answer instanceof NemconError)) return { tag, outcome: outcomeMessageIn(packing, unpacked(answer)) };
   const { code, reason, message, retryAfterMs } = answer;
   return { tag, refusal: { code, reason, message, retryAfterMs: retryAfterMs ?? 0 } };

@@ -1,6 +1,6 @@
 /** The serving end of a link: handles one connection, from the peer's handshake to its end. */
 
-import type { LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
+import type * as proto from "../../proto/gen/index.ts";
 import { helloOf, checkHello, refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
 import type { LinkHost } from "./host.ts";
 import type { Frame } from "./packet.ts";
@@ -45,7 +45,7 @@ export function accept(host: LinkHost, link: LinkSocket): void {
     else refuse(refusal("LINK_BROKEN", "Not expected now: a frame."), nameOf(state));
   }
 
-  function onMessage(request: LinkMessage__Output): void {
+  function onMessage(request: proto.LinkMessage__Output): void {
     const { hello, goodbye } = request;
     if (hello && state.at === "hello") {
       const judged = checkHello(identity, accepts, hello, certificate);

@@ -1,5 +1,6 @@
 /** Converts between the messages of the public API and nemcon's own values. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import { SEQUENCE_WIDTH } from "../../protocols/index.ts";
 import { NemconError } from "../errors/index.ts";
 import {
@@ -14,11 +15,6 @@ import {
   type SqlOperation,
   type SqlValue,
 } from "../values/index.ts";
-import type { ConsumerLane__Output } from "./gen/nemcon/v1/ConsumerLane.ts";
-import type { Operation as ProtoOperation, Operation__Output } from "./gen/nemcon/v1/Operation.ts";
-import type { OperationResult as ProtoResult, OperationResult__Output } from "./gen/nemcon/v1/OperationResult.ts";
-import type { SqlOperation as ProtoSql, SqlOperation__Output } from "./gen/nemcon/v1/SqlOperation.ts";
-import type { Value as ProtoValue, Value__Output } from "./gen/nemcon/v1/Value.ts";
 
 /** The fields of TransactionIds that all ids of a block share. */
 export interface IdForm {
@@ -45,7 +41,7 @@ const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
 /** @throws NemconError INVALID_REQUEST for an integer of more than 64 bits, or for NaN, which SQLite can't store */
-export function valueToProto(value: ParameterValue): ProtoValue {
+export function valueToProto(value: ParameterValue): proto.Value {
   if (value === null) return { null: true };
   if (typeof value === "boolean") return { boolean: value, integer: Number(value) };
   if (typeof value === "bigint") {
@@ -62,7 +58,7 @@ export function valueToProto(value: ParameterValue): ProtoValue {
 }
 
 /** @param depth how many arrays are around it @throws NemconError INVALID_REQUEST */
-function parameterFromProto(value: Value__Output, depth = 0): ParameterValue {
+function parameterFromProto(value: proto.Value__Output, depth = 0): ParameterValue {
   const { kind, boolean } = value;
   if (typeof boolean === "boolean") return boolean;
   if (kind === "array") {
@@ -78,7 +74,7 @@ function parameterFromProto(value: Value__Output, depth = 0): ParameterValue {
 }
 
 /** @throws NemconError INVALID_REQUEST if no kind of value is set */
-export function valueFromProto(value: Value__Output): SqlValue {
+export function valueFromProto(value: proto.Value__Output): SqlValue {
   switch (value.kind) {
     case "null":
       return null;
@@ -105,7 +101,7 @@ export function valueFromProto(value: Value__Output): SqlValue {
   }
 }
 
-export function operationToProto(operation: BranchOperation): ProtoOperation {
+export function operationToProto(operation: BranchOperation): proto.Operation {
   switch (operation.kind) {
     case "sql":
       return { sql: sqlToProto(operation) };
@@ -144,24 +140,27 @@ export function operationToProto(operation: BranchOperation): ProtoOperation {
   }
 }
 
-export function sqlToProto(operation: SqlOperation): ProtoSql {
+export function sqlToProto(operation: SqlOperation): proto.SqlOperation {
   const { statement, parameters, expectRows, forUpdate = false, isLockOptional = false } = operation;
-  const sql: ProtoSql = { statement, expect: expectRows === null ? null : { rows: expectRows }, forUpdate };
+  const sql: proto.SqlOperation = { statement, expect: expectRows === null ? null : { rows: expectRows }, forUpdate };
   if (forUpdate) sql.lockOptional = isLockOptional;
   if (isList(parameters)) return { ...sql, parameters: parameters.map(valueToProto) };
   return { ...sql, namedParameters: namedToProto(parameters) };
 }
 
-function namedToProto(values: Readonly<Record<string, ParameterValue>>): Record<string, ProtoValue> {
+function namedToProto(values: Readonly<Record<string, ParameterValue>>): Record<string, proto.Value> {
   return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, valueToProto(value)]));
 }
 
-function namedFromProto(values: Readonly<Record<string, Value__Output>>): Record<string, ParameterValue> {
+function namedFromProto(values: Readonly<Record<string, proto.Value__Output>>): Record<string, ParameterValue> {
   return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, parameterFromProto(value)]));
 }
 
 /** @throws NemconError INVALID_REQUEST */
-export function operationsFromProto(operations: readonly Operation__Output[], participant: string): BranchOperation[] {
+export function operationsFromProto(
+  operations: readonly proto.Operation__Output[],
+  participant: string,
+): BranchOperation[] {
   return operations.map((operation, index) => {
     const known = operationFromProto(operation);
     if (known !== null) return known;
@@ -172,7 +171,7 @@ export function operationsFromProto(operations: readonly Operation__Output[], pa
   });
 }
 
-function operationFromProto(operation: Operation__Output): BranchOperation | null {
+function operationFromProto(operation: proto.Operation__Output): BranchOperation | null {
   const { sql, call, message, take, fail, parked, forget, lease, fence } = operation;
   if (sql) return sqlFromProto(sql);
   if (call) return { kind: "call", name: call.name, arguments: namedFromProto(call.arguments) };
@@ -202,13 +201,13 @@ function fateFrom(state: string): ParkedOperation["state"] {
 }
 
 /** @throws NemconError INVALID_REQUEST */
-export function laneFrom(from: ConsumerLane__Output | null): ConsumerLane {
+export function laneFrom(from: proto.ConsumerLane__Output | null): ConsumerLane {
   if (from === null) throw new NemconError("INVALID_REQUEST", "An operation names no consumer: set from.");
   return { ...from, lanes: from.lanes === 0 ? 1 : from.lanes };
 }
 
 /** @throws NemconError INVALID_REQUEST */
-export function sqlFromProto(message: SqlOperation__Output): SqlOperation {
+export function sqlFromProto(message: proto.SqlOperation__Output): SqlOperation {
   const { statement, parameters, namedParameters, expect, forUpdate, lockOptional } = message;
   const named = Object.entries(namedParameters);
   if (named.length > 0 && parameters.length > 0) {
@@ -229,12 +228,18 @@ export function sqlFromProto(message: SqlOperation__Output): SqlOperation {
   };
 }
 
-export function resultToProto({ rowsAffected, columns, rows, types = [], unlocked }: OperationResult): ProtoResult {
+export function resultToProto({
+  rowsAffected,
+  columns,
+  rows,
+  types = [],
+  unlocked,
+}: OperationResult): proto.OperationResult {
   const own = rows.map((row) => ({ values: row.map(valueToProto) }));
   return { rowsAffected, columns: [...columns], rows: own, types: [...types], ...(unlocked && { unlocked }) };
 }
 
-export function resultFromProto(result: OperationResult__Output): OperationResult {
+export function resultFromProto(result: proto.OperationResult__Output): OperationResult {
   const { rowsAffected, columns, types, unlocked } = result;
   const rows = result.rows.map((row) => row.values.map(valueFromProto));
   const notes = { ...(types.length > 0 && { types }), ...(unlocked && { unlocked }) };

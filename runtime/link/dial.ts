@@ -1,8 +1,8 @@
 /** The connecting end of a link: connects to one address, again and again, as long as the node runs. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import type { NodeId } from "../../protocols/index.ts";
 import { isReason } from "../errors/index.ts";
-import type { LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
 import { backoffMs } from "./backoff.ts";
 import { connectLink } from "./connect.ts";
 import { helloOf, checkHello, mayBeNode, refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
@@ -134,7 +134,7 @@ class Attempt {
     else this.abandon(refusal("LINK_BROKEN", `Not expected now from ${this.address}: a frame.`));
   }
 
-  private onMessage({ hello, goodbye, kind }: LinkMessage__Output): void {
+  private onMessage({ hello, goodbye, kind }: proto.LinkMessage__Output): void {
     if (hello && this.state.at === "hello") this.onHello(hello);
     else if (goodbye) this.onGoodbye(goodbye);
     else if (this.state.at !== "over") {
@@ -142,7 +142,7 @@ class Attempt {
     }
   }
 
-  private onHello(hello: NonNullable<LinkMessage__Output["hello"]>): void {
+  private onHello(hello: NonNullable<proto.LinkMessage__Output["hello"]>): void {
     const { identity, accepts, dials = accepts } = this.host.options;
     const judged = checkHello(identity, dials, hello, this.link?.certificate);
     if (!judged.ok) return this.refuse(judged, hello.node || null);

@@ -1,9 +1,8 @@
 /** The handshake of a link: a node's description of itself, and the checks of it. Pure; message order: docs/reference/link.md. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import { copyName, type PeerRole, type NodeHello, type IncarnationStart } from "../engine/index.ts";
 import type { Reason } from "../errors/index.ts";
-import type { Hello, Hello__Output } from "./gen/nemcon/v1/Hello.ts";
-import type { Start__Output } from "./gen/nemcon/v1/Start.ts";
 import { frameVersions } from "./codec.ts";
 import { isAddress } from "./security.ts";
 import { nodesIn, type PeerCertificate } from "./tls.ts";
@@ -40,7 +39,7 @@ const VERSIONS_LIMIT = 16;
 const roles: readonly PeerRole[] = ["coordinator", "participant", "acceptor"];
 
 /** The first message that a node sends on a link. */
-export function helloOf({ succession, ...self }: PeerIdentity): Hello {
+export function helloOf({ succession, ...self }: PeerIdentity): proto.Hello {
   const hello = { ...self, starts: [...self.starts], versions: [...frameVersions] };
   return succession === undefined
     ? hello
@@ -55,7 +54,7 @@ export function helloOf({ succession, ...self }: PeerIdentity): Hello {
 export function checkHello(
   self: PeerIdentity,
   accepts: readonly PeerRole[],
-  hello: Hello__Output,
+  hello: proto.Hello__Output,
   certificate?: PeerCertificate,
 ): HelloCheck {
   // First, since other versions may describe themselves in a way that this one would call malformed.
@@ -89,7 +88,10 @@ export function checkHello(
   return { ok: true, peer, version };
 }
 
-function versionMismatch(self: PeerIdentity, { role, node, software, versions }: Hello__Output): HandshakeRefusal {
+function versionMismatch(
+  self: PeerIdentity,
+  { role, node, software, versions }: proto.Hello__Output,
+): HandshakeRefusal {
   const peer = `${role} ${node} (${software})`.slice(0, TEXT_LIMIT);
   const older = versions.some((version) => version > Math.max(...frameVersions)) ? self.node : "that node";
   return refusal(
@@ -108,7 +110,7 @@ export function refusal(reason: Reason, message: string): HandshakeRefusal {
   return { ok: false, reason, message };
 }
 
-function readHello(hello: Hello__Output): PeerIdentity | null {
+function readHello(hello: proto.Hello__Output): PeerIdentity | null {
   const { cluster, node, log, software, address, service } = hello;
   const role = roles.find((name) => name === hello.role);
   const sequence = Number(hello.sequence);
@@ -126,7 +128,7 @@ function readHello(hello: Hello__Output): PeerIdentity | null {
   return NODE.test(service) && isDate ? { ...peer, succession: { service, sinceMs } } : null;
 }
 
-function readStarts(all: readonly Start__Output[]): IncarnationStart[] | null {
+function readStarts(all: readonly proto.Start__Output[]): IncarnationStart[] | null {
   if (all.length === 0 || all.length > STARTS_LIMIT) return null;
   const starts = all.map(({ incarnation, boot, sequence }) => ({ incarnation, boot, sequence: Number(sequence) }));
   const inOrder = starts.every(({ incarnation, sequence }, at) => {

@@ -1,11 +1,8 @@
 /** Converts between the messages of proto/nemcon/v1/messages.proto and nemcon's own values. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import type { MessageBatch, ParkedMessage, ParkedPlace, TopicStatus } from "../values/index.ts";
 import { laneFrom } from "./convert.ts";
-import type { ListParkedResponse, ListParkedResponse__Output } from "./gen/nemcon/v1/ListParkedResponse.ts";
-import type { ListTopicsResponse, ListTopicsResponse__Output } from "./gen/nemcon/v1/ListTopicsResponse.ts";
-import type { Message__Output } from "./gen/nemcon/v1/Message.ts";
-import type { ReadMessagesResponse, ReadMessagesResponse__Output } from "./gen/nemcon/v1/ReadMessagesResponse.ts";
 
 export function batchToProto({
   after,
@@ -14,12 +11,12 @@ export function batchToProto({
   failures,
   isParked: parked,
   ...from
-}: MessageBatch): ReadMessagesResponse {
+}: MessageBatch): proto.ReadMessagesResponse {
   return { from, after, through, messages: [...messages], failures, parked };
 }
 
 /** @throws NemconError INVALID_REQUEST */
-export function batchFromProto(answer: ReadMessagesResponse__Output): MessageBatch {
+export function batchFromProto(answer: proto.ReadMessagesResponse__Output): MessageBatch {
   const { from, after, through, messages, failures, parked: isParked } = answer;
   return {
     ...laneFrom(from),
@@ -31,15 +28,15 @@ export function batchFromProto(answer: ReadMessagesResponse__Output): MessageBat
   };
 }
 
-function messageFrom({ position, atMs, ...message }: Message__Output): MessageBatch["messages"][number] {
+function messageFrom({ position, atMs, ...message }: proto.Message__Output): MessageBatch["messages"][number] {
   return { ...message, position: Number(position), atMs: Number(atMs) };
 }
 
-export function topicsToProto(topics: readonly TopicStatus[]): ListTopicsResponse {
+export function topicsToProto(topics: readonly TopicStatus[]): proto.ListTopicsResponse {
   return { topics: topics.map((topic) => ({ ...topic, consumers: [...topic.consumers] })) };
 }
 
-export function topicsFromProto({ topics }: ListTopicsResponse__Output): TopicStatus[] {
+export function topicsFromProto({ topics }: proto.ListTopicsResponse__Output): TopicStatus[] {
   return topics.map(({ topic, last, messages, bytes, consumers }) => ({
     topic,
     last: Number(last),
@@ -64,13 +61,13 @@ export function parkedPlaceFromProto(request: {
   return { consumer: request.afterConsumer, position: Number(request.afterPosition) };
 }
 
-export function parkedToProto(parked: readonly ParkedMessage[]): ListParkedResponse {
+export function parkedToProto(parked: readonly ParkedMessage[]): proto.ListParkedResponse {
   return {
     messages: parked.map(({ consumer, reason, isAgain: again, ...message }) => ({ consumer, message, reason, again })),
   };
 }
 
-export function parkedFromProto({ messages }: ListParkedResponse__Output): ParkedMessage[] {
+export function parkedFromProto({ messages }: proto.ListParkedResponse__Output): ParkedMessage[] {
   return messages.flatMap(({ consumer, message, reason, again }) =>
     message === null ? [] : { ...messageFrom(message), consumer, reason, isAgain: again },
   );

@@ -3,9 +3,9 @@
  * not by protobuf, whose 64-bit numbers and conversions cost more than all items of a small frame.
  */
 
+import type * as proto from "../../proto/gen/index.ts";
 import type { JournalPosition } from "../engine/index.ts";
 import { Reader, Writer } from "../packing/index.ts";
-import type { LinkMessage, LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
 import { linkMessage } from "./proto.ts";
 
 /** All messages of a turn for one peer. */
@@ -37,7 +37,7 @@ export function framePacket({ version, sequence, latestBegin, heard, rows }: Fra
   return finish(rows);
 }
 
-export function messagePacket(message: LinkMessage): Buffer {
+export function messagePacket(message: proto.LinkMessage): Buffer {
   begin(forms.message);
   return finish(linkMessage.serialize(message));
 }
@@ -55,7 +55,7 @@ function finish(body: Uint8Array): Buffer {
 }
 
 /** @param bytes a packet without its length @returns null if the bytes can't be read */
-export function readPacket(bytes: Buffer): Frame | LinkMessage__Output | null {
+export function readPacket(bytes: Buffer): Frame | proto.LinkMessage__Output | null {
   const from = new Reader(bytes);
   try {
     const form = from.byte();

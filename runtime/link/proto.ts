@@ -3,11 +3,7 @@
 import { fileURLToPath } from "node:url";
 import { makeClientConstructor, type ClientOptions } from "@grpc/grpc-js";
 import { loadSync, type MessageTypeDefinition, type PackageDefinition } from "@grpc/proto-loader";
-import type { CoordinatorClient, CoordinatorDefinition } from "./gen/nemcon/v1/Coordinator.ts";
-import type { OperatorClient, OperatorDefinition } from "./gen/nemcon/v1/Operator.ts";
-import type { ParticipantClient, ParticipantDefinition } from "./gen/nemcon/v1/Participant.ts";
-import type { MessagesDefinition } from "./gen/nemcon/v1/Messages.ts";
-import type { LinkMessage, LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
+import type * as proto from "../../proto/gen/index.ts";
 import { channelOptions } from "./channel.ts";
 import { interceptorTo, splitPlace } from "./route.ts";
 import { channelTo, type Security } from "./security.ts";
@@ -29,14 +25,17 @@ function definition(name: string): unknown {
 
 /** The definitions of the services, for `Server.addService`. */
 export const services = {
-  coordinator: definition("Coordinator") as CoordinatorDefinition,
-  messages: definition("Messages") as MessagesDefinition,
-  operator: definition("Operator") as OperatorDefinition,
-  participant: definition("Participant") as ParticipantDefinition,
+  coordinator: definition("Coordinator") as proto.CoordinatorDefinition,
+  messages: definition("Messages") as proto.MessagesDefinition,
+  operator: definition("Operator") as proto.OperatorDefinition,
+  participant: definition("Participant") as proto.ParticipantDefinition,
 } as const;
 
 /** Writes and reads the messages of links. */
-export const linkMessage = definition("LinkMessage") as MessageTypeDefinition<LinkMessage, LinkMessage__Output>;
+export const linkMessage = definition("LinkMessage") as MessageTypeDefinition<
+  proto.LinkMessage,
+  proto.LinkMessage__Output
+>;
 
 /** `place`: `host:port`, or `name@host:port`; `security`: default: that of the environment. */
 type ClientConstructor<T> = new (place: string, security?: Security, options?: ClientOptions) => T;
@@ -57,6 +56,6 @@ function client<T>(service: keyof typeof services): ClientConstructor<T> {
   return Stub as unknown as ClientConstructor<T>;
 }
 
-export const CoordinatorStub = client<CoordinatorClient>("coordinator");
-export const OperatorStub = client<OperatorClient>("operator");
-export const ParticipantStub = client<ParticipantClient>("participant");
+export const CoordinatorStub = client<proto.CoordinatorClient>("coordinator");
+export const OperatorStub = client<proto.OperatorClient>("operator");
+export const ParticipantStub = client<proto.ParticipantClient>("participant");

@@ -2,7 +2,7 @@
 
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import type { LinkMessage, LinkMessage__Output } from "./gen/nemcon/v1/LinkMessage.ts";
+import type * as proto from "../../proto/gen/index.ts";
 import { isHttp2, ONLY_GRPC } from "./earlier-links.ts";
 import { refusal, type HandshakeRefusal } from "./handshake.ts";
 import { linkMessageBytes } from "./channel.ts";
@@ -18,7 +18,7 @@ const LINGER_MS = 1_000;
 
 export interface LinkListener {
   onFrame(frame: Frame): void;
-  onMessage(message: LinkMessage__Output): void;
+  onMessage(message: proto.LinkMessage__Output): void;
   /** The connection was lost (PEER_UNREACHABLE), or the peer sent no packet (LINK_BROKEN, VERSION_MISMATCH). */
   onLost(why: HandshakeRefusal): void;
 }
@@ -70,7 +70,7 @@ export class LinkSocket {
     if (!this.isOver) this.socket.write(framePacket(frame), taken);
   }
 
-  write(message: LinkMessage): void {
+  write(message: proto.LinkMessage): void {
     if (!this.isOver) this.socket.write(messagePacket(message));
   }
 

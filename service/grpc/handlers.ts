@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import type { ServerUnaryCall } from "@grpc/grpc-js";
+import type * as proto from "../../proto/gen/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import {
   askedBy,
@@ -11,9 +12,6 @@ import {
   sqlFromProto,
   statusOf,
   unary,
-  type CoordinatorHandlers,
-  type ParticipantHandlers,
-  type SubmitMessage,
 } from "../../runtime/link/index.ts";
 import { traceparentIn } from "../../runtime/spans/index.ts";
 import { answerWhenOf } from "../outcome.ts";
@@ -26,10 +24,10 @@ type Call = Pick<ServerUnaryCall<unknown, unknown>, "getDeadline"> & Parameters<
 /** The methods that need only a TransactionService. A coordinator adds others, which need its own process. */
 export interface TransactionHandlers {
   readonly coordinator: Pick<
-    CoordinatorHandlers,
+    proto.CoordinatorHandlers,
     "Begin" | "Commit" | "Abort" | "Submit" | "GetTransaction" | "ListTransactions" | "WatchTransactions"
   >;
-  readonly participant: Pick<ParticipantHandlers, "Execute" | "Query" | "AwaitLock">;
+  readonly participant: Pick<proto.ParticipantHandlers, "Execute" | "Query" | "AwaitLock">;
 }
 
 export interface HandlerOptions {
@@ -120,7 +118,7 @@ export function submitRequest({
   answerWhen,
   packing,
   ...message
-}: SubmitMessage): SubmitRequest {
+}: proto.SubmitRequest__Output): SubmitRequest {
   return {
     ...message,
     get answerWhen() {
@@ -136,7 +134,7 @@ export function submitRequest({
   };
 }
 
-type WatchStream = Parameters<CoordinatorHandlers["WatchTransactions"]>[0];
+type WatchStream = Parameters<proto.CoordinatorHandlers["WatchTransactions"]>[0];
 
 async function tellChanges(
   service: TransactionService,

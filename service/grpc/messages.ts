@@ -1,20 +1,13 @@
 /** Conversion between outcomes, states and work, and the messages of proto/nemcon/v1. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import type { AbortReason } from "../../protocols/index.ts";
-import {
-  resultFromProto,
-  resultToProto,
-  type BranchResultMessage,
-  type OutcomeMessage,
-  type OutcomeMessageRead,
-  type TransactionMessage,
-  type TransactionMessageRead,
-} from "../../runtime/link/index.ts";
+import { resultFromProto, resultToProto } from "../../runtime/link/index.ts";
 import type { OperationResult } from "../../runtime/values/index.ts";
 import { aborted, unknown, type TransactionOutcome } from "../outcome.ts";
 import type { TransactionStatus } from "../transactions.ts";
 
-export function outcomeMessage(outcome: TransactionOutcome): OutcomeMessage {
+export function outcomeMessage(outcome: TransactionOutcome): proto.Outcome {
   const { transaction, kind } = outcome;
   switch (kind) {
     case "committed": {
@@ -50,11 +43,11 @@ export function outcomeMessage(outcome: TransactionOutcome): OutcomeMessage {
   }
 }
 
-function branchesOf(results: Readonly<Record<string, readonly OperationResult[]>>): BranchResultMessage[] {
+function branchesOf(results: Readonly<Record<string, readonly OperationResult[]>>): proto.BranchResult[] {
   return Object.entries(results).map(([participant, own]) => ({ participant, results: own.map(resultToProto) }));
 }
 
-export function outcomeFrom(message: OutcomeMessageRead): TransactionOutcome {
+export function outcomeFrom(message: proto.Outcome__Output): TransactionOutcome {
   const { transaction, detail, heuristic, kind } = message;
   switch (kind) {
     case "OUTCOME_KIND_COMMITTED": {
@@ -82,7 +75,7 @@ export function transactionMessage({
   endedAt,
   participants,
   ...status
-}: TransactionStatus): TransactionMessage {
+}: TransactionStatus): proto.Transaction {
   return {
     ...status,
     participants: [...participants],
@@ -91,7 +84,7 @@ export function transactionMessage({
   };
 }
 
-export function statusFrom({ startedAtMs, endedAtMs, ...message }: TransactionMessageRead): TransactionStatus {
+export function statusFrom({ startedAtMs, endedAtMs, ...message }: proto.Transaction__Output): TransactionStatus {
   const { state, reason, ...rest } = message;
   return {
     ...rest,

@@ -17,6 +17,7 @@ const servers = ["protocols", "trace", "runtime", "leaf", "runtime/engine", "run
 
 export const allowed: Readonly<Record<string, Row>> = {
   protocols: { folders: [], packages: none },
+  proto: { folders: [], packages: /^@grpc\// },
   trace: { folders: [], packages: none },
   leaf: { folders: ["protocols", "leaf"], packages: /^(node:|@opentelemetry\/api$)/ },
   "runtime/engine": { folders: ["protocols", "trace", "leaf"], packages: none },
@@ -131,6 +132,7 @@ function forbidden(file: string, target: string): string[] {
   if (row === undefined) return [`${file}: the folder ${from} has no row in the table`];
   if (!isFile(target))
     return row.packages.test(target) ? [] : [`${file}: ${from} may not import the package ${target}`];
+  if (target === "proto/gen/index.ts") return [];
   if (from === to || row.folders === "any") return [];
   if (!row.folders.includes(rowOf(to))) return [`${file}: ${from} may not import ${to}`];
   // A planted bug changes a machine from outside, and has to know its inside.

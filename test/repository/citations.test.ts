@@ -7,7 +7,7 @@ const root = new URL("../../", import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, root), "utf8");
 const files = globSync("{*,*/**/*,.ci/*}.{ts,cjs,md,proto,tla,json}", {
   cwd: root,
-  exclude: ["**/node_modules/**", "dist/**", "runtime/link/gen/**"],
+  exclude: ["**/node_modules/**", "dist/**", "proto/gen/**"],
 }).map((file) => file.replaceAll("\\", "/"));
 const sources = files.filter((file) => /\.(ts|proto)$/.test(file));
 

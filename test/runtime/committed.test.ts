@@ -2,9 +2,9 @@
 
 import { EventEmitter } from "node:events";
 import { expect, test } from "vitest";
+import type * as proto from "../../proto/gen/index.ts";
 import { World } from "../../lab/simulate/world/world.ts";
 import { listCommitted } from "../../runtime/committed.ts";
-import type { ListCommittedAnswer } from "../../runtime/link/index.ts";
 
 test("a committed transaction is listed that the participant has not acknowledged, and an aborted one is not", async () => {
   const world = new World({});
@@ -29,10 +29,10 @@ test("a committed transaction is listed that the participant has not acknowledge
     hasDroppedRows: () => false,
     groups: null,
   } as const;
-  const answers: ListCommittedAnswer[] = [];
+  const answers: proto.ListCommittedResponse[] = [];
   const stream = Object.assign(new EventEmitter(), {
     request: { participant: "P1", coordinator: "", from: [] },
-    write: (answer: ListCommittedAnswer) => answers.push(answer),
+    write: (answer: proto.ListCommittedResponse) => answers.push(answer),
     end: () => undefined,
   });
   await listCommitted(asked, stream as unknown as Parameters<typeof listCommitted>[1]);

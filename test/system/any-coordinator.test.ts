@@ -4,13 +4,9 @@
  */
 
 import { afterEach, expect, test } from "vitest";
+import type * as proto from "../../proto/gen/index.ts";
 import { connect, type Client, type Outcome } from "../../client/index.ts";
-import {
-  CoordinatorStub,
-  idInBlock,
-  type OutcomeMessageRead,
-  type SubmitStreamRead,
-} from "../../runtime/link/index.ts";
+import { CoordinatorStub, idInBlock } from "../../runtime/link/index.ts";
 import { contradictions, readBooks } from "./books.ts";
 import { Cluster, eventually, progresses } from "./processes.ts";
 import { settingFor } from "./settings.ts";
@@ -56,10 +52,12 @@ function branchesOf({ branches }: Transfer): Parameters<Client["submit"]>[0]["br
 }
 
 /** What a stream gets to begin with; it stays open until its coordinator dies. */
-function idsOf(address: string): Promise<NonNullable<SubmitStreamRead["ids"]>> {
+function idsOf(address: string): Promise<NonNullable<proto.SubmitStreamResponse__Output["ids"]>> {
   const stream = new CoordinatorStub(address).SubmitStream();
   return new Promise((resolve, reject) => {
-    stream.once("data", ({ ids }: SubmitStreamRead) => (ids ? resolve(ids) : reject(new Error("no ids"))));
+    stream.once("data", ({ ids }: proto.SubmitStreamResponse__Output) =>
+      ids ? resolve(ids) : reject(new Error("no ids")),
+    );
     stream.on("error", reject);
   });
 }
@@ -138,7 +136,7 @@ test("an id that was never begun is aborted by the other one, and stays so when 
   await cluster.start();
   const before = readBooks(cluster.banks);
   const stubs = new Stubs(own);
-  const { outcome } = await call<{ outcome: OutcomeMessageRead | null }>((options, done) =>
+  const { outcome } = await call<{ outcome: proto.Outcome__Output | null }>((options, done) =>
     stubs.coordinator.Submit({ transaction: held, branches: [...between(1).branches] }, options, done),
   );
   stubs.close();

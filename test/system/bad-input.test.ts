@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { status, type ServiceError } from "@grpc/grpc-js";
 import Database from "better-sqlite3";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import type * as proto from "../../proto/gen/index.ts";
 import { freePorts } from "../../cli/ports.ts";
 import { NemconError, type SqlStatement, type SubmitOptions } from "../../client/index.ts";
-import { CoordinatorStub, type SubmitStreamRead } from "../../runtime/link/index.ts";
+import { CoordinatorStub } from "../../runtime/link/index.ts";
 import { packWork } from "../../runtime/values/index.ts";
 import { packSubmits, unpackAnswers, type TaggedAnswer } from "../../service/grpc/index.ts";
 import { Cluster, Server } from "./processes.ts";
@@ -42,7 +43,7 @@ async function packedSubmit(packedSubmits: Buffer): Promise<TaggedAnswer["answer
   stream.write({ packedSubmits });
   stream.end();
   try {
-    for await (const { packedAnswers } of stream as AsyncIterable<SubmitStreamRead>) {
+    for await (const { packedAnswers } of stream as AsyncIterable<proto.SubmitStreamResponse__Output>) {
       const [first] = unpackAnswers(packedAnswers);
       if (first !== undefined) return first.answer;
     }

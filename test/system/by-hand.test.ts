@@ -5,8 +5,8 @@
  */
 
 import { afterEach, describe, expect, test } from "vitest";
+import type * as proto from "../../proto/gen/index.ts";
 import type { ProtocolName } from "../../protocols/index.ts";
-import type { InDoubtMessageRead } from "../../runtime/link/index.ts";
 import { nemcon } from "../cli/nemcon.ts";
 import { Cluster, eventually, type Server } from "./processes.ts";
 import { settingFor } from "./settings.ts";
@@ -21,7 +21,7 @@ const accepted = inSoak ? (["paxos-commit", "paxos-commit-fast"] as const) : (["
 let cluster: Cluster;
 afterEach(() => cluster.close());
 
-async function listed({ address }: Server): Promise<readonly InDoubtMessageRead[]> {
+async function listed({ address }: Server): Promise<readonly proto.InDoubt__Output[]> {
   const stubs = new Stubs(address);
   try {
     return await stubs.inDoubt();
@@ -85,8 +85,8 @@ async function alone(protocol: ProtocolName): Promise<string> {
 }
 
 /** Whoever keeps the row of the damage. */
-async function keeperOf(id: string): Promise<readonly [Server, InDoubtMessageRead]> {
-  let found: readonly [Server, InDoubtMessageRead] | null = null;
+async function keeperOf(id: string): Promise<readonly [Server, proto.InDoubt__Output]> {
+  let found: readonly [Server, proto.InDoubt__Output] | null = null;
   await eventually("a coordinator knows of the damage", async () => {
     for (const each of [cluster.coordinator, ...cluster.standbys]) {
       const row = (await listed(each)).find(({ transaction, state }) => transaction === id && state === "heuristic");

@@ -1,15 +1,8 @@
 /** Calls over the generated stubs that outlive a server's death: the same id again until there is an outcome. */
 
 import { Metadata, status, type CallOptions, type ClientDuplexStream, type ServiceError } from "@grpc/grpc-js";
-import {
-  CoordinatorStub,
-  idInBlock,
-  ParticipantStub,
-  type ListBranchesAnswerRead,
-  type OutcomeMessageRead,
-  type SubmitStreamRead,
-  type SubmitStreamRequest,
-} from "../../runtime/link/index.ts";
+import type * as proto from "../../proto/gen/index.ts";
+import { CoordinatorStub, idInBlock, ParticipantStub } from "../../runtime/link/index.ts";
 import type { Branch, Transfer } from "./transfers.ts";
 
 export interface OpenBranch {
@@ -19,9 +12,9 @@ export interface OpenBranch {
   readonly locks: readonly string[];
 }
 
-type Told = OutcomeMessageRead | null;
+type Told = proto.Outcome__Output | null;
 type Done<A> = (error: ServiceError | null, answer?: A) => void;
-type Stream = ClientDuplexStream<SubmitStreamRequest, SubmitStreamRead>;
+type Stream = ClientDuplexStream<proto.SubmitStreamRequest, proto.SubmitStreamResponse__Output>;
 
 const ANSWER_MS = 5_000;
 /** How long a transfer is asked for again before the test fails. */
@@ -84,7 +77,7 @@ export class Caller {
 
   /** The states of a participant's open branches, asked for through the coordinator. */
   async openAt(participant: string): Promise<string[]> {
-    const { branches } = await ask<ListBranchesAnswerRead>((meta, options, done) =>
+    const { branches } = await ask<proto.ListBranchesResponse__Output>((meta, options, done) =>
       this.relay.ListBranches({ participant }, meta, options, done),
     );
     return branches.map(({ state }) => state);
@@ -93,7 +86,7 @@ export class Caller {
   async branches(): Promise<OpenBranch[]> {
     const lists = await Promise.all(
       this.banks.map(async ({ name, stub }) => {
-        const { branches } = await ask<ListBranchesAnswerRead>((meta, options, done) =>
+        const { branches } = await ask<proto.ListBranchesResponse__Output>((meta, options, done) =>
           stub.ListBranches({}, meta, options, done),
         );
         return branches.map(({ transaction, state, locks }) => ({ participant: name, transaction, state, locks }));
@@ -124,7 +117,7 @@ export class Caller {
     ).then((answer) => answer?.outcome ?? null);
   }
 
-  private async outcomeOf(asked: () => Promise<Told>): Promise<OutcomeMessageRead> {
+  private async outcomeOf(asked: () => Promise<Told>): Promise<proto.Outcome__Output> {
     const endMs = performance.now() + OUTCOME_MS;
     while (performance.now() < endMs) {
       const told = await asked();
@@ -161,7 +154,7 @@ export class Caller {
   private dial(): Stream {
     const stream = this.coordinator.SubmitStream(waitForReady());
     this.stream = stream;
-    stream.on("data", ({ ids, answers }: SubmitStreamRead) => {
+    stream.on("data", ({ ids, answers }: proto.SubmitStreamResponse__Output) => {
       if (ids) {
         this.ids = Array.from({ length: ids.count }, (_, index) => idInBlock(ids, Number(ids.first) + index, ""));
       }
@@ -214,7 +207,7 @@ export class Caller {
   }
 }
 
-function isOver(told: Told): told is OutcomeMessageRead {
+function isOver(told: Told): told is proto.Outcome__Output {
   return told !== null && told.kind !== "OUTCOME_KIND_PENDING";
 }
 

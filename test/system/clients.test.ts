@@ -2,8 +2,9 @@
 
 import { Metadata } from "@grpc/grpc-js";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type * as proto from "../../proto/gen/index.ts";
 import { SeededRandom } from "../../lab/index.ts";
-import { CoordinatorStub, idInBlock, ParticipantStub, type SubmitStreamRead } from "../../runtime/link/index.ts";
+import { CoordinatorStub, idInBlock, ParticipantStub } from "../../runtime/link/index.ts";
 import { readBooks } from "./books.ts";
 import { holdsAfterRecovery } from "./checks.ts";
 import { Cluster } from "./processes.ts";
@@ -44,7 +45,7 @@ test(`streams that are cut with transactions under way (SEED=${seed})`, async ()
     await new Promise<void>((resolve) => {
       const stream = stub.SubmitStream(new Metadata({ waitForReady: true }));
       let answered = 0;
-      stream.on("data", ({ ids, answers }: SubmitStreamRead) => {
+      stream.on("data", ({ ids, answers }: proto.SubmitStreamResponse__Output) => {
         if (ids)
           for (const [index, transfer] of transfers.entries()) {
             transfer.transaction = idInBlock(ids, Number(ids.first) + index, "");

@@ -2,9 +2,9 @@
 
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import type * as proto from "../../proto/gen/index.ts";
 import { rangeOf } from "../../runtime/engine/outcomes/ranges.ts";
 import { describeJournal } from "../../runtime/journal/inspect.ts";
-import type { SubmitStreamRead } from "../../runtime/link/index.ts";
 import { Cluster, eventually } from "./processes.ts";
 import { call, Stubs } from "./stubs.ts";
 
@@ -25,8 +25,8 @@ afterEach(async () => {
 async function given(): Promise<{ id: string; cut: () => void }> {
   const stream = stubs.coordinator.SubmitStream();
   stream.on("error", () => undefined);
-  const ids = await new Promise<NonNullable<SubmitStreamRead["ids"]>>((resolve) =>
-    stream.on("data", (message: SubmitStreamRead) => message.ids && resolve(message.ids)),
+  const ids = await new Promise<NonNullable<proto.SubmitStreamResponse__Output["ids"]>>((resolve) =>
+    stream.on("data", (message: proto.SubmitStreamResponse__Output) => message.ids && resolve(message.ids)),
   );
   const id = `${ids.prefix}${Number(ids.first).toString(36).padStart(8, "0")}`;
   return { id, cut: () => stream.cancel() };

@@ -2,9 +2,9 @@
 
 import { createServer } from "node:net";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import type * as proto from "../../proto/gen/index.ts";
 import { SeededRandom } from "../../lab/index.ts";
 import { encodeEnvelopes } from "../../runtime/link/codec.ts";
-import type { Hello } from "../../runtime/link/gen/nemcon/v1/Hello.ts";
 import type { Envelope } from "../../runtime/engine/index.ts";
 import { Cluster } from "./processes.ts";
 import { Stranger } from "./stranger.ts";
@@ -35,14 +35,14 @@ afterEach(async () => {
   expect(cluster.said()).not.toContain("INTERNAL");
 });
 
-function stranger(hello: Partial<Hello> = {}): Stranger {
+function stranger(hello: Partial<proto.Hello> = {}): Stranger {
   const made = new Stranger(cluster.coordinator.address, hello);
   strangers.push(made);
   return made;
 }
 
 describe("a hello that is refused", () => {
-  const hellos: readonly (readonly [what: string, reason: string, hello: Partial<Hello>])[] = [
+  const hellos: readonly (readonly [what: string, reason: string, hello: Partial<proto.Hello>])[] = [
     ["of another cluster", "CLUSTER_MISMATCH", { cluster: "other" }],
     ["of a version to come", "VERSION_MISMATCH", { versions: [4_242] }],
     ["of no version", "VERSION_MISMATCH", { versions: [] }],

@@ -3,7 +3,7 @@
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import type { InDoubtMessageRead } from "../../runtime/link/index.ts";
+import type * as proto from "../../proto/gen/index.ts";
 import { describeJournal, type JournalDescription } from "../../runtime/journal/inspect.ts";
 import { nemcon } from "../cli/nemcon.ts";
 import { Cluster, eventually, type ClusterOptions, type Server } from "./processes.ts";
@@ -57,7 +57,7 @@ async function restored(bank: Server, file: string, copy: string, environment = 
   return follow(await refusal(bank), environment);
 }
 
-async function inDoubt({ address }: Server): Promise<readonly InDoubtMessageRead[]> {
+async function inDoubt({ address }: Server): Promise<readonly proto.InDoubt__Output[]> {
   const stubs = new Stubs(address);
   try {
     return await stubs.inDoubt();

@@ -1,20 +1,19 @@
 /** A peer link spoken by hand, so that a test can say on it what no server of ours would. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import type { Envelope } from "../../runtime/engine/index.ts";
 import { decodeFrame, encodeEnvelopes } from "../../runtime/link/codec.ts";
-import type { Hello } from "../../runtime/link/gen/nemcon/v1/Hello.ts";
-import type { LinkMessage } from "../../runtime/link/gen/nemcon/v1/LinkMessage.ts";
 import { connectLink, type LinkSocket, type Security } from "../../runtime/link/index.ts";
 
 export class Stranger {
-  readonly hello: Hello;
+  readonly hello: proto.Hello;
   private readonly socket: Promise<LinkSocket>;
   private readonly received: Envelope[] = [];
   private greeted = false;
   private end: string | null = null;
   private wake: () => void = () => undefined;
 
-  constructor(address: string, hello: Partial<Hello> = {}, security?: Security) {
+  constructor(address: string, hello: Partial<proto.Hello> = {}, security?: Security) {
     this.socket = this.connect(address, security);
     this.hello = {
       cluster: "nemcon",
@@ -51,7 +50,7 @@ export class Stranger {
     return socket;
   }
 
-  write(message: LinkMessage): void {
+  write(message: proto.LinkMessage): void {
     void this.socket.then((socket) => socket.write(message));
   }
 

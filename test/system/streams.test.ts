@@ -2,7 +2,8 @@
 
 import { status } from "@grpc/grpc-js";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { CoordinatorStub, type SubmitStreamRead } from "../../runtime/link/index.ts";
+import type * as proto from "../../proto/gen/index.ts";
+import { CoordinatorStub } from "../../runtime/link/index.ts";
 import { memoryMib } from "./memory.ts";
 import { Cluster, eventually, progresses } from "./processes.ts";
 import { inSoak } from "../support/counts.ts";
@@ -22,7 +23,7 @@ afterAll(() => cluster.close());
 
 interface Heedless {
   /** By tag; twice is an error. */
-  readonly answers: Map<number, SubmitStreamRead["answers"][number]>;
+  readonly answers: Map<number, proto.SubmitStreamResponse__Output["answers"][number]>;
   readonly ended: Promise<void>;
   pause(): void;
   resume(): void;
@@ -34,7 +35,7 @@ function heedless(count: number, timeoutMs: number): Heedless {
   onTestFinished(() => stub.close());
   const stream = stub.SubmitStream();
   const answers: Heedless["answers"] = new Map();
-  stream.on("data", (message: SubmitStreamRead) => {
+  stream.on("data", (message: proto.SubmitStreamResponse__Output) => {
     for (const answer of message.answers) {
       if (answers.has(answer.tag)) throw new Error(`${answer.tag} was answered twice`);
       answers.set(answer.tag, answer);

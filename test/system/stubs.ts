@@ -1,15 +1,9 @@
 /** Single calls over the generated stubs, as promises; an error is the server's own. */
 
 import type { CallOptions, ClientReadableStream, ServiceError } from "@grpc/grpc-js";
+import type * as proto from "../../proto/gen/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
-import {
-  CoordinatorStub,
-  fromServiceError,
-  type InDoubtMessageRead,
-  OperatorStub,
-  ParticipantStub,
-  type TransactionMessageRead,
-} from "../../runtime/link/index.ts";
+import { CoordinatorStub, fromServiceError, OperatorStub, ParticipantStub } from "../../runtime/link/index.ts";
 
 const ANSWER_MS = 45_000;
 /** A test that waits longer for a change has failed. */
@@ -34,29 +28,29 @@ export class Stubs {
   }
 
   /** What waits at the node for a decision, or for a person. */
-  async inDoubt(): Promise<InDoubtMessageRead[]> {
-    const { transactions } = await call<{ transactions: InDoubtMessageRead[] }>((options, done) =>
+  async inDoubt(): Promise<proto.InDoubt__Output[]> {
+    const { transactions } = await call<{ transactions: proto.InDoubt__Output[] }>((options, done) =>
       this.operator.ListInDoubt({}, options, done),
     );
     return transactions;
   }
 
   async page(pageSize: number, pageToken = "", state = "") {
-    return call<{ transactions: TransactionMessageRead[]; nextPageToken: string }>((options, done) =>
+    return call<{ transactions: proto.Transaction__Output[]; nextPageToken: string }>((options, done) =>
       this.coordinator.ListTransactions({ pageSize, pageToken, state }, options, done),
     );
   }
 
   /** All pages, from the one after `pageToken` on. */
-  async rest(pageSize: number, pageToken = "", state = ""): Promise<TransactionMessageRead[]> {
+  async rest(pageSize: number, pageToken = "", state = ""): Promise<proto.Transaction__Output[]> {
     const { transactions, nextPageToken } = await this.page(pageSize, pageToken, state);
     return nextPageToken === ""
       ? transactions
       : [...transactions, ...(await this.rest(pageSize, nextPageToken, state))];
   }
 
-  async get(transaction: string): Promise<TransactionMessageRead> {
-    const answer = await call<{ transaction: TransactionMessageRead | null }>((options, done) =>
+  async get(transaction: string): Promise<proto.Transaction__Output> {
+    const answer = await call<{ transaction: proto.Transaction__Output | null }>((options, done) =>
       this.coordinator.GetTransaction({ transaction }, options, done),
     );
     if (answer.transaction === null) throw new Error("no transaction in the answer");
@@ -78,14 +72,14 @@ export class Stubs {
 
 /** What a watch has told so far; each `until` waits for the next change. */
 export class Watch {
-  readonly told: TransactionMessageRead[] = [];
-  private readonly stream: ClientReadableStream<{ transaction: TransactionMessageRead | null }>;
+  readonly told: proto.Transaction__Output[] = [];
+  private readonly stream: ClientReadableStream<{ transaction: proto.Transaction__Output | null }>;
   private wake: () => void = () => undefined;
   private ended: Error | null = null;
 
-  constructor(stream: ClientReadableStream<{ transaction: TransactionMessageRead | null }>) {
+  constructor(stream: ClientReadableStream<{ transaction: proto.Transaction__Output | null }>) {
     this.stream = stream;
-    stream.on("data", ({ transaction }: { transaction: TransactionMessageRead | null }) => {
+    stream.on("data", ({ transaction }: { transaction: proto.Transaction__Output | null }) => {
       if (transaction !== null) this.told.push(transaction);
       this.wake();
     });
@@ -95,7 +89,7 @@ export class Watch {
     });
   }
 
-  async until(holds: (told: readonly TransactionMessageRead[]) => boolean): Promise<void> {
+  async until(holds: (told: readonly proto.Transaction__Output[]) => boolean): Promise<void> {
     while (!holds(this.told)) {
       if (this.ended !== null) throw this.ended;
       await new Promise<void>((resolve) => (this.wake = resolve));

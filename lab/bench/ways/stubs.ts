@@ -1,6 +1,6 @@
 /** Sends transactions over SubmitStream with generated stubs, as a client in any language would. */
 
-import type { SubmitStreamRead } from "../../../runtime/link/index.ts";
+import type * as proto from "../../../proto/gen/index.ts";
 import { limits } from "../../../runtime/values/index.ts";
 import { branchMessages, coordinatorStub } from "./messages.ts";
 import { tellOutcome, type Tell, type Way } from "./way.ts";
@@ -15,7 +15,7 @@ export function stubsWay(address: string): Way {
   const flush = (): void => {
     while (waiting.length > 0) call.write({ submits: waiting.splice(0, limits.submitsPerMessage) });
   };
-  call.on("data", ({ answers }: SubmitStreamRead) => {
+  call.on("data", ({ answers }: proto.SubmitStreamResponse__Output) => {
     for (const { tag, outcome, refusal } of answers) {
       const tell = open.get(tag);
       if (tell === undefined) continue;

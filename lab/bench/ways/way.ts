@@ -1,6 +1,6 @@
 /** The interface for the different ways to send transactions. */
 
-import type { OutcomeMessageRead } from "../../../runtime/link/index.ts";
+import type * as proto from "../../../proto/gen/index.ts";
 import type { OneShot } from "../../workloads/workload.ts";
 
 /** The outcome that a client was told. */
@@ -15,7 +15,7 @@ export interface Way {
   submit(job: OneShot, tell: Tell): void;
 }
 
-export function tellOutcome({ kind, reason }: OutcomeMessageRead, tell: Tell): void {
+export function tellOutcome({ kind, reason }: proto.Outcome__Output, tell: Tell): void {
   if (kind === "OUTCOME_KIND_COMMITTED") tell("committed", "");
   else if (kind === "OUTCOME_KIND_ABORTED") tell("aborted", reason);
   else tell("unknown", kind);

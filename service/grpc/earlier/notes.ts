@@ -3,14 +3,15 @@
  * refuse the other's as KEY_REUSED. A request that comes as a protobuf message has the same hash at all of them.
  */
 
+import type * as proto from "../../../proto/gen/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { operationToProto, type SubmitStreamRequest, type TaggedAnswerRead } from "../../../runtime/link/index.ts";
+import { operationToProto } from "../../../runtime/link/index.ts";
 import { packWithoutNotes, unpackWork } from "../../../runtime/values/index.ts";
 import { outcomeFrom } from "../messages.ts";
 import type { TaggedAnswer, TaggedSubmit } from "../packed.ts";
 
 /** @returns null: it has no key or no notes, and may be sent packed */
-export function asPlainMessage({ tag, request }: TaggedSubmit): SubmitStreamRequest | null {
+export function asPlainMessage({ tag, request }: TaggedSubmit): proto.SubmitStreamRequest | null {
   if (request.key === "") return null;
   const works = request.branches.map((branch) => ({ ...branch, read: unpackWork(branch.operations).operations }));
   if (works.every(({ operations, read }) => packWithoutNotes(read).length === operations.length)) return null;
@@ -20,7 +21,7 @@ export function asPlainMessage({ tag, request }: TaggedSubmit): SubmitStreamRequ
 }
 
 /** After such a message a coordinator answers all submits of the stream in this form. */
-export function plainAnswerFrom({ tag, outcome, refusal }: TaggedAnswerRead): TaggedAnswer {
+export function plainAnswerFrom({ tag, outcome, refusal }: proto.TaggedAnswer__Output): TaggedAnswer {
   if (outcome) return { tag, answer: outcomeFrom(outcome) };
   const { reason = "", message = "The answer is empty.", retryAfterMs = 0 } = refusal ?? {};
   return { tag, answer: NemconError.fromWire(reason, message, retryAfterMs > 0 ? { retryAfterMs } : {}) };

@@ -1,7 +1,7 @@
 /** Packing 1, in which the library of release 55c67ae sends a branch's statements and gets their results. */
 
+import type * as proto from "../../../proto/gen/index.ts";
 import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
-import type { OutcomeMessage, SubmitMessage } from "../../../runtime/link/index.ts";
 import { Reader, UnreadableBytes } from "../../../runtime/packing/index.ts";
 import { packResults, readValue, type SqlOperation } from "../../../runtime/values/index.ts";
 import { unknown, type TransactionOutcome } from "../../outcome.ts";
@@ -14,7 +14,10 @@ const PACKING = 1;
  * @returns null if the branch's operations are not packed
  * @throws NemconError VERSION_MISMATCH, INVALID_REQUEST
  */
-export function packedOperationsOf(branch: SubmitMessage["branches"][number], packing: number): SqlOperation[] | null {
+export function packedOperationsOf(
+  branch: proto.SubmitRequest__Output["branches"][number],
+  packing: number,
+): SqlOperation[] | null {
   const { participant, operations, packedOperations } = branch;
   if (packing > PACKING)
     throw new NemconError("VERSION_MISMATCH", newerFormatText("The request's packing", packing, PACKING));
@@ -30,7 +33,7 @@ export function packedOperationsOf(branch: SubmitMessage["branches"][number], pa
 }
 
 /** The outcome of a submit, with its results in the form that the request had. */
-export function outcomeMessageIn(packing: number, outcome: TransactionOutcome): OutcomeMessage {
+export function outcomeMessageIn(packing: number, outcome: TransactionOutcome): proto.Outcome {
   if (packing !== PACKING || outcome.kind !== "committed") return outcomeMessage(outcome);
   const branches = Object.entries(outcome.results).map(([participant, results]) => ({
     participant,

@@ -2,8 +2,8 @@
 
 import * as fc from "fast-check";
 import { afterEach, describe, expect, test } from "vitest";
+import type * as proto from "../../../proto/gen/index.ts";
 import { backoffMs, defaultBackoff } from "../../../runtime/link/backoff.ts";
-import type { Hello__Output } from "../../../runtime/link/gen/nemcon/v1/Hello.ts";
 import { checkHello, type PeerIdentity } from "../../../runtime/link/index.ts";
 import { Stranger } from "../../system/stranger.ts";
 import { TestNode } from "./node.ts";
@@ -19,7 +19,7 @@ const self: PeerIdentity = {
   address: "",
 };
 
-const hello: Hello__Output = {
+const hello: proto.Hello__Output = {
   cluster: "test",
   node: "p1",
   role: "participant",
@@ -36,7 +36,7 @@ const hello: Hello__Output = {
   serviceSinceMs: "0",
 };
 
-const start = (incarnation: number, sequence: number): Hello__Output["starts"][number] => ({
+const start = (incarnation: number, sequence: number): proto.Hello__Output["starts"][number] => ({
   incarnation,
   boot: 0,
   sequence: String(sequence),
@@ -62,7 +62,7 @@ test("a hello is read with all that it says", () => {
   });
 });
 
-test.each<[what: string, changed: Partial<Hello__Output>, reason: string]>([
+test.each<[what: string, changed: Partial<proto.Hello__Output>, reason: string]>([
   ["no version in common", { versions: [2, 3] }, "VERSION_MISMATCH"],
   ["a newer version with a role that is none yet", { versions: [2], role: "king" }, "VERSION_MISMATCH"],
   ["no version at all", { versions: [] }, "VERSION_MISMATCH"],

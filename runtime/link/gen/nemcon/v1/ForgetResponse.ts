@@ -1,8 +1,0 @@
-// Original file: proto/nemcon/v1/operator.proto
-
-
-export interface ForgetResponse {
-}
-
-export interface ForgetResponse__Output {
-}

@@ -1,8 +1,0 @@
-// Original file: proto/nemcon/v1/operator.proto
-
-
-export interface ListAcceptorsRequest {
-}
-
-export interface ListAcceptorsRequest__Output {
-}
