@@ -3,20 +3,18 @@
  * asks it for the addresses of participants.
  */
 
+import { acceptorOperatorService } from "../runtime/operator/index.ts";
 import {
-  acceptorOperatorService,
   prepareNode,
   serveNode,
-  type AcceptorConfig,
-  type ConfigInputs,
-  type Faults,
   type NodeParts,
   type PreparedNode,
   type RunningNode,
   type ServeOptions,
-} from "../runtime/index.ts";
+} from "../runtime/node/index.ts";
+import type { AcceptorConfig, ConfigInputs, Faults } from "../runtime/config/index.ts";
 import { journalFile } from "../runtime/journal/index.ts";
-import { services } from "../runtime/link/index.ts";
+import { services } from "../runtime/grpc/index.ts";
 import { Acceptor } from "./acceptor.ts";
 
 export interface RunningAcceptor extends RunningNode {
@@ -77,7 +75,7 @@ export function prepareAcceptor(
         if (item.kind === "watermark") acceptor.onWatermark(from, item.below, item.except);
       },
       http: async (http) => {
-        const { httpListener } = await import("../http/index.ts");
+        const { httpListener } = await import("../service/http/index.ts");
         return httpListener({ ...http, role: "acceptor", node: host.node, services: null });
       },
       services: () => [{ definition: services.operator, implementation: { ...acceptorOperatorService(asked) } }],

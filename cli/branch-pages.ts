@@ -1,9 +1,9 @@
 /** Reads all pages of a participant's branches and locks. */
 
 import type * as proto from "../proto/gen/index.ts";
-import { hostOf, ParticipantStub } from "../runtime/link/index.ts";
+import { hostOf } from "../runtime/net/index.ts";
+import { ParticipantStub, call, type Called } from "../runtime/grpc/index.ts";
 import { limits } from "../runtime/values/index.ts";
-import { call, type Called } from "./calls.ts";
 
 const ANSWER_MS = 10_000;
 

@@ -5,7 +5,7 @@ import { exit, NemconError, suggestion } from "../runtime/errors/index.ts";
 import { withoutSecrets } from "../runtime/text/index.ts";
 import type { Output } from "./output.ts";
 import { withExamples, withJson, type Define, type Shell } from "./shell.ts";
-import { version } from "./version.ts";
+import { version } from "../runtime/process/index.ts";
 
 interface Entry {
   readonly name: string;

@@ -6,23 +6,14 @@
 import { flushCompileCache } from "node:module";
 import { Option, type Command } from "commander";
 import { exit } from "../runtime/errors/index.ts";
-import {
-  keysOf,
-  loadConfig,
-  openLog,
-  type Configs,
-  type Faults,
-  type Key,
-  type Log,
-  type OpenLog,
-  type Misconfiguration,
-  type Role,
-} from "../runtime/index.ts";
+import { keysOf, loadConfig, type Configs, type Faults, type Key, type Role } from "../runtime/config/index.ts";
+import { openLog, type Log, type OpenLog } from "../runtime/logs/index.ts";
+import type { Misconfiguration } from "../runtime/node/index.ts";
 import { forcedWrite } from "./arguments.ts";
 import type { Json } from "../service/index.ts";
 import type { Shell } from "./shell.ts";
 import { startTelemetry } from "./telemetry.ts";
-import { version } from "./version.ts";
+import { version } from "../runtime/process/index.ts";
 
 export interface ServeContext {
   readonly log: Log;

@@ -2,7 +2,7 @@
 
 import { checkFunction, checkName, checkTime, NemconError } from "../runtime/errors/index.ts";
 import { parseJsonForProgram, toSqlOperation, type Parameters, type Result } from "../runtime/values/index.ts";
-import type { TlsFiles } from "../runtime/link/index.ts";
+import type { TlsFiles } from "../runtime/net/index.ts";
 import { hasTelemetry } from "../runtime/spans/index.ts";
 import { timeForServer } from "../service/grpc/index.ts";
 import {

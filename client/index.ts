@@ -2,7 +2,7 @@
 
 import { NemconError } from "../runtime/errors/index.ts";
 import { Client, type ConnectOptions } from "./client.ts";
-import { checkDial, checkToken, environmentSecurity, securityOf, type Security } from "../runtime/link/index.ts";
+import { checkDial, checkToken, environmentSecurity, securityOf, type Security } from "../runtime/net/index.ts";
 import { grpcDial } from "./connection/connection.ts";
 import { systemTime } from "./time.ts";
 

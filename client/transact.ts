@@ -1,6 +1,6 @@
 /** Runs a function in a transaction, and again from its start if the transaction aborted for a temporary reason. */
 
-import { backoffMs, type Backoff } from "../runtime/link/index.ts";
+import { backoffMs, type Backoff } from "../runtime/net/index.ts";
 import { parseJsonForProgram } from "../runtime/values/index.ts";
 import { unknown, type AbortReason } from "../service/index.ts";
 import { AlreadyCommitted, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";

@@ -1,6 +1,6 @@
 /** Public API: a coordinator as a server and as a library. */
 
 export { prepareCoordinator, serveCoordinator, type RunningCoordinator } from "./server.ts";
-export type { ServeOptions as ServeCoordinator } from "../runtime/index.ts";
+export type { ServeOptions as ServeCoordinator } from "../runtime/node/index.ts";
 export type { EmbeddedCoordinator as Coordinator, EmbeddedStatus as TransactionStatus } from "./embedded.ts";
 export type { SubmitCall, SubmitCall as SubmitRequest } from "./transactions/runner.ts";

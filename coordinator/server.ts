@@ -2,26 +2,21 @@
 
 import type { NodeId, ProtocolName } from "../protocols/index.ts";
 import type { GroupEntry } from "../runtime/engine/index.ts";
+import { operatorService, waitingTransactions, type OperatedNode } from "../runtime/operator/index.ts";
+import { parseNodeAddress, type ConfigInputs, type CoordinatorConfig, type Faults } from "../runtime/config/index.ts";
 import {
-  operatorService,
-  parseNodeAddress,
   prepareNode,
   serveNode,
   systemScheduler,
-  waitingTransactions,
-  type ConfigInputs,
-  type CoordinatorConfig,
-  type Faults,
-  type Log,
   type NodeHost,
   type NodeParts,
-  type OperatedNode,
   type PreparedNode,
   type RunningNode,
   type ServeOptions,
-} from "../runtime/index.ts";
+} from "../runtime/node/index.ts";
+import type { Log } from "../runtime/logs/index.ts";
 import { journalFile } from "../runtime/journal/index.ts";
-import { services } from "../runtime/link/index.ts";
+import { services } from "../runtime/grpc/index.ts";
 import { DOWN_AFTER_MS } from "./cluster/down-nodes.ts";
 import { serveTransactions } from "./api/handlers.ts";
 import { LinkedNodes } from "./cluster/linked.ts";
@@ -171,7 +166,7 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
       { definition: services.operator, implementation: { ...operatorService(operated) } },
     ],
     http: async (http) => {
-      const { httpListener } = await import("../http/index.ts");
+      const { httpListener } = await import("../service/http/index.ts");
       const { transactions, messageService: messages } = served;
       return httpListener({ ...http, role: "coordinator", node, services: { transactions, messages } });
     },

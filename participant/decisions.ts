@@ -9,7 +9,8 @@ import {
   type Decision,
   type TransactionId,
 } from "../protocols/index.ts";
-import { CoordinatorStub, type Security } from "../runtime/link/index.ts";
+import { CoordinatorStub } from "../runtime/grpc/index.ts";
+import type { Security } from "../runtime/net/index.ts";
 
 /** The part of a transaction's status that tells its decision. */
 export interface ToldStatus {

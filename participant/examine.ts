@@ -1,7 +1,7 @@
 /** Looks at what a participant needs, without starting one and without changing its database. */
 
 import { NemconError } from "../runtime/errors/index.ts";
-import type { ParticipantConfig } from "../runtime/index.ts";
+import type { ParticipantConfig } from "../runtime/config/index.ts";
 import { databaseKindOf } from "../runtime/values/index.ts";
 import { DefinedOperations } from "./operations/defined-operations.ts";
 import { parameterNamesFor, sqlServerOf } from "./open-resource.ts";

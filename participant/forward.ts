@@ -6,7 +6,8 @@
 import type * as proto from "../proto/gen/index.ts";
 import { parseTransactionId } from "../protocols/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import { errorOfServer, fromServiceError, metadataFor, ParticipantStub, type Security } from "../runtime/link/index.ts";
+import { errorOfServer, fromServiceError, metadataFor, ParticipantStub } from "../runtime/grpc/index.ts";
+import type { Security } from "../runtime/net/index.ts";
 import type { ServiceError } from "@grpc/grpc-js";
 
 type Stub = InstanceType<typeof ParticipantStub>;

@@ -8,13 +8,11 @@ import {
   parkedToProto,
   topicsToProto,
   resultToProto,
-  services,
   sqlFromProto,
-  type Call,
-  type CallMethod,
-  type CallResult,
-} from "../runtime/link/index.ts";
-import type { Callers, OperationGroup } from "../runtime/index.ts";
+} from "../service/grpc/index.ts";
+import { services } from "../runtime/grpc/index.ts";
+import type { Call, CallMethod, CallResult } from "../runtime/link/index.ts";
+import type { Callers, OperationGroup } from "../runtime/node/index.ts";
 import {
   afterTransaction,
   firstPage,

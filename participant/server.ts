@@ -3,25 +3,22 @@
 import type * as proto from "../proto/gen/index.ts";
 import { missingFor } from "../runtime/engine/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
+import { operatorService, waitingTransactions, type OperatedNode } from "../runtime/operator/index.ts";
 import {
-  operatorService,
   prepareNode,
   serveNode,
-  waitingTransactions,
-  type ConfigInputs,
-  type Faults,
-  type Log,
   type NodeHost,
   type NodeParts,
-  type OperatedNode,
-  type ParticipantConfig,
   type PortOptions,
   type PreparedNode,
   type RunningNode,
   type ServeOptions,
-} from "../runtime/index.ts";
-import type { HttpServices } from "../http/index.ts";
-import { identityOf, operationsFromProto, services, unary } from "../runtime/link/index.ts";
+} from "../runtime/node/index.ts";
+import type { ConfigInputs, Faults, ParticipantConfig } from "../runtime/config/index.ts";
+import type { Log } from "../runtime/logs/index.ts";
+import type { HttpServices } from "../service/http/index.ts";
+import { identityOf, services, unary } from "../runtime/grpc/index.ts";
+import { operationsFromProto } from "../service/grpc/index.ts";
 import { WorkForwarder } from "./forward.ts";
 import { Messaging } from "./messaging/messaging.ts";
 import { RosterLinks } from "./roster-links.ts";
@@ -214,7 +211,7 @@ function partsOf(
       { definition: services.operator, implementation: { ...operatorService(operated) } },
     ],
     http: async (http) => {
-      const { httpListener } = await import("../http/index.ts");
+      const { httpListener } = await import("../service/http/index.ts");
       // Others would be taken for this participant: coordinators know them by their own certificates.
       return httpListener({ ...http, role: "participant", node, services: http.isSecure ? null : clientServices });
     },

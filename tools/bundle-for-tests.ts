@@ -15,7 +15,7 @@ const NAMES = "[name]-[hash].mjs";
 /** Packages that have native code, or that few commands load. */
 const APART = /^(better-sqlite3|pg|mariadb|selfsigned|jsonc-parser|@nats-io|@opentelemetry)($|\/)/;
 /** How `dev`, `compare` and `bench` find the command with which they start servers. */
-const OWN_COMMAND = /import\.meta\.url\.endsWith\("\.ts"\) \? "[./]+main\.ts" : "[./]+main\.js"/g;
+const OWN_COMMAND = /import\.meta\.url\.endsWith\("\.ts"\) \? "[./]+cli\/main\.ts" : "[./]+cli\/main\.js"/g;
 
 /** Lets a module find the files beside its source, and the joined command. */
 function inItsPlace(code: string, file: string): string {

@@ -18,13 +18,13 @@ export const soakOnly = "test/soak/**/*.test.ts";
 const fromCiOn = [
   "test/system/**/!(transactions).test.ts",
   "test/released/system/**/*.test.ts",
-  "test/cli/{child,compare,compile-cache,explore,lock,messages,serve,simulate,tx}.test.ts",
+  "test/cli/{compare,compile-cache,explore,lock,messages,serve,simulate,tx}.test.ts",
   "test/conformance/{crash-points,machines}.test.ts",
   "test/integration/http/{browser,dashboard}.test.ts",
   "test/integration/databases/**/*.test.ts",
   "test/lab/simulate/{any-coordinator,databases-messages,databases-money,replacement,run}.test.ts",
   "test/participant/resources/sqlite/{planned,promise,serializable,ways}.test.ts",
-  "test/runtime/{journal/crash,link/processes}.test.ts",
+  "test/runtime/{journal/crash,link/processes,process/child}.test.ts",
   "test/tools/{soak,spec,tiers}.test.ts",
 ];
 

@@ -4,16 +4,13 @@
 
 import { accessSync, constants, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 import { InvalidArgumentError, Option, type Command } from "commander";
-import { freePorts } from "../ports.ts";
-import { serverNode } from "../node.ts";
+import { commandFile, freePorts, serverNode, version } from "../../runtime/process/index.ts";
 import { exit, usage } from "../../runtime/errors/index.ts";
 import { count, positive } from "../arguments.ts";
 import type { Json } from "../../service/index.ts";
 import { withExamples, type Shell } from "../shell.ts";
 import { hasTracing } from "../telemetry.ts";
-import { version } from "../version.ts";
 
 interface Options {
   readonly rounds: number;
@@ -100,9 +97,8 @@ async function run(options: Options, shell: Shell): Promise<void> {
   const isPostgres = options.databases === "postgres";
   if (isPostgres) checkPostgres(options);
   const only = partsOf(options.only, lab.parts);
-  const main = fileURLToPath(new URL(import.meta.url.endsWith(".ts") ? "../main.ts" : "../main.js", import.meta.url));
   const common = {
-    nemcon: [...serverNode, main],
+    nemcon: [...serverNode, commandFile],
     serverNode,
     directory,
     rounds: quick ? 1 : rounds,

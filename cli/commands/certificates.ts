@@ -1,7 +1,7 @@
 /** `nemcon certificates`: certificates for the nodes and callers of a cluster, from an authority of its own. */
 
 import type { Command } from "commander";
-import { isAddress } from "../../runtime/link/index.ts";
+import { isAddress } from "../../runtime/net/index.ts";
 import { positive } from "../arguments.ts";
 import { usage } from "../../runtime/errors/index.ts";
 import type { Holder } from "../certificates/make.ts";
@@ -22,7 +22,7 @@ const NAME = /^[A-Za-z][A-Za-z0-9_-]{0,62}$/;
 async function machinesIn(
   file: string,
 ): Promise<{ readonly holders: readonly Holder[]; readonly directory: string | null }> {
-  const { loadCluster, parseAddress } = await import("../../runtime/index.ts");
+  const { loadCluster, parseAddress } = await import("../../runtime/config/index.ts");
   const { machines, certificates } = loadCluster(file);
   const holders = machines.map(({ name, address, members }) => ({
     name,

@@ -3,7 +3,7 @@
 import { Option, type Command } from "commander";
 import { judgeTrace, rules, type Judgement } from "../../lab/index.ts";
 import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
-import { TraceFault, TraceFiles } from "../../runtime/index.ts";
+import { TraceFault, TraceFiles } from "../../runtime/node/index.ts";
 import { diagramForms, drawn, save, TransactionIds, type DiagramForm } from "../check/draw.ts";
 import type { Json } from "../../service/index.ts";
 import { type Output, counted } from "../output.ts";

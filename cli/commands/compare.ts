@@ -3,12 +3,13 @@
 import { cpus } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
 import { Option, type Command } from "commander";
-import { comparedFaultNames, moments, type ComparedRun, type ComparedFaultName, type Moment } from "../../lab/index.ts";
+import { comparedFaultNames, moments, type ComparedFaultName, type Moment } from "../../lab/compare/faults.ts";
+import type { ComparedRun } from "../../lab/compare/index.ts";
 import { isProtocolName, protocols as machines, type ProtocolName } from "../../protocols/index.ts";
 import { exit, suggestion, usage } from "../../runtime/errors/index.ts";
 import type { Json } from "../../service/index.ts";
 import { between, count } from "../arguments.ts";
-import { codeOf } from "../child.ts";
+import { codeOf } from "../../runtime/process/index.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
 interface Options {
@@ -171,8 +172,7 @@ async function run(options: Options, shell: Shell): Promise<void> {
   const { directory = null, workload = null } = options;
   const caution = await cautionNow();
   if (caution !== null) output.note(caution);
-  const { compare } = await import("../compare/compare.ts");
-  const { writeReport } = await import("../compare/report.ts");
+  const { compare, writeReport } = await import("../../lab/compare/index.ts");
   const { tableOf, verdictOf } = await import("../compare/tell.ts");
   const comparison = await compare(
     { protocols, faults, moment: at, perSecond, outageMs: seconds * 1_000, acceptors, workload, seed, directory },
@@ -209,7 +209,7 @@ async function run(options: Options, shell: Shell): Promise<void> {
 
 async function compareRegions({ protocols, regions }: Options, shell: Shell): Promise<void> {
   const { output } = shell;
-  const { compareDistances, readRegions } = await import("../compare/regions.ts");
+  const { compareDistances, readRegions } = await import("../../lab/compare/index.ts");
   const { distanceTable } = await import("../compare/tell.ts");
   const place = regions === undefined ? null : readRegions(regions);
   // What was simulated so far is not worth an answer. A process that exits removes its databases.

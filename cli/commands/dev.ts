@@ -5,10 +5,10 @@ import { Option, type Command } from "commander";
 import { exit, usage } from "../../runtime/errors/index.ts";
 import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
 import { count, port, positive } from "../arguments.ts";
-import type { DevLayout } from "../dev/cluster.ts";
-import type { DemoFigures } from "../dev/demo.ts";
-import { Orders } from "../dev/orders.ts";
-import { ownParticipant, type OwnParticipant } from "../dev/own-participants.ts";
+import type { DevLayout } from "../../lab/cluster/index.ts";
+import type { DemoFigures } from "../../lab/demo/index.ts";
+import { Orders } from "../../lab/demo/orders.ts";
+import { ownParticipant, type OwnParticipant } from "../../lab/cluster/own-participants.ts";
 import type { Json } from "../../service/index.ts";
 import { withExamples, type Shell } from "../shell.ts";
 import { counted } from "../output.ts";
@@ -84,12 +84,9 @@ const DEMONSTRATING = "The demonstration stops and starts servers itself. Wait f
 async function dev(options: DevOptions, shell: Shell): Promise<void> {
   const { output, signal } = shell;
   // Loaded here, so that --help and usage errors don't wait for it.
-  const { layOut, startCluster } = await import("../dev/cluster.ts");
-  const { databasesWithoutParticipant, makeDatabases } = await import("../dev/databases.ts");
-  const { linked } = await import("../dev/linked.ts");
-  const { DevPage } = await import("../dev/page.ts");
-  const { takeProjectDirectory } = await import("../dev/project-directory.ts");
-  const { banksOf, demonstrate } = await import("../dev/demo.ts");
+  const { layOut, linked, startCluster } = await import("../../lab/cluster/index.ts");
+  const { banksOf, databasesWithoutParticipant, demonstrate, DevPage, makeDatabases, takeProjectDirectory } =
+    await import("../../lab/demo/index.ts");
   const { describeLayout, teller, verdictText, whatNext } = await import("../dev/tell.ts");
   const { workloadNamed } = await import("../../lab/index.ts");
 

@@ -2,7 +2,7 @@
 
 import { Option, type Command } from "commander";
 import { exit, usage } from "../../runtime/errors/index.ts";
-import { roles, type Role } from "../../runtime/index.ts";
+import { roles, type Role } from "../../runtime/config/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
 import { verdictOf, type Check } from "../doctor/check.ts";
 import { checkConfig, checkDatabase, checkDirectory, checkMachine, damageExit } from "../doctor/data.ts";

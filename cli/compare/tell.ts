@@ -1,10 +1,17 @@
 /** What `nemcon compare` prints for people. */
 
-import { comparedFaults, type ComparedRun, type RunVerdict } from "../../lab/index.ts";
+import { comparedFaults } from "../../lab/compare/faults.ts";
+import {
+  abortsText,
+  durationText,
+  isSplit,
+  type ComparedRun,
+  type RunVerdict,
+  type DistanceRun,
+  type Contender,
+} from "../../lab/compare/index.ts";
 import { limits } from "../../runtime/values/index.ts";
 import { table, type Output } from "../output.ts";
-import type { DistanceRun } from "./regions.ts";
-import { abortsText, durationText, isSplit, type Contender } from "./words.ts";
 
 interface Judged {
   readonly runs: readonly ComparedRun[];

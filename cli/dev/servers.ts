@@ -4,7 +4,7 @@ import { examineDatabase } from "../../participant/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
 import { configFor } from "../doctor/database.ts";
-import type { OwnParticipant } from "./own-participants.ts";
+import type { OwnParticipant } from "../../lab/cluster/own-participants.ts";
 
 const LIFT = "ALTER SYSTEM SET max_prepared_transactions = 1024";
 

@@ -2,13 +2,10 @@
 
 import type { Verdict } from "../../lab/index.ts";
 import { withoutPassword } from "../../runtime/values/index.ts";
-import { type Output, counted } from "../output.ts";
-import { table } from "../output.ts";
+import { counted, table, type Output } from "../output.ts";
 import { commandName } from "../command-name.ts";
-import type { ListedBranch } from "./branches.ts";
-import type { DevLayout } from "./cluster.ts";
-import type { DemoFigures, Killed, DemoTeller } from "./demo.ts";
-import type { Left } from "./second-act.ts";
+import type { ListedBranch, DevLayout } from "../../lab/cluster/index.ts";
+import type { DemoFigures, Killed, DemoTeller, Left } from "../../lab/demo/index.ts";
 
 export function describeLayout(layout: DevLayout, pids: Readonly<Record<string, number | null>>): string {
   const row = ({ name, address }: { name: string; address: string }, where: string): string[] => [

@@ -3,7 +3,8 @@
 import { accessSync, constants, existsSync, statfsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { exit, isReason, reasons, type ExitCode } from "../../runtime/errors/index.ts";
-import { loadCluster, loadConfig, readCallers, type Configs, type Role } from "../../runtime/index.ts";
+import { loadCluster, loadConfig, type Configs, type Role } from "../../runtime/config/index.ts";
+import { readCallers } from "../../runtime/node/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
 import type { JournalDescription } from "../../runtime/journal/index.ts";
 import { failed, failedBy, ok, warning, type Check } from "./check.ts";
@@ -61,7 +62,7 @@ async function checkSecurity(
   { tls, plaintext, callers }: Configs[Role],
   nodes: readonly string[],
 ): Promise<readonly Check[]> {
-  const { securityOf } = await import("../../runtime/link/index.ts");
+  const { securityOf } = await import("../../runtime/net/index.ts");
   const checks: Check[] = [];
   try {
     const { identity } = securityOf({ tls, plaintext }, nodes);

@@ -1,7 +1,7 @@
 /** Checks the server or the application that a participant serves, and its file of operations. */
 
 import { exit } from "../../runtime/errors/index.ts";
-import { loadConfig, type ParticipantConfig } from "../../runtime/index.ts";
+import { loadConfig, type ParticipantConfig } from "../../runtime/config/index.ts";
 import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
 import { failed, failedBy, ok, warning, type Check } from "./check.ts";
 

@@ -3,8 +3,8 @@
 import { spawnSync } from "node:child_process";
 import { createRequire } from "node:module";
 import { troubleWithNode } from "../../runtime/errors/index.ts";
-import { formatAddress, parseAddress } from "../../runtime/index.ts";
-import { whyTaken } from "../ports.ts";
+import { formatAddress, parseAddress } from "../../runtime/config/index.ts";
+import { whyTaken } from "../../runtime/process/index.ts";
 import { failed, ok, warning, type Check } from "./check.ts";
 
 export function checkNode(version: string): Check {
@@ -46,6 +46,6 @@ export async function checkPort(name: string, listen: string): Promise<Check> {
   const why = await whyTaken(address);
   if (why === null) return ok(name, `${formatAddress(address)} is free`);
   if (why !== "EADDRINUSE") return failed(name, `${formatAddress(address)}: ${why}`);
-  const { describePortHolder } = await import("../../runtime/link/index.ts");
+  const { describePortHolder } = await import("../../runtime/port/index.ts");
   return warning(name, `${formatAddress(address)} is taken. ${describePortHolder(address.port)}`);
 }

@@ -2,7 +2,7 @@
 
 import { exit } from "../../runtime/errors/index.ts";
 import { branchesAndLocks } from "../branch-pages.ts";
-import { errorOf } from "../calls.ts";
+import { errorOf } from "../../runtime/grpc/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
 

@@ -1,15 +1,9 @@
 /** Runs the nodes of a machine, as the file of its cluster describes them. */
 
 import { NemconError } from "../../runtime/errors/index.ts";
-import {
-  loadCluster,
-  openLog,
-  serveNodes,
-  type MachineNode,
-  type Misconfiguration,
-  type PreparedNode,
-  type ServeOptions,
-} from "../../runtime/index.ts";
+import { loadCluster, type MachineNode } from "../../runtime/config/index.ts";
+import { openLog } from "../../runtime/logs/index.ts";
+import { serveNodes, type Misconfiguration, type PreparedNode, type ServeOptions } from "../../runtime/node/index.ts";
 import { runServer, software } from "../serve.ts";
 import type { Shell } from "../shell.ts";
 

@@ -1,7 +1,7 @@
 /** The acceptors of a coordinator's transactions, as text and as JSON. */
 
 import type * as proto from "../../proto/gen/index.ts";
-import type { NodeAddress } from "../../runtime/index.ts";
+import type { NodeAddress } from "../../runtime/config/index.ts";
 import type { Json } from "../../service/index.ts";
 import { table } from "../output.ts";
 

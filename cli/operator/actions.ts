@@ -4,11 +4,11 @@
  */
 
 import { exit } from "../../runtime/errors/index.ts";
-import { readGroup } from "../../runtime/index.ts";
+import { readGroup } from "../../runtime/config/index.ts";
 import type { Shell } from "../shell.ts";
 import { acceptorsJson, acceptorsText, reconfigureText } from "./acceptors.ts";
 import { agreed } from "./agree.ts";
-import { using } from "./server.ts";
+import { using } from "../../recovery/index.ts";
 import { actText } from "./show.ts";
 
 export interface Act {

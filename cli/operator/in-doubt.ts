@@ -6,11 +6,11 @@
 
 import type * as proto from "../../proto/gen/index.ts";
 import { exit, NemconError } from "../../runtime/errors/index.ts";
-import { splitPlace } from "../../runtime/link/index.ts";
+import { splitPlace } from "../../runtime/grpc/index.ts";
 import type { Json } from "../../service/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
-import { Operator } from "./server.ts";
+import { Operator } from "../../recovery/index.ts";
 import { coordinatorText, duration } from "./show.ts";
 
 /** How long to wait for a server that another one has named: it may be stopped. */

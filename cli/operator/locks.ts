@@ -5,7 +5,7 @@
 import type * as proto from "../../proto/gen/index.ts";
 import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
 import { branchesAndLocks } from "../branch-pages.ts";
-import { errorOf } from "../calls.ts";
+import { errorOf } from "../../runtime/grpc/index.ts";
 import type { Json } from "../../service/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";

@@ -1,8 +1,7 @@
 /** What a restored copy lacks, as JSON and as text. */
 
 import { table, counted } from "../output.ts";
-import type { CopyReport, RestoredReport } from "./decide.ts";
-import type { KnownDecision } from "./respondents.ts";
+import type { CopyReport, RestoredReport, KnownDecision } from "../../recovery/index.ts";
 
 const EXTERNAL =
   "The copy is a journal: of transactions that it lacks only their keys, messages and locks are lost, and their rows are in the database. Branches that are still prepared there end as their coordinators decide, once the participant runs.";

@@ -4,7 +4,7 @@ import { exit, usage } from "../../runtime/errors/index.ts";
 import { counted } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { agreed } from "./agree.ts";
-import { carryOut, planRestore, restoresOf, type RestorePlan, type RestoreRequest } from "./decide.ts";
+import { carryOut, planRestore, restoresOf, type RestorePlan, type RestoreRequest } from "../../recovery/index.ts";
 import { reportText, restoredText } from "./report.ts";
 
 export interface Restore extends RestoreRequest {

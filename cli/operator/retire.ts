@@ -6,7 +6,7 @@ import type { Json } from "../../service/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { agreed } from "./agree.ts";
-import { Operator } from "./server.ts";
+import { Operator } from "../../recovery/index.ts";
 
 export interface Retire {
   readonly participant: string;

@@ -6,13 +6,13 @@ import Database from "better-sqlite3";
 import { AnyCoordinator } from "../../client/connection/any-coordinator.ts";
 import { serveParticipant } from "../../participant/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { openLog, type ParticipantConfig } from "../../runtime/index.ts";
+import { openLog } from "../../runtime/logs/index.ts";
+import type { ParticipantConfig } from "../../runtime/config/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
-import { Child } from "../child.ts";
+import { Child, version } from "../../runtime/process/index.ts";
 import type { Shell } from "../shell.ts";
 import { startTelemetry } from "../telemetry.ts";
-import { securityOf } from "../../runtime/link/index.ts";
-import { version } from "../version.ts";
+import { securityOf } from "../../runtime/net/index.ts";
 
 /** With these the application's own clients reach the coordinators, too. */
 function tlsVariables({ tls: { certificate, key, authority } }: ParticipantConfig): Readonly<Record<string, string>> {

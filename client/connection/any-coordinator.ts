@@ -24,7 +24,7 @@ import {
 } from "../../service/index.ts";
 import type { OperationResult, SqlOperation } from "../../runtime/values/index.ts";
 import { defaultBudget, RetryBudget } from "./budget.ts";
-import { checkDial, environmentSecurity, type Security } from "../../runtime/link/index.ts";
+import { checkDial, environmentSecurity, type Security } from "../../runtime/net/index.ts";
 import { grpcDial } from "./connection.ts";
 import { Coordinators, type KnownCoordinator } from "./coordinators.ts";
 import { Deadline, LONGEST_MS } from "../deadline.ts";

@@ -9,7 +9,7 @@ import {
   type SubmitRequest,
 } from "../../service/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { checkDial, environmentSecurity } from "../../runtime/link/index.ts";
+import { checkDial, environmentSecurity } from "../../runtime/net/index.ts";
 import { grpcDial } from "./connection.ts";
 import { Deadline, LONGEST_MS } from "../deadline.ts";
 import { Endpoint, type Connected } from "./endpoint.ts";

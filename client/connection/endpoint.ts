@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { code, NemconError, type Reason } from "../../runtime/errors/index.ts";
-import { errorOfServer, fromServiceError, services } from "../../runtime/link/index.ts";
+import { errorOfServer, fromServiceError, services } from "../../runtime/grpc/index.ts";
 import { RemoteTransactions, type Connection, type Method } from "../../service/grpc/index.ts";
 import type { BeginRequest, Begun, Caller } from "../../service/index.ts";
 import type { Dial, OpenConnection } from "./connection.ts";

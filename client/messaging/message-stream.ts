@@ -2,9 +2,9 @@
 
 import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { batchFromProto, services } from "../../runtime/link/index.ts";
+import { batchFromProto, type Method } from "../../service/grpc/index.ts";
+import { services } from "../../runtime/grpc/index.ts";
 import type { MessageBatch, MessagesRequest } from "../../runtime/values/index.ts";
-import type { Method } from "../../service/grpc/index.ts";
 import type { KnownCoordinator } from "../connection/coordinators.ts";
 
 type Messages<M> = M extends Method<infer Request, infer Answer> ? { request: Request; answer: Answer } : never;

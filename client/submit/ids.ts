@@ -3,7 +3,7 @@
  * after a lost connection the client can ask for the outcome with the same id.
  */
 
-import { idInBlock, type IdForm } from "../../runtime/link/index.ts";
+import { idInBlock, type IdForm } from "../../service/grpc/index.ts";
 
 export interface IdBlock extends IdForm {
   readonly first: number;

@@ -2,7 +2,7 @@
 
 import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { services } from "../../runtime/link/index.ts";
+import { services } from "../../runtime/grpc/index.ts";
 import { PACKING } from "../../runtime/values/index.ts";
 import {
   asPlainMessage,

@@ -5,16 +5,14 @@ import type { NodeId } from "../../protocols/index.ts";
 import { NemconError, sqlDetailsIn } from "../../runtime/errors/index.ts";
 import {
   batchFromProto,
-  identityOf,
   parkedFromProto,
   parkedPlaceToProto,
   resultFromProto,
-  services,
   sqlToProto,
   topicsFromProto,
-  unary,
-  type CallMethod,
-} from "../../runtime/link/index.ts";
+} from "../../service/grpc/index.ts";
+import { identityOf, services, unary } from "../../runtime/grpc/index.ts";
+import type { CallMethod } from "../../runtime/link/index.ts";
 import type { MessagesOptions } from "./messages.ts";
 import type { LocalOptions } from "./transactions.ts";
 import type { Coordinator } from "../coordinator.ts";

@@ -3,13 +3,14 @@
 import type * as proto from "../../proto/gen/index.ts";
 import {
   batchToProto,
-  identityOf,
   parkedPlaceFromProto,
   parkedToProto,
   topicsToProto,
-  unary,
-} from "../../runtime/link/index.ts";
-import { callersOf, transactionHandlers, type HandlerOptions } from "../../service/grpc/index.ts";
+  callersOf,
+  transactionHandlers,
+  type HandlerOptions,
+} from "../../service/grpc/index.ts";
+import { identityOf, unary } from "../../runtime/grpc/index.ts";
 import type { MessageService } from "../../service/index.ts";
 import { serveMessageStream } from "./message-stream.ts";
 import { LocalMessages, type MessagesOptions } from "./messages.ts";

@@ -5,7 +5,7 @@ import type * as proto from "../../proto/gen/index.ts";
 import type { Answer as EngineAnswer } from "../../protocols/index.ts";
 import type { Scheduler } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { statusOf } from "../../runtime/link/index.ts";
+import { statusOf } from "../../runtime/grpc/index.ts";
 import { UnreadableBytes } from "../../runtime/packing/index.ts";
 import { limits, PACKING } from "../../runtime/values/index.ts";
 import {

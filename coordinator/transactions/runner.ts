@@ -73,7 +73,7 @@ export interface BeginCall {
   readonly traceparent?: string | undefined;
 }
 
-/** Shows transactions as spans of OpenTelemetry (runtime/node-spans.ts). */
+/** Shows transactions as spans of OpenTelemetry (runtime/node/spans.ts). */
 export interface TransactionSpans {
   /** Called before anything of the transaction is sent. @returns whether it has spans, and was not left out by sampling */
   begun(transaction: TransactionId, protocol: ProtocolName, traceparent: string | undefined): boolean;

@@ -7,7 +7,8 @@
 import { isAsyncFunction } from "node:util/types";
 import { z } from "zod";
 import { withoutFileFormat, NemconError, suggestion } from "../../runtime/errors/index.ts";
-import { yamlContentOf, type OperationGroup } from "../../runtime/index.ts";
+import { yamlContentOf } from "../../runtime/config/index.ts";
+import type { OperationGroup } from "../../runtime/node/index.ts";
 import {
   mistakeInText,
   parameterToJsonText,

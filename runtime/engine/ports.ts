@@ -129,7 +129,7 @@ export interface Envelope {
   readonly began?: number | undefined;
   /** The sender's Lamport clock; set only if the sender writes a trace (tracer.ts). */
   readonly stamp?: number | undefined;
-  /** The trace context of what the message begins; set only if the transaction is sampled (runtime/node-spans.ts). */
+  /** The trace context of what the message begins; set only if the transaction is sampled (runtime/node/spans.ts). */
   readonly traceparent?: string | undefined;
 }
 

@@ -4,9 +4,8 @@ import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { request } from "./node-http.ts";
+import { request, hostOf, ownMachine, portOf, type Security } from "../net/index.ts";
 import { defaultKeepalive, type Keepalive } from "./options.ts";
-import { hostOf, ownMachine, portOf, type Security } from "./security.ts";
 import { LINK_PREFACE, LinkSocket } from "./socket.ts";
 
 interface ConnectOptions {

@@ -3,7 +3,7 @@
 import type * as proto from "../../proto/gen/index.ts";
 import type { NodeId } from "../../protocols/index.ts";
 import { isReason } from "../errors/index.ts";
-import { backoffMs } from "./backoff.ts";
+import { backoffMs } from "../net/index.ts";
 import { connectLink } from "./connect.ts";
 import { helloOf, checkHello, mayBeNode, refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
 import type { LinkHost } from "./host.ts";

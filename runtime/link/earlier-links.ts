@@ -2,8 +2,7 @@
 
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { NemconError } from "../errors/index.ts";
-import type { ServedService } from "./route.ts";
-import { statusOf } from "./unary.ts";
+import { statusOf, type ServedService } from "../grpc/index.ts";
 
 const UPGRADE =
   "stop all servers of that release, and start them with this version on the same data (docs/upgrading.md).";

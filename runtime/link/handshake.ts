@@ -4,8 +4,7 @@ import type * as proto from "../../proto/gen/index.ts";
 import { copyName, type PeerRole, type NodeHello, type IncarnationStart } from "../engine/index.ts";
 import type { Reason } from "../errors/index.ts";
 import { frameVersions } from "./codec.ts";
-import { isAddress } from "./security.ts";
-import { nodesIn, type PeerCertificate } from "./tls.ts";
+import { isAddress, nodesIn, type PeerCertificate } from "../net/index.ts";
 
 /** A node's description of itself. */
 export interface PeerIdentity extends NodeHello {

@@ -1,58 +1,26 @@
-/** Public API: links between nodes, gRPC servers, types of the services, and errors in gRPC form. */
+/** Public API: links between nodes. */
 
-export { Links, type PeerStatus } from "./links.ts";
+export { decodeFrame, encodeEnvelopes } from "./codec.ts";
 export { connectLink } from "./connect.ts";
-export type { LinkSocket } from "./socket.ts";
-export { channelOptions } from "./channel.ts";
-export { defaultKeepalive } from "./options.ts";
-export type { Keepalive, LinkEvents, LinkLog, LinkOptions, LinkTuning, Peer, RefusedPeer } from "./options.ts";
+export { earlierLinks } from "./earlier-links.ts";
 export {
   checkHello,
+  refusal,
+  type HandshakeRefusal as LinkRefusal,
   type PeerAdmission,
   type PeerIdentity,
-  type HandshakeRefusal as LinkRefusal,
 } from "./handshake.ts";
-export type { Call, CallMethod, CallResult, RosterMember, ControlMessage, WatermarkItem } from "./items.ts";
-export { decodeFrame, encodeEnvelopes } from "./codec.ts";
-export { joinServices, splitPlace, type AddressedNode, type ServedService } from "./route.ts";
-export { describePortHolder } from "./port-holder.ts";
-export { backoffMs, type Backoff } from "./backoff.ts";
-export * from "./security.ts";
+export type { Call, CallMethod, CallResult, ControlMessage, RosterMember, WatermarkItem } from "./items.ts";
+export { Links, type PeerStatus } from "./links.ts";
 export {
-  askedBy,
-  identityOf,
-  metadataFor,
-  rights,
-  rightsOfMethods,
-  type Authorize,
-  type Credentials,
-  type Right,
-} from "./rights.ts";
-export { commonNameIn, nodesIn, TlsIdentity, troubleWithTls, type PeerCertificate, type TlsFiles } from "./tls.ts";
-export { errorOfServer, fromServiceError, toServiceError, type StatusToSend, type WireError } from "./status.ts";
-export { CoordinatorStub, OperatorStub, ParticipantStub, protoFolder, services } from "./proto.ts";
-export type { HttpHost, LoadHttp } from "./one-port.ts";
-export { checkAddressIsFree, serve, type RunningServer, type GrpcServerOptions } from "./server.ts";
-export {
-  idInBlock,
-  type IdForm,
-  operationsFromProto,
-  operationToProto,
-  sqlToProto,
-  resultFromProto,
-  resultToProto,
-  sqlFromProto,
-  valueFromProto,
-  valueToProto,
-} from "./convert.ts";
-export {
-  batchFromProto,
-  batchToProto,
-  parkedFromProto,
-  parkedPlaceFromProto,
-  parkedPlaceToProto,
-  parkedToProto,
-  topicsFromProto,
-  topicsToProto,
-} from "./messages.ts";
-export { statusOf, unary } from "./unary.ts";
+  defaultKeepalive,
+  defaultTuning,
+  type Keepalive,
+  type LinkEvents,
+  type LinkLog,
+  type LinkOptions,
+  type LinkTuning,
+  type Peer,
+  type RefusedPeer,
+} from "./options.ts";
+export { LINK_PREFACE, LinkSocket } from "./socket.ts";

@@ -11,7 +11,7 @@ import { refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.t
 import type { LinkHost } from "./host.ts";
 import type { CallMethod, ControlMessage } from "./items.ts";
 import { defaultTuning, type LinkOptions, type LinkTuning, type Peer, type RefusedPeer } from "./options.ts";
-import { hostOf } from "./security.ts";
+import { hostOf } from "../net/index.ts";
 import { PeerSession, type Wire } from "./session.ts";
 import type { LinkSocket } from "./socket.ts";
 

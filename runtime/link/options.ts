@@ -2,10 +2,9 @@
 
 import type { NodeId } from "../../protocols/index.ts";
 import type { Envelope, JournalPosition, PeerRole } from "../engine/index.ts";
-import { defaultBackoff, type Backoff } from "./backoff.ts";
+import { defaultBackoff, type Backoff, type Security } from "../net/index.ts";
 import type { PeerAdmission, PeerIdentity } from "./handshake.ts";
 import type { ControlMessage } from "./items.ts";
-import type { Security } from "./security.ts";
 import { defaultOutboxBounds, type OutboxBounds } from "./outbox.ts";
 
 /** The part of the process's log that links write to. */

@@ -6,7 +6,7 @@
 import type * as proto from "../../proto/gen/index.ts";
 import type { JournalPosition } from "../engine/index.ts";
 import { Reader, Writer } from "../packing/index.ts";
-import { linkMessage } from "./proto.ts";
+import { linkMessage } from "../grpc/index.ts";
 
 /** All messages of a turn for one peer. */
 export interface Frame {

@@ -4,15 +4,8 @@ import { once } from "node:events";
 import type { ServerUnaryCall } from "@grpc/grpc-js";
 import type * as proto from "../../proto/gen/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
-import {
-  askedBy,
-  identityOf,
-  operationsFromProto,
-  resultToProto,
-  sqlFromProto,
-  statusOf,
-  unary,
-} from "../../runtime/link/index.ts";
+import { askedBy, identityOf, statusOf, unary } from "../../runtime/grpc/index.ts";
+import { operationsFromProto, resultToProto, sqlFromProto } from "./operations.ts";
 import { traceparentIn } from "../../runtime/spans/index.ts";
 import { answerWhenOf } from "../outcome.ts";
 import type { Caller, SubmitRequest, TransactionService } from "../transactions.ts";

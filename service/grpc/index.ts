@@ -4,7 +4,33 @@ export { asPlainMessage, plainAnswerFrom } from "./earlier/notes.ts";
 export { outcomeMessageIn, refusalIn } from "./earlier/packing-1.ts";
 export { callersOf, submitRequest, transactionHandlers, type HandlerOptions } from "./handlers.ts";
 export { outcomeFrom, outcomeMessage } from "./messages.ts";
+export {
+  idInBlock,
+  operationsFromProto,
+  operationToProto,
+  resultFromProto,
+  resultToProto,
+  sqlFromProto,
+  sqlToProto,
+  type IdForm,
+} from "./operations.ts";
+export {
+  packAnswers,
+  packSubmits,
+  unpackAnswers,
+  unpackSubmits,
+  type TaggedAnswer,
+  type TaggedSubmit,
+} from "./packed.ts";
 export { RemoteMessages } from "./remote-messages.ts";
-export { packAnswers, packSubmits, unpackAnswers, unpackSubmits } from "./packed.ts";
-export type { TaggedAnswer, TaggedSubmit } from "./packed.ts";
 export { RemoteTransactions, timeForServer, type Connection, type Method } from "./remote.ts";
+export {
+  batchFromProto,
+  batchToProto,
+  parkedFromProto,
+  parkedPlaceFromProto,
+  parkedPlaceToProto,
+  parkedToProto,
+  topicsFromProto,
+  topicsToProto,
+} from "./topics.ts";

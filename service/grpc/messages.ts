@@ -2,7 +2,7 @@
 
 import type * as proto from "../../proto/gen/index.ts";
 import type { AbortReason } from "../../protocols/index.ts";
-import { resultFromProto, resultToProto } from "../../runtime/link/index.ts";
+import { resultFromProto, resultToProto } from "./operations.ts";
 import type { OperationResult } from "../../runtime/values/index.ts";
 import { aborted, unknown, type TransactionOutcome } from "../outcome.ts";
 import type { TransactionStatus } from "../transactions.ts";

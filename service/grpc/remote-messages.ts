@@ -1,12 +1,7 @@
 /** A MessageService that calls a coordinator over gRPC. It makes each call once; retries are up to its caller. */
 
-import {
-  batchFromProto,
-  parkedFromProto,
-  parkedPlaceToProto,
-  services,
-  topicsFromProto,
-} from "../../runtime/link/index.ts";
+import { batchFromProto, parkedFromProto, parkedPlaceToProto, topicsFromProto } from "./topics.ts";
+import { services } from "../../runtime/grpc/index.ts";
 import type {
   FreeRequest,
   MessageBatch,

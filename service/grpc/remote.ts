@@ -1,7 +1,8 @@
 /** A TransactionService that calls a coordinator over gRPC. It makes each call once; retries are up to its caller. */
 
 import { NemconError } from "../../runtime/errors/index.ts";
-import { operationToProto, resultFromProto, services, sqlToProto } from "../../runtime/link/index.ts";
+import { operationToProto, resultFromProto, sqlToProto } from "./operations.ts";
+import { services } from "../../runtime/grpc/index.ts";
 import type { OperationResult, SqlOperation } from "../../runtime/values/index.ts";
 import type {
   AwaitLockRequest,

@@ -4,11 +4,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeEach, expect, test, vi } from "vitest";
-import type { Comparison } from "../../cli/compare/compare.ts";
-import type { CompareOptions } from "../../cli/compare/plan.ts";
+import type { Comparison } from "../../lab/compare/compare.ts";
+import type { CompareOptions } from "../../lab/compare/plan.ts";
 import { distanceTable, verdictOf } from "../../cli/compare/tell.ts";
-import type { ComparedRun, RunVerdict } from "../../lab/index.ts";
-import { comparedRun } from "./compare/runs.ts";
+import type { ComparedRun, RunVerdict } from "../../lab/compare/index.ts";
+import { comparedRun } from "../lab/compare/runs.ts";
 import { nemcon } from "./nemcon.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-regions-"));
@@ -34,7 +34,7 @@ test.each<[safe: readonly RunVerdict[], unsafe: readonly RunVerdict[], verdict: 
 
 /** Stands for the cluster. */
 const compare = vi.hoisted(() => vi.fn<(options: CompareOptions) => Promise<Comparison>>());
-vi.mock("../../cli/compare/compare.ts", () => ({ compare }));
+vi.mock("../../lab/compare/compare.ts", () => ({ compare }));
 
 function finds(found: Parameters<typeof comparedRun>[0], cutShort: string | null = null): void {
   const runs = [{ ...comparedRun(found), perCommit: null }];

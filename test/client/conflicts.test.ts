@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { TransactionRunner } from "../../coordinator/transactions/runner.ts";
-import { simulatedCluster } from "../../testing/index.ts";
+import { simulatedCluster } from "../../lab/testing/index.ts";
 
 test("every other try begins anew, and those between have the age of the first", async () => {
   const cluster = await simulatedCluster({ participants: { shop: "CREATE TABLE stock (left INTEGER)" } });

@@ -18,7 +18,7 @@ import {
 } from "../../runtime/values/index.ts";
 import { restoreParticipant } from "../../participant/index.ts";
 import type { Messaging, MessagingOptions } from "../../participant/messaging/messaging.ts";
-import { SqliteStore } from "../../testing/store.ts";
+import { SqliteStore } from "../../lab/testing/store.ts";
 
 export class Shop {
   readonly timeline = new Timeline();

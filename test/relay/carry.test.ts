@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { ReceivedMessage } from "../../client/index.ts";
 import { carry, type Answer, type Target } from "../../relay/index.ts";
-import { simulatedCluster } from "../../testing/index.ts";
+import { simulatedCluster } from "../../lab/testing/index.ts";
 import { source } from "./messages.ts";
 
 const accepted = { kind: "accepted" } as const;

@@ -6,7 +6,7 @@ import { jetstreamManager } from "@nats-io/jetstream";
 import { connect, credsAuthenticator, nkeys, type NodeConnectionOptions } from "@nats-io/transport-node";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { makeCertificates } from "../../cli/certificates/make.ts";
-import { freePorts } from "../../cli/ports.ts";
+import { freePorts } from "../../runtime/process/ports.ts";
 import { openTarget, type Access } from "../../relay/index.ts";
 import { freshDirectory } from "../cli/nemcon.ts";
 import { natsProgram, NatsServer } from "../support/nats.ts";

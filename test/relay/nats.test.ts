@@ -3,7 +3,7 @@
 import { jetstreamManager, type JetStreamManager, type StreamConfig } from "@nats-io/jetstream";
 import { connect, headers, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../cli/ports.ts";
+import { freePorts } from "../../runtime/process/ports.ts";
 import type { ReceivedMessage } from "../../client/index.ts";
 import { openTarget, type Target } from "../../relay/index.ts";
 import { natsProgram, NatsServer } from "../support/nats.ts";

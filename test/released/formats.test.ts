@@ -7,10 +7,11 @@ import { describe, expect, test } from "vitest";
 import { DefinedOperations } from "../../participant/operations/defined-operations.ts";
 import { serveParticipant } from "../../participant/index.ts";
 import { slotOf } from "../../participant/tables/topics.ts";
-import { readCallers } from "../../runtime/callers.ts";
+import { readCallers } from "../../runtime/node/callers.ts";
 import { loadCluster } from "../../runtime/config/cluster.ts";
 import type { Entry } from "../../runtime/engine/index.ts";
-import { loadConfig, silentLog } from "../../runtime/index.ts";
+import { loadConfig } from "../../runtime/config/index.ts";
+import { silentLog } from "../../runtime/logs/index.ts";
 import { formatOf, readEntries, RowWriter } from "../../runtime/journal/codec.ts";
 import {
   acceptJournal,

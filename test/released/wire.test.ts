@@ -6,8 +6,8 @@ import { Client as GrpcClient, credentials, Server, ServerCredentials, type Serv
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type * as proto from "../../proto/gen/index.ts";
 import { connect } from "../../client/index.ts";
-import { CoordinatorStub, services } from "../../runtime/link/index.ts";
-import { fromServiceError } from "../../runtime/link/status.ts";
+import { CoordinatorStub, services } from "../../runtime/grpc/index.ts";
+import { fromServiceError } from "../../runtime/grpc/status.ts";
 import { unpackResults } from "../../runtime/values/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { refusalIn } from "../../service/grpc/index.ts";

@@ -30,7 +30,7 @@ describe("a planted violation is found:", () => {
     [
       "a machine imports no other folder",
       "protocols/p/a.ts",
-      `import "../../runtime/index.ts";`,
+      `import "../../runtime/node/index.ts";`,
       /may not import runtime/,
     ],
     ["the engine knows no journal", "runtime/engine/a.ts", `export * from "../journal/index.ts";`, /runtime\/journal/],
@@ -50,6 +50,13 @@ describe("a planted violation is found:", () => {
     ["a client imports no machine", "client/a.ts", `import "../protocols/index.ts";`, /protocols/],
     ["a client imports no engine", "client/a.ts", `import "../runtime/engine/index.ts";`, /runtime\/engine/],
     ["the lab runs cores, no servers", "lab/simulate/a.ts", `import "../../coordinator/index.ts";`, /internal to/],
+    ["nothing imports the command line", "lab/demo/a.ts", `import "../../cli/shell.ts";`, /may not import cli/],
+    [
+      "no resource imports another",
+      "participant/resources/postgres/a.ts",
+      `import "../sqlite/index.ts";`,
+      /another resource/,
+    ],
     ["nothing imports test", "cli/a.ts", `import "../test/fake.ts";`, /may not import test/],
     ["a folder is imported by its index.ts", "cli/a.ts", `import "../client/inner.ts";`, /internal to client/],
     ["runtime's folders too", "coordinator/a.ts", `import "../runtime/link/codec.ts";`, /internal to runtime\/link/],

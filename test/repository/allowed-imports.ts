@@ -1,77 +1,82 @@
-/** Which folder may import which, as a table, and a check of the sources against it that shares nothing with the linter. */
+/** Which folder may import which: the table, and a check of the sources against it. */
 import { posix } from "node:path";
 
 /** Path from the root, with forward slashes, to source. */
 export type Sources = ReadonlyMap<string, string>;
 
 interface Row {
-  /** Folders that it may import, by their `index.ts`. "leaf" is every folder of runtime that has no row of its own. */
+  /** Folders that it may import. "leaf" is every folder of runtime that has no row of its own. */
   readonly folders: readonly string[] | "any";
   readonly packages: RegExp;
+  /** The files by which other folders import it, besides its `index.ts`. */
+  readonly entries?: readonly string[];
 }
 
 const none = /^$/;
 const any = /^/;
+const grpc = /^(node:|@grpc\/|grpc-)/;
+const runtime = (...names: string[]): string[] => names.map((name) => `runtime/${name}`);
+const base = ["protocols", "trace", "leaf", "proto"];
+const calls = [...base, ...runtime("net", "grpc")];
+const node = [...calls, ...runtime("engine", "journal", "link", "port", "config", "logs", "operator")];
+const server = [...node, "runtime/node", "service", "service/grpc", "service/http"];
 const roles = ["coordinator", "participant", "acceptor"];
-const servers = ["protocols", "trace", "runtime", "leaf", "runtime/engine", "runtime/journal", "runtime/link"];
+const processes = [...server, "runtime/process", "client", "lab"];
+const labs = ["lab/bench", "lab/cluster", "lab/compare", "lab/demo", "lab/testing"];
 
-export const allowed: Readonly<Record<string, Row>> = {
+/** From the lowest folder to the highest. */
+const allowed: Readonly<Record<string, Row>> = {
   protocols: { folders: [], packages: none },
-  proto: { folders: [], packages: /^@grpc\// },
   trace: { folders: [], packages: none },
+  proto: { folders: [], packages: /^@grpc\//, entries: ["gen/index.ts"] },
   leaf: { folders: ["protocols", "leaf"], packages: /^(node:|@opentelemetry\/api$)/ },
   "runtime/engine": { folders: ["protocols", "trace", "leaf"], packages: none },
   "runtime/journal": { folders: ["protocols", "leaf", "runtime/engine"], packages: /^(node:|better-sqlite3$)/ },
-  "runtime/link": { folders: ["protocols", "leaf", "runtime/engine"], packages: /^(node:|@grpc\/|grpc-)/ },
   "runtime/config": { folders: ["protocols", "leaf"], packages: /^(node:|yaml$|zod$)/ },
   "runtime/logs": { folders: ["leaf"], packages: /^(node:|pino$)/ },
-  runtime: { folders: [...servers, "runtime/config", "runtime/logs"], packages: any },
+  "runtime/process": { folders: ["leaf", "runtime/config"], packages: /^node:/ },
+  "runtime/net": { folders: ["leaf"], packages: grpc },
+  "runtime/grpc": { folders: [...base, "runtime/net"], packages: grpc },
+  "runtime/link": { folders: [...calls, "runtime/engine"], packages: grpc },
+  "runtime/port": { folders: [...calls, "runtime/link"], packages: grpc },
+  "runtime/operator": { folders: [...calls, ...runtime("engine", "config", "logs")], packages: grpc },
+  "runtime/node": { folders: node, packages: any },
   service: { folders: ["protocols", "leaf"], packages: none },
-  "service/grpc": { folders: ["protocols", "leaf", "runtime/link", "service"], packages: /^(node:|@grpc\/grpc-js$)/ },
+  "service/grpc": { folders: [...calls, "service"], packages: /^(node:|@grpc\/grpc-js$)/ },
   "service/document": { folders: ["leaf"], packages: /^(jsonc-parser|zod)$/ },
-  http: { folders: ["leaf", "service", "service/document"], packages: any },
-  coordinator: { folders: [...servers, "service", "service/grpc", "http"], packages: any },
-  participant: { folders: [...servers, "http"], packages: any },
-  acceptor: { folders: [...servers, "http"], packages: any },
-  client: { folders: ["leaf", "runtime/link", "service", "service/grpc"], packages: any },
-  // Of each role its core, which knows no gRPC and no SQLite.
-  lab: {
-    folders: ["protocols", "trace", "leaf", "runtime/engine", "client", "relay", ...roles],
-    packages: /^(node:|better-sqlite3$)/,
-  },
-  // Starts servers as processes, and measures what they are compared with over the same stack.
-  "lab/bench": {
-    folders: ["protocols", "leaf", "runtime/engine", "runtime/journal", "runtime/link", "client", "lab"],
-    packages: /^(node:|better-sqlite3$|pg$|@grpc\/grpc-js$)/,
-  },
-  // For users' tests: a cluster of the lab on the participant's own database, with the library's client and without a network.
-  testing: {
-    folders: [...servers, "service/grpc", "coordinator", "participant", "client", "lab"],
-    packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/,
-  },
-  relay: { folders: ["leaf", "client"], packages: /^(node:|@nats-io\/)/ },
-  cli: {
-    folders: [
-      ...servers,
-      "service",
-      "service/document",
-      "http",
-      "coordinator",
-      "participant",
-      "acceptor",
-      "client",
-      "relay",
-      "lab",
-      "lab/bench",
-      "testing",
-    ],
+  "service/http": { folders: ["leaf", "service", "service/document"], packages: any },
+  // Beside index.ts each role has its core, which knows no gRPC and no SQLite, so that the lab can run it.
+  coordinator: { folders: server, packages: any, entries: ["coordinator.ts", "embedded.ts", "api/*"] },
+  participant: {
+    folders: server,
     packages: any,
+    entries: ["participant.ts", "tables/index.ts", "messaging/*", "resources/external/resource.ts"],
   },
+  acceptor: { folders: server, packages: any, entries: ["acceptor.ts"] },
+  // Its index.ts is what applications get. The command and the lab also use what lies below that.
+  client: {
+    folders: ["leaf", "proto", ...runtime("net", "grpc"), "service", "service/grpc"],
+    packages: any,
+    entries: ["client.ts", "time.ts", "connection/*"],
+  },
+  relay: { folders: ["leaf", "client"], packages: /^(node:|@nats-io\/)/, entries: ["marks.ts"] },
+  recovery: { folders: [...server, "participant", "client"], packages: grpc },
+  lab: { folders: [...base, "runtime/engine", "client", "relay", ...roles], packages: /^(node:|better-sqlite3$)/ },
+  "lab/testing": { folders: [...processes, ...roles], packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/ },
+  "lab/bench": { folders: processes, packages: /^(node:|better-sqlite3$|pg$|@grpc\/grpc-js$)/ },
+  // These entries load no gRPC, so that --help need not wait for it.
+  "lab/cluster": { folders: processes, packages: any, entries: ["own-participants.ts"] },
+  "lab/demo": { folders: [...processes, "lab/cluster"], packages: any, entries: ["orders.ts"] },
+  "lab/compare": { folders: [...processes, "lab/cluster", "lab/testing"], packages: any, entries: ["faults.ts"] },
+  cli: { folders: [...processes, ...roles, ...labs, "service/document", "relay", "recovery"], packages: any },
   // What an application may import.
   examples: { folders: [], packages: /^(node:|nemcon$|pg$|mariadb$)/ },
   tools: { folders: [], packages: any },
   test: { folders: "any", packages: any },
 };
+
+/** The kinds of resources. None imports another: what they share is in external/, sql-server/ and participant/sql/. */
+const resource = /^participant\/resources\/(sqlite|postgres|mariadb|http)\//;
 
 /** What a file must not reach by any chain of imports. */
 const unreachable: readonly { readonly from: RegExp; readonly packages: RegExp }[] = [
@@ -97,7 +102,7 @@ export function violations(sources: Sources): string[] {
   const imports = new Map([...sources].map(([file, source]) => [file, importsOf(file, source)]));
   return [
     ...[...imports].flatMap(([file, targets]) =>
-      targets.flatMap((target) => [...forbidden(file, target), ...upward(file, target)]),
+      targets.flatMap((target) => [...forbidden(file, target), ...sideways(file, target), ...upward(file, target)]),
     ),
     ...unreachable.flatMap((row) => reached(imports, row.from, row.packages)),
     ...cycles(imports),
@@ -132,29 +137,21 @@ function forbidden(file: string, target: string): string[] {
   if (row === undefined) return [`${file}: the folder ${from} has no row in the table`];
   if (!isFile(target))
     return row.packages.test(target) ? [] : [`${file}: ${from} may not import the package ${target}`];
-  if (target === "proto/gen/index.ts") return [];
   if (from === to || row.folders === "any") return [];
   if (!row.folders.includes(rowOf(to))) return [`${file}: ${from} may not import ${to}`];
   // A planted bug changes a machine from outside, and has to know its inside.
   if (file.startsWith("lab/bugs/") && to === "protocols") return [];
-  // A client over connections of its own, and the coordinator's end of them.
-  if (
-    from === "testing" &&
-    (to === "client" || to === "coordinator" || target === "participant/messaging/messaging.ts")
-  )
-    return [];
-  // What any resource does with nemcon's own tables, also a simulated one, and who reads messages in them.
-  if (from === "lab" && ["participant/tables/index.ts", "participant/messaging/deliveries.ts"].includes(target))
-    return [];
-  // What any external database is behind, also a simulated one.
-  if (from === "lab" && target === "participant/resources/external/resource.ts") return [];
-  // What a relay knows of a stream, also of a simulated one.
-  if (from === "lab" && target === "relay/marks.ts") return [];
-  // A coordinator's service from afar, without what the library makes of it.
-  if (from === "cli" && ["client/connection/coordinator.ts", "client/connection/any-coordinator.ts"].includes(target))
-    return [];
-  const entry = from === "lab" && roles.includes(to) ? `${to}.ts` : "index.ts";
-  return target === `${to}/${entry}` ? [] : [`${file}: ${target} is internal to ${to}: import ${to}/${entry}`];
+  // The lab runs cores, no servers.
+  const index = from === "lab" && roles.includes(to) ? [] : ["index.ts"];
+  const entries = [...index, ...(allowed[to]?.entries ?? [])];
+  const isEntry = entries.some((entry) => posix.matchesGlob(target, `${to}/${entry}`));
+  return isEntry ? [] : [`${file}: ${target} is internal to ${to}: import ${to}/${entries[0]}`];
+}
+
+function sideways(file: string, target: string): string[] {
+  const kind = resource.exec(target)?.[0];
+  const isBelow = /^participant\/(resources|sql|tables)\//.test(file);
+  return kind !== undefined && isBelow && !file.startsWith(kind) ? [`${file}: ${target} is another resource`] : [];
 }
 
 function upward(file: string, target: string): string[] {

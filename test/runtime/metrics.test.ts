@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Durations, joinMetrics, metricsText } from "../../runtime/metrics/index.ts";
-import { nodeMetrics } from "../../runtime/node-metrics.ts";
+import { nodeMetrics } from "../../runtime/node/metrics.ts";
 
 test("counters and gauges are lines with their labels, and text in labels is escaped", () => {
   const text = metricsText([

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { yamlContentOf } from "../../runtime/index.ts";
+import { yamlContentOf } from "../../runtime/config/index.ts";
 import { charsetOf, decodeText, readPemFile, readTextFile } from "../../runtime/text/index.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-text-"));

@@ -1,6 +1,6 @@
 /** Values of JavaScript as SQL values, and back. */
 import { describe, expect, test } from "vitest";
-import { operationToProto, resultFromProto, resultToProto } from "../../runtime/link/index.ts";
+import { operationToProto, resultFromProto, resultToProto } from "../../service/grpc/index.ts";
 import {
   real,
   Result,

@@ -3,12 +3,17 @@
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { returnedBefore } from "../../client/transact.ts";
-import { appOf } from "../../http/app.ts";
+import { appOf } from "../../service/http/app.ts";
 import { ApplicationConnection } from "../../participant/resources/http/connection.ts";
 import { callToJson, endAnswer, resultOf, voteAnswer } from "../../participant/resources/http/statements.ts";
 import { parameterToJsonText, type ParameterValue } from "../../runtime/values/index.ts";
-import { readArguments, readCommit, readMessage, readParameters } from "../../service/document/index.ts";
-import type { BranchDocument } from "../../service/document/index.ts";
+import {
+  readArguments,
+  readCommit,
+  readMessage,
+  readParameters,
+  type BranchDocument,
+} from "../../service/document/index.ts";
 import { byTier, firstSeed } from "../support/counts.ts";
 
 afterEach(() => void vi.unstubAllGlobals());

@@ -3,7 +3,7 @@
 import { Server, ServerCredentials, type ServiceError } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { CoordinatorStub, services } from "../../runtime/link/index.ts";
+import { CoordinatorStub, services } from "../../runtime/grpc/index.ts";
 import { transactionHandlers } from "../../service/grpc/index.ts";
 import type { TransactionService } from "../../service/index.ts";
 

@@ -4,7 +4,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { services } from "../../runtime/link/index.ts";
+import { services } from "../../runtime/grpc/index.ts";
 import { UnreadableBytes } from "../../runtime/packing/index.ts";
 import { packResults, packWork } from "../../runtime/values/index.ts";
 import {

@@ -1,7 +1,8 @@
 /** An operation is the same in each form in which it travels: packed, as protobuf and as JSON. */
 
 import { expect, test } from "vitest";
-import { operationsFromProto, operationToProto, services } from "../../runtime/link/index.ts";
+import { operationsFromProto, operationToProto } from "../../service/grpc/index.ts";
+import { services } from "../../runtime/grpc/index.ts";
 import { packWork, unpackWork, type BranchOperation } from "../../runtime/values/index.ts";
 import { readTransaction } from "../../service/document/index.ts";
 

@@ -8,7 +8,7 @@ import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { createConnection } from "mariadb";
 import { Client } from "pg";
-import { freePorts } from "../../cli/ports.ts";
+import { freePorts } from "../../runtime/process/ports.ts";
 import { PostgresProcess, postgresPrograms } from "../../lab/bench/postgres/server.ts";
 import { condaPrograms, serversFolder } from "./conda.ts";
 import { inCi } from "./counts.ts";

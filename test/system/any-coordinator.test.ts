@@ -6,7 +6,8 @@
 import { afterEach, expect, test } from "vitest";
 import type * as proto from "../../proto/gen/index.ts";
 import { connect, type Client, type Outcome } from "../../client/index.ts";
-import { CoordinatorStub, idInBlock } from "../../runtime/link/index.ts";
+import { CoordinatorStub } from "../../runtime/grpc/index.ts";
+import { idInBlock } from "../../service/grpc/index.ts";
 import { contradictions, readBooks } from "./books.ts";
 import { Cluster, eventually, progresses } from "./processes.ts";
 import { settingFor } from "./settings.ts";

@@ -2,9 +2,9 @@
 
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { BreakableCluster } from "../../cli/dev/breakable-cluster.ts";
-import { Supervisor } from "../../cli/dev/supervisor.ts";
-import { LinkProxies } from "../../lab/index.ts";
+import { BreakableCluster } from "../../lab/cluster/breakable-cluster.ts";
+import { Supervisor } from "../../lab/cluster/supervisor.ts";
+import { LinkProxies } from "../../lab/cluster/index.ts";
 import { freshDirectory } from "../cli/nemcon.ts";
 
 test("a server is cut off in both directions; repair brings back all that was broken", async () => {

@@ -12,12 +12,11 @@ import {
   errorOfServer,
   fromServiceError,
   metadataFor,
-  operationToProto,
   OperatorStub,
   ParticipantStub,
-  securityOf,
-  type SecurityConfig,
-} from "../../runtime/link/index.ts";
+} from "../../runtime/grpc/index.ts";
+import { operationToProto } from "../../service/grpc/index.ts";
+import { securityOf, type SecurityConfig } from "../../runtime/net/index.ts";
 import type { BranchOperation } from "../../runtime/values/index.ts";
 import { eventually } from "./processes.ts";
 import { SecuredNodes, type Shown } from "./secured.ts";

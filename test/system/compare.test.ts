@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { afterAll, expect, test } from "vitest";
-import { SmallDisk } from "../../lab/index.ts";
+import { SmallDisk } from "../../lab/cluster/index.ts";
 import { nemconAlone, start } from "../cli/nemcon.ts";
 import { openBrowser, whyNoBrowser } from "../support/chromium.ts";
 import { inSoak } from "../support/counts.ts";

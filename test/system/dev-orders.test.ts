@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { afterAll, expect, test } from "vitest";
-import { Orders } from "../../cli/dev/orders.ts";
-import type { DemoFigures } from "../../cli/dev/demo.ts";
+import { Orders } from "../../lab/demo/orders.ts";
+import type { DemoFigures } from "../../lab/demo/demo.ts";
 import { dev, isAlive, type Ready } from "./dev.ts";
 import { inSoak } from "../support/counts.ts";
 

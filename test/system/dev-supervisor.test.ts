@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Supervisor } from "../../cli/dev/supervisor.ts";
+import { Supervisor } from "../../lab/cluster/supervisor.ts";
 import { freshDirectory } from "../cli/nemcon.ts";
 
 const name = "coordinator-1";

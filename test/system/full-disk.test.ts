@@ -8,7 +8,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { openJournal } from "../../runtime/journal/index.ts";
 import { readBooks } from "./books.ts";
 import { Cluster, eventually } from "./processes.ts";
-import { SmallDisk } from "../../lab/index.ts";
+import { SmallDisk } from "../../lab/cluster/index.ts";
 
 const DISK_MIB = 32;
 const LOG = ["--wal-extend-bytes", "1048576"];

@@ -8,7 +8,7 @@ import { jetstreamManager } from "@nats-io/jetstream";
 import { connect as connectNats } from "@nats-io/transport-node";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../cli/ports.ts";
+import { freePorts } from "../../runtime/process/ports.ts";
 import { connect, type Client } from "../../client/index.ts";
 import { ReleaseCluster } from "../released/data/cluster.ts";
 import { temporaryDirectory } from "../runtime/journal/journals.ts";

@@ -22,7 +22,7 @@ import { promisify } from "node:util";
 import { validate } from "dockerfile-utils";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
-import { freePorts } from "../../cli/ports.ts";
+import { freePorts } from "../../runtime/process/ports.ts";
 import { connect } from "../../client/index.ts";
 import { inSoak } from "../support/counts.ts";
 import { dev, type Ready } from "./dev.ts";

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
-import { freePorts } from "../../cli/ports.ts";
+import { freePorts } from "../../runtime/process/ports.ts";
 import { connect, type Client } from "../../client/index.ts";
 import { describeJournal, journalFile } from "../../runtime/journal/index.ts";
 import { main, shortLog } from "../support/command.ts";

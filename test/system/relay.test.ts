@@ -5,7 +5,7 @@ import { createServer, type IncomingHttpHeaders } from "node:http";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect as connectNats } from "@nats-io/transport-node";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../cli/ports.ts";
+import { freePorts } from "../../runtime/process/ports.ts";
 import { connect, type Client, type Operation } from "../../client/index.ts";
 import { RemoteCoordinator } from "../../client/connection/coordinator.ts";
 import { DefaultConsumer, openTarget } from "../../relay/index.ts";

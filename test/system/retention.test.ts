@@ -4,7 +4,7 @@ import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Outcome } from "../../client/index.ts";
-import { CoordinatorStub } from "../../runtime/link/index.ts";
+import { CoordinatorStub } from "../../runtime/grpc/index.ts";
 import { Cluster, eventually, type Server } from "./processes.ts";
 import { inSoak } from "../support/counts.ts";
 

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import SqliteDatabase from "better-sqlite3";
 import { makeCertificates } from "../../cli/certificates/make.ts";
-import type { TlsFiles } from "../../runtime/link/index.ts";
+import type { TlsFiles } from "../../runtime/net/index.ts";
 import { main } from "./processes.ts";
 
 export interface Started {

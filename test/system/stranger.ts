@@ -3,7 +3,8 @@
 import type * as proto from "../../proto/gen/index.ts";
 import type { Envelope } from "../../runtime/engine/index.ts";
 import { decodeFrame, encodeEnvelopes } from "../../runtime/link/codec.ts";
-import { connectLink, type LinkSocket, type Security } from "../../runtime/link/index.ts";
+import { connectLink, type LinkSocket } from "../../runtime/link/index.ts";
+import type { Security } from "../../runtime/net/index.ts";
 
 export class Stranger {
   readonly hello: proto.Hello;

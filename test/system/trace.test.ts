@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { countsOf, type TraceEvent } from "../../trace/index.ts";
 import { tracesOf } from "./checks.ts";
 import { Cluster, NEVER_MS } from "./processes.ts";
-import { shareOf } from "../../lab/index.ts";
+import { shareOf } from "../../lab/compare/index.ts";
 
 let cluster: Cluster;
 beforeAll(async () => {

@@ -20,8 +20,14 @@ interface Description {
   readonly components: { readonly schemas: Readonly<Record<string, Schema>> };
 }
 
+interface Http {
+  openApi(hasTransactions: true): Description;
+}
+
 export async function openApiOf(checkout: string): Promise<Surface> {
-  const http = await optionalModuleOf<{ openApi(hasTransactions: true): Description }>(checkout, "http/openapi.ts");
+  const http =
+    (await optionalModuleOf<Http>(checkout, "service/http/openapi.ts")) ??
+    (await optionalModuleOf<Http>(checkout, "http/openapi.ts"));
   if (http === null) return { members: {} };
   const { paths, components } = http.openApi(true);
   const routes = Object.entries(paths).flatMap(([path, methods]) =>

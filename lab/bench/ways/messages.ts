@@ -4,8 +4,8 @@
  */
 
 import type { SqlStatement } from "../../../client/index.ts";
-import { channelOptions } from "../../../runtime/link/channel.ts";
-import { CoordinatorStub, operationToProto } from "../../../runtime/link/index.ts";
+import { channelOptions, CoordinatorStub } from "../../../runtime/grpc/index.ts";
+import { operationToProto } from "../../../service/grpc/index.ts";
 import type { SqlOperation } from "../../../runtime/values/index.ts";
 import type { JobBranch } from "../../workloads/workload.ts";
 

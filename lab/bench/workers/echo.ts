@@ -1,7 +1,7 @@
 /** The simplest gRPC server: it answers an empty message with an empty one, and a frame with the same frame. */
 
 import type { ServerDuplexStream, ServiceDefinition } from "@grpc/grpc-js";
-import { serve } from "../../../runtime/link/index.ts";
+import { serve } from "../../../runtime/port/index.ts";
 
 const asIs = (bytes: Buffer): Buffer => bytes;
 

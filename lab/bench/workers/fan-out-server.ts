@@ -5,7 +5,8 @@
 
 import type { Statement } from "better-sqlite3";
 import type { Envelope } from "../../../runtime/engine/index.ts";
-import { decodeFrame, encodeEnvelopes, serve, type LinkSocket } from "../../../runtime/link/index.ts";
+import { decodeFrame, encodeEnvelopes, type LinkSocket } from "../../../runtime/link/index.ts";
+import { serve } from "../../../runtime/port/index.ts";
 import { packResults, unpackWork, type OperationResult, type SqlOperation } from "../../../runtime/values/index.ts";
 import { openStore, type BenchStore } from "./store.ts";
 

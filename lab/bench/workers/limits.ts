@@ -5,7 +5,8 @@
 import { closeSync, fdatasyncSync, openSync, unlinkSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { Client } from "@grpc/grpc-js";
-import { channelTo, decodeFrame, encodeEnvelopes } from "../../../runtime/link/index.ts";
+import { channelTo } from "../../../runtime/net/index.ts";
+import { decodeFrame, encodeEnvelopes } from "../../../runtime/link/index.ts";
 import { echo } from "./echo.ts";
 import { openStore } from "./store.ts";
 import { typicalMs } from "../typical.ts";

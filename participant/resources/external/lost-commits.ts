@@ -4,7 +4,7 @@
  */
 
 import type { TransactionId } from "../../../protocols/index.ts";
-import type { Log } from "../../../runtime/index.ts";
+import type { Log } from "../../../runtime/logs/index.ts";
 import type { ReplayedRow, SqliteJournal } from "../../../runtime/journal/index.ts";
 import { unpackBranch } from "./branch.ts";
 

@@ -5,7 +5,7 @@
 
 import type * as proto from "../../../proto/gen/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { operationToProto } from "../../../runtime/link/index.ts";
+import { operationToProto } from "../operations.ts";
 import { packWithoutNotes, unpackWork } from "../../../runtime/values/index.ts";
 import { outcomeFrom } from "../messages.ts";
 import type { TaggedAnswer, TaggedSubmit } from "../packed.ts";

@@ -6,7 +6,7 @@ import { afterEach, expect, test } from "vitest";
 import { AnyCoordinator } from "../../../client/connection/any-coordinator.ts";
 import { connect, type Client } from "../../../client/index.ts";
 import { code, NemconError } from "../../../runtime/errors/index.ts";
-import { services, statusOf } from "../../../runtime/link/index.ts";
+import { services, statusOf } from "../../../runtime/grpc/index.ts";
 
 const servers: Server[] = [];
 let client: Client | null = null;

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { LocalTransactions } from "../../../coordinator/api/transactions.ts";
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
 import type { SubmitCall, TransactionRunner } from "../../../coordinator/transactions/runner.ts";
-import { idInBlock } from "../../../runtime/link/index.ts";
+import { idInBlock } from "../../../service/grpc/index.ts";
 import { bytes } from "../../../lab/simulate/world/work.ts";
 import { World } from "../../../lab/simulate/world/world.ts";
 

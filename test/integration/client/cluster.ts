@@ -7,7 +7,8 @@ import Database from "better-sqlite3";
 import { connect, type Client, type ConnectOptions } from "../../../client/index.ts";
 import { serveCoordinator, type RunningCoordinator } from "../../../coordinator/index.ts";
 import { serveParticipant, type RunningParticipant } from "../../../participant/index.ts";
-import { loadConfig, silentLog } from "../../../runtime/index.ts";
+import { loadConfig } from "../../../runtime/config/index.ts";
+import { silentLog } from "../../../runtime/logs/index.ts";
 import { Proxy } from "./proxy.ts";
 
 export const participants = ["bank-a", "bank-b"] as const;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { Operation } from "../../../client/index.ts";
-import { OperatorStub } from "../../../runtime/link/index.ts";
+import { OperatorStub } from "../../../runtime/grpc/index.ts";
 import { inSoak } from "../../support/counts.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { add, ADD, ExternalCluster, until } from "./cluster.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { connect, decimal } from "../../../client/index.ts";
-import { CoordinatorStub } from "../../../runtime/link/index.ts";
+import { CoordinatorStub } from "../../../runtime/grpc/index.ts";
 import { inSoak } from "../../support/counts.ts";
 import {
   allServerKinds,

@@ -10,8 +10,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { AnyCoordinator } from "../../../client/connection/any-coordinator.ts";
 import type { Transaction } from "../../../client/index.ts";
 import { serveParticipant, type RunningParticipant } from "../../../participant/index.ts";
-import { loadConfig, silentLog } from "../../../runtime/index.ts";
-import { CoordinatorStub } from "../../../runtime/link/index.ts";
+import { loadConfig } from "../../../runtime/config/index.ts";
+import { silentLog } from "../../../runtime/logs/index.ts";
+import { CoordinatorStub } from "../../../runtime/grpc/index.ts";
 import { Cluster, until } from "../client/cluster.ts";
 
 /** A cluster where a transaction has locked the rows of bank-b. */

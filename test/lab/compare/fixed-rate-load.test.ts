@@ -3,7 +3,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Client } from "../../../client/index.ts";
 import { unknown } from "../../../service/index.ts";
-import { FixedRateLoad, latencyOf, Samples, type Answered, type Job, type Workload } from "../../../lab/index.ts";
+import { FixedRateLoad } from "../../../lab/compare/index.ts";
+import { latencyOf, Samples, type Answered, type Job, type Workload } from "../../../lab/index.ts";
 
 const PER_SECOND = 200;
 const OUTAGE_MS = 400;

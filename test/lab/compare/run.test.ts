@@ -2,7 +2,8 @@
 
 import { expect, test } from "vitest";
 import type { Outcome } from "../../../client/index.ts";
-import { BranchWatch, compared, type BranchTimes, type ComparedFaultName } from "../../../lab/index.ts";
+import { BranchWatch, compared, type BranchTimes } from "../../../lab/compare/index.ts";
+import type { ComparedFaultName } from "../../../lab/compare/faults.ts";
 import { aborted, unknown } from "../../../service/index.ts";
 import { Processes, T } from "../../trace/processes.ts";
 

@@ -9,7 +9,7 @@ import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
 import type { Schedule, WorkloadKind } from "../../../lab/simulate/schedule/scheduled.ts";
 import { shrink } from "../../../lab/simulate/shrink.ts";
 import { describeSchedule } from "../../../lab/simulate/schedule/story.ts";
-import { JournalStore } from "../../../testing/store.ts";
+import { JournalStore } from "../../../lab/testing/store.ts";
 import { SqlStore, ways } from "./sql-store.ts";
 import type { Tier } from "../../../tools/tiers.ts";
 import { byTier, firstSeed } from "../../support/counts.ts";

@@ -1,4 +1,4 @@
-/** The simulator's work as SQL: its schedules and judges run over the shipped journal and SQLite resource (testing/store.ts). */
+/** The simulator's work as SQL: its schedules and judges run over the shipped journal and SQLite resource (lab/testing/store.ts). */
 
 import type { Store, StoreProcess } from "../../../lab/simulate/setting.ts";
 import { nameOf, noTables } from "../../../lab/simulate/world/tables.ts";
@@ -22,7 +22,7 @@ import {
   unpackResults,
   withHeading,
 } from "../../../runtime/values/index.ts";
-import { SqliteStore } from "../../../testing/store.ts";
+import { SqliteStore } from "../../../lab/testing/store.ts";
 
 /** Each way of preparing a branch has a schema that needs it (docs/sqlite.md). */
 const schemas = {

@@ -3,7 +3,7 @@
  * more where the coordinator asks everyone. Acknowledgements of the decision are beside the count (§C.8).
  */
 import { expect, test } from "vitest";
-import { shareOf } from "../../../lab/index.ts";
+import { shareOf } from "../../../lab/compare/index.ts";
 import { Group } from "./group.ts";
 
 test.each(

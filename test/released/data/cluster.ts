@@ -2,8 +2,8 @@
 
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { freePorts } from "../../../cli/ports.ts";
-import { ParticipantStub } from "../../../runtime/link/index.ts";
+import { freePorts } from "../../../runtime/process/ports.ts";
+import { ParticipantStub } from "../../../runtime/grpc/index.ts";
 import { eventually, Server } from "../../system/processes.ts";
 
 const WAIT_MS = 60_000;

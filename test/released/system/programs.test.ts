@@ -11,7 +11,8 @@ import Database from "better-sqlite3";
 import { pino } from "pino";
 import { expect, onTestFinished, test } from "vitest";
 import { connect, TransactionAborted, type SubmitRequest } from "../../../client/index.ts";
-import { serveCoordinator, type RunningCoordinator, type ServeCoordinator } from "../../../coordinator/index.ts";
+import { serveCoordinator, type RunningCoordinator } from "../../../coordinator/index.ts";
+import type { ServeCoordinator } from "../../../runtime/node/index.ts";
 import { serveParticipant, type ServeParticipant } from "../../../participant/index.ts";
 import {
   simulatedCluster,
@@ -20,7 +21,7 @@ import {
   type SimulatedClient,
   type SimulatedSubmit,
   type SimulatedTransaction,
-} from "../../../testing/index.ts";
+} from "../../../lab/testing/index.ts";
 import { IMAGE, snapshots } from "../../../tools/surface/snapshots.ts";
 
 const release = join(snapshots, "55c67ae");

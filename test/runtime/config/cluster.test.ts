@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { loadCluster, type MachineNode } from "../../../runtime/index.ts";
+import { loadCluster, type MachineNode } from "../../../runtime/config/index.ts";
 import { clusterExample } from "./pages.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-cluster-"));

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { completeConfig, loadConfig, noFaults, type Role, type Sources } from "../../../runtime/index.ts";
+import { completeConfig, loadConfig, noFaults, type Role, type Sources } from "../../../runtime/config/index.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-config-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));

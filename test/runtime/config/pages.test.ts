@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { clusterSchema, jsonSchemaOf, keysOf, loadConfig, roles } from "../../../runtime/index.ts";
+import { clusterSchema, jsonSchemaOf, keysOf, loadConfig, roles } from "../../../runtime/config/index.ts";
 import { schemaFile } from "../../support/schema-file.ts";
 import { configurationPage, exampleFiles } from "./pages.ts";
 

@@ -1,6 +1,6 @@
 /** docs/reference/configuration.md, from the schemas. `vitest -u` writes them anew. */
 
-import { clusterKeys, keysOf, type Key, type Role } from "../../../runtime/index.ts";
+import { clusterKeys, keysOf, type Key, type Role } from "../../../runtime/config/index.ts";
 
 function standardOf(key: Key): string {
   if (key.standard === undefined) return "required";

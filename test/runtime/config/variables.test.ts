@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { loadCluster, loadConfig } from "../../../runtime/index.ts";
+import { loadCluster, loadConfig } from "../../../runtime/config/index.ts";
 import { bytesIn, millisecondsIn } from "../../../runtime/text/index.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-variables-"));

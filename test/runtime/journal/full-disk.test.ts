@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, onTestFinished, test } from "vitest";
 
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { SmallDisk } from "../../../lab/index.ts";
+import { SmallDisk } from "../../../lab/cluster/index.ts";
 import { prepared } from "./entries.ts";
 import { coordinatorOptions, opened, reader, refusal, write } from "./journals.ts";
 import { journalOptions, unpackFixture } from "../../released/data/fixture.ts";

@@ -9,15 +9,9 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { makeCertificates } from "../../../cli/certificates/make.ts";
-import {
-  connectLink,
-  nodesIn,
-  securityOf,
-  serve,
-  type LinkSocket,
-  type RunningServer,
-  type Security,
-} from "../../../runtime/link/index.ts";
+import { connectLink, type LinkSocket } from "../../../runtime/link/index.ts";
+import { nodesIn, securityOf, type Security } from "../../../runtime/net/index.ts";
+import { serve, type RunningServer } from "../../../runtime/port/index.ts";
 import { TestNode } from "./node.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-connect-"));

@@ -1,13 +1,10 @@
 /** A node with links in this process, that keeps what happens to it for a test to wait on. */
 
 import { once, EventEmitter } from "node:events";
-import type { PeerRole } from "../../../runtime/engine/index.ts";
-import type { Envelope, JournalPosition } from "../../../runtime/engine/index.ts";
+import type { PeerRole, Envelope, JournalPosition } from "../../../runtime/engine/index.ts";
 import {
   defaultKeepalive,
   Links,
-  ownMachine,
-  serve,
   type PeerAdmission,
   type PeerIdentity,
   type Keepalive,
@@ -15,10 +12,10 @@ import {
   type LinkTuning,
   type Peer,
   type RefusedPeer,
-  type RunningServer,
-  type Security,
   type ControlMessage,
 } from "../../../runtime/link/index.ts";
+import { ownMachine, type Security } from "../../../runtime/net/index.ts";
+import { serve, type RunningServer } from "../../../runtime/port/index.ts";
 
 /** What happened, in order. */
 export type Happening =

@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { linkMessageBytes } from "../../../runtime/link/channel.ts";
+import { linkMessageBytes } from "../../../runtime/grpc/channel.ts";
 import { framePacket, messagePacket, type Frame } from "../../../runtime/link/packet.ts";
 import { LinkSocket } from "../../../runtime/link/socket.ts";
 

@@ -1,7 +1,8 @@
 /** A process that ends by a fatal error when it is told to: one line is on its way and others wait in memory at that moment. */
 
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { exitWith, openLog } from "../../../runtime/index.ts";
+import { exitWith } from "../../../runtime/node/index.ts";
+import { openLog } from "../../../runtime/logs/index.ts";
 
 const { log } = openLog({ level: "info", bindings: { role: "coordinator", node: "c1" } });
 process.once("message", () => {

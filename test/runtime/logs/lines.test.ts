@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { Lines } from "../../../runtime/logs/lines.ts";
-import { SmallDisk } from "../../../lab/index.ts";
+import { SmallDisk } from "../../../lab/cluster/index.ts";
 
 let directory: string;
 beforeEach(() => {

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { openLog } from "../../../runtime/index.ts";
+import { openLog } from "../../../runtime/logs/index.ts";
 
 function written(level: string, write: (log: ReturnType<typeof openLog>["log"]) => void): Record<string, unknown>[] {
   const lines: string[] = [];

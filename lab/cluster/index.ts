@@ -1,0 +1,10 @@
+/** Public API: a cluster of real processes on this machine, which can be broken. */
+
+export { DevBranches, type ListedBranch } from "./branches.ts";
+export { BreakableCluster } from "./breakable-cluster.ts";
+export { layOut, startCluster, type DevLayout } from "./layout.ts";
+export { LinkProxies } from "./link-proxies.ts";
+export { linked, untilLinked } from "./linked.ts";
+export { SmallDisk } from "./small-disk.ts";
+export { Supervisor } from "./supervisor.ts";
+export { TraceTail } from "./trace-tail.ts";

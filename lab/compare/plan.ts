@@ -1,0 +1,69 @@
+/** What is compared: which protocols and faults share a cluster, and the transactions of each protocol. */
+
+import { KeyValue, workloadNamed, type Workload } from "../index.ts";
+import type { ComparedFaultName, Moment } from "./faults.ts";
+import type { SeenRun } from "./run.ts";
+import { protocols as machines, type ProtocolName } from "../../protocols/index.ts";
+
+export interface CompareOptions {
+  readonly protocols: readonly ProtocolName[];
+  readonly faults: readonly ComparedFaultName[];
+  /** null: the moment of each fault. */
+  readonly moment: Moment | null;
+  readonly perSecond: number;
+  /** How long a fault lasts. */
+  readonly outageMs: number;
+  /** How many acceptors Paxos Commit has. With several numbers it runs with each. */
+  readonly acceptors: readonly number[];
+  /** The name of a workload or a .sql file, with which each protocol runs alone; null: rows of its own for each. */
+  readonly workload: string | null;
+  readonly seed: number;
+  readonly directory: string | null;
+}
+
+const RECORDS = 5_000;
+/** Each transaction changes a row at so many of the three participants. */
+const SPAN = 2;
+
+export interface Contestant {
+  readonly protocol: ProtocolName;
+  readonly workload: Workload;
+}
+
+/** What runs on one cluster, all protocols at once, under one fault after the other. */
+export interface ClusterPlan {
+  readonly protocols: readonly ProtocolName[];
+  readonly faults: readonly ComparedFaultName[];
+  readonly acceptors: number;
+}
+
+export function clusterPlansOf({ protocols, faults, acceptors, workload }: CompareOptions): ClusterPlan[] {
+  // A full disk needs a small one, in memory, on which the coordinator would be faster under the other faults.
+  const groups = [faults.filter((fault) => fault !== "full-disk"), faults.filter((fault) => fault === "full-disk")];
+  return acceptors.flatMap((count, index) => {
+    const asked = index === 0 ? protocols : protocols.filter((protocol) => machines[protocol].acceptor !== null);
+    const together = workload === null ? [asked] : asked.map((protocol) => [protocol]);
+    return together.flatMap((some) =>
+      groups.filter((group) => group.length > 0).map((group) => ({ protocols: some, faults: group, acceptors: count })),
+    );
+  });
+}
+
+const participants = ["bank-a", "bank-b", "bank-c"] as const;
+
+export function contestantsOf({ workload, seed }: CompareOptions, protocols: readonly ProtocolName[]): Contestant[] {
+  return protocols.map((protocol, index) => {
+    if (workload !== null)
+      return { protocol, workload: workloadNamed(workload, { participants, seed, rows: RECORDS }) };
+    const table = `kv_${index + 1}`;
+    const own = new KeyValue({ participants, seed: seed + index, records: RECORDS, span: SPAN, table });
+    return { protocol, workload: own };
+  });
+}
+
+/** Whether the protocol uses the server that the fault strikes. */
+export function isConcerned({ protocol, fault }: Pick<SeenRun, "protocol" | "fault">): boolean {
+  if (fault === "acceptor-loss") return machines[protocol].acceptor !== null;
+  // There acceptors tell the participants themselves, without the coordinator.
+  return protocol !== "paxos-commit-fast";
+}

@@ -1,0 +1,70 @@
+/** Writes the report of a comparison into a directory of its own, and a copy beside it that is always the latest. */
+
+import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { arch, cpus, platform } from "node:os";
+import { join, resolve } from "node:path";
+import { version } from "../../runtime/process/index.ts";
+import { settings } from "./cluster.ts";
+import type { Comparison } from "./compare.ts";
+import { pageOf } from "./page.ts";
+
+export interface ReportContext {
+  /** The command that repeats the comparison. */
+  readonly command: string;
+  readonly outage: string;
+  readonly acceptors: readonly number[];
+  readonly caution: string | null;
+  readonly workload: string | null;
+}
+
+export type WrittenReport =
+  | { readonly file: string }
+  /** It can't be written there. What was found is still worth an answer. */
+  | { readonly file: null; readonly why: string };
+
+export function writeReport(
+  directory: string,
+  { runs, drawings, cutShort }: Comparison,
+  context: ReportContext,
+): WrittenReport {
+  const now = new Date();
+  const page = pageOf({
+    runs,
+    drawings,
+    cutShort,
+    caution: context.caution,
+    workload: context.workload,
+    circumstances: [
+      ["Command", context.command],
+      ["When", now.toISOString().slice(0, 16).replace("T", " ")],
+      ["Software", `nemcon ${version()}, Node ${process.versions.node}`],
+      ["Machine", `${cpus()[0]?.model.trim() ?? "unknown processor"}, ${cpus().length} cores, ${platform()} ${arch()}`],
+      [
+        "Servers",
+        `2 coordinators, 3 databases, ${context.acceptors.join(", ")} acceptors, each a process with forced writes`,
+      ],
+      ["Each fault lasts", context.outage],
+      [
+        "Timeouts",
+        `votes ${settings.voteMs} ms, questions of a database in doubt from ${settings.decisionMs} ms on, a silent connection is broken after ${2 * settings.pingMs} ms`,
+      ],
+      ["Latency", "counts from the moment at which a transaction was due, so that an outage shows"],
+    ],
+  });
+  const own = join(directory, now.toISOString().slice(0, 19).replaceAll(":", "-"));
+  const latest = join(directory, "latest");
+  const file = resolve(own, "index.html");
+  try {
+    mkdirSync(own, { recursive: true });
+    writeFileSync(file, page);
+  } catch (cause) {
+    return { file: null, why: cause instanceof Error ? cause.message : String(cause) };
+  }
+  try {
+    mkdirSync(latest, { recursive: true });
+    copyFileSync(file, join(latest, "index.html"));
+  } catch {
+    // The report itself is there.
+  }
+  return { file };
+}

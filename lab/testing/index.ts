@@ -1,0 +1,40 @@
+/** Public API of `nemcon/testing`. */
+
+import { SimulatedCluster, type SimulatedClusterOptions } from "./cluster.ts";
+import { runAtEveryCrash } from "./crashes.ts";
+
+/**
+ * Creates a simulated cluster in virtual time, for tests (docs/testing.md). Call its `close` when the test is over.
+ *
+ * @throws NemconError INVALID_REQUEST; an SqliteError if a schema is wrong
+ */
+export async function simulatedCluster(options: SimulatedClusterOptions): Promise<SimulatedCluster> {
+  const cluster = new SimulatedCluster(options);
+  // Gives the nodes time to link to each other.
+  await cluster.run(100);
+  return cluster;
+}
+
+/**
+ * Runs a test once without faults, and then twice for each write to disk that it caused: the node that writes is killed
+ * just before the write is durable, or right after it, and is started again.
+ *
+ * @param test must open its cluster by the function that it is given. The cluster is closed automatically
+ * @throws what the test throws, with the crash that made it fail; Error if a crash never happens
+ */
+export function atEveryCrash(test: (open: typeof simulatedCluster) => Promise<void>): Promise<void> {
+  return runAtEveryCrash(simulatedCluster, test);
+}
+
+export type {
+  Delivery,
+  Delivery as Fate,
+  KilledAt,
+  KillOptions,
+  SentMessage,
+  SimulatedCluster,
+  SimulatedClusterOptions,
+} from "./cluster.ts";
+// The client of a simulated cluster is the library's own, so these are second names of its types.
+export type { Client as SimulatedClient, SubmitOptions as SimulatedSubmit } from "../../client/client.ts";
+export type { Branch as SimulatedBranch, Transaction as SimulatedTransaction } from "../../client/transaction.ts";

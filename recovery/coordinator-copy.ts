@@ -1,0 +1,96 @@
+/** Compares a copy of a coordinator's directory with what other nodes know of the transactions that it began. */
+
+import type * as proto from "../proto/gen/index.ts";
+import { parseTransactionId } from "../protocols/index.ts";
+import { withoutArchived } from "../runtime/journal/index.ts";
+import { newestFirst, Respondents, type Compared, type Comparing } from "./respondents.ts";
+import { using } from "./client.ts";
+
+/**
+ * Finds out which transactions a copy lacks. Each participant knows the transactions that committed in its database, as
+ * far back as its journal reaches. Each node also names the participants that it knows, and the command asks them too.
+ *
+ * @param addresses `host:port` of other nodes, of any role; empty: the acceptors that the copy names
+ * @throws NemconError where a node of `addresses` does not answer
+ */
+export async function compareCoordinator(
+  signal: AbortSignal,
+  comparing: Comparing,
+  addresses: readonly string[],
+): Promise<Compared> {
+  const comparison = new Comparison(signal, comparing);
+  for (const at of addresses) await comparison.ask(at);
+  if (addresses.length === 0) await comparison.askAcceptor();
+  return comparison.end();
+}
+
+class Comparison {
+  private readonly missing = new Map<string, proto.Committed__Output>();
+  private readonly respondents: Respondents;
+  private isParticipantAsked = false;
+  private readonly signal: AbortSignal;
+  private readonly comparing: Comparing;
+
+  constructor(signal: AbortSignal, comparing: Comparing) {
+    this.signal = signal;
+    this.comparing = comparing;
+    this.respondents = new Respondents(signal, comparing);
+  }
+
+  async ask(at: string): Promise<void> {
+    const { service } = this.comparing;
+    const { respondents } = this;
+    await using(this.signal, at, async (operator) => {
+      const { node, role } = await operator.list();
+      if (respondents.has(node)) return;
+      const told = await operator.committed({ coordinator: service }, [], (transactions) => {
+        for (const each of transactions) this.take(each);
+      });
+      respondents.add(told);
+      if (told.undecided) respondents.gaps.push(`${node} does not know yet how its last transactions ended`);
+      if (role !== "participant") return;
+      this.isParticipantAsked = true;
+      if (!this.isKept(told.forgotten))
+        respondents.gaps.push(`the journal of ${node} no longer reaches back to the time of the copy`);
+    });
+  }
+
+  /** One that answers is enough: it names the participants. */
+  async askAcceptor(): Promise<void> {
+    for (const at of this.comparing.copy.acceptors)
+      if (await this.respondents.attempt(at, (address) => this.ask(address))) return;
+  }
+
+  async end(): Promise<Compared> {
+    const { respondents, missing } = this;
+    await respondents.askOthers((at) => this.ask(at));
+    const { gaps, before } = respondents;
+    if (!this.isParticipantAsked) gaps.push("no participant was asked: name one with --at HOST:PORT");
+    const lacking = withoutArchived(this.comparing.copy, missing.keys());
+    return {
+      missing: newestFirst([...missing.values()].filter(({ transaction }) => lacking.has(transaction))),
+      prepared: new Map(),
+      forced: new Map(),
+      gaps,
+      before,
+    };
+  }
+
+  private take(told: proto.Committed__Output): void {
+    const { transaction, participants } = told;
+    if (this.comparing.copy.has(transaction)) return;
+    // Acceptors do not know the participants.
+    const known = this.missing.get(transaction);
+    if (known === undefined || known.participants.length < participants.length) this.missing.set(transaction, told);
+  }
+
+  /**
+   * Whether a participant still knows all transactions that began after the copy was made.
+   *
+   * @param dropped it may have dropped outcomes up to this id; "": none
+   */
+  private isKept(dropped: string): boolean {
+    const { meta, lastId } = this.comparing.copy;
+    return dropped === "" || (dropped <= lastId && parseTransactionId(dropped)?.coordinator === meta?.node);
+  }
+}

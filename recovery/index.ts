@@ -1,0 +1,13 @@
+/** Public API: what an operator's restore asks and decides. */
+
+export { Operator, using } from "./client.ts";
+export type { KnownDecision } from "./respondents.ts";
+export {
+  carryOut,
+  planRestore,
+  restoresOf,
+  type CopyReport,
+  type RestoredReport,
+  type RestorePlan,
+  type RestoreRequest,
+} from "./restore.ts";

@@ -1,0 +1,21 @@
+/** Public API: the gRPC services' definitions and stubs, their rights, and errors in gRPC form. */
+
+export { call, errorOf, type Called } from "./calls.ts";
+export { channelOptions, linkMessageBytes } from "./channel.ts";
+export { EndlessCalls } from "./endless-calls.ts";
+export { limitRequests, refuseTooLarge } from "./message-limit.ts";
+export { CoordinatorStub, linkMessage, OperatorStub, ParticipantStub, protoFolder, services } from "./proto.ts";
+export {
+  askedBy,
+  CallerChecks,
+  identityOf,
+  metadataFor,
+  rights,
+  rightsOfMethods,
+  type Authorize,
+  type Credentials,
+  type Right,
+} from "./rights.ts";
+export { joinServices, splitPlace, wrongNode, type AddressedNode, type ServedService } from "./route.ts";
+export { errorOfServer, fromServiceError, toServiceError, type StatusToSend, type WireError } from "./status.ts";
+export { statusOf, unary } from "./unary.ts";

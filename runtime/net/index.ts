@@ -1,0 +1,20 @@
+/** Public API: addresses, TLS and pauses between dials, for links and gRPC alike. */
+
+export { backoffMs, defaultBackoff, type Backoff } from "./backoff.ts";
+export { createServer, request } from "./node-http.ts";
+export {
+  channelTo,
+  checkDial,
+  checkListen,
+  checkToken,
+  environmentSecurity,
+  hostOf,
+  isAddress,
+  isLoopback,
+  ownMachine,
+  portOf,
+  securityOf,
+  type Security,
+  type SecurityConfig,
+} from "./security.ts";
+export { commonNameIn, nodesIn, TlsIdentity, troubleWithTls, type PeerCertificate, type TlsFiles } from "./tls.ts";

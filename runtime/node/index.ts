@@ -1,0 +1,18 @@
+/** Public API: what servers of all roles share. */
+
+export { Callers, readCallers, type OperationGroup } from "./callers.ts";
+export {
+  prepareNode,
+  type NodeHost,
+  type NodeParts,
+  type PreparedNode,
+  type ServeOptions as ServeCoordinator,
+  type ServeOptions,
+} from "./node.ts";
+export type { NodeFile } from "./opening.ts";
+export { loggedObserver } from "./peering.ts";
+export { serveNode, serveNodes, type PortOptions, type RunningNode } from "./port.ts";
+export { exitWith, type Misconfiguration } from "./serving.ts";
+export { systemScheduler } from "./system.ts";
+export { TraceFault, TraceFiles } from "./trace-files.ts";
+export { TRACED_AGAIN } from "./tracing.ts";

@@ -1,0 +1,207 @@
+/** What every server tells monitoring systems about itself: its links, its journal, and what waits for a decision. */
+
+import type { Engine } from "../engine/index.ts";
+import type { SqliteJournal } from "../journal/index.ts";
+import type { Links } from "../link/index.ts";
+import type { TlsIdentity } from "../net/index.ts";
+import type { Metric, Sample } from "../metrics/index.ts";
+import type { WaitingTransaction } from "../operator/index.ts";
+
+export type MeasuredEngine = Pick<Engine, "liveIds" | "live" | "queuedCount" | "counts"> & {
+  readonly waits: Pick<Engine["waits"], "count" | "durations">;
+};
+
+export interface MeasuredNode {
+  readonly labels: { readonly node: string; readonly role: string; readonly cluster: string; readonly version: string };
+  readonly engine: MeasuredEngine;
+  /** Whether a link with this peer is still needed; false for one that was replaced or retired. */
+  readonly isNeeded: (peer: string) => boolean;
+  readonly links: Pick<Links, "peers">;
+  readonly journal: Pick<SqliteJournal, "size" | "shortage" | "commitTimes">;
+}
+
+/** A transaction that takes work and is not in its commit yet. Coordinators keep it outside of the engine. */
+export interface ActiveTransaction {
+  /** When it began, in calendar milliseconds. */
+  readonly sinceMs: number;
+}
+
+type Waiting = Pick<WaitingTransaction, "state" | "forMs">;
+
+function one(value: number): Sample[] {
+  return [{ value }];
+}
+
+/** @param waiting what `nemcon operator in-doubt` lists */
+export function nodeMetrics(
+  { labels, engine, isNeeded, links, journal }: MeasuredNode,
+  waiting: Iterable<Waiting>,
+  active: Iterable<ActiveTransaction> = [],
+): readonly Metric[] {
+  const open = new Map<string, number>();
+  const nowMs = Date.now();
+  let activeMs = 0;
+  const count = (state: string, sinceMs: number): void => {
+    open.set(state, (open.get(state) ?? 0) + 1);
+    if (state === "active") activeMs = Math.max(activeMs, nowMs - sinceMs);
+  };
+  for (const { sinceMs } of active) count("active", sinceMs);
+  for (const id of engine.liveIds()) {
+    const live = engine.live(id);
+    if (live !== undefined) count(live.view.state, live.sinceMs);
+  }
+  const peers = links.peers().filter(({ node: peer, up }) => up || isNeeded(peer));
+  return [
+    { name: "nemcon_info", type: "gauge", help: "This server.", samples: [{ labels, value: 1 }] },
+    {
+      name: "nemcon_open_transactions",
+      type: "gauge",
+      help: "Transactions that have not ended at this server, by their state here.",
+      samples: Array.from(open, ([state, value]) => ({ labels: { state }, value })),
+    },
+    ...waitingMetrics(waiting, activeMs),
+    ...(labels.role === "participant" ? lockMetrics(engine.waits) : []),
+    {
+      name: "nemcon_turn_duration_seconds",
+      type: "histogram",
+      help: "Time of the engine's turns, in which it handles what has arrived and writes it to the journal.",
+      samples: [{ value: engine.counts.turns }],
+    },
+    {
+      name: "nemcon_inputs_total",
+      type: "counter",
+      help: "Messages, requests and timeouts that the engine has handled.",
+      samples: one(engine.counts.inputs),
+    },
+    {
+      name: "nemcon_queued_inputs",
+      type: "gauge",
+      help: "Messages, requests and timeouts that wait for the engine's next turn.",
+      samples: one(engine.queuedCount),
+    },
+    {
+      name: "nemcon_peer_up",
+      type: "gauge",
+      help: "Whether the link to a peer is up. A peer that was replaced or retired is left out.",
+      samples: peers.map(({ up, ...peer }) => ({ labels: labelsOf(peer), value: Number(up) })),
+    },
+    {
+      name: "nemcon_peer_queued_bytes",
+      type: "gauge",
+      help: "Bytes that wait to be sent to a peer.",
+      samples: peers.map(({ queuedBytes, ...peer }) => ({ labels: labelsOf(peer), value: queuedBytes })),
+    },
+    {
+      name: "nemcon_peer_dropped_messages_total",
+      type: "counter",
+      help: "Messages to a peer that were dropped because it takes them too slowly. They are sent again.",
+      samples: peers.map(({ shed, ...peer }) => ({ labels: labelsOf(peer), value: shed })),
+    },
+    {
+      name: "nemcon_forced_write_duration_seconds",
+      type: "histogram",
+      help: "Time until a write to the journal, or to the database with it, was on the disk.",
+      samples: [{ value: journal.commitTimes }],
+    },
+    {
+      name: "nemcon_journal_rows_total",
+      type: "counter",
+      help: "Rows written to the journal since its beginning.",
+      samples: one(journal.size.nextSequence - 1),
+    },
+    {
+      name: "nemcon_journal_bytes",
+      type: "gauge",
+      help: "Size of the journal's rows that are still needed.",
+      samples: one(journal.size.bytes),
+    },
+    {
+      name: "nemcon_disk_full",
+      type: "gauge",
+      help: "Whether new transactions are refused for want of disk space.",
+      samples: one(Number(journal.shortage !== null)),
+    },
+  ];
+}
+
+/** What a process tells of itself, whatever nodes it has. @param identity null: it has no TLS */
+export function processMetrics(identity: Pick<TlsIdentity, "validToMs"> | null): readonly Metric[] {
+  const { user, system } = process.cpuUsage();
+  return [
+    {
+      name: "nemcon_certificate_expiry_timestamp_seconds",
+      type: "gauge",
+      help: "When the server's certificate ends, in seconds since 1970.",
+      samples: identity === null ? [] : one(identity.validToMs / 1_000),
+    },
+    {
+      name: "process_cpu_seconds_total",
+      type: "counter",
+      help: "CPU time of the process.",
+      samples: one((user + system) / 1e6),
+    },
+    {
+      name: "process_resident_memory_bytes",
+      type: "gauge",
+      help: "Memory of the process.",
+      samples: one(process.memoryUsage.rss()),
+    },
+    {
+      name: "process_start_time_seconds",
+      type: "gauge",
+      help: "When the process started, in seconds since 1970.",
+      samples: one((Date.now() - process.uptime() * 1_000) / 1_000),
+    },
+  ];
+}
+
+function labelsOf({ node: peer, role }: { readonly node: string; readonly role: string }): Record<string, string> {
+  return { peer, role };
+}
+
+/** @param activeMs how long the oldest active transaction has been open */
+function waitingMetrics(waiting: Iterable<Waiting>, activeMs: number): readonly Metric[] {
+  const counts = new Map([
+    ["in-doubt", 0],
+    ["heuristic", 0],
+  ]);
+  const longestMs = new Map([
+    ["active", activeMs],
+    ["in-doubt", 0],
+  ]);
+  for (const { state, forMs } of waiting) {
+    counts.set(state, (counts.get(state) ?? 0) + 1);
+    if (state !== "heuristic") longestMs.set(state, Math.max(longestMs.get(state) ?? 0, forMs));
+  }
+  return [
+    {
+      name: "nemcon_waiting_transactions",
+      type: "gauge",
+      help: "Transactions that wait for a decision or for a server, and heuristic ones whose data nobody has looked after.",
+      samples: Array.from(counts, ([state, value]) => ({ labels: { state }, value })),
+    },
+    {
+      name: "nemcon_longest_wait_seconds",
+      type: "gauge",
+      help: "How long the oldest transaction has been open that takes work (active) or waits, by its state.",
+      samples: Array.from(longestMs, ([state, ms]) => ({ labels: { state }, value: ms / 1_000 })),
+    },
+  ];
+}
+
+function lockMetrics({ count, durations }: MeasuredEngine["waits"]): readonly Metric[] {
+  return [
+    {
+      name: "nemcon_lock_waiting_requests",
+      type: "gauge",
+      help: "Requests that wait for a lock of another transaction.",
+      samples: [{ value: count }],
+    },
+    {
+      name: "nemcon_lock_wait_duration_seconds",
+      type: "histogram",
+      help: "How long requests waited for locks of other transactions.",
+      samples: [{ value: durations }],
+    },
+  ];
+}

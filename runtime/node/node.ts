@@ -1,0 +1,310 @@
+/**
+ * How a node is put together, the same for every role: its journal is opened and replayed, its links are made, and its parts
+ * are closed in the opposite order. A role says only what differs (coordinator/server.ts and its siblings). One node or
+ * several serve on the port of a process (port.ts).
+ */
+
+import { Callers } from "./callers.ts";
+import { completeConfig, type ConfigInputs, type Configs, type Faults, type Role } from "../config/index.ts";
+import type { Clock, Envelope, Journal, Network, Observer, PeerRole, Random, Scheduler } from "../engine/index.ts";
+import { reasons, type NemconError } from "../errors/index.ts";
+import { startError, type SqliteJournal } from "../journal/index.ts";
+import type { Links, Peer, ControlMessage } from "../link/index.ts";
+import type { AddressedNode, Authorize, ServedService } from "../grpc/index.ts";
+import type { Security } from "../net/index.ts";
+import type { HttpHost, LoadHttp } from "../port/index.ts";
+import { openLog, type Log } from "../logs/index.ts";
+import type { Metric } from "../metrics/index.ts";
+import { nodeMetrics, type ActiveTransaction } from "./metrics.ts";
+import { NodeSpans } from "./spans.ts";
+import type { WaitingTransaction } from "../operator/index.ts";
+import { openNode, type NodeFile, type OpenNode } from "./opening.ts";
+import { loggedObserver, openLinks, type LinkedNode } from "./peering.ts";
+import { exitWith, Readiness, type Misconfiguration } from "./serving.ts";
+import { openSpans } from "../spans/index.ts";
+import { systemClock, systemRandom, systemScheduler } from "./system.ts";
+
+export interface ServeOptions {
+  /** Default: JSON lines on stderr, from the level in the configuration on. */
+  readonly log?: Log;
+  /** What peers are told that it runs. Default: nemcon. */
+  readonly software?: string;
+  /** Trouble after which the process can't go on: a failed forced write, a journal that is an older copy. Default: it exits with the error's code. */
+  readonly onFatal?: (error: NemconError) => never;
+  /** Called when the server is not ready because its peers refuse it, and somebody has to correct a configuration. */
+  readonly onNotReady?: (why: Misconfiguration, address: string) => void;
+  /**
+   * Nodes whose files are kept together with this one's: they may all be older copies, and can't tell. Others decide
+   * whether this node is ready. Default: none.
+   */
+  readonly keptWith?: readonly string[];
+}
+
+/** What a role's parts are made with. */
+export interface NodeHost {
+  readonly node: string;
+  readonly incarnation: number;
+  readonly log: Log;
+  readonly journal: SqliteJournal;
+  /** The journal's id. */
+  readonly logId: string;
+  readonly onFatal: (error: NemconError) => never;
+  /** What every role's core takes alike. */
+  readonly ports: {
+    readonly node: string;
+    readonly incarnation: number;
+    readonly clock: Clock;
+    readonly scheduler: Scheduler;
+    readonly random: Random;
+    readonly journal: Journal;
+    readonly observer: Observer;
+    /** null: this process does not use OpenTelemetry. */
+    readonly spans: NodeSpans | null;
+  };
+  /** There when the core is asked for anything: they need it, and so come after it. */
+  readonly links: Links;
+  /** The way to the peers, with what a role sends beside envelopes. */
+  readonly network: <More extends object>(more: More) => Network & More;
+  readonly security: Security;
+  readonly callers: Pick<Callers, "mayRun" | "nodesOf" | "rateOf">;
+  /** Closes it with the node, before everything that was named earlier. */
+  readonly closing: <Part extends { close(): unknown }>(part: Part) => Part;
+}
+
+export interface MeasuredHttpHost extends HttpHost {
+  /** What the server counts, as text for monitoring systems. */
+  readonly metrics: () => string;
+  /** What waits for a decision or for a server, the oldest first. */
+  readonly waiting: () => readonly WaitingTransaction[];
+  readonly authorize: Authorize;
+  /** Where the server is reached. */
+  readonly site: { readonly scheme: "http" | "https"; readonly isLocal: boolean };
+  /** The page of `nemcon dev`; null: the server was started in another way. */
+  readonly devPage: string | null;
+}
+
+/** What a role brings. */
+export interface NodeParts {
+  readonly core: LinkedNode & { close(): void };
+  /** The roles whose nodes may connect to it. */
+  readonly accepts: readonly PeerRole[];
+  /** The roles of nodes that it connects to. */
+  readonly dials: readonly PeerRole[];
+  onControl(from: string, item: ControlMessage): void;
+  onLinked?(peer: Peer, isUp: boolean): void;
+  open(replayed: OpenNode["replayed"]): void;
+  /** Beside the link's own. */
+  services(): readonly ServedService[];
+  /** What the port answers over HTTP/1.1. */
+  http(host: MeasuredHttpHost): ReturnType<LoadHttp>;
+  /** What the role counts, beside `nodeMetrics`. */
+  metrics?(): readonly Metric[];
+  /** Transactions that may need a person; absent: the role has none. */
+  waiting?(): Iterable<WaitingTransaction>;
+  /** Whether a link with this peer is still needed; absent: with each one that was not retired. */
+  isNeeded?(peer: string): boolean;
+  /** Transactions before their commit that the engine does not know; absent: the role has none. */
+  active?(): Iterable<ActiveTransaction>;
+  /** It can be reached at its address. */
+  serving?(): void;
+  /** Before it is closed: what was begun comes to its end, with its links up. It is waited for no longer than a moment. */
+  drain?(): Promise<void>;
+  /** After that: those who still wait for an outcome get an answer. */
+  answerWaiting?(): void;
+}
+
+/** What a process gives to each of its nodes. */
+export interface NodePort {
+  readonly security: Security;
+  /** `host:port` where others reach the node. Before the process listens it may have the port 0. */
+  readonly address: () => string;
+}
+
+/** A node that can be opened. */
+export interface PreparedNode<Parts extends NodeParts = NodeParts> {
+  readonly role: Role;
+  readonly config: Configs[Role];
+  readonly log: Log;
+  /** @throws NemconError if the configuration or the journal does not allow to serve */
+  open(port: NodePort): Promise<OpenedNode<Parts>>;
+}
+
+/** A node whose journal is replayed, and which others can reach when its process listens. */
+export interface OpenedNode<Parts extends NodeParts = NodeParts> extends AddressedNode {
+  readonly node: string;
+  readonly role: Role;
+  readonly incarnation: number;
+  readonly parts: Parts;
+  readonly links: Links;
+  readonly readiness: Readiness;
+  readonly callers: Callers;
+  metrics(): readonly Metric[];
+  waiting(): readonly WaitingTransaction[];
+  close(): void;
+}
+
+/**
+ * Prepares a node of any role for `serveNodes`.
+ *
+ * @param input the configuration, complete or with its defaults left out
+ * @throws NemconError if the configuration is wrong
+ */
+export function prepareNode<R extends Role, Parts extends NodeParts>(
+  role: R & PeerRole,
+  input: ConfigInputs[R] & { readonly faults?: Faults },
+  fileOf: (config: Configs[R]) => NodeFile,
+  options: ServeOptions,
+  build: (host: NodeHost, config: Configs[R]) => Parts,
+): PreparedNode<Parts> {
+  const { faults, ...given } = input;
+  const config = completeConfig(role, given as ConfigInputs[R], faults);
+  const log = options.log ?? openLog({ level: config.log.level, bindings: { role, node: config.node } }).log;
+  return { role, config, log, open: (port) => openBehind(port, { role, config, fileOf, options, log, build }) };
+}
+
+async function openBehind<R extends Role, Parts extends NodeParts>(
+  { security, address }: NodePort,
+  {
+    role,
+    config,
+    fileOf,
+    options,
+    log,
+    build,
+  }: {
+    readonly role: R & PeerRole;
+    readonly config: Configs[R];
+    readonly fileOf: (config: Configs[R]) => NodeFile;
+    readonly options: ServeOptions;
+    readonly log: Log;
+    readonly build: (host: NodeHost, config: Configs[R]) => Parts;
+  },
+): Promise<OpenedNode<Parts>> {
+  const { software = "nemcon", onFatal = exitWith(log), keptWith = [] } = options;
+  const opening = openNode(role, config, fileOf(config), { log, onFatal });
+  const { journal, journalPort, replayed, incarnation, node, tracing } = opening;
+  const open: { close(): unknown }[] = [opening];
+  const closing = <Part extends { close(): unknown }>(part: Part): Part => {
+    open.unshift(part);
+    return part;
+  };
+  const keepalive = { timeMs: config.links.pingMs, timeoutMs: config.links.pingTimeoutMs };
+  let links: Links | null = null;
+  const linksNow = (): Links => {
+    if (links === null) throw new Error("the links are made after the core");
+    return links;
+  };
+  try {
+    const passesOn = (name: string): boolean => {
+      const { peers, services } = parts.core.engine;
+      return role === "coordinator" && peers.all.get(services.nodeOf(name))?.role === "participant";
+    };
+    const { identity } = security;
+    const own = identity === null ? [config.node] : [config.node, identity.commonName];
+    const callers = closing(new Callers({ own, file: config.callers, log, hasTls: identity !== null, passesOn }));
+    const recorded = await openSpans();
+    const spans =
+      recorded &&
+      new NodeSpans(recorded, {
+        node,
+        role,
+        lastWrite: journal.lastCommit,
+        stateOf: (id) => parts.core.engine.live(id)?.view.state,
+      });
+    const logged = loggedObserver(log, tracing, onFatal);
+    const parts: Parts = build(
+      {
+        callers,
+        node,
+        incarnation,
+        log,
+        journal,
+        logId: opening.logId,
+        onFatal,
+        ports: {
+          node,
+          incarnation,
+          clock: systemClock,
+          scheduler: systemScheduler,
+          random: systemRandom,
+          journal: journalPort,
+          observer: spans?.observer(logged) ?? logged,
+          spans,
+        },
+        get links() {
+          return linksNow();
+        },
+        network: <More extends object>(more: More) => {
+          const send = (to: string, envelopes: readonly Envelope[]): void => linksNow().send(to, envelopes);
+          const network: Network & More = { ...more, send };
+          const traced = tracing?.tracer.network(network) ?? network;
+          return spans?.network(traced) ?? traced;
+        },
+        closing,
+        security,
+      },
+      config,
+    );
+    const readiness = closing(
+      new Readiness((why) => {
+        log.error(
+          { reason: why.reason },
+          `Not ready, since no link can be made: ${why.message} ${reasons[why.reason].remedy}`,
+        );
+        options.onNotReady?.(why, address());
+      }),
+    );
+    links = openLinks({
+      cluster: config.cluster,
+      role,
+      accepts: parts.accepts,
+      dials: parts.dials,
+      software,
+      opening,
+      journal,
+      address,
+      member: parts.core,
+      onControl: (from, item) => parts.onControl(from, item),
+      onLinked: (peer, isUp) => {
+        parts.onLinked?.(peer, isUp);
+        if (isUp && !keptWith.includes(peer.node)) readiness.linked();
+      },
+      readiness,
+      security,
+      tuning: { keepalive, proxy: config.faults.linksThrough ?? null },
+      tracing,
+      spans,
+      log,
+      onFatal,
+    });
+    parts.open(replayed);
+    opening.replayDone();
+    const labels = { node, role, cluster: config.cluster, version: software };
+    const { engine } = parts.core;
+    const isNeeded = (peer: string): boolean => !engine.services.isRetired(peer) && (parts.isNeeded?.(peer) ?? true);
+    const measured = { labels, engine, isNeeded, links, journal };
+    const waiting = (): WaitingTransaction[] => [...(parts.waiting?.() ?? [])];
+    return {
+      node,
+      role,
+      names: [node, config.node],
+      incarnation,
+      parts,
+      links,
+      readiness,
+      callers,
+      services: parts.services(),
+      metrics: () => [...nodeMetrics(measured, waiting(), parts.active?.()), ...(parts.metrics?.() ?? [])],
+      waiting,
+      close: () => {
+        for (const part of open) part.close();
+      },
+    };
+  } catch (thrown) {
+    links?.close();
+    // Before the journal is closed, which frees space.
+    const error = startError(journal.database.name, thrown);
+    for (const part of open) part.close();
+    throw error;
+  }
+}

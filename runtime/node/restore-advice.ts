@@ -1,0 +1,71 @@
+/** The advice for a node that was refused at its start or by a peer: a command with the node's own values. */
+
+import { dirname } from "node:path";
+
+import type { Role } from "../config/index.ts";
+import { NemconError, type Reason } from "../errors/index.ts";
+
+export interface RefusedNode {
+  readonly role: Role;
+  /** The service name that clients use; null: the journal has it. */
+  readonly node: string | null;
+  readonly cluster: string;
+  /** Addresses of the coordinators, for a participant. */
+  readonly coordinators?: readonly string[];
+  /** `name@host:port` of the peer that refused a coordinator; null: not known. */
+  readonly refusedAt?: string | null;
+  /** The database that holds the journal. */
+  readonly file: string;
+}
+
+const COPIES: readonly Reason[] = [
+  "JOURNAL_DAMAGED",
+  "JOURNAL_SHORTENED",
+  "JOURNAL_RESTORED",
+  "JOURNAL_FOREIGN",
+  "IDENTITY_MISMATCH",
+];
+
+/** Adds the advice to an error if the node was refused because of its journal. */
+export function withRestoreAdvice(error: NemconError, refused: RefusedNode): NemconError {
+  const advice = adviceFor(error.reason, refused);
+  if (advice === null) return error;
+  return new NemconError(error.reason, `${error.message} ${advice}`, { cause: error, details: error.details });
+}
+
+function adviceFor(reason: Reason, refused: RefusedNode): string | null {
+  if (reason === "PARTICIPANT_RETIRED")
+    return `To serve its data again, take its database into service under a new identity: ${restoreCommand(refused)}`;
+  if (reason === "JOURNAL_FOREIGN" && refused.role !== "acceptor")
+    return `Only where these files are to replace lost ones of ${refused.node ?? "this node"}: ${restoreCommand(refused)}`;
+  return COPIES.includes(reason) ? adviceOnCopy(refused) : null;
+}
+
+function adviceOnCopy(refused: RefusedNode): string {
+  if (refused.role === "acceptor")
+    return (
+      "Where its newest files are lost, replace it, since no copy has what it promised last: start another acceptor under a name that was never used, " +
+      "in a directory of its own, and name it at each coordinator with: nemcon operator reconfigure (docs/reference/recovery.md)"
+    );
+  const command = restoreCommand(refused);
+  if (refused.role === "coordinator")
+    return `Where the newest files are lost, put the newest copy in their place, or leave the new files where there is no copy. Take them into service under a new identity, which gets the list of what was committed from the participants: ${command}`;
+  return `Where the newest files are lost, put the newest copy in their place and take it into service under a new identity: ${command}`;
+}
+
+function restoreCommand({ role, node, cluster, coordinators = [], refusedAt = null, file }: RefusedNode): string {
+  const words = ["nemcon operator restore", quoted(role === "coordinator" ? dirname(file) : file)];
+  if (node !== null) words.push("--node", node);
+  if (cluster !== DEFAULT_CLUSTER) words.push("--cluster", cluster);
+  if (coordinators.length > 0) words.push("--at", coordinators.join(","));
+  // It tells which transactions the copy lacks, and where the other participants are.
+  else if (role === "coordinator" && refusedAt !== null) words.push("--at", refusedAt);
+  return words.join(" ");
+}
+
+const DEFAULT_CLUSTER = "nemcon";
+
+/** Quotes a path for a shell. */
+function quoted(path: string): string {
+  return /^[\w@%+=:,./-]+$/.test(path) ? path : `'${path.replaceAll("'", String.raw`'\''`)}'`;
+}

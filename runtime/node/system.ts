@@ -1,0 +1,25 @@
+/** The real clock, event loop and random numbers for the engine. */
+
+import type { Clock, Random, Scheduler } from "../engine/index.ts";
+
+const LONGEST_TIMER_MS = 2 ** 31 - 1;
+
+export const systemClock: Clock = {
+  nowMs: () => performance.now(),
+  // A clock that is set to before 1970 counts as 1970, since the journal can't store negative times.
+  calendarMs: () => Math.max(0, Date.now()),
+};
+
+export const systemScheduler: Scheduler = {
+  // Runs after the poll phase, so that all input that has arrived by then is in the same turn.
+  soon: (turn) => {
+    setImmediate(turn);
+  },
+  after: (delayMs, fire) => {
+    // Node.js fires a longer timer at once. If this one fires too early, the engine sets the rest.
+    const timer = setTimeout(fire, Math.min(delayMs, LONGEST_TIMER_MS));
+    return { cancel: () => clearTimeout(timer) };
+  },
+};
+
+export const systemRandom: Random = { next: Math.random };

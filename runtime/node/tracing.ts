@@ -1,0 +1,99 @@
+/** The trace of a server: a file of events, one JSON document per line (docs/reference/trace.md). */
+
+import { closeSync, fstatSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
+
+import type { NodeId } from "../../protocols/index.ts";
+import { traceLine, type TraceEvent } from "../../trace/index.ts";
+import { Tracer } from "../engine/index.ts";
+import { NemconError } from "../errors/index.ts";
+import type { Log } from "../logs/index.ts";
+import { systemClock } from "./system.ts";
+import { lastEventIn } from "./trace-files.ts";
+
+export interface Tracing {
+  readonly tracer: Tracer;
+  close(): void;
+}
+
+export interface TracedNode {
+  readonly node: NodeId;
+  readonly role: string;
+  readonly host: string;
+  readonly incarnation: number;
+  /** The last row of the node's journal at its start. */
+  readonly sequence: number;
+}
+
+/** How often the file is looked for that turns the trace on, in milliseconds. */
+const LOOK_MS = 50;
+/** The remark with which a trace goes on that was turned off. */
+export const TRACED_AGAIN = "traced from here on";
+
+/**
+ * Opens a trace file and appends to it.
+ *
+ * @param file "": no trace is written
+ * @param whileFile events are written only while this file exists, and only those of the transactions in it, a line each; if
+ *   it is empty, all. Default: always all
+ * @throws NemconError DIRECTORY_UNWRITABLE if the file can't be opened
+ */
+export function openTracing(file: string, node: TracedNode, log: Log, whileFile?: string): Tracing | null {
+  if (file === "") return null;
+  const { handle: own, after } = opened(file);
+  let handle: number | null = own;
+  let timer: NodeJS.Timeout | null = null;
+  const close = (): void => {
+    if (timer !== null) clearInterval(timer);
+    if (handle !== null) closeSync(handle);
+    handle = null;
+  };
+  // Written synchronously, so that the trace of a killed process has all messages that it sent.
+  const write = (event: TraceEvent): void => {
+    if (handle === null) return;
+    try {
+      writeSync(handle, traceLine(event));
+    } catch (trouble) {
+      log.warn(
+        `No more is traced: ${file} takes no more (${trouble instanceof Error ? trouble.message : String(trouble)}).`,
+      );
+      close();
+    }
+  };
+  const tracer = new Tracer({ ...node, after, clock: systemClock, write });
+  if (whileFile !== undefined) {
+    let last: string | null = null;
+    const look = (): void => {
+      const now = textOf(whileFile);
+      if (now === last) return;
+      last = now;
+      const transactions = now?.split("\n").filter((id) => id !== "") ?? [];
+      tracer.select(now === "" ? null : new Set(transactions), TRACED_AGAIN);
+    };
+    tracer.select(new Set(), TRACED_AGAIN);
+    look();
+    timer = setInterval(look, LOOK_MS).unref();
+  }
+  return { tracer, close };
+}
+
+/** null: there is no such file. */
+function textOf(file: string): string | null {
+  try {
+    return readFileSync(file, "utf8");
+  } catch {
+    return null;
+  }
+}
+
+/** Removes an incomplete last line, left by a crash. The last complete one has the latest Lamport timestamp. */
+function opened(file: string): { readonly handle: number; readonly after: number } {
+  try {
+    const handle = openSync(file, "a+");
+    const { event, endBytes } = lastEventIn(handle, fstatSync(handle).size);
+    ftruncateSync(handle, endBytes);
+    return { handle, after: event?.lamport ?? 0 };
+  } catch (cause) {
+    const what = cause instanceof Error ? cause.message : String(cause);
+    throw new NemconError("DIRECTORY_UNWRITABLE", `The trace can't be written to ${file}: ${what}.`, { cause });
+  }
+}

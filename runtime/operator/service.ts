@@ -1,0 +1,213 @@
+/**
+ * The service `nemcon.v1.Operator` of every node. It shows transactions that wait for a decision which does not come,
+ * and lets an operator end them (protocols §0.4). That breaks the protocol, so it needs a reason, is forced to the
+ * journal before it takes effect, is reported, and never happens by a timeout. Replacing acceptors breaks no rule
+ * (acceptor-groups.ts).
+ */
+
+import type * as proto from "../../proto/gen/index.ts";
+import type { NodeId, OperatorAct, TransactionId } from "../../protocols/index.ts";
+import { listAcceptors, reconfigure, type OperatedGroups } from "./acceptor-groups.ts";
+import { listCommitted, type AskedNode } from "./committed.ts";
+import { needsOperator } from "../engine/index.ts";
+import { NemconError } from "../errors/index.ts";
+import { identityOf, unary } from "../grpc/index.ts";
+import type { Log } from "../logs/index.ts";
+import { checkReason } from "./reason.ts";
+import { retire } from "./retirement.ts";
+import { afterTransaction, firstPage } from "../values/index.ts";
+
+/** The functions and properties of a node that the operator service uses. */
+export interface OperatedNode extends AskedNode {
+  readonly log: Log;
+  /** The locks that a transaction holds, as text. */
+  readonly locks: (transaction: TransactionId) => readonly string[];
+  /**
+   * What a live transaction waits for and can't reach, beside a branch's coordinator, as text; "": nothing that this node
+   * knows.
+   */
+  readonly missing: (transaction: TransactionId) => string;
+  /** Whether a branch here is that of a convoy. Default: none is. */
+  readonly isConvoy?: (transaction: TransactionId) => boolean;
+  readonly groups: OperatedGroups | null;
+  /**
+   * Retires a participant, by the name that clients use, that never comes back (retirement.ts). null: this node is not a
+   * coordinator.
+   */
+  readonly retire: ((participant: NodeId, reason: string) => void) | null;
+}
+
+/** A transaction that waits for a decision or for a server, or whose heuristic outcome nobody has acknowledged. */
+export type WaitingTransaction = Required<Omit<proto.InDoubt, "forMs">> & {
+  /** Since it began, or since this server started if that was later. */
+  readonly forMs: number;
+};
+
+export function operatorService(operated: OperatedNode): proto.OperatorHandlers {
+  const { node, role } = operated;
+  /** What an operator does is in the log with the operator's name. */
+  const by = (call: Parameters<typeof identityOf>[0]): OperatedNode => {
+    return { ...operated, log: operated.log.child({ caller: identityOf(call) ?? "" }) };
+  };
+  return {
+    ListInDoubt: unary(({ pageSize, afterTransaction: after }) => {
+      const waiting = waitingTransactions(operated);
+      const { items, hasMore } = firstPage(pageSize === 0 ? waiting : afterTransaction(waiting, after), pageSize);
+      return { node, role, transactions: items, servers: [...knownServers(operated)], hasMore };
+    }),
+    Resolve: unary((request, call) => resolve(by(call), request)),
+    Forget: unary((request, call) => forget(by(call), request)),
+    ListAcceptors: unary(() => listAcceptors(operated)),
+    Reconfigure: unary((request, call) => reconfigure(by(call), request)),
+    Retire: unary((request, call) => retire(by(call), request)),
+    ListCommitted: (stream) => void listCommitted(operated, stream),
+  };
+}
+
+/** What an acceptor serves: it has no branch that an operator could end. */
+export function acceptorOperatorService(
+  asked: AskedNode,
+): Pick<proto.OperatorHandlers, "ListInDoubt" | "ListCommitted"> {
+  const { node, role } = asked;
+  return {
+    ListInDoubt: unary(() => ({ node, role, transactions: [], servers: [...knownServers(asked)] })),
+    ListCommitted: (stream) => void listCommitted(asked, stream),
+  };
+}
+
+/** The other servers, for an operator who asks all of them. */
+function* knownServers({ engine, addressOf, isNeeded }: AskedNode): Generator<proto.KnownServer> {
+  for (const [node, { role }] of engine.allPeers())
+    if (isNeeded(node) && !engine.services.isRetired(node)) yield { node, role, address: addressOf(node) };
+}
+
+export function* waitingTransactions(operated: OperatedNode): Generator<WaitingTransaction> {
+  yield* unfinished(operated);
+  yield* unattended(operated);
+}
+
+function* unfinished({ node, engine, isConnected, locks, missing }: OperatedNode): Generator<WaitingTransaction> {
+  const nowMs = Date.now();
+  for (const transaction of engine.liveIds()) {
+    const live = engine.live(transaction);
+    if (live === undefined || live.view.state === "active") continue;
+    const { protocol, view, sinceMs } = live;
+    const detail = missing(transaction);
+    // Transactions that make progress are not shown.
+    if (view.state !== "in-doubt" && view.state !== "heuristic" && detail === "") continue;
+    const coordinator = view.coordinator ?? node;
+    const replacedBy = engine.services.successorOf(coordinator) ?? "";
+    yield {
+      transaction,
+      protocol,
+      state: view.state,
+      coordinator,
+      coordinatorConnected: coordinator === node || isConnected(replacedBy || coordinator),
+      participants: [...view.participants],
+      forMs: Math.max(0, nowMs - sinceMs),
+      locks: [...locks(transaction)],
+      detail,
+      replacedBy,
+    };
+  }
+}
+
+/** Heuristic outcomes of a coordinator that no operator has acknowledged yet. */
+function* unattended({ node, role, engine }: OperatedNode): Generator<WaitingTransaction> {
+  if (role !== "coordinator") return;
+  const nowMs = Date.now();
+  for (const [transaction, { protocol, closed, atMs }] of engine.outcomes.entries()) {
+    if (closed.outcome !== "heuristic" || closed.until !== "acknowledged") continue;
+    yield {
+      transaction,
+      protocol,
+      state: "heuristic",
+      coordinator: node,
+      coordinatorConnected: true,
+      participants: [...closed.participants],
+      forMs: Math.max(0, nowMs - atMs),
+      locks: [],
+      detail: closed.detail,
+      replacedBy: "",
+    };
+  }
+}
+
+async function resolve(
+  operated: OperatedNode,
+  { transaction, participant, decision, reason }: proto.ResolveRequest__Output,
+): Promise<{ readonly state: string }> {
+  check(operated, participant, reason);
+  if (decision === "DECISION_UNSPECIFIED")
+    throw new NemconError("INVALID_REQUEST", "The request names no decision: commit or abort.");
+  const act = decision === "DECISION_COMMIT" ? "force-commit" : "force-abort";
+  const before = stateOf(operated, transaction);
+  const isStuck = operated.role === "coordinator" ? operated.engine.isLive(transaction) : before === "in-doubt";
+  if (isStuck && act === "force-commit") checkConvoy(operated, transaction);
+  const after = isStuck ? await operate(operated, transaction, act, reason) : before;
+  if (after === before)
+    throw new NemconError(
+      "NOT_IN_DOUBT",
+      `${transaction} is ${before} at ${operated.node}: no decision can be forced.`,
+    );
+  return { state: after };
+}
+
+/** The members of an aborted convoy run again, so a forced commit could apply them twice. @throws NemconError */
+function checkConvoy({ engine, isConvoy }: OperatedNode, transaction: TransactionId): void {
+  const coordinator = engine.live(transaction)?.view.coordinator ?? "";
+  if (isConvoy?.(transaction) !== true || engine.services.isRetired(coordinator)) return;
+  throw new NemconError(
+    "INVALID_REQUEST",
+    `${transaction} is a convoy. If ${coordinator} aborts it, its members run again, and a forced commit would apply them twice. Wait for ${coordinator}, or force an abort. If it is lost, replace it first (docs/reference/recovery.md): then a commit can be forced.`,
+  );
+}
+
+async function forget(
+  operated: OperatedNode,
+  { transaction, participant, reason }: proto.ForgetRequest__Output,
+): Promise<proto.ForgetResponse> {
+  check(operated, participant, reason);
+  const before = stateOf(operated, transaction);
+  if (needsOperator(operated.engine, operated.role, transaction)) {
+    await operate(operated, transaction, "acknowledge", reason);
+    if (!needsOperator(operated.engine, operated.role, transaction)) return {};
+  }
+  throw new NemconError(
+    "NOT_HEURISTIC",
+    `${transaction} is ${before} at ${operated.node}: there is nothing to forget.`,
+  );
+}
+
+/** Runs an operator's command, waits until its records are durable, and returns the transaction's new state. */
+async function operate(
+  operated: OperatedNode,
+  transaction: TransactionId,
+  act: OperatorAct,
+  reason: string,
+): Promise<string> {
+  const { node, engine, log } = operated;
+  const protocol = engine.live(transaction)?.protocol ?? engine.outcomes.get(transaction)?.protocol;
+  if (protocol === undefined)
+    throw new NemconError("UNKNOWN_TRANSACTION", `${node} has nothing of a transaction ${transaction}.`);
+  await new Promise<void>((done) => engine.operate(transaction, protocol, act, reason, () => done()));
+  const state = stateOf(operated, transaction);
+  log.warn(
+    { transaction, act, reason, state },
+    `An operator asked ${node} for ${act} of ${transaction}: it is ${state}`,
+  );
+  return state;
+}
+
+function stateOf({ engine }: OperatedNode, transaction: TransactionId): string {
+  return engine.live(transaction)?.view.state ?? engine.outcomes.get(transaction)?.closed.outcome ?? "unknown";
+}
+
+function check({ node, role }: OperatedNode, participant: string, reason: string): void {
+  if (participant !== "" && participant !== node)
+    throw new NemconError(
+      "UNKNOWN_PARTICIPANT",
+      `This is the ${role} ${node}, and an operator's act is done at the node itself. Ask ${participant} at its own address.`,
+    );
+  checkReason(reason);
+}

@@ -1,0 +1,5 @@
+/** Public API: the one port on which a server takes gRPC, HTTP and links. */
+
+export type { HttpHost, LoadHttp } from "./one-port.ts";
+export { describePortHolder } from "./port-holder.ts";
+export { checkAddressIsFree, serve, type RunningServer } from "./server.ts";

@@ -1,0 +1,262 @@
+/** The gRPC server of every role: health, reflection, keepalive, limits, and a clear error if the port is taken. */
+
+import { ReflectionService } from "@grpc/reflection";
+import type { AnyDefinition, PackageDefinition } from "@grpc/proto-loader";
+import { join } from "node:path";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:net";
+import type { ServerHttp2Stream } from "node:http2";
+import { setTimeout as pause } from "node:timers/promises";
+import type { Duplex } from "node:stream";
+import { logVerbosity, Server, ServerCredentials, setLogVerbosity, type ServiceDefinition } from "@grpc/grpc-js";
+import { HealthImplementation } from "grpc-health-check";
+import { NemconError } from "../errors/index.ts";
+import { limits } from "../values/index.ts";
+import {
+  limitRequests,
+  refuseTooLarge,
+  EndlessCalls,
+  linkMessageBytes,
+  protoFolder,
+  CallerChecks,
+  type Authorize,
+  type ServedService,
+} from "../grpc/index.ts";
+import { earlierLinks, defaultKeepalive, type Keepalive } from "../link/index.ts";
+import { LinkConnections, type LinkTarget } from "./link-connections.ts";
+import { OnePort, type LoadHttp } from "./one-port.ts";
+import { describePortHolder } from "./port-holder.ts";
+import { checkListen, hostOf, isLoopback, ownMachine, portOf, type TlsIdentity, type Security } from "../net/index.ts";
+import { Reader } from "../packing/index.ts";
+
+export interface GrpcServerOptions {
+  /** `host:port`; port 0 picks any free one. */
+  readonly address: string;
+  readonly services: readonly ServedService[];
+  /** The nodes that take links at this address. Default: none. */
+  readonly linked?: readonly LinkTarget[];
+  readonly keepalive?: Keepalive;
+  /** Default: no TLS, and only this machine may connect. */
+  readonly security?: Security;
+  /** Default: everybody who can connect may do everything. */
+  readonly authorize?: Authorize;
+  /** Whether a caller may have a token in place of a certificate. Default: nobody may. */
+  readonly takesTokens?: () => boolean;
+  /** Whether an application on this machine uses the server without TLS: then it has another port for that. */
+  readonly isBesideApplication?: boolean;
+  /** What answers HTTP/1.1 on the same port; default: nothing is found there. */
+  readonly http?: LoadHttp;
+}
+
+export interface RunningServer {
+  /** `host:port` with the actual port. */
+  readonly address: string;
+  readonly port: number;
+  /** Where programs on this machine reach it without TLS; null: nowhere. */
+  readonly localAddress: string | null;
+  /** Sets the health status of this server and each of its services. It is "not serving" until the first call. */
+  setServing(serving: boolean): void;
+  /** Uses renewed certificates for new connections. */
+  renew(identity: TlsIdentity): void;
+  /** Checks again what callers may do whose calls are open. */
+  checkCallers(): void;
+  /** Says that it is not serving, and that each HTTP answer from now on is the last on its connection. */
+  leave(): void;
+  /** Takes no new connections, and resolves when the HTTP requests that run are answered. */
+  answerRequests(): Promise<void>;
+  /** Refuses new calls, waits up to `graceMs` for running ones, then cancels them; that takes up to a second. */
+  shutdown(graceMs: number): Promise<void>;
+}
+
+const LOCAL = "127.0.0.1";
+/** The largest number of calls at a time on one connection. Clients delay further ones. */
+const CALLS_AT_ONCE = 2_048;
+
+/** @throws NemconError PORT_TAKEN, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID */
+export async function serve(options: GrpcServerOptions): Promise<RunningServer> {
+  const { address, keepalive = defaultKeepalive, security = ownMachine, takesTokens = () => false } = options;
+  checkListen(address, security);
+  // gRPC also prints its errors on stderr, where they would mix with the log. They are returned anyway.
+  if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
+  const endless = new EndlessCalls();
+  const checks = options.authorize === undefined ? null : new CallerChecks(options.authorize);
+  const server = new Server({
+    "grpc.max_receive_message_length": linkMessageBytes,
+    "grpc.max_send_message_length": linkMessageBytes,
+    // Detects dead connections, so that their streams and locks are released.
+    "grpc.keepalive_time_ms": keepalive.timeMs,
+    "grpc.keepalive_timeout_ms": keepalive.timeoutMs,
+    "grpc.enable_channelz": 0,
+    "grpc.max_concurrent_streams": CALLS_AT_ONCE,
+    interceptors: [
+      ...(checks === null ? [] : [checks.interceptor]),
+      refuseTooLarge(limits.messageBytes),
+      endless.interceptor,
+    ],
+  });
+  for (const { definition, implementation } of [...options.services, earlierLinks])
+    server.addService(limitRequests(definition, limits.messageBytes), implementation);
+  const health = new HealthImplementation({});
+  health.addToServer(server);
+  const names = options.services.flatMap(({ definition }) => serviceName(definition));
+  reflectionService(names).addToServer(server);
+  let isServing = false;
+  /** When the server began to stop, in milliseconds. */
+  let leftMs = 0;
+  const setServing = (serving: boolean): void => {
+    isServing = serving;
+    for (const name of ["", ...names]) health.setStatus(name, serving ? "SERVING" : "NOT_SERVING");
+  };
+  setServing(false);
+  ignoreCancelled(server);
+  // Connections come here after their TLS handshake.
+  const grpc = server.createConnectionInjector(ServerCredentials.createInsecure());
+  const { identity } = security;
+  const links = new LinkConnections(options.linked ?? [], keepalive, options.authorize);
+  const listener = new OnePort({
+    grpc,
+    links,
+    http: options.http ?? nothing,
+    isServing: () => isServing,
+    identity,
+    takesTokens,
+  });
+  const port = await listen(listener, address);
+  const served = `${address.slice(0, address.lastIndexOf(":"))}:${port}`;
+  // Without gRPC and links: a caller or a node there would not have to say who it is.
+  const refuse = { injectConnection: (socket: Duplex) => void socket.destroy() };
+  const isApart = identity !== null && options.isBesideApplication === true;
+  const local = isApart
+    ? new OnePort({ grpc: refuse, http: options.http ?? nothing, isServing: () => isServing })
+    : null;
+  const localPort = local === null ? null : await listen(local, `${LOCAL}:0`);
+  const isOpen = identity === null && isLoopback(hostOf(address));
+  const listeners = local === null ? [listener] : [listener, local];
+  return {
+    address: served,
+    port,
+    localAddress: localPort === null ? (isOpen ? served : null) : `${LOCAL}:${localPort}`,
+    setServing,
+    renew: (renewed) => listener.renew(renewed),
+    checkCallers: () => checks?.again(),
+    leave: () => {
+      setServing(false);
+      leftMs = performance.now();
+      endless.leave();
+      for (const each of listeners) each.leave();
+    },
+    answerRequests: async () => void (await Promise.all(listeners.map((each) => each.answerRequests()))),
+    shutdown: async (graceMs) => {
+      const closed = Promise.all(listeners.map((each) => each.grpcClosed()));
+      // What is on its way would be lost. Until then clients learn from a refusal that they have to go elsewhere.
+      if (endless.areOpen) await pause(Math.min(graceMs, Math.max(0, leftMs + REFUSALS_MS - performance.now())));
+      endless.end();
+      await Promise.all([shutdown(server, closed, graceMs), ...listeners.map((each) => each.close(graceMs))]);
+      await atMost(FORCED_MS, links.end());
+    },
+  };
+}
+
+type HandleStream = (interceptors: unknown, stream: ServerHttp2Stream, headers: unknown) => void;
+
+/**
+ * grpc-js refuses unknown methods and content types by answers that throw if the client has cancelled the call, and this
+ * ends the process. So it does not see such calls. To be called before the server has connections.
+ */
+function ignoreCancelled(server: Server): void {
+  const handlers = server as unknown as { _streamHandler: HandleStream };
+  const { _streamHandler: handle } = handlers;
+  handlers._streamHandler = (interceptors, stream, headers) => {
+    // A client that breaks the protocol is no error of the server. grpc-js listens for one error only.
+    stream.on("error", () => undefined);
+    if (!stream.destroyed && !stream.closed) handle.call(server, interceptors, stream, headers);
+  };
+}
+
+const nothing: LoadHttp = () => Promise.resolve((_request, response) => response.writeHead(404).end());
+
+/**
+ * Checks that a server can listen on an address, without answering there. To be called before a first start writes
+ * anything.
+ *
+ * @throws NemconError PORT_TAKEN, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID
+ */
+export async function checkAddressIsFree(address: string, security: Security = ownMachine): Promise<void> {
+  checkListen(address, security);
+  const server = createServer((socket) => socket.destroy());
+  const port = portOf(address);
+  try {
+    await new Promise<void>((resolve, reject) => {
+      server.once("error", reject).listen(port, hostOf(address), resolve);
+    });
+  } catch (thrown) {
+    throw bindingError(address, thrown instanceof Error ? thrown : new Error(String(thrown)));
+  }
+  await new Promise((resolve) => server.close(resolve));
+}
+
+async function listen(listener: OnePort, address: string): Promise<number> {
+  try {
+    return await listener.listen(portOf(address), hostOf(address));
+  } catch (thrown) {
+    throw bindingError(address, thrown instanceof Error ? thrown : new Error(String(thrown)));
+  }
+}
+
+function bindingError(address: string, cause: Error): NemconError {
+  const details = { address };
+  if (cause.message.includes("EADDRINUSE")) {
+    const message = `${address} is taken. ${describePortHolder(portOf(address))} Another port, or 0 for any free one, will do.`;
+    return new NemconError("PORT_TAKEN", message, { cause, details });
+  }
+  const message = `Can't listen on ${address} (host ${hostOf(address)}): ${cause.message}`;
+  return new NemconError("ADDRESS_INVALID", message, { cause, details });
+}
+
+/** How long a server that stops refuses requests on open streams before it ends these, in milliseconds. */
+const REFUSALS_MS = 300;
+/** The longest wait after a forced shutdown, in milliseconds: a peer may leave a connection half open for longer. */
+const FORCED_MS = 500;
+
+/** @param closed resolves when the clients' connections are closed: `tryShutdown` does not wait for that on Node 26 */
+async function shutdown(server: Server, closed: Promise<unknown>, graceMs: number): Promise<void> {
+  server.tryShutdown(() => undefined);
+  await atMost(graceMs, closed);
+  server.forceShutdown();
+  await atMost(FORCED_MS, closed);
+}
+
+async function atMost(timeMs: number, ended: Promise<unknown>): Promise<void> {
+  const over = new AbortController();
+  const late = pause(timeMs, undefined, { signal: over.signal }).catch(() => undefined);
+  await Promise.race([ended, late]);
+  over.abort();
+}
+
+/** The service's name, from the path of its first method: `/package.Service/Method`. */
+function serviceName(definition: ServiceDefinition): string[] {
+  return Object.values(definition)
+    .slice(0, 1)
+    .map(({ path }) => path.slice(1, path.lastIndexOf("/")));
+}
+
+/**
+ * Describes the given services and the health service, from the descriptor set that `npm run generate` wrote. The
+ * descriptors that proto-loader makes itself lack maps, reserved ranges and well-known imports.
+ */
+export function reflectionService(services: readonly string[]): ReflectionService {
+  const fileDescriptorProtos = descriptorsIn(readFileSync(join(protoFolder, "gen/nemcon.binpb")));
+  const own = { nemcon: { fileDescriptorProtos } as unknown as AnyDefinition } satisfies PackageDefinition;
+  return new ReflectionService(own, { services: ["grpc.health.v1.Health", ...services] });
+}
+
+/** Reads the files in a `google.protobuf.FileDescriptorSet`, a message with one repeated field. */
+function descriptorsIn(set: Uint8Array): Buffer[] {
+  const from = new Reader(set);
+  const files: Buffer[] = [];
+  while (!from.done) {
+    from.varint();
+    files.push(Buffer.from(from.bytes()));
+  }
+  return files;
+}

@@ -1,0 +1,6 @@
+/** Public API: starting child processes, and finding ports for them. */
+
+export { Child, codeOf, signalAtTheEnd } from "./child.ts";
+export { commandFile, serverNode } from "./command-line.ts";
+export { freePorts, whyTaken } from "./ports.ts";
+export { version } from "./version.ts";

@@ -1,0 +1,74 @@
+/** Converts between the messages of proto/nemcon/v1/messages.proto and nemcon's own values. */
+
+import type * as proto from "../../proto/gen/index.ts";
+import type { MessageBatch, ParkedMessage, ParkedPlace, TopicStatus } from "../../runtime/values/index.ts";
+import { laneFrom } from "./operations.ts";
+
+export function batchToProto({
+  after,
+  through,
+  messages,
+  failures,
+  isParked: parked,
+  ...from
+}: MessageBatch): proto.ReadMessagesResponse {
+  return { from, after, through, messages: [...messages], failures, parked };
+}
+
+/** @throws NemconError INVALID_REQUEST */
+export function batchFromProto(answer: proto.ReadMessagesResponse__Output): MessageBatch {
+  const { from, after, through, messages, failures, parked: isParked } = answer;
+  return {
+    ...laneFrom(from),
+    after: Number(after),
+    through: Number(through),
+    messages: messages.map(messageFrom),
+    failures,
+    isParked,
+  };
+}
+
+function messageFrom({ position, atMs, ...message }: proto.Message__Output): MessageBatch["messages"][number] {
+  return { ...message, position: Number(position), atMs: Number(atMs) };
+}
+
+export function topicsToProto(topics: readonly TopicStatus[]): proto.ListTopicsResponse {
+  return { topics: topics.map((topic) => ({ ...topic, consumers: [...topic.consumers] })) };
+}
+
+export function topicsFromProto({ topics }: proto.ListTopicsResponse__Output): TopicStatus[] {
+  return topics.map(({ topic, last, messages, bytes, consumers }) => ({
+    topic,
+    last: Number(last),
+    messages: Number(messages),
+    bytes: Number(bytes),
+    consumers: consumers.map(({ behind, parked, ...consumer }) => ({
+      ...consumer,
+      behind: Number(behind),
+      parked: Number(parked),
+    })),
+  }));
+}
+
+export function parkedPlaceToProto(after?: ParkedPlace): { afterConsumer: string; afterPosition: number } {
+  return { afterConsumer: after?.consumer ?? "", afterPosition: after?.position ?? 0 };
+}
+
+export function parkedPlaceFromProto(request: {
+  readonly afterConsumer: string;
+  readonly afterPosition: string;
+}): ParkedPlace {
+  return { consumer: request.afterConsumer, position: Number(request.afterPosition) };
+}
+
+export function parkedToProto(parked: readonly ParkedMessage[]): proto.ListParkedResponse {
+  return {
+    messages: parked.map(({ consumer, reason, isAgain: again, ...message }) => ({ consumer, message, reason, again })),
+  };
+}
+
+export function parkedFromProto({ messages }: proto.ListParkedResponse__Output): ParkedMessage[] {
+  return messages.flatMap(({ consumer, message, reason, again }) =>
+    message === null ? [] : { ...messageFrom(message), consumer, reason, isAgain: again },
+  );
+}

@@ -1,0 +1,90 @@
+/** The routes of a server: whether it lives and is ready, and at a coordinator its transactions. */
+
+import type { RequestListener } from "node:http";
+import { getRequestListener } from "@hono/node-server";
+import type { Hono } from "hono";
+import { NemconError } from "../../runtime/errors/index.ts";
+import { METRICS_TYPE } from "../../runtime/metrics/index.ts";
+import type { Json, MessageService, TransactionService } from "../index.ts";
+import { answer } from "./exchange.ts";
+import { guarded } from "./guard.ts";
+import { identifyCaller, type AuthorizeRequest } from "./rights.ts";
+import { messageRoutes } from "./messages.ts";
+import { methodsOf, openApi } from "./openapi.ts";
+import type { ServedAt } from "./origins.ts";
+import { pageRoutes } from "./page.ts";
+import { problemOf } from "./problem.ts";
+import { eventRoutes, transactionRoutes } from "./transactions.ts";
+
+export interface HttpServices {
+  readonly transactions: TransactionService;
+  readonly messages: MessageService;
+}
+
+export interface HttpOptions {
+  readonly role: string;
+  readonly node: string;
+  /** As the health service says. */
+  readonly isServing: () => boolean;
+  /** What the server counts, as text for monitoring systems. */
+  readonly metrics: () => string;
+  /** What waits for a decision or for a server, the oldest first. */
+  readonly waiting: () => readonly Json[];
+  /** Throws if a caller has none of the rights that it needs. */
+  readonly authorize: AuthorizeRequest;
+  /** Where the server is reached. */
+  readonly site: ServedAt;
+  /** The page of `nemcon dev`; null: there is none. */
+  readonly devPage: string | null;
+  /** Aborted when the server stops. */
+  readonly stopping: AbortSignal;
+  /** null: the server offers none to clients. */
+  readonly services: HttpServices | null;
+}
+
+export function httpListener(options: HttpOptions): RequestListener {
+  const listener = getRequestListener(appOf(options).fetch);
+  return (request, response) => void listener(request, response);
+}
+
+export function appOf({
+  role,
+  node,
+  isServing,
+  metrics,
+  waiting,
+  devPage,
+  authorize,
+  site,
+  stopping,
+  services,
+}: HttpOptions): Hono {
+  const app = guarded(site);
+  app.notFound((context) => {
+    const methods = methodsOf(context.req.path, services !== null);
+    if (methods !== null) {
+      const message = `${context.req.path} takes ${methods.join(" and ")}, and not ${context.req.method}.`;
+      const problem = problemOf(new NemconError("INVALID_REQUEST", message), 405);
+      return answer(context, { ...problem, headers: { Allow: methods.join(", ") } });
+    }
+    const where = services === null ? ` Transactions are at the coordinators; this is the ${role} ${node}.` : "";
+    const message = `There is no ${context.req.method} ${context.req.path}: /openapi.json lists what there is.${where}`;
+    return answer(context, problemOf(new NemconError("INVALID_REQUEST", message), 404));
+  });
+  app.use("*", identifyCaller(authorize));
+  // Kubernetes and others ask for these two, and look at the status alone.
+  app.get("/livez", (context) => context.text("ok\n"));
+  app.get("/readyz", (context) =>
+    isServing() ? context.text("ready\n") : context.text("not ready: no peer has linked with this server yet\n", 503),
+  );
+  app.get("/metrics", (context) => context.text(metrics(), 200, { "Content-Type": METRICS_TYPE }));
+  app.get("/openapi.json", (context) => context.json(openApi(services !== null)));
+  app.get("/v1/in-doubt", (context) => context.json({ node, role, transactions: waiting() }));
+  const link = devPage === null ? null : { url: devPage, text: "All servers, with buttons that break them" };
+  app.route("/", pageRoutes({ title: `${node} · nemcon`, script: "dashboard", link }));
+  if (services === null) return app;
+  app.route("/v1/transactions", transactionRoutes(services.transactions));
+  app.route("/v1/messages", messageRoutes(services.messages, stopping));
+  app.route("/v1/events", eventRoutes(services.transactions, stopping));
+  return app;
+}

@@ -1,0 +1,60 @@
+/** What routes need of a request, and how they answer with a problem. */
+
+import type { Context } from "hono";
+import type { ContentfulStatusCode } from "hono/utils/http-status";
+import { NemconError } from "../../runtime/errors/index.ts";
+import { charsetOf, decodeText, WrongEncoding } from "../../runtime/text/index.ts";
+import { traceparentIn } from "../../runtime/spans/index.ts";
+import type { Caller } from "../index.ts";
+import type { Problem } from "./problem.ts";
+
+/** How long a request is answered after the time that the transaction itself has, in milliseconds. */
+const GRACE_MS = 5_000;
+/** How long a request may take that names no time, in milliseconds. */
+const USUAL_MS = 30_000;
+
+/** @param timeoutMs how long the request says that it may take; 0: it does not */
+export function callerOf(context: Context, timeoutMs = 0): Caller {
+  return {
+    identity: context.get("identity") as string | null,
+    leftMs: timeoutMs === 0 ? USUAL_MS : timeoutMs + GRACE_MS,
+    signal: context.req.raw.signal,
+    traceparent: traceparentIn(context.req.header("traceparent")),
+  };
+}
+
+/** Whether the caller still has the right to what it gets. @throws NemconError CALLER_REFUSED */
+export function checkAgain(context: Context): void {
+  (context.get("checkAgain") as () => unknown)();
+}
+
+/** @throws NemconError INVALID_REQUEST */
+export async function bodyOf({ req }: Context): Promise<string> {
+  const bytes = new Uint8Array(await req.arrayBuffer());
+  try {
+    return decodeText(bytes, { charset: charsetOf(req.header("content-type")) });
+  } catch (thrown) {
+    if (!(thrown instanceof WrongEncoding)) throw thrown;
+    throw new NemconError("INVALID_REQUEST", `the body: ${thrown.message}, or name its charset in the Content-Type`);
+  }
+}
+
+/** The body; an empty one counts as an object without keys. */
+export async function textOf(context: Context): Promise<string> {
+  return (await bodyOf(context)) || "{}";
+}
+
+/** A whole number in the query. @throws NemconError INVALID_REQUEST */
+export function wholeOf(context: Context, name: string, otherwise: number): number {
+  const text = context.req.query(name);
+  if (text === undefined) return otherwise;
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  throw new NemconError("INVALID_REQUEST", `${name}=${text}: expected a whole number.`);
+}
+
+export function answer(context: Context, { status, headers, body }: Problem): Response {
+  return context.body(JSON.stringify(body), status as ContentfulStatusCode, {
+    ...headers,
+    "Content-Type": "application/problem+json",
+  });
+}

@@ -1,0 +1,324 @@
+/** The description of the HTTP API for tools, as OpenAPI 3.1. What requests may contain comes from the schemas that read them. */
+
+import { limits } from "../../runtime/values/index.ts";
+import { documentSchemas } from "../document/index.ts";
+import type { TransactionStatus } from "../index.ts";
+
+type Schema = Readonly<Record<string, unknown>>;
+
+const place = (name: string): string => `#/components/schemas/${name}`;
+const ref = (name: string): Schema => ({ $ref: place(name) });
+const text = { type: "string" };
+const texts = { type: "array", items: text };
+const number = { type: "integer", minimum: 0 };
+const most = (maximum: number): Schema => ({ ...number, maximum });
+
+function object(properties: Readonly<Record<string, Schema>>, ...optional: readonly string[]): Schema {
+  return { type: "object", properties, required: Object.keys(properties).filter((name) => !optional.includes(name)) };
+}
+
+const states = [
+  "active",
+  "preparing",
+  "committing",
+  "aborting",
+  "committed",
+  "aborted",
+  "in-doubt",
+  "heuristic",
+  "forgotten",
+] satisfies readonly TransactionStatus["state"][];
+
+/** What answers contain (service/json.ts). */
+const answers: Readonly<Record<string, Schema>> = {
+  result: object(
+    {
+      rowsAffected: number,
+      columns: texts,
+      types: { ...texts, description: "The type of each column, as PostgreSQL, MariaDB or MySQL names it." },
+      rows: { type: "array", items: { type: "array", items: ref("value") } },
+      unlocked: { type: "boolean", description: "The statement was to lock rows, and the database had no such lock." },
+    },
+    "types",
+    "unlocked",
+  ),
+  outcome: object(
+    {
+      transaction: { type: ["string", "null"] },
+      outcome: { enum: ["committed", "aborted", "unknown", "forgotten"] },
+      reason: text,
+      detail: text,
+      participant: text,
+      retryable: {
+        type: "boolean",
+        description: "After an abort: the same transaction may commit if it is run again.",
+      },
+      sqlState: { ...text, description: "Where a database server refused a statement, such as 23505." },
+      errorNumber: { ...number, description: "Of that error at MariaDB and MySQL." },
+      constraint: { ...text, description: "The constraint or unique index that the statement violated." },
+      heuristic: { type: "boolean" },
+      branches: {
+        type: "array",
+        description: "In the order of the request.",
+        items: object({ participant: text, results: { type: "array", items: ref("result") } }),
+      },
+    },
+    "reason",
+    "detail",
+    "participant",
+    "retryable",
+    "sqlState",
+    "errorNumber",
+    "constraint",
+    "heuristic",
+    "branches",
+  ),
+  begun: object({ transaction: text, protocol: text, idleTimeoutMs: number }),
+  status: object(
+    {
+      transaction: text,
+      protocol: text,
+      state: { enum: states },
+      settled: { type: "boolean" },
+      reason: text,
+      detail: text,
+      participants: texts,
+      startedAt: { type: ["string", "null"], format: "date-time" },
+      endedAt: { type: ["string", "null"], format: "date-time" },
+    },
+    "settled",
+    "reason",
+    "detail",
+  ),
+  list: object({ transactions: { type: "array", items: ref("status") }, next: text }, "next"),
+  waiting: object({
+    node: text,
+    role: text,
+    transactions: {
+      type: "array",
+      items: object({
+        node: text,
+        role: text,
+        transaction: text,
+        protocol: text,
+        state: text,
+        coordinator: text,
+        coordinatorConnected: { type: "boolean" },
+        participants: texts,
+        forMs: number,
+        locks: texts,
+        detail: text,
+        replacedBy: text,
+      }),
+    },
+  }),
+  topics: object({
+    topics: { type: "array", items: object({ topic: text, last: number, messages: number, bytes: number }) },
+  }),
+  messages: object(
+    {
+      messages: {
+        type: "array",
+        items: object({ position: number, key: text, body: {}, transaction: text, committedAt: text }),
+      },
+      failures: number,
+      operation: ref("operation"),
+    },
+    "failures",
+    "operation",
+  ),
+  problem: object({
+    type: text,
+    title: text,
+    status: number,
+    reason: text,
+    detail: text,
+    retryable: { type: "boolean" },
+  }),
+};
+
+function json(description: string, schema: Schema, type = "application/json"): Schema {
+  return { description, content: { [type]: { schema } } };
+}
+
+const problem = json(
+  "Refused: the reason is one of docs/reference/errors.md.",
+  ref("problem"),
+  "application/problem+json",
+);
+const outcomes = {
+  200: json("The outcome; an abort is one, too.", ref("outcome")),
+  202: json("Not known yet: ask for the transaction.", ref("outcome")),
+  default: problem,
+};
+
+function parameter(
+  name: string,
+  where: "path" | "query" | "header",
+  description: string,
+  schema: Schema = text,
+): Schema {
+  return { name, in: where, description, schema, ...(where === "path" ? { required: true } : {}) };
+}
+
+const id = parameter("id", "path", "The transaction's id.", {
+  type: "string",
+  pattern: "^[A-Za-z][\\w-]*\\.[0-9a-z]{4}\\.[0-9a-z]{8}(-[0-9a-z]{8})?$",
+});
+const name = { type: "string", minLength: 1 };
+const at = { ...parameter("at", "query", "The participant that has the topic.", name), required: true };
+const key = parameter("Idempotency-Key", "header", "The same request with the same key again changes nothing.", name);
+
+function operation(summary: string, parameters: readonly Schema[], responses: Schema, body?: string): Schema {
+  const requestBody =
+    body === undefined ? {} : { requestBody: { ...json(summary, ref(body)), description: undefined } };
+  return { summary, parameters, ...requestBody, responses };
+}
+
+/** A server-sent event, whose data is JSON. */
+function event(name: string, data: string): Schema {
+  const content = { type: "string", contentMediaType: "application/json", contentSchema: ref(data) };
+  return object({ event: { const: name }, data: content });
+}
+
+const probes = {
+  "/livez": { get: operation("Whether the process answers", [], { 200: json("It does.", text, "text/plain") }) },
+  "/readyz": {
+    get: operation("Whether requests may be sent here", [], {
+      200: json("They may.", text, "text/plain"),
+      503: json("Not yet, or no longer.", text, "text/plain"),
+    }),
+  },
+  "/metrics": {
+    get: operation("What the server counts, for Prometheus", [], { 200: json("Metrics.", text, "text/plain") }),
+  },
+  "/v1/in-doubt": {
+    get: operation("List what waits for a decision or for a server, the oldest first", [], {
+      200: json("The transactions, 50 at most.", ref("waiting")),
+      default: problem,
+    }),
+  },
+};
+
+const transactions = {
+  "/v1/transactions": {
+    post: operation("Run a transaction", [key], outcomes, "transaction"),
+    get: operation(
+      "List transactions, the newest first",
+      [
+        parameter(
+          "state",
+          "query",
+          "Only transactions in this state. in-doubt: also transactions that wait for a server, in whatever state.",
+          { enum: states },
+        ),
+        parameter("limit", "query", "The most transactions in an answer; default: 100.", most(limits.itemsPerPage)),
+        parameter("page", "query", "`next` of the answer before."),
+      ],
+      { 200: json("A page of transactions.", ref("list")), default: problem },
+    ),
+  },
+  "/v1/transactions/{id}": {
+    get: operation("Show a transaction", [id], { 200: json("Its state.", ref("status")), default: problem }),
+  },
+  "/v1/transactions/begin": {
+    post: operation(
+      "Open a transaction, to work in it call by call",
+      [key],
+      { ...outcomes, 201: json("It is open.", ref("begun")) },
+      "begin",
+    ),
+  },
+  "/v1/transactions/{id}/branches/{participant}": {
+    post: operation(
+      "Work at a participant in an open transaction",
+      [id, parameter("participant", "path", "The participant's name.")],
+      {
+        ...outcomes,
+        200: json("What the operations returned, or the outcome if the transaction is over.", {
+          anyOf: [object({ results: { type: "array", items: ref("result") } }), ref("outcome")],
+        }),
+      },
+      "work",
+    ),
+  },
+  "/v1/transactions/{id}/commit": { post: operation("Commit an open transaction", [id], outcomes, "commit") },
+  "/v1/transactions/{id}/abort": { post: operation("Abort a transaction", [id], outcomes) },
+  "/v1/messages": {
+    get: operation(
+      "List a participant's topics and their consumers",
+      [
+        at,
+        parameter(
+          "pageSize",
+          "query",
+          "The most topics in an answer, by their names; default: all, the largest first.",
+          most(limits.itemsPerPage),
+        ),
+        parameter("after", "query", "The last topic of the page before. The page after the last one is empty."),
+      ],
+      {
+        200: json("The topics.", ref("topics")),
+        default: problem,
+      },
+    ),
+  },
+  "/v1/messages/{topic}": {
+    get: operation(
+      "Read messages: the next ones of a consumer, or those after a position",
+      [
+        parameter("topic", "path", "The topic's name."),
+        at,
+        parameter("consumer", "query", "Who handles them; default: nobody, they are only read."),
+        parameter("worker", "query", "One of several workers of the consumer: others get other messages."),
+        parameter("holdMs", "query", "How long others don't get the worker's messages.", number),
+        parameter(
+          "lanes",
+          "query",
+          "Of a new consumer: into how many lanes its messages are divided.",
+          most(limits.lanes),
+        ),
+        parameter("after", "query", "Without a consumer: the position after which to read.", number),
+        parameter("limit", "query", "The most messages in an answer; default: 100.", most(limits.itemsPerPage)),
+        parameter("waitMs", "query", "How long to wait where there is none.", number),
+      ],
+      { 200: json("The messages, and the operation that takes them.", ref("messages")), default: problem },
+    ),
+  },
+  "/v1/events": {
+    get: operation(
+      "Follow changes of state, as server-sent events",
+      [parameter("transaction", "query", "Only this one; default: all.")],
+      {
+        200: json(
+          "An event for each change, without an end. The schema is that of one event.",
+          { oneOf: [event("transaction", "status"), event("error", "problem")] },
+          "text/event-stream",
+        ),
+        default: problem,
+      },
+    ),
+  },
+};
+
+/** @param hasTransactions false: of a server that clients don't send transactions to */
+export function openApi(hasTransactions: boolean): Schema {
+  const { problem, waiting } = answers;
+  return {
+    openapi: "3.1.0",
+    info: { title: "nemcon", version: "1", description: "Atomic commit across services." },
+    paths: hasTransactions ? { ...probes, ...transactions } : probes,
+    components: { schemas: hasTransactions ? { ...documentSchemas(place), ...answers } : { problem, waiting } },
+  };
+}
+
+/** The methods that a path has, by the description; null: there is no such path. */
+export function methodsOf(path: string, hasTransactions: boolean): string[] | null {
+  const paths: Readonly<Record<string, object>> = hasTransactions ? { ...probes, ...transactions } : probes;
+  const found = Object.entries(paths).filter(([known]) =>
+    new RegExp(`^${known.replaceAll(/\{\w+\}/g, "[^/]+")}$`).test(path),
+  );
+  // Such as /v1/transactions/begin, which is no id.
+  const [, methods] = found.find(([known]) => known === path) ?? found[0] ?? [];
+  return methods === undefined ? null : Object.keys(methods).map((method) => method.toUpperCase());
+}

@@ -1,0 +1,71 @@
+/** What callers need to be allowed to do, for each request over HTTP. The rights are those of gRPC (runtime/grpc/rights.ts). */
+
+import type { IncomingMessage } from "node:http";
+import type { TLSSocket } from "node:tls";
+import type { MiddlewareHandler } from "hono";
+
+type Right = "submit" | "read" | "operate";
+interface Credentials {
+  /** undefined: the connection has no TLS, or the caller has no certificate. */
+  readonly certificate: ReturnType<TLSSocket["getPeerCertificate"]> | undefined;
+  /** The header of this name, which may have a token; empty: there is none. */
+  readonly authorization: string;
+}
+
+/** @returns the caller's name; null: none is known @throws NemconError CALLER_REFUSED */
+export type AuthorizeRequest = (credentials: Credentials, needed: readonly Right[]) => string | null;
+
+/** Refuses callers without the right, and notes who the others are, for `callerOf`. */
+export function identifyCaller(authorize: AuthorizeRequest): MiddlewareHandler {
+  return async (context, next) => {
+    const { env, req } = context;
+    const { incoming } = env as { readonly incoming: IncomingMessage };
+    const { socket } = incoming;
+    const certificate = "getPeerCertificate" in socket ? (socket as TLSSocket).getPeerCertificate() : undefined;
+    const credentials = { certificate, authorization: req.header("authorization") ?? "" };
+    const check = (): string | null => authorize(credentials, rightsFor(req.method, req.path));
+    context.set("identity", check());
+    // For answers that go on for long: callers may lose their rights meanwhile.
+    context.set("checkAgain", check);
+    await next();
+  };
+}
+
+const submit = ["submit"] as const;
+const read = ["read"] as const;
+/** Who submits a transaction may ask what became of it. */
+const ask = ["submit", "read"] as const;
+const everybody = [] as const;
+
+/** One of the rights is enough. */
+export const rightsOfRoutes: Readonly<Record<string, readonly Right[]>> = {
+  // What the pages consist of, and probes.
+  "GET /": everybody,
+  "GET /pages/:file": everybody,
+  "GET /openapi.json": everybody,
+  "GET /livez": everybody,
+  "GET /readyz": everybody,
+  "GET /metrics": read,
+  "GET /v1/in-doubt": read,
+  "GET /v1/events": read,
+  "GET /v1/transactions": read,
+  "GET /v1/transactions/:id": ask,
+  "POST /v1/transactions": submit,
+  "POST /v1/transactions/begin": submit,
+  "POST /v1/transactions/:id/branches/:participant": submit,
+  "POST /v1/transactions/:id/commit": submit,
+  "POST /v1/transactions/:id/abort": submit,
+  "GET /v1/messages": read,
+  // Messages are given to a consumer, and others don't get them meanwhile.
+  "GET /v1/messages/:topic": submit,
+};
+
+const patterns = Object.entries(rightsOfRoutes).map(([route, needed]) => {
+  return { pattern: new RegExp(`^${route.replaceAll(/:\w+/g, "[^/]+")}$`), needed };
+});
+
+function rightsFor(method: string, path: string): readonly Right[] {
+  const asked = `${method === "HEAD" ? "GET" : method} ${path}`;
+  // Who asks for something else is told that there is no such thing, if it has any right to look around.
+  return patterns.find(({ pattern }) => pattern.test(asked))?.needed ?? read;
+}

@@ -1,0 +1,132 @@
+/** Transactions over HTTP: whole ones, and interactive ones call by call. An abort is an outcome, and no HTTP error. */
+
+import type { HttpBindings } from "@hono/node-server";
+import { Hono, type Context } from "hono";
+import { streamSSE } from "hono/streaming";
+import { parseItem } from "structured-headers";
+import { NemconError } from "../../runtime/errors/index.ts";
+import { readBegin, readCommit, readTransaction, readWork } from "../document/index.ts";
+import {
+  outcomeToJson,
+  resultsToJson,
+  statusToJson,
+  type Caller,
+  type TransactionOutcome,
+  type TransactionService,
+  withKeyHome,
+} from "../index.ts";
+import { answer, bodyOf, callerOf, checkAgain, textOf, wholeOf } from "./exchange.ts";
+import { keyProblem, problemOf } from "./problem.ts";
+
+const BODY = "the body";
+
+export function transactionRoutes(service: TransactionService): Hono {
+  const routes = new Hono();
+  routes.post("/", async (context) => {
+    const { key: ownKey, keyAt, protocol, timeoutMs, ...rest } = readTransaction(await bodyOf(context), BODY);
+    const key = keyOf(context, ownKey);
+    const branches = withKeyHome(rest.branches, key, keyAt);
+    const request = {
+      transaction: null,
+      protocol: protocol ?? "",
+      timeoutMs: timeoutMs ?? 0,
+      ageMs: 0,
+      key,
+      ...rest,
+      branches,
+    };
+    return told(context, await service.submit(callerOf(context, request.timeoutMs), request));
+  });
+  routes.get("/", async (context) => {
+    const { state = "", page = "" } = context.req.query();
+    const request = { state, pageSize: wholeOf(context, "limit", 0), pageToken: page };
+    const { transactions, next } = await service.list(callerOf(context), request);
+    return context.json({ transactions: transactions.map(statusToJson), ...(next === "" ? {} : { next }) });
+  });
+  routes.get("/begin", (context) => context.notFound());
+  routes.post("/begin", async (context) => {
+    const request = { ...readBegin(await textOf(context), BODY), since: 0, key: keyOf(context, ""), client: "" };
+    const { transaction, protocol, idleTimeoutMs, used } = await service.begin(callerOf(context), request);
+    if (used !== null) return told(context, used);
+    return context.json({ transaction, protocol, idleTimeoutMs }, 201, { Location: placeOf(transaction) });
+  });
+  routes.post("/:id/branches/:participant", async (context) => {
+    const { id: transaction, participant } = context.req.param();
+    const work = readWork(await bodyOf(context), BODY);
+    const request = { ...work, transaction, participant };
+    const { results, outcome } = await service.execute(callerOf(context, work.timeoutMs), request);
+    return outcome === null ? context.json({ results: resultsToJson(results) }) : told(context, outcome);
+  });
+  routes.post("/:id/commit", async (context) => {
+    const commit = readCommit(await textOf(context), BODY);
+    const caller = callerOf(context, commit.timeoutMs);
+    return told(context, await service.commit(caller, { ...commit, transaction: context.req.param("id") }));
+  });
+  routes.post("/:id/abort", async (context) =>
+    told(context, await service.abort(callerOf(context), context.req.param("id"))),
+  );
+  routes.get("/:id", async (context) =>
+    context.json(statusToJson(await service.get(callerOf(context), context.req.param("id")))),
+  );
+  return routes;
+}
+
+/** Every change of a transaction's state, or of all, as server-sent events. */
+export function eventRoutes(service: TransactionService, stopping: AbortSignal): Hono<{ Bindings: HttpBindings }> {
+  return new Hono<{ Bindings: HttpBindings }>().get("/", (context) =>
+    streamSSE(context, async (stream) => {
+      const gone = new AbortController();
+      stream.onAbort(() => gone.abort());
+      // Nothing else tells that a client has gone while there is no event to write.
+      context.env.incoming.socket.once("end", () => gone.abort());
+      const signal = AbortSignal.any([gone.signal, stopping]);
+      const caller: Caller = { ...callerOf(context), leftMs: Number.POSITIVE_INFINITY, signal };
+      try {
+        for await (const status of service.watch(caller, context.req.query("transaction") ?? "")) {
+          checkAgain(context);
+          await stream.writeSSE({ event: "transaction", data: JSON.stringify(statusToJson(status)) });
+        }
+      } catch (thrown) {
+        // The response has begun, so that its status can't tell of an error any more.
+        const { body } = problemOf(NemconError.from(thrown));
+        if (!signal.aborted) await stream.writeSSE({ event: "error", data: JSON.stringify(body) });
+      }
+    }),
+  );
+}
+
+function placeOf(transaction: string): string {
+  return `/v1/transactions/${transaction}`;
+}
+
+function told(context: Context, outcome: TransactionOutcome): Response {
+  const problem = outcome.kind === "aborted" ? keyProblem(outcome) : null;
+  if (problem !== null) return answer(context, problem);
+  const json = outcomeToJson(outcome);
+  if (outcome.kind !== "unknown" || outcome.transaction === null) return context.json(json);
+  return context.json(json, 202, { Location: placeOf(outcome.transaction) });
+}
+
+/**
+ * The request's idempotency key: text in quotes, as the header's draft wants it, or as it stands.
+ *
+ * @param own the key in the body; empty: there is none
+ */
+function keyOf(context: Context, own: string): string {
+  const header = context.req.header("idempotency-key")?.trim();
+  if (header === undefined) return own;
+  const key = header.startsWith('"') ? quoted(header) : header;
+  // Such as of a variable that is not set. Without a key the request would be done again each time that it is sent.
+  if (key === "")
+    throw new NemconError("INVALID_REQUEST", "The Idempotency-Key is empty. Give the request a key, or leave it out.");
+  if (own === "" || key === own) return key;
+  throw new NemconError("INVALID_REQUEST", `The request has two keys: ${key} in its header, and ${own} in its body.`);
+}
+
+function quoted(header: string): string {
+  try {
+    return String(parseItem(header)[0]);
+  } catch {
+    throw new NemconError("INVALID_REQUEST", `The Idempotency-Key ${header} is no text in double quotes.`);
+  }
+}

@@ -1,0 +1,145 @@
+/** What people read off the page and its charts is what happened. */
+
+import { parseHTML } from "linkedom";
+import { expect, test } from "vitest";
+import { commitsChart, inDoubtChart } from "../../../lab/compare/charts.ts";
+import { pageOf } from "../../../lab/compare/page.ts";
+import { committedAt, comparedRun } from "./runs.ts";
+
+const lockedFor = (max: number) => ({ inDoubtMs: { p50: 10, p99: 10, max } });
+
+function readPage(runs: Parameters<typeof pageOf>[0]["runs"]) {
+  return parseHTML(pageOf({ runs, drawings: [], circumstances: [], cutShort: null, caution: null, workload: null }))
+    .document;
+}
+
+test("the summary has the figures of each protocol under each fault", () => {
+  const document = readPage([
+    comparedRun({ protocol: "2pc", fault: "coordinator-loss", ...lockedFor(7_000) }),
+    comparedRun({ protocol: "paxos-commit", fault: "coordinator-loss", ...lockedFor(500) }),
+    comparedRun({ protocol: "paxos-commit", fault: "partition", ...lockedFor(3_000), verdict: "unknown" }),
+  ]);
+  const rows = [...document.querySelectorAll(".matrix tr")].map((row) =>
+    [...row.querySelectorAll("th, td")].map(({ textContent }) => textContent),
+  );
+  expect(rows).toEqual([
+    ["", "Two-phase commit", "Paxos Commit"],
+    ["The coordinator is lost", expect.stringMatching(/^7\.0\ss.*\d\sms$/), expect.stringMatching(/^500\sms/)],
+    ["The network is cut", "", expect.stringMatching(/^3\.0\ss.*no verdict$/)],
+  ]);
+});
+
+test("the table of a fault has the times of databases and of clients in their columns", () => {
+  const inDoubtMs = { p50: 100, p99: 150, max: 200 };
+  const latencyMs = { p50: 300, p90: 350, p99: 380, max: 400 };
+  const document = readPage([comparedRun({ committed: 10, aborted: 20, unknown: 30, inDoubtMs, latencyMs })]);
+  const [names, values] = [...document.querySelectorAll(".figures tr")].map((row) =>
+    [...row.querySelectorAll("th, td")].map(({ textContent }) => textContent?.replace("\u00A0", " ")),
+  );
+  expect(Object.fromEntries(names?.map((name, index) => [name, values?.[index]]) ?? [])).toMatchObject({
+    committed: "10",
+    aborted: "20",
+    unknown: "30",
+    "typical lock": "100 ms",
+    "slowest answer": "400 ms",
+  });
+});
+
+test("of many violations the page shows the first, and says how many there are", () => {
+  const violations = Array.from({ length: 7 }, (_, row) => ({
+    rule: "databases",
+    transaction: null,
+    what: `row ${row}`,
+  }));
+  const document = readPage([comparedRun({ verdict: "invalid", violations })]);
+  const items = [...document.querySelectorAll(".warning li")].map(({ textContent }) => textContent);
+  expect(items).toEqual(["row 0", "row 1", "row 2", "row 3", "row 4", "and 2 more"]);
+});
+
+test("a protocol's curves have the colour of its name, also where it is alone", () => {
+  const document = readPage([
+    comparedRun({ protocol: "2pc", fault: "coordinator-loss" }),
+    comparedRun({ protocol: "paxos-commit", fault: "partition" }),
+  ]);
+  const styles = (within: { querySelectorAll: typeof document.querySelectorAll }, selector: string) =>
+    [...within.querySelectorAll(selector)].map((each) => each.getAttribute("style")?.replace(/^[\w-]+:/, ""));
+  const [first, second] = ["var(--protocol-1)", "var(--protocol-2)"];
+  expect(styles(document, ".matrix .dot")).toEqual([first, second]);
+  expect([...document.querySelectorAll(".charts")].map((charts) => styles(charts, "path"))).toEqual([
+    [first, first],
+    [second, second],
+  ]);
+});
+
+const BEGAN_MS = 1_000_000;
+const times = {
+  beganMs: BEGAN_MS,
+  struckMs: BEGAN_MS + 2_000,
+  healedMs: BEGAN_MS + 4_000,
+  stoppedMs: BEGAN_MS + 5_000,
+  endedMs: BEGAN_MS + 6_000,
+};
+
+/** Reads a chart with one curve as people do: by the seconds below it, and by the most that its name tells. */
+function readChart(svg: string) {
+  const { document } = parseHTML(svg);
+  const texts = [...document.querySelectorAll("text")].map((text) => ({
+    x: Number(text.getAttribute("x")),
+    words: text.textContent ?? "",
+  }));
+  const second = texts.find(({ words }) => words === "1")?.x ?? Number.NaN;
+  const most = Number(
+    texts
+      .find(({ words }) => words.includes("at most"))
+      ?.words.split(" ")
+      .at(-1),
+  );
+  const [fault] = [...document.querySelectorAll("rect")].map((rect) =>
+    ["x", "width"].map((name) => Number(rect.getAttribute(name)) / second),
+  );
+  const path = document.querySelector("path")?.getAttribute("d") ?? "";
+  const base = Number(/^M0 (\d+)/.exec(path)?.[1]);
+  const steps = [...path.matchAll(/H(\d+)V(\d+)/g)].map(([, x, y]) => ({
+    seconds: Number(x) / second,
+    height: base - Number(y),
+  }));
+  const highest = Math.max(...steps.map(({ height }) => height));
+  return {
+    fault,
+    /** The value of the curve at a time. */
+    at: (seconds: number) => ((steps.findLast((step) => step.seconds <= seconds)?.height ?? 0) / highest) * most,
+  };
+}
+
+test("commits are counted for a second, and the fault is where it was", () => {
+  const answers = Array.from({ length: 10 }, (_, index) => committedAt(BEGAN_MS + 2_500 + index * 50));
+  const chart = readChart(commitsChart([comparedRun({ times, answers })], ["red"]));
+  expect(chart.fault).toEqual([expect.closeTo(2, 1), expect.closeTo(2, 1)]);
+  expect([2.2, 2.7, 3.2].map(chart.at)).toEqual([0, 20, 0].map((value) => expect.closeTo(value)));
+});
+
+test("a branch that never learned the decision is in doubt to the end of the chart", () => {
+  const branch = { transaction: "c.0001.00000001", protocol: "2pc", node: "bank-a" };
+  const branches = [
+    { ...branch, preparedMs: BEGAN_MS + 1_200, endedMs: BEGAN_MS + 3_200 },
+    { ...branch, preparedMs: BEGAN_MS + 2_200, endedMs: null },
+  ];
+  const chart = readChart(inDoubtChart([comparedRun({ times, branches })], ["red"]));
+  expect([0.7, 1.7, 2.7, 3.7, 5.7].map(chart.at)).toEqual([0, 1, 2, 1, 1].map((value) => expect.closeTo(value)));
+});
+
+test("protocols that ran one after the other have their faults and commits at the same place", () => {
+  const answers = [committedAt(BEGAN_MS + 2_500)];
+  const later = Object.fromEntries(Object.entries(times).map(([name, atMs]) => [name, atMs + 60_000])) as typeof times;
+  const runs = [
+    comparedRun({ times, answers }),
+    comparedRun({ protocol: "3pc", times: later, answers: [committedAt(BEGAN_MS + 62_500)] }),
+  ];
+  const { document } = parseHTML(commitsChart(runs, ["red", "blue"]));
+  const [first, second] = [...document.querySelectorAll("path")].map((path) =>
+    [...(path.getAttribute("d") ?? "").matchAll(/H(\d+)/g)].map(([, x]) => x),
+  );
+  expect(second).toEqual(first);
+  const bands = [...document.querySelectorAll("rect")].map((rect) => rect.getAttribute("x"));
+  expect(bands).toEqual([bands[0], bands[0]]);
+});

@@ -1,0 +1,39 @@
+/** What a comparison runs, and with which transactions. */
+
+import { expect, test } from "vitest";
+import { contestantsOf, isConcerned, clusterPlansOf, type CompareOptions } from "../../../lab/compare/plan.ts";
+
+const options: CompareOptions = {
+  protocols: ["2pc", "paxos-commit"],
+  faults: ["none", "full-disk", "partition"],
+  moment: null,
+  perSecond: 25,
+  outageMs: 5_000,
+  acceptors: [3],
+  workload: null,
+  seed: 42,
+  directory: null,
+};
+
+test("a full disk has a cluster of its own, and only protocols with acceptors run again with another number of them", () => {
+  expect(clusterPlansOf({ ...options, acceptors: [3, 5] })).toEqual([
+    { protocols: ["2pc", "paxos-commit"], faults: ["none", "partition"], acceptors: 3 },
+    { protocols: ["2pc", "paxos-commit"], faults: ["full-disk"], acceptors: 3 },
+    { protocols: ["paxos-commit"], faults: ["none", "partition"], acceptors: 5 },
+    { protocols: ["paxos-commit"], faults: ["full-disk"], acceptors: 5 },
+  ]);
+});
+
+test("only protocols with acceptors can be struck by the loss of one", () => {
+  const concerned = (["2pc", "3pc", "paxos-commit", "paxos-commit-fast"] as const).filter((protocol) =>
+    isConcerned({ protocol, fault: "acceptor-loss" }),
+  );
+  expect(concerned).toEqual(["paxos-commit", "paxos-commit-fast"]);
+});
+
+test.each([null, "kv"])("the seed decides which transactions are drawn (workload %s)", (workload) => {
+  const seeds = (seed: number) =>
+    contestantsOf({ ...options, workload, seed }, options.protocols).map((each) => each.workload.seed);
+  expect(seeds(42)).toEqual(seeds(42));
+  expect(seeds(42)).not.toEqual(seeds(43));
+});

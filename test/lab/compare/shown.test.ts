@@ -1,0 +1,33 @@
+/** Which transactions stand for a run. */
+
+import { expect, test } from "vitest";
+import { calmCommit, longestOfKind, shownOf } from "../../../lab/compare/shown.ts";
+import type { ProtocolName } from "../../../protocols/index.ts";
+import { comparedRun, committedAt } from "./runs.ts";
+
+const branch = { protocol: "2pc", node: "bank-a" };
+
+test("a typical commit had ended when the fault struck", () => {
+  const answers = [committedAt(1_000, "calm"), committedAt(2_010, "struck"), committedAt(3_000, "later")];
+  expect(calmCommit(comparedRun({ answers }))).toEqual(["calm"]);
+});
+
+test("under a fault the transaction is drawn that held its locks longest, also if it never ended", () => {
+  const branches = [
+    { ...branch, transaction: "ended", preparedMs: 1_900, endedMs: 5_000 },
+    { ...branch, transaction: "never ended", preparedMs: 2_000, endedMs: null },
+  ];
+  expect(shownOf(comparedRun({ branches }), "typical")).toMatchObject([{ transaction: "never ended" }]);
+});
+
+test("of variants of one protocol the one is drawn that held its locks longest, and broken ones always", () => {
+  const held = (protocol: ProtocolName, ms: number) =>
+    shownOf(
+      comparedRun({ protocol, branches: [{ ...branch, protocol, transaction: protocol, preparedMs: 0, endedMs: ms }] }),
+      "typical",
+    );
+  const violations = [{ rule: "agreement", transaction: "broken", what: "" }];
+  const broken = shownOf(comparedRun({ protocol: "3pc-plain", violations }), "typical");
+  const all = [held("2pc", 2_000), held("2pc-presumed-commit", 3_000), held("3pc", 4_000), broken].flat();
+  expect(longestOfKind(all).map(({ transaction }) => transaction)).toEqual(["2pc-presumed-commit", "3pc", "broken"]);
+});

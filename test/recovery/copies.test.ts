@@ -1,0 +1,104 @@
+/** What `nemcon operator restore` concludes from the answers of other nodes: whether its list is complete, and how prepared branches ended. */
+
+import {
+  Server,
+  ServerCredentials,
+  type ServerUnaryCall,
+  type ServerWritableStream,
+  type sendUnaryData,
+} from "@grpc/grpc-js";
+import { afterEach, expect, test } from "vitest";
+import { compareCoordinator } from "../../recovery/coordinator-copy.ts";
+import { compareParticipant } from "../../recovery/participant-copy.ts";
+import type { JournalCopy } from "../../runtime/journal/index.ts";
+import { newMeta } from "../../runtime/journal/meta.ts";
+import { services } from "../../runtime/grpc/index.ts";
+
+const servers: Server[] = [];
+afterEach(() => {
+  for (const server of servers.splice(0)) server.forceShutdown();
+});
+
+const idOf = (sequence: number): string => `c.0001.0000000${sequence}`;
+
+/**
+ * @param forgotten it may no longer have outcomes up to this id
+ * @param status what it says of each transaction
+ * @returns its address
+ */
+async function serve(role: "coordinator" | "participant", forgotten: string, status: object = {}): Promise<string> {
+  const server = new Server();
+  servers.push(server);
+  const node = role === "coordinator" ? "c" : "bank-b";
+  const answer =
+    (response: object) =>
+    (_call: ServerUnaryCall<unknown, unknown>, done: sendUnaryData<unknown>): void =>
+      done(null, response);
+  const { ListInDoubt, ListCommitted } = services.operator;
+  server.addService(
+    { ListInDoubt, ListCommitted, GetTransaction: services.coordinator.GetTransaction },
+    {
+      ListInDoubt: answer({ node, role }),
+      ListCommitted: (stream: ServerWritableStream<unknown, unknown>) => {
+        stream.write({ node, forgotten });
+        stream.end();
+      },
+      GetTransaction: answer({ transaction: status }),
+    },
+  );
+  const port = await new Promise<number>((resolve, reject) =>
+    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (failed, taken) =>
+      failed === null ? resolve(taken) : reject(failed),
+    ),
+  );
+  return `127.0.0.1:${port}`;
+}
+
+/** The copy was made when the transactions before the fifth had ended. */
+function copyOf(role: "coordinator" | "participant", prepared: JournalCopy["prepared"] = []): JournalCopy {
+  const node = role === "coordinator" ? "c" : "bank-a";
+  return {
+    file: "",
+    meta: newMeta({ cluster: "nemcon", node, role }, null),
+    damage: "",
+    prepared,
+    forced: [],
+    final: [],
+    coordinators: ["c"],
+    participants: [],
+    acceptors: [],
+    lastId: idOf(4),
+    has: () => false,
+    openFrom: () => idOf(5),
+  };
+}
+
+const { signal } = new AbortController();
+
+test.each([
+  ["", []],
+  [idOf(4), []],
+  [idOf(5), [`c no longer keeps all outcomes of its transactions up to ${idOf(5)}`]],
+])("a participant's copy, where the coordinator has forgotten outcomes up to %j", async (forgotten, gaps) => {
+  const comparing = { copy: copyOf("participant"), service: "bank-a", isDryRun: true };
+  expect((await compareParticipant(signal, comparing, [await serve("coordinator", forgotten)])).gaps).toEqual(gaps);
+});
+
+test.each([
+  ["", []],
+  [idOf(4), []],
+  [idOf(5), ["the journal of bank-b no longer reaches back to the time of the copy"]],
+])("a coordinator's copy, where a participant has dropped outcomes up to %j", async (dropped, gaps) => {
+  const comparing = { copy: copyOf("coordinator"), service: "c", isDryRun: true };
+  expect((await compareCoordinator(signal, comparing, [await serve("participant", dropped)])).gaps).toEqual(gaps);
+});
+
+test.each([
+  ["committed, and another branch went against it", { state: "heuristic", reason: "" }, "commit"],
+  ["aborted, and another branch went against it", { state: "heuristic", reason: "TIMEOUT" }, "abort"],
+])("a branch that is prepared in the copy: %s", async (_what, status, decision) => {
+  const prepared = [{ transaction: idOf(4), redo: new Uint8Array(0), isBound: true }];
+  const comparing = { copy: copyOf("participant", prepared), service: "bank-a", isDryRun: true };
+  const compared = await compareParticipant(signal, comparing, [await serve("coordinator", "", status)]);
+  expect(compared.prepared).toEqual(new Map([[idOf(4), decision]]));
+});

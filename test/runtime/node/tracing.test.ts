@@ -1,0 +1,44 @@
+/** A server's trace that a file turns on and off while the server runs. */
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { silentLog } from "../../../runtime/logs/index.ts";
+import { openTracing, TRACED_AGAIN as AGAIN } from "../../../runtime/node/tracing.ts";
+import type { TraceEvent } from "../../../trace/index.ts";
+
+test("events are written only while the file exists, and the trace says where it goes on", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "nemcon-tracing-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [file, whileFile] = [join(directory, "b.trace"), join(directory, "traces-on")];
+  const node = { node: "b", role: "participant", host: "b", incarnation: 1, sequence: 0 };
+  const tracing = openTracing(file, node, silentLog(), whileFile);
+  onTestFinished(() => tracing?.close());
+  const receive = (transaction: string): void =>
+    tracing?.tracer.received("a", [{ transaction, protocol: "2pc", body: { kind: "pending" } }]);
+  const written = (): string[] =>
+    readFileSync(file, "utf8")
+      .trimEnd()
+      .split("\n")
+      .map((line) => JSON.parse(line) as TraceEvent)
+      .map((event) => (event.kind === "note" ? event.text : event.kind === "receive" ? event.transaction : event.kind));
+
+  receive("before");
+  writeFileSync(whileFile, "");
+  await expect.poll(written).toEqual(["start", AGAIN]);
+  receive("meanwhile");
+  writeFileSync(whileFile, "chosen\n");
+  await expect.poll(written).toEqual(["start", AGAIN, "meanwhile", AGAIN]);
+  receive("other");
+  receive("chosen");
+  rmSync(whileFile);
+  const isStillWritten = (): boolean => {
+    const { length } = written();
+    receive("chosen");
+    return written().length > length;
+  };
+  await expect.poll(isStillWritten).toBe(false);
+  receive("after");
+  expect(new Set(written())).toEqual(new Set(["start", AGAIN, "meanwhile", "chosen"]));
+});
