@@ -1,11 +1,7 @@
 /** Public API: a participant as a server and as a library. */
 
-export {
-  openSqliteResource,
-  removeGuards,
-  type SqliteResource,
-  type SqliteResourceOptions,
-} from "./resources/sqlite/index.ts";
+export { openSqliteResource, removeGuards, type SqliteResource } from "./resources/sqlite/index.ts";
+export type { SqliteResourceOptions } from "./resources/sqlite/options.ts";
 export {
   defineOperation,
   type ArgumentsOf,

@@ -11,7 +11,8 @@ import {
 } from "../../runtime/values/index.ts";
 import { Deliveries } from "./deliveries.ts";
 import { LeaseQueue } from "./lease-queue.ts";
-import type { SqliteResource, SqliteResourceOptions } from "../resources/sqlite/index.ts";
+import type { SqliteResource } from "../resources/sqlite/index.ts";
+import type { SqliteResourceOptions } from "../resources/sqlite/options.ts";
 import { StoreLimits, type StoreLimitsOptions } from "./store-limits.ts";
 import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
 

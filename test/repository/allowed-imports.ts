@@ -94,7 +94,7 @@ const unreachable: readonly { readonly from: RegExp; readonly packages: RegExp }
 
 /** Folders within a folder, from the lowest: each may import those before it. */
 const layers: readonly (readonly string[])[] = [
-  ["statements", "rows", "prepare"].map((name) => `participant/resources/sqlite/${name}/`),
+  ["statements", "rows", "prepare", "branches"].map((name) => `participant/resources/sqlite/${name}/`),
 ];
 
 /** One line for each violation; none when every import is allowed. */

@@ -6,11 +6,8 @@ import path from "node:path";
 import SqliteDatabase from "better-sqlite3";
 import { DefinedOperations } from "../../../../participant/operations/defined-operations.ts";
 import type { OperationFunction } from "../../../../participant/index.ts";
-import {
-  openSqliteResource,
-  type SqliteResource,
-  type SqliteResourceOptions,
-} from "../../../../participant/resources/sqlite/index.ts";
+import { openSqliteResource, type SqliteResource } from "../../../../participant/resources/sqlite/index.ts";
+import type { SqliteResourceOptions } from "../../../../participant/resources/sqlite/options.ts";
 import type { ResourceResult } from "../../../../protocols/index.ts";
 import type { ResourceAnswer, ResourceCall } from "../../../../runtime/engine/index.ts";
 import {

@@ -1,0 +1,156 @@
+/** Confirms votes and writes the images of commits, inside the journal's transaction. */
+
+import type Database from "better-sqlite3";
+import type { ResourceResult, TransactionId } from "../../../../protocols/index.ts";
+import type { ResourceCall } from "../../../../runtime/engine/index.ts";
+import { shorten } from "../../../../runtime/errors/index.ts";
+import type { TableChange } from "../../../tables/index.ts";
+import { SqliteTables, type EndedBranch } from "../../../tables/sqlite/tables.ts";
+import type { SqliteResourceOptions } from "../options.ts";
+import { applyChecked, misfitOf } from "../rows/apply.ts";
+import type { SqliteBranch } from "../rows/branch.ts";
+import { counted, writeImages } from "../rows/images.ts";
+import type { Changes } from "../rows/redo.ts";
+import type { UpdateBranch } from "../rows/updates.ts";
+import type { Schema } from "../statements/schema.ts";
+import { whatIsWrong, type FileWatch } from "./file-watch.ts";
+import type { OpenBranches } from "./open.ts";
+
+const APPLIED: ResourceResult = { kind: "applied", outcome: "ok" };
+
+export class Commits {
+  private readonly options: SqliteResourceOptions;
+  private readonly journal: Database.Database;
+  private readonly tables: SqliteTables;
+  private readonly open: OpenBranches;
+  private readonly file: FileWatch;
+  /** Changes of nemcon's own tables in a transaction that is not durable yet. */
+  private changedTables: TableChange[] = [];
+  private readonly over: TransactionId[] = [];
+
+  constructor(options: SqliteResourceOptions, tables: SqliteTables, open: OpenBranches, file: FileWatch) {
+    this.options = options;
+    this.journal = options.journalDatabase;
+    this.tables = tables;
+    this.open = open;
+    this.file = file;
+  }
+
+  confirm(transactions: readonly TransactionId[]): ReadonlyMap<TransactionId, ResourceResult> {
+    const { schema, rows } = this.file.forApply();
+    const now = this.file.outside();
+    if (now !== this.open.checkedAt) this.open.settleUpdates();
+    const others = transactions.filter((transaction) => !this.confirmUpdate(transaction, schema));
+    // All of them first: where the disk is full it throws, and is called again.
+    const looked = others.map((transaction) => {
+      const branch = this.open.branchIn(["voting", "prepared"], transaction);
+      return {
+        transaction,
+        branch,
+        misfit: branch.seenAt === now ? null : misfitOf(this.journal, rows, schema, branch.changes),
+      };
+    });
+    const refused = new Map<TransactionId, ResourceResult>();
+    for (const { transaction, branch, misfit } of looked)
+      if (misfit === null) {
+        branch.phase = "prepared";
+        branch.seenAt = now;
+        this.open.guards?.hold(branch, schema);
+      } else {
+        this.open.forget(transaction);
+        this.tables.order.aborted(transaction);
+        const detail = shorten(`${whatIsWrong(transaction, branch, misfit)} Begin again.`);
+        refused.set(transaction, { kind: "prepared", vote: "no", reason: "RESOURCE_FAILED", detail });
+      }
+    return refused;
+  }
+
+  apply(calls: readonly ResourceCall[]): readonly (ResourceResult | null)[] {
+    // First of all: under a new schema what branches hold is taken anew.
+    if (calls.some(({ request }) => request.act === "commit")) this.file.forApply();
+    if (this.file.outside() !== this.open.checkedAt) this.open.settleUpdates();
+    const updates: UpdateBranch[] = [];
+    const commits: { readonly transaction: TransactionId; readonly branch: SqliteBranch }[] = [];
+    const own: EndedBranch[] = [];
+    for (const { transaction, request } of calls) {
+      const update = this.open.updates.get(transaction);
+      if (request.act === "abort") this.tables.order.aborted(transaction);
+      this.open.guards?.release(update ?? this.open.branches.get(transaction));
+      if (request.act === "abort") this.over.push(transaction);
+      else if (update !== undefined) updates.push(update);
+      else if (request.act === "commit")
+        commits.push({ transaction, branch: this.open.branchIn(["prepared"], transaction) });
+    }
+    const damaged = commits.length + updates.length === 0 ? null : this.commitAll(commits, updates);
+    for (const { transaction, branch } of commits)
+      if (branch.own.length > 0)
+        own.push({ transaction, changes: damaged?.has(transaction) === true ? [] : branch.own });
+    for (const { transaction, used } of updates) if (used !== null) own.push({ transaction, changes: [used.change] });
+    if (own.length > 0) this.changedTables = [...this.changedTables, ...this.tables.apply(own)];
+    return calls.map(({ transaction, request }) => {
+      if (request.act !== "commit") return null;
+      const detail = damaged?.get(transaction);
+      if (detail !== undefined) return { kind: "applied", outcome: "damaged", detail };
+      this.over.push(transaction);
+      return APPLIED;
+    });
+  }
+
+  /** @returns what was found damaged, in words; null: nothing */
+  private commitAll(
+    commits: readonly { readonly transaction: TransactionId; readonly branch: SqliteBranch }[],
+    updates: readonly UpdateBranch[],
+  ): Map<TransactionId, string> | null {
+    const { schema, rows } = this.file.forApply();
+    const outside = this.file.outside();
+    // Listed before anything is written: `seenAt` of branches that are written already may change below.
+    const unchecked: (typeof commits)[number][] = [];
+    const checked: Changes[] = [];
+    for (const commit of commits)
+      // Nothing outside changed since it was prepared: its locks prove that every image fits.
+      if (commit.branch.seenAt === outside) checked.push(commit.branch.changes);
+      else unchecked.push(commit);
+    counted(rows, () => writeImages(rows, schema, checked, updates));
+    if (unchecked.length === 0) return null;
+    const damaged = new Map<TransactionId, string>();
+    for (const { transaction, branch } of unchecked) {
+      // After a page that can't be read SQLite lets a transaction write no more, and this one is the whole turn's.
+      const damage = branch.unreadable ?? applyChecked(this.journal, rows, schema, branch.changes);
+      if (damage === null) {
+        // Its locks may lack what only the new schema has, such as the values of a unique index on a generated column.
+        if (branch.isFollowing) for (const other of this.open.branches.values()) other.seenAt = null;
+        continue;
+      }
+      const detail = `${whatIsWrong(transaction, branch, damage)} Nothing of it was applied.`;
+      this.file.alarm(transaction, branch, detail);
+      damaged.set(transaction, detail);
+    }
+    return damaged;
+  }
+
+  /** Nothing outside has changed since it was planned. @returns false: the branch is more than an update */
+  private confirmUpdate(transaction: TransactionId, schema: Schema): boolean {
+    const update = this.open.updates.get(transaction);
+    if (update === undefined) return false;
+    update.isPrepared = true;
+    this.open.guards?.holdUpdate(update, schema);
+    return true;
+  }
+
+  applied(): void {
+    this.tables.order.committed();
+    for (const transaction of this.over) this.open.forget(transaction);
+    this.over.length = 0;
+    if (this.changedTables.length === 0 && !this.tables.order.hasDue) return;
+    const changes = this.changedTables;
+    this.changedTables = [];
+    this.options.onTablesChanged?.(changes);
+  }
+
+  /** The journal's transaction has not committed, and may be repeated. */
+  rolledBack(): void {
+    this.changedTables = [];
+    this.tables.rolledBack();
+    if (this.open.guards !== null) this.open.guards.held.isUnknown = true;
+  }
+}

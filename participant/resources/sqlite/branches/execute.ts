@@ -1,0 +1,460 @@
+/** Runs a branch's work, takes its locks, and gives its vote. Nothing is written to the file. */
+
+import { assert, type ResourceResult, type TransactionId } from "../../../../protocols/index.ts";
+import { decideLockConflict, type ResourceAnswer, type ResourceCall } from "../../../../runtime/engine/index.ts";
+import { shorten } from "../../../../runtime/errors/index.ts";
+import { UnreadableBytes } from "../../../../runtime/packing/index.ts";
+import {
+  limits,
+  packResults,
+  unpackWork,
+  type BranchWork,
+  type OperationResult,
+  type TransactionKey,
+} from "../../../../runtime/values/index.ts";
+import {
+  inOrder,
+  isAlwaysKept,
+  isExpired,
+  lockOfKey,
+  usedKey,
+  workOnTables,
+  type BranchKey,
+  type DatabaseOperation,
+  type RefusedOperation,
+  type ResolvedWork,
+  type RowLock,
+  type TableChange,
+} from "../../../tables/index.ts";
+import { SqliteTables } from "../../../tables/sqlite/tables.ts";
+import type { PreparePath, SqliteResourceOptions } from "../options.ts";
+import { attempt, attemptInGroup, type BranchSoFar, type Done, type Failed } from "../prepare/attempt.ts";
+import { attemptWithSavepoints, hasSavepoints, passed } from "../prepare/savepoints.ts";
+import { locksOfFailure, obstacleBehind, obstacleOf, type Obstacle } from "../prepare/verdict.ts";
+import { newBranch, type SqliteBranch } from "../rows/branch.ts";
+import { forUpdate, ownTableLock, type Lock } from "../rows/locks.ts";
+import { locksOfUpdate, packRedo, packUpdate, unpackRedo, type KeyMark } from "../rows/redo.ts";
+import type { RowUpdate } from "../rows/rows.ts";
+import { failureOf } from "../statements/failure.ts";
+import type { FileWatch } from "./file-watch.ts";
+import type { OpenBranches } from "./open.ts";
+import type { WorkSession } from "./session.ts";
+
+const ONE_ROW = packResults([{ rowsAffected: 1, columns: [], rows: [] }]);
+
+export class Executor {
+  readonly ways: Record<PreparePath, number> = { planned: 0, grouped: 0, alone: 0 };
+  private readonly options: SqliteResourceOptions;
+  private readonly tables: SqliteTables;
+  private readonly open: OpenBranches;
+  private readonly file: FileWatch;
+  private readonly session: WorkSession;
+  private readonly mayPlan: boolean;
+  private readonly mayGroup: boolean;
+
+  constructor(
+    options: SqliteResourceOptions,
+    tables: SqliteTables,
+    open: OpenBranches,
+    file: FileWatch,
+    session: WorkSession,
+  ) {
+    this.options = options;
+    this.tables = tables;
+    this.open = open;
+    this.file = file;
+    this.session = session;
+    this.mayPlan = options.ways !== "alone" && options.ways !== "grouped";
+    this.mayGroup = options.ways !== "alone";
+  }
+
+  execute(calls: readonly ResourceCall[]): readonly (ResourceAnswer | null)[] {
+    if (calls.length === 0) return [];
+    if (!calls.some((call) => this.needsWork(call))) {
+      this.file.lookOutside();
+      return calls.map((call) => this.withoutWork(call));
+    }
+    try {
+      this.session.read();
+    } catch (error) {
+      const { detail } = failureOf(error);
+      return calls.map((call) => this.withoutWork(call) ?? no(call, "RESOURCE_FAILED", detail, true));
+    }
+    try {
+      this.file.lookOutside();
+      const works = calls.map((call) => this.workOf(call));
+      this.session.planner?.readAhead(works);
+      const keys = works.map((work) => work?.heading).filter((heading) => heading?.kind === "key");
+      this.session.areKeysNew = keys.length > 0 && !this.tables.keys.hasAny(keys);
+      return calls.map((call, at) => this.withoutWork(call) ?? this.run(call, works[at] ?? null));
+    } finally {
+      this.session.endSnapshot();
+      this.session.rollback();
+      this.session.unworkable = null;
+    }
+  }
+
+  /** Whether a call has operations to run. Without any nothing is looked at, and no lock is taken. */
+  private needsWork({ request }: ResourceCall): boolean {
+    return (request.act === "work" || request.act === "prepare") && request.work !== null;
+  }
+
+  /** Calls that run nothing; null for the others. */
+  private withoutWork(call: ResourceCall): ResourceAnswer | null {
+    const { transaction, request } = call;
+    if (request.act === "adopt") {
+      const redo = unpackRedo(request.redo);
+      const clashes = obstacleOf(this.open.lockTable.take(transaction, redo.locks));
+      assert(clashes === null, `two prepared branches hold one lock: ${transaction}: ${clashes?.detail}`);
+      const made = { signatures: redo.signatures, rows: redo.rows, marks: redo.marks };
+      const { began, votedAtOnce, own } = redo;
+      this.tables.order.voted(transaction, own, redo.rank);
+      this.open.branches.set(transaction, {
+        ...newBranch(),
+        phase: "prepared",
+        began,
+        votedAtOnce,
+        changes: made,
+        made,
+        own,
+      });
+      // Its tables may have been changed while nobody served them.
+      this.file.applying = null;
+      return null;
+    }
+    if (request.act !== "prepare" || this.needsWork(call)) return null;
+    const branch = this.open.branches.get(transaction) ?? newBranch();
+    return this.refuseIfInvalidated(call, branch) ?? this.prepared(transaction, branch, packResults([]), false);
+  }
+
+  /** Refuses a branch that lost to an older one, or whose rows another program changed. The no vote releases its locks. */
+  private refuseIfInvalidated(call: ResourceCall, branch: SqliteBranch): ResourceAnswer | null {
+    if (branch.phase !== "active" || (branch.outsideWrite ?? branch.overtaken) === null) return null;
+    if (call.request.act === "prepare") this.open.forget(call.transaction);
+    if (branch.overtaken !== null) return no(call, "CONFLICT", branch.overtaken, false);
+    return no(call, "RESOURCE_FAILED", `${branch.outsideWrite} Begin again.`, false);
+  }
+
+  private prepared(transaction: TransactionId, branch: SqliteBranch, result: Buffer, holds: boolean): ResourceResult {
+    if (branch.brokenKey !== null) {
+      this.open.forget(transaction);
+      return { kind: "prepared", vote: "no", reason: "CONSTRAINT", detail: branch.brokenKey };
+    }
+    const { rows, marks } = branch.changes;
+    const isNoChange = rows.length === 0 && marks.size === 0 && branch.own.length === 0;
+    if (isNoChange && !holds && !isAlwaysKept(branch.key)) {
+      this.open.forget(transaction);
+      return { kind: "prepared", vote: "read-only", result };
+    }
+    const shortage = this.options.shortage?.() ?? null;
+    if (shortage !== null) {
+      this.open.forget(transaction);
+      return { kind: "prepared", vote: "no", reason: "DISK_FULL", detail: shortage };
+    }
+    branch.phase = "voting";
+    if (branch.key !== null)
+      branch.own = [...branch.own, usedKey(transaction, branch.key, Math.floor(this.tables.ageMs))];
+    this.open.branches.set(transaction, branch);
+    const rank = this.tables.order.nextRank(branch.own);
+    this.tables.order.voted(transaction, branch.own, rank);
+    const redo = packRedo(branch.changes, this.open.lockTable.of(transaction), branch, branch.own, rank);
+    return { kind: "prepared", vote: "yes", redo, result };
+  }
+
+  /** @returns null where the bytes are no work */
+  private workOf({ request }: ResourceCall): CallWork | null {
+    const bytes = request.act === "work" || request.act === "prepare" ? request.work : null;
+    if (bytes === null) return NO_WORK;
+    try {
+      const work = unpackWork(bytes);
+      const resolved = (this.options.resolve ?? withoutCalls)(work);
+      return "reason" in resolved ? { ...NO_WORK, refused: resolved } : resolved;
+    } catch (error) {
+      if (error instanceof UnreadableBytes) return null;
+      throw error;
+    }
+  }
+
+  private run(call: ResourceCall, work: CallWork | null): ResourceAnswer {
+    const { transaction, request } = call;
+    if (request.act !== "work" && request.act !== "prepare") throw new Error(`${request.act} is not executed`);
+    const updated = request.act === "prepare" && work !== null ? this.updateRow(call, work) : null;
+    if (updated !== null) return updated;
+    const branch = this.open.branches.get(transaction) ?? newBranch();
+    const refusal = this.refuseIfInvalidated(call, branch);
+    if (refusal !== null) return refusal;
+    if (work === null) return no(call, "STATEMENT_FAILED", "The work's bytes can't be read.", true);
+    // Nothing ran, so that the branch is as it was.
+    if (work.refused !== undefined) return this.refused(call, work.refused, true);
+    if (work.operations.length > limits.operationsPerBranch)
+      return no(call, "LIMIT_EXCEEDED", `A branch has at most ${limits.operationsPerBranch} operations.`, true);
+    const operations = work.operations.every(isOnDatabase) ? work.operations : work.operations.filter(isOnDatabase);
+    const isPlain = work.heading.kind === "none" && operations === work.operations;
+    const own = isPlain ? null : this.onOwnTables(call, branch, work);
+    if (own !== null && "kind" in own) return own;
+    const before = {
+      changes: branch.changes,
+      lastInsertRowid: branch.lastInsertRowid,
+      transaction,
+      others: this.open,
+    };
+    // Only putting earlier changes back shows whether another program has taken their unique values or parents since.
+    const isWhole =
+      branch.brokenKey === null && (branch.changes.rows.length === 0 || branch.seenAt === this.open.checkedAt);
+    const planned = this.mayPlan && isWhole ? this.session.planner?.attempt(before, operations) : null;
+    if (planned) {
+      this.ways.planned += 1;
+      return this.decided(call, branch, asAsked(planned, operations), own);
+    }
+    try {
+      return this.refuseIfInvalidatedAtWork(call, branch) ?? this.tryOut(call, branch, before, work, operations, own);
+    } catch (error) {
+      if (error === this.session.unworkable) return no(call, "RESOURCE_FAILED", failureOf(error).detail, true);
+      throw error;
+    }
+  }
+
+  /** The way of a branch that is one update of one row (rows/updates.ts). @returns null: it has to take another one */
+  private updateRow({ transaction, began }: ResourceCall, work: ResolvedWork): ResourceAnswer | null {
+    const { heading, operations } = work;
+    const operation = operations[0];
+    if (operation?.kind !== "sql" || operations.length > 1) return null;
+    if (!this.mayPlan || this.open.branches.has(transaction) || (this.options.shortage?.() ?? null) !== null)
+      return null;
+    const planned = this.session.planner?.updateRow(operation) ?? null;
+    if (planned === null) return null;
+    let used: KeyMark | null = null;
+    if (heading.kind !== "none") {
+      if (heading.kind !== "key" || (this.options.fullStore?.(work) ?? null) !== null) return null;
+      // In the text of a lock a NUL ends the caller's name.
+      if (heading.caller.includes("\0") || !this.isUnused(heading)) return null;
+      const { caller, key, payload } = heading;
+      const mark = { caller, key, payload, results: payload.length === 0 ? payload : ONE_ROW, value: "" };
+      // The row gets its age at the commit.
+      used = { key: heading, change: usedKey(transaction, mark, 0) };
+    }
+    if (!this.mayLock(transaction, planned.update, used)) return null;
+    this.ways.planned += 1;
+    const redo = packUpdate(planned.update, planned.before, began, used);
+    const { table, key, after, columns } = planned.update;
+    const isPrepared = false;
+    this.open.updates.add({ table, key, after, columns, transaction, began, redo, used, isPrepared, held: null });
+    return { kind: "prepared", vote: "yes", redo, result: ONE_ROW };
+  }
+
+  /** Whether no transaction that committed here has used the key. One that is under way holds the key's lock. */
+  private isUnused({ caller, key }: TransactionKey): boolean {
+    if (isExpired(key, this.tables.keysDeletedTo)) return false;
+    return this.session.areKeysNew || this.tables.get("keys", { caller, key }) === null;
+  }
+
+  private mayLock(transaction: TransactionId, { table, key }: RowUpdate, used: KeyMark | null): boolean {
+    if (this.open.updates.has(table, key, used)) return false;
+    if (this.open.lockTable.isEmpty) return true;
+    const locks = locksOfUpdate(table.id, key);
+    return (
+      this.open.lockTable.clashes(transaction, used === null ? locks : [...locks, ownTableLock(lockOfKey(used.key))])
+        .length === 0
+    );
+  }
+
+  /** The snapshot may have been renewed for the work connection's transaction, and then shows what it did not before. */
+  private refuseIfInvalidatedAtWork(call: ResourceCall, branch: SqliteBranch): ResourceAnswer | null {
+    this.session.begin();
+    return this.refuseIfInvalidated(call, branch);
+  }
+
+  private tryOut(
+    call: ResourceCall,
+    branch: SqliteBranch,
+    before: BranchSoFar,
+    { operations: all }: ResolvedWork,
+    operations: readonly DatabaseOperation[],
+    own: OwnWork | null,
+  ): ResourceAnswer {
+    if (this.mayGroup && branch.brokenKey === null && this.session.planner?.mayShare(before, operations) === true) {
+      this.session.isShared = true;
+      const outcome = asAsked(
+        attemptInGroup(this.session.begin(), this.session.committed, before, operations),
+        operations,
+      );
+      // Anything else may be the doing of another branch in the group.
+      if (outcome.ok && this.open.lockTable.clashes(call.transaction, outcome.locks).length === 0) {
+        this.ways.grouped += 1;
+        return this.succeeded(call, branch, outcome, own);
+      }
+    }
+    // A rollback and a new transaction cost less than a savepoint, but let other programs write in between.
+    if (this.session.isShared) this.session.rollback();
+    const work = this.session.begin();
+    this.ways.alone += 1;
+    const refusal = this.refuseIfInvalidated(call, branch);
+    if (refusal !== null) return refusal;
+    const run = () =>
+      hasSavepoints(operations)
+        ? attemptWithSavepoints(work, this.session.committed, before, branch.savepoints, all)
+        : attempt(work, this.session.committed, before, operations);
+    const text = operations
+      .map((operation) => (operation.kind === "sql" ? operation.statement : operation.name))
+      .join("; ");
+    return this.decided(call, branch, asAsked(this.options.watch?.(text, run) ?? run(), operations), own);
+  }
+
+  /** Runs a branch's operations on nemcon's own tables. @returns an answer where the branch can't go on now */
+  private onOwnTables(call: ResourceCall, { own, key }: SqliteBranch, work: ResolvedWork): OwnWork | ResourceAnswer {
+    // To send a message takes no lock.
+    const obstacleTo = (locks: readonly RowLock[]): Obstacle | null =>
+      locks.length === 0 ? null : obstacleOf(this.open.lockTable.clashes(call.transaction, locks.map(ownTableLock)));
+    const others = () =>
+      [...this.open.branches].flatMap(([id, branch]) => (id === call.transaction ? [] : [branch.own]));
+    const whyFull = (): string | null => this.options.fullStore?.(work, { before: own, others }) ?? null;
+    const done = workOnTables(this.tables, { changes: own, key }, work, { obstacleTo, whyFull });
+    if (done.kind === "refused") return this.refused(call, done);
+    if (done.kind === "locked")
+      return this.conflict(call, done.isKey ? { ...done.by, reason: "KEY_IN_PROGRESS" } : done.by);
+    const { changes, results } = done;
+    return { locks: done.locks.map(ownTableLock), changes, results, key: done.key };
+  }
+
+  private refused(call: ResourceCall, { reason, detail }: RefusedOperation, usable = false): ResourceAnswer {
+    if (call.request.act === "prepare") this.open.forget(call.transaction);
+    return no(call, reason, detail, usable);
+  }
+
+  private decided(
+    call: ResourceCall,
+    branch: SqliteBranch,
+    outcome: Done | Failed,
+    own: OwnWork | null,
+  ): ResourceAnswer {
+    return outcome.ok ? this.succeeded(call, branch, outcome, own) : this.failed(call, branch, outcome);
+  }
+
+  private succeeded(call: ResourceCall, branch: SqliteBranch, done: Done, own: OwnWork | null): ResourceAnswer {
+    const { transaction, request } = call;
+    const locks = own === null ? done.locks : [...done.locks, ...own.locks];
+    const obstacle = obstacleOf(this.open.lockTable.take(transaction, locks));
+    if (obstacle !== null) return this.conflict(call, obstacle);
+    branch.began = call.began;
+    branch.votedAtOnce = request.act === "prepare";
+    branch.changes = done.changes;
+    branch.made = done.changes;
+    this.open.highest.take(transaction, done.changes);
+    branch.lastInsertRowid = done.lastInsertRowid;
+    branch.brokenKey = done.brokenKey;
+    if (done.savepoints !== undefined) branch.savepoints = done.savepoints;
+    else if (branch.savepoints.length > 0 && own?.results.some((result) => result !== null) === true)
+      branch.savepoints = passed(branch.savepoints);
+    branch.seenAt = this.open.checkedAt;
+    this.open.branches.set(transaction, branch);
+    const result = packResults(own === null ? done.results : inOrder(own.results, done.results));
+    if (own !== null) {
+      branch.own = own.changes;
+      // The answer of an interactive transaction is what its client's function returned.
+      branch.key = own.key === null || own.key.payload.length === 0 ? own.key : { ...own.key, results: result };
+    }
+    return request.act === "work"
+      ? { kind: "worked", item: request.item, ok: true, result }
+      : this.prepared(transaction, branch, result, request.act === "prepare" && request.holds === true);
+  }
+
+  private failed(call: ResourceCall, branch: SqliteBranch, failed: Failed): ResourceAnswer {
+    const { transaction, request } = call;
+    const { schema } = this.session.connectWork();
+    const obstacle = obstacleBehind(transaction, failed, this.open.lockTable, schema);
+    if (obstacle !== null) return this.conflict(call, obstacle);
+    if (request.act !== "work") {
+      if (branch.phase === "active") this.open.forget(transaction);
+      return no(call, failed.reason, failed.detail, false);
+    }
+    // The error told the caller something about these tables. The branch may go on only if it can lock what it read.
+    const looked = locksOfFailure(failed, schema);
+    const usable = this.open.lockTable.take(transaction, looked).length === 0;
+    if (usable) {
+      branch.began = call.began;
+      this.open.branches.set(transaction, branch);
+    }
+    return no(call, failed.reason, failed.detail, usable);
+  }
+
+  /** Others hold what the call needs: they give way, or it waits, or it is refused (runtime/engine/locks/order.ts). */
+  private conflict(call: ResourceCall, { holders, detail, reason = "CONFLICT" }: Obstacle): ResourceAnswer {
+    const { transaction, request } = call;
+    const encounter = decideLockConflict(
+      call,
+      request.act === "prepare",
+      holders.map((holder) => this.open.holder(holder)),
+    );
+    if (encounter === "holders-give-way") {
+      for (const holder of holders) this.giveWay(holder, transaction);
+      return this.run(call, this.workOf(call));
+    }
+    if (call.mayWait && encounter !== "conflict")
+      return { kind: "blocked", by: holders, isBrief: encounter === "wait-briefly" };
+    if (request.act === "prepare") this.open.forget(transaction);
+    // It gives up its locks with the whole transaction.
+    return no(call, reason, detail, false);
+  }
+
+  /** A branch that has not voted loses what it did; whatever is asked of it next is refused. */
+  private giveWay(transaction: TransactionId, to: TransactionId): void {
+    this.open.forget(transaction);
+    // Of this turn's branches that were tried out together, the later ones would see what it wrote, and no lock on it.
+    if (this.session.isShared) this.session.rollback();
+    const overtaken = `The transaction ${to}, which began earlier, needed what this one had locked. Try again.`;
+    this.open.branches.set(transaction, { ...newBranch(), overtaken });
+  }
+}
+
+/**
+ * Where a statement reads for an update, the call locks what it looked at as if it wrote it. Of an operation with several
+ * statements only the last one's result is returned.
+ */
+function asAsked<T extends Done | Failed>(outcome: T, operations: readonly DatabaseOperation[]): T {
+  if (!outcome.ok) return outcome;
+  const { locks, results, isForUpdate }: Done = outcome;
+  const hasParts = operations.some(isPart);
+  if (!isForUpdate && !hasParts) return outcome;
+  return {
+    ...outcome,
+    locks: isForUpdate ? forUpdate(locks) : locks,
+    results: hasParts ? results.filter((_, at) => !isPart(operations[at])) : results,
+  };
+}
+
+function isPart(operation: DatabaseOperation | undefined): boolean {
+  return operation !== undefined && "isPart" in operation;
+}
+
+/** What a call does to nemcon's own tables. */
+interface OwnWork {
+  readonly locks: readonly Lock[];
+  /** The whole branch's, earlier calls included. */
+  readonly changes: readonly TableChange[];
+  /** By operation; null: it is a statement, whose result comes from elsewhere. */
+  readonly results: readonly (OperationResult | null)[];
+  readonly key: BranchKey | null;
+}
+
+function isOnDatabase(operation: ResolvedWork["operations"][number]): operation is DatabaseOperation {
+  return operation.kind === "sql" || operation.kind === "function";
+}
+
+interface CallWork extends ResolvedWork {
+  /** Why it can't be done; default: it can. */
+  readonly refused?: RefusedOperation;
+}
+
+const NO_WORK: CallWork = { heading: { kind: "none" }, operations: [] };
+
+function withoutCalls(work: BranchWork): BranchWork | RefusedOperation {
+  const call = work.operations.find(({ kind }) => kind === "call");
+  return call === undefined ? work : { reason: "STATEMENT_REFUSED", detail: "Nothing can be called here." };
+}
+
+function no(call: ResourceCall, reason: Failed["reason"], why: string, usable: boolean): ResourceAnswer {
+  const detail = shorten(why);
+  if (call.request.act === "work")
+    return { kind: "worked", item: call.request.item, ok: false, reason, detail, usable };
+  return { kind: "prepared", vote: "no", reason, detail };
+}

@@ -1,0 +1,100 @@
+/** Follows what other programs do to the file: changes of its schema, and writes to rows that branches hold. */
+
+import type Database from "better-sqlite3";
+import type { TransactionId } from "../../../../protocols/index.ts";
+import type { SqliteResourceOptions } from "../options.ts";
+import type { SqliteBranch } from "../rows/branch.ts";
+import { adaptToSchema, locksUnder } from "../rows/follow.ts";
+import { differenceFrom } from "../rows/images.ts";
+import { Rows } from "../rows/rows.ts";
+import { outsideCounter } from "../snapshot.ts";
+import { isUnreadable } from "../statements/failure.ts";
+import { readSchema, schemaVersion, type Schema } from "../statements/schema.ts";
+import type { OpenBranches } from "./open.ts";
+
+export class FileWatch {
+  /** Changes whenever another program has written. */
+  readonly outside: () => number;
+  private readonly options: SqliteResourceOptions;
+  private readonly journal: Database.Database;
+  private readonly open: OpenBranches;
+  applying: { readonly schema: Schema; readonly rows: Rows } | null = null;
+
+  constructor(options: SqliteResourceOptions, open: OpenBranches) {
+    this.options = options;
+    this.journal = options.journalDatabase;
+    this.open = open;
+    this.outside = outsideCounter(this.journal);
+  }
+
+  forApply(): { readonly schema: Schema; readonly rows: Rows } {
+    const version = schemaVersion(this.journal);
+    if (this.applying?.schema.version !== version) {
+      this.applying = { schema: readSchema(this.journal), rows: new Rows(this.journal) };
+      this.followSchema(this.applying);
+    }
+    return this.applying;
+  }
+
+  /** Every branch's changes, locks and guards are those of the schema that is there: no list of values meets other columns. */
+  private followSchema({ schema, rows }: { readonly schema: Schema; readonly rows: Rows }): void {
+    this.open.settleUpdates();
+    for (const [transaction, branch] of this.open.branches) {
+      branch.changes = adaptToSchema(branch.made, schema, rows);
+      branch.isFollowing = true;
+      this.open.highest.take(transaction, branch.changes);
+      this.open.lockTable.takeAnyway(transaction, locksUnder(schema, rows, branch.changes));
+      if (branch.phase === "prepared" && branch.outsideWrite === null) this.open.guards?.hold(branch, schema);
+    }
+  }
+
+  /** Raises the alarm for branches whose rows someone outside nemcon changed, early rather than at their commit. */
+  lookOutside(): void {
+    const now = this.outside();
+    if (now === this.open.checkedAt) return;
+    this.open.settleUpdates();
+    this.open.checkedAt = now;
+    if (this.open.branches.size === 0) return;
+    const { schema, rows } = this.forApply();
+    for (const [transaction, branch] of this.open.branches) {
+      const difference = this.difference(rows, schema, branch);
+      // seenAt stays: whether unique values and parents are still there is looked at when it commits.
+      if (difference === null) continue;
+      const advice = branch.phase === "prepared" && branch.unreadable === null ? ` ${UNDO}` : "";
+      this.alarm(transaction, branch, `${whatIsWrong(transaction, branch, difference)}${advice}`);
+    }
+  }
+
+  private difference(rows: Rows, schema: Schema, branch: SqliteBranch): string | null {
+    try {
+      return differenceFrom(rows, schema, branch.changes);
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      branch.unreadable = unreadableRows(error.message);
+      return branch.unreadable;
+    }
+  }
+
+  alarm(transaction: TransactionId, branch: SqliteBranch, detail: string): void {
+    if (branch.outsideWrite !== null) return;
+    branch.outsideWrite = detail;
+    // A person has to put the rows right.
+    this.open.guards?.release(branch);
+    // A branch that is not prepared can still say no: nobody needs to be called.
+    if (branch.phase === "prepared") this.options.onOutsideWrite(transaction, detail);
+  }
+}
+
+/** To whom it may still help: nothing is asked of the branch yet. */
+const UNDO =
+  "If that is undone before the transaction commits, it is applied. Otherwise nothing of it is applied here, and its rows have to be put right by hand: nemcon operator in-doubt, then nemcon operator forget.";
+
+export function unreadableRows(why: string): string {
+  return `its rows, or their places in an index, lie on a page that can't be read (${why})`;
+}
+
+export function whatIsWrong(transaction: TransactionId, { unreadable }: SqliteBranch, found: string): string {
+  return unreadable === null
+    ? `Someone outside nemcon wrote to what ${transaction} has locked: ${found}.`
+    : `What ${transaction} would change can't be changed: ${unreadable}.`;
+}

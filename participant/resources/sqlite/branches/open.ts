@@ -1,0 +1,103 @@
+/** The branches that have not ended, with their locks. */
+
+import { assert, type TransactionId } from "../../../../protocols/index.ts";
+import type { LockHolder } from "../../../../runtime/engine/index.ts";
+import { SequenceMap } from "../../../../runtime/packing/index.ts";
+import type { Others } from "../prepare/attempt.ts";
+import { newBranch, type SqliteBranch } from "../rows/branch.ts";
+import { Guards } from "../rows/guards.ts";
+import { HighestInserts } from "../rows/highest.ts";
+import { LockTable, lockText } from "../rows/locks.ts";
+import { unpackRedo, type RowChange } from "../rows/redo.ts";
+import { UpdateBranches } from "../rows/updates.ts";
+
+export class OpenBranches implements Others {
+  /** null: writes from outside are only detected. */
+  readonly guards: Guards | null;
+  readonly branches = new SequenceMap<TransactionId, SqliteBranch>();
+  readonly updates = new UpdateBranches();
+  readonly lockTable = new LockTable((lock) => this.updates.holdersOf(lock));
+  readonly highest = new HighestInserts();
+  /** The count of other programs' writes at which branches were last compared with the file. */
+  checkedAt: number | null = null;
+
+  constructor(guards: Guards | null) {
+    this.guards = guards;
+  }
+
+  /** Makes ordinary branches of those that are one update: all that may happen to a branch may happen to them now. */
+  settleUpdates(): void {
+    for (const { transaction, began, redo, isPrepared, held } of this.updates.takeAll()) {
+      const { signatures, rows, marks, locks, own } = unpackRedo(redo);
+      const made = { signatures, rows, marks };
+      const phase = isPrepared ? "prepared" : "voting";
+      const seenAt = this.checkedAt;
+      this.lockTable.takeAnyway(transaction, locks);
+      const votedAtOnce = true;
+      const kept = { began, votedAtOnce, changes: made, made, own, seenAt, held };
+      this.branches.set(transaction, { ...newBranch(), phase, ...kept });
+    }
+  }
+
+  holder(transaction: TransactionId): LockHolder {
+    const update = this.updates.get(transaction);
+    if (update !== undefined) return { transaction, began: update.began, phase: "voted-at-once" };
+    const { phase, began, votedAtOnce } = this.branches.get(transaction) ?? newBranch();
+    return { transaction, began, phase: phase === "active" ? "working" : votedAtOnce ? "voted-at-once" : "voted" };
+  }
+
+  reservedBy(self: TransactionId): Map<string, bigint> {
+    const reserved = new Map<string, bigint>();
+    for (const [transaction, { changes }] of this.branches)
+      if (transaction !== self)
+        for (const [table, mark] of changes.marks) if (mark > (reserved.get(table) ?? -1n)) reserved.set(table, mark);
+    return reserved;
+  }
+
+  highestInsert(self: TransactionId, table: string): RowChange | null {
+    return this.highest.besides(self, table);
+  }
+
+  branchIn(phases: readonly SqliteBranch["phase"][], transaction: TransactionId): SqliteBranch {
+    const branch = this.branches.get(transaction);
+    assert(
+      branch !== undefined && phases.includes(branch.phase),
+      "only a branch that has voted is confirmed or commits",
+    );
+    return branch;
+  }
+
+  forget(transaction: TransactionId): void {
+    if (this.updates.delete(transaction)) {
+      this.lockTable.noteReleased();
+      return;
+    }
+    this.guards?.release(this.branches.get(transaction));
+    this.branches.delete(transaction);
+    this.lockTable.release(transaction);
+    this.highest.release(transaction);
+  }
+
+  locks(transaction: TransactionId): string[] {
+    const update = this.updates.get(transaction);
+    const locks = update === undefined ? this.lockTable.of(transaction) : unpackRedo(update.redo).locks;
+    return locks.map(lockText);
+  }
+
+  get all(): readonly {
+    readonly transaction: TransactionId;
+    readonly phase: SqliteBranch["phase"];
+    readonly rows: number;
+  }[] {
+    const branches = Array.from(this.branches, ([transaction, { phase, changes }]) => ({
+      transaction,
+      phase,
+      rows: changes.rows.length,
+    }));
+    const updates = Array.from(this.updates.all(), ({ transaction, isPrepared }) => {
+      const phase = isPrepared ? ("prepared" as const) : ("voting" as const);
+      return { transaction, phase, rows: 1 };
+    });
+    return [...branches, ...updates].toSorted((a, b) => (a.transaction < b.transaction ? -1 : 1));
+  }
+}

@@ -1,0 +1,94 @@
+/** Where a turn's statements run: a snapshot on the journal's connection, and a transaction that is always rolled back. */
+
+import type { SqliteResourceOptions } from "../options.ts";
+import { openWorkConnection, type WorkConnection } from "../prepare/connection.ts";
+import { Planner } from "../prepare/planned.ts";
+import { Rows } from "../rows/rows.ts";
+import { snapshotOf, type Snapshot } from "../snapshot.ts";
+import { schemaVersion } from "../statements/schema.ts";
+import type { FileWatch } from "./file-watch.ts";
+
+export const DEFAULT_BUSY_MS = 1000;
+
+export class WorkSession {
+  private readonly options: SqliteResourceOptions;
+  private readonly file: FileWatch;
+  private readonly snapshot: Snapshot;
+  private work: WorkConnection | null = null;
+  planner: Planner | null = null;
+  /** Why this turn can have no transaction of the work connection; null: it was not refused one. */
+  unworkable: Error | null = null;
+  /** Branches of a group wrote to the work connection since its transaction began. */
+  isShared = false;
+  /** The snapshot has none of the idempotency keys of the calls that are being executed. */
+  areKeysNew = false;
+
+  constructor(options: SqliteResourceOptions, file: FileWatch) {
+    this.options = options;
+    this.file = file;
+    this.snapshot = snapshotOf(options.journalDatabase);
+  }
+
+  /** A snapshot of committed data on the journal's connection, under the schema that the work connection knows. */
+  read(): void {
+    for (;;) {
+      const work = this.connectWork();
+      this.snapshot.begin();
+      const { schema, rows } = this.file.forApply();
+      if (schema.version === work.schema.version) {
+        if (this.planner === null || !this.planner.isFor(work, rows)) this.planner = new Planner(work, rows);
+        return;
+      }
+      this.endSnapshot();
+      this.closeWork();
+    }
+  }
+
+  /** An open transaction of the work connection, under the schema that the file has; the snapshot is renewed. */
+  begin(): WorkConnection {
+    if (this.work?.db.inTransaction === true) return this.work;
+    // Waiting once is enough: a writer outside holds up the whole turn.
+    if (this.unworkable !== null) throw this.unworkable;
+    this.endSnapshot();
+    try {
+      for (;;) {
+        const work = this.connectWork();
+        work.begin();
+        if (schemaVersion(work.db) === work.schema.version) return work;
+        work.rollback();
+        this.closeWork();
+      }
+    } catch (error) {
+      this.unworkable = error instanceof Error ? error : new Error(String(error));
+      throw error;
+    } finally {
+      this.read();
+      this.file.lookOutside();
+    }
+  }
+
+  endSnapshot(): void {
+    this.snapshot.end();
+    this.planner?.forgetAhead();
+    this.areKeysNew = false;
+  }
+
+  /** Rows in the snapshot. */
+  get committed(): Rows {
+    return this.planner?.rows ?? this.file.forApply().rows;
+  }
+
+  rollback(): void {
+    if (this.work?.db.inTransaction === true) this.work.rollback();
+    this.isShared = false;
+  }
+
+  connectWork(): WorkConnection {
+    return (this.work ??= openWorkConnection(this.options.file, this.options.busyMs ?? DEFAULT_BUSY_MS));
+  }
+
+  closeWork(): void {
+    this.work?.close();
+    this.work = null;
+  }
+}
