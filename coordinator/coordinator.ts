@@ -50,7 +50,9 @@ import { keptGroups, type KeptGroup } from "./cluster/kept-groups.ts";
 import { withLostResults } from "./transactions/lost-results.ts";
 import { Queries } from "./transactions/queries.ts";
 import { ClientPresence } from "./transactions/client-presence.ts";
-import { KeyedSubmits } from "./transactions/keyed.ts";
+import { InteractiveTransactions } from "./transactions/interactive.ts";
+import { Submits } from "./transactions/submits.ts";
+import type { KeyedSubmits } from "./transactions/keyed.ts";
 import { TransactionRunner, type TransactionSpans } from "./transactions/runner.ts";
 import { Sessions } from "./transactions/sessions.ts";
 import { ClosedIds } from "./ids/closed-ids.ts";
@@ -119,6 +121,8 @@ export class Coordinator {
   readonly resources = new ResourceKinds();
   readonly applied: AppliedAnswers;
   readonly runner: TransactionRunner;
+  readonly submits: Submits;
+  readonly interactive: InteractiveTransactions;
   readonly keyed: KeyedSubmits;
   readonly clients: ClientPresence;
   private readonly draining: Drain;
@@ -224,10 +228,13 @@ export class Coordinator {
       applied: this.applied,
       convoys: { after: options.convoyAfter ?? 0, resources, scheduler },
     };
-    this.runner = new TransactionRunner({ node, times, clock, spans: options.spans ?? null, ...parts });
+    const running = { node, times, clock, spans: options.spans ?? null, ...parts };
+    this.runner = new TransactionRunner(running);
+    this.interactive = new InteractiveTransactions(running, this.runner);
+    this.submits = new Submits(running, this.runner, this.interactive);
     this.draining = new Drain(scheduler, () => this.runner.underway + this.applied.size > 0);
     this.clients = new ClientPresence({ scheduler, onGone: (client) => this.clientGone(client) });
-    this.keyed = new KeyedSubmits({ runner: this.runner, clock, scheduler, voteMs: times.voteMs });
+    this.keyed = this.submits.keyed;
   }
 
   /**

@@ -4,7 +4,8 @@ import type { NodeId, TransactionId } from "../protocols/index.ts";
 import type { Page, TransactionStatus } from "../service/index.ts";
 import { Coordinator } from "./coordinator.ts";
 import type { TellOutcome } from "./transactions/enlistment.ts";
-import type { SubmitCall, TransactionRunner } from "./transactions/runner.ts";
+import type { SubmitCall } from "./transactions/calls.ts";
+import type { InteractiveTransactions } from "./transactions/interactive.ts";
 import type { ExecutedWork } from "./transactions/sessions.ts";
 
 /** A status as clients get it. Those of an embedded coordinator also have their times as numbers. */
@@ -19,7 +20,7 @@ type TimedStatus = Required<EmbeddedStatus>;
 export class EmbeddedCoordinator extends Coordinator {
   /** Runs a whole transaction. `onOutcome` is called once. @throws NemconError if it is refused */
   submit(request: SubmitCall, onOutcome: TellOutcome): TransactionId {
-    return this.runner.submit(request, onOutcome);
+    return this.submits.submit(request, onOutcome);
   }
 
   /**
@@ -29,8 +30,8 @@ export class EmbeddedCoordinator extends Coordinator {
    * @param timeoutMs how long its commit may take; 0: the coordinator's default
    * @param initiator the participant whose last work begins the commit; "": none
    */
-  begin(protocol: string, timeoutMs = 0, initiator = ""): ReturnType<TransactionRunner["begin"]> {
-    return this.runner.begin(protocol, { timeoutMs, initiator });
+  begin(protocol: string, timeoutMs = 0, initiator = ""): ReturnType<InteractiveTransactions["begin"]> {
+    return this.interactive.begin(protocol, { timeoutMs, initiator });
   }
 
   execute(
@@ -40,15 +41,15 @@ export class EmbeddedCoordinator extends Coordinator {
     timeoutMs: number,
     last = false,
   ): Promise<ExecutedWork> {
-    return this.runner.execute(id, participant, work, timeoutMs, last);
+    return this.interactive.execute(id, participant, work, timeoutMs, last);
   }
 
   commit(id: TransactionId, timeoutMs: number, onOutcome: TellOutcome): void {
-    this.runner.commit(id, timeoutMs, onOutcome);
+    this.interactive.commit(id, timeoutMs, onOutcome);
   }
 
   abort(id: TransactionId, onOutcome: TellOutcome): void {
-    this.runner.abort(id, onOutcome);
+    this.interactive.abort(id, onOutcome);
   }
 
   /** @throws NemconError INVALID_TRANSACTION_ID, NOT_MINE, RECORD_LOST, UNKNOWN_TRANSACTION */

@@ -3,4 +3,4 @@
 export { prepareCoordinator, serveCoordinator, type RunningCoordinator } from "./server.ts";
 export type { ServeOptions as ServeCoordinator } from "../runtime/node/index.ts";
 export type { EmbeddedCoordinator as Coordinator, EmbeddedStatus as TransactionStatus } from "./embedded.ts";
-export type { SubmitCall, SubmitCall as SubmitRequest } from "./transactions/runner.ts";
+export type { SubmitCall, SubmitCall as SubmitRequest } from "./transactions/calls.ts";

@@ -17,7 +17,7 @@ import type { Caller, MessageService } from "../../service/index.ts";
 import type { Coordinator } from "../coordinator.ts";
 
 export interface MessagesOptions {
-  readonly coordinator: Pick<Coordinator, "checks" | "runner">;
+  readonly coordinator: Pick<Coordinator, "checks" | "submits">;
   /** Asks a participant that has a link. `client` is who asks; empty: nobody is known. */
   readonly read: (node: NodeId, request: MessagesRequest, client: string) => Promise<MessageBatch>;
   readonly free: (node: NodeId, request: FreeRequest, client: string) => Promise<void>;
@@ -110,7 +110,7 @@ export class LocalMessages implements MessageService {
     await new Promise<void>((resolve, reject) => {
       const branches = [{ participant, work: () => work }];
       const call = { caller, id: null, protocol: "", timeoutMs: REGISTER_MS, patienceMs: REGISTER_MS, branches };
-      this.options.coordinator.runner.submit(call, (answer) => {
+      this.options.coordinator.submits.submit(call, (answer) => {
         // Another worker may have been faster.
         const isDone = answer.outcome === "committed" || (answer.outcome === "aborted" && isOfOther(answer.reason));
         if (isDone) resolve();

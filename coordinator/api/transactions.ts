@@ -93,7 +93,7 @@ export class LocalTransactions implements TransactionService {
 
   /** To be called before the server stops: who still waits is told by which id to ask. */
   answerWaiting(): void {
-    for (const hurry of this.waiting) hurry();
+    for (const answerNow of this.waiting) answerNow();
   }
 
   async submit(caller: Caller, request: SubmitRequest): Promise<TransactionOutcome> {
@@ -120,10 +120,10 @@ export class LocalTransactions implements TransactionService {
       participant: branch.participant,
       work: () => this.workOf(branch, key !== ""),
     }));
-    const { runner, keyed } = this.coordinator;
+    const { submits } = this.coordinator;
     const caller = identity ?? "";
     if (key === "")
-      return runner.submit(
+      return submits.submit(
         { id, protocol, timeoutMs, ageMs, answerWhen, caller, patienceMs, branches, traceparent },
         tell,
       );
@@ -140,11 +140,11 @@ export class LocalTransactions implements TransactionService {
       traceparent,
       key: keyOf({ caller }, key),
     };
-    return keyed.submit(call, tell);
+    return submits.submitWithKey(call, tell);
   }
 
   async begin(caller: Caller, { protocol, openTimeoutMs, key, keyAt = "", ...request }: BeginRequest): Promise<Begun> {
-    const { runner, engine } = this.coordinator;
+    const { engine, interactive } = this.coordinator;
     const { identity, traceparent } = caller;
     checkKeyHome(key, keyAt);
     const ownKey = key === "" ? null : keyOf({ caller: identity ?? "" }, key);
@@ -155,7 +155,7 @@ export class LocalTransactions implements TransactionService {
       if (used !== null) return notBegun(used);
     }
     const options = { openMs: openTimeoutMs, key: ownKey, keyAt, traceparent, caller: identity ?? "" };
-    const begun = runner.begin(protocol, { ...request, ...options });
+    const begun = interactive.begin(protocol, { ...request, ...options });
     const { id, idleMs, began } = begun;
     const used = ownKey === null || keyAt === "" ? null : await this.takeKey(caller, id, ownKey, keyAt);
     if (used !== null) return notBegun(used);
@@ -176,10 +176,10 @@ export class LocalTransactions implements TransactionService {
    * @throws NemconError if it is not known now whether the key was used
    */
   private async takeKey(caller: Caller, id: TransactionId, key: TransactionKey, home: NodeId): Promise<UsedKey | null> {
-    const { runner, sessions } = this.coordinator;
+    const { sessions, interactive } = this.coordinator;
     const timeoutMs = Math.max(1, Math.floor(Math.min(caller.leftMs, DEFAULT_READ_MS)));
-    const taken = await runner.execute(id, home, NO_WORK, timeoutMs).catch((thrown: unknown) => {
-      if (sessions.get(id) !== undefined) runner.abort(id, () => undefined);
+    const taken = await interactive.execute(id, home, NO_WORK, timeoutMs).catch((thrown: unknown) => {
+      if (sessions.get(id) !== undefined) interactive.abort(id, () => undefined);
       throw thrown;
     });
     if (taken.kind !== "aborted") return null;
@@ -195,13 +195,19 @@ export class LocalTransactions implements TransactionService {
     this.checkOwner(caller, transaction, participant);
     const before = this.keyIn(transaction, participant);
     const { promise: hurried, resolve } = Promise.withResolvers<null>();
-    const hurry = (): void => resolve(null);
-    this.waiting.add(hurry);
-    const { runner, sessions } = this.coordinator;
+    const answerNow = (): void => resolve(null);
+    this.waiting.add(answerNow);
+    const { sessions, interactive } = this.coordinator;
     const isRetry = sessions.get(transaction)?.isRetry === true;
     const operations = isRetry ? request.operations.map(withOptionalLock) : request.operations;
-    const working = runner.execute(transaction, participant, this.workOf({ participant, operations }), timeoutMs, last);
-    const executed = await Promise.race([working, hurried]).finally(() => this.waiting.delete(hurry));
+    const working = interactive.execute(
+      transaction,
+      participant,
+      this.workOf({ participant, operations }),
+      timeoutMs,
+      last,
+    );
+    const executed = await Promise.race([working, hurried]).finally(() => this.waiting.delete(answerNow));
     if (executed === null) return { results: [], outcome: unknown(transaction, UNDECIDED) };
     switch (executed.kind) {
       case "done":
@@ -223,11 +229,11 @@ export class LocalTransactions implements TransactionService {
   /** What an earlier transaction has left under the key. @throws NemconError if that is not known in time, or before the server stops */
   private recall({ leftMs }: Caller, key: TransactionKey, participants: readonly NodeId[]): Promise<UsedKey | null> {
     const { promise: stopped, reject } = Promise.withResolvers<never>();
-    const hurry = (): void =>
+    const answerNow = (): void =>
       reject(new NemconError("SHUTTING_DOWN", `It was not known whether the key "${key.key}" was used.`));
-    this.waiting.add(hurry);
+    this.waiting.add(answerNow);
     const recalled = this.coordinator.keyed.recall(key, participants, Math.min(leftMs, DEFAULT_READ_MS));
-    return Promise.race([recalled, stopped]).finally(() => this.waiting.delete(hurry));
+    return Promise.race([recalled, stopped]).finally(() => this.waiting.delete(answerNow));
   }
 
   /**
@@ -238,7 +244,7 @@ export class LocalTransactions implements TransactionService {
    * @throws NemconError CALLER_REFUSED
    */
   private checkOwner({ identity, askedBy }: Caller, transaction: TransactionId, participant = ""): void {
-    const { runner, engine } = this.coordinator;
+    const { engine, runner } = this.coordinator;
     const owner = runner.callerOf(transaction);
     const asking = askedBy ?? identity ?? "";
     if (owner === null || (owner === asking && asking === (identity ?? ""))) return;
@@ -285,7 +291,7 @@ export class LocalTransactions implements TransactionService {
     const before = this.keyIn(transaction);
     if (value !== "") await this.store(transaction, value, timeoutMs);
     const outcome = await this.outcomeWithin(caller, (tell) => {
-      this.coordinator.runner.commit(transaction, timeoutMs, tell);
+      this.coordinator.interactive.commit(transaction, timeoutMs, tell);
       return transaction;
     });
     return this.orBefore(caller, before, outcome);
@@ -293,7 +299,7 @@ export class LocalTransactions implements TransactionService {
 
   abort(caller: Caller, transaction: string): Promise<TransactionOutcome> {
     return this.outcomeWithin(caller, (tell) => {
-      this.coordinator.runner.abort(transaction, tell);
+      this.coordinator.interactive.abort(transaction, tell);
       return transaction;
     });
   }
@@ -331,7 +337,7 @@ export class LocalTransactions implements TransactionService {
 
   /** Stores a value with the transaction's idempotency key, wherever that is held. */
   private async store(transaction: TransactionId, value: string, timeoutMs: number): Promise<void> {
-    const { sessions, runner } = this.coordinator;
+    const { sessions, interactive } = this.coordinator;
     const session = sessions.get(transaction);
     if (session === undefined || session.key === null) return;
     if (value.length > limits.keyValueLength)
@@ -342,7 +348,9 @@ export class LocalTransactions implements TransactionService {
     const work = withHeading({ kind: "value", value });
     // Where it fails, the transaction has aborted, and the commit says why.
     const holders = session.keyAt === null ? [...session.branches.keys()] : [session.keyAt];
-    await Promise.allSettled(holders.map((participant) => runner.execute(transaction, participant, work, timeoutMs)));
+    await Promise.allSettled(
+      holders.map((participant) => interactive.execute(transaction, participant, work, timeoutMs)),
+    );
   }
 
   /**
@@ -359,17 +367,17 @@ export class LocalTransactions implements TransactionService {
     return new Promise((resolve) => {
       let isTold = false;
       let timer: { cancel(): void } | null = null;
-      const hurry = (): void => resolve(unknown(typeof begun === "string" ? begun : begun.transaction, UNDECIDED));
+      const answerNow = (): void => resolve(unknown(typeof begun === "string" ? begun : begun.transaction, UNDECIDED));
       const begun = begin((answer, transaction) => {
         isTold = true;
         timer?.cancel();
-        this.waiting.delete(hurry);
+        this.waiting.delete(answerNow);
         resolve(unpacked(outcomeOf(transaction, answer, branches)));
       });
       if (isTold) return;
-      this.waiting.add(hurry);
+      this.waiting.add(answerNow);
       const waitMs = caller.leftMs - DEADLINE_MARGIN_MS;
-      if (waitMs < LONGEST_TIMER_MS) timer = scheduler.after(Math.max(0, waitMs), hurry);
+      if (waitMs < LONGEST_TIMER_MS) timer = scheduler.after(Math.max(0, waitMs), answerNow);
     });
   }
 

@@ -13,6 +13,7 @@ import { hash } from "node:crypto";
 import { unreachable, type AbortReason, type Answer, type NodeId, type TransactionId } from "../../protocols/index.ts";
 import type { Clock, Scheduler } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
+import { SequenceMap, Writer } from "../../runtime/packing/index.ts";
 import {
   inNameOrder,
   limits,
@@ -22,9 +23,9 @@ import {
   withPackedHeading,
   type TransactionKey,
 } from "../../runtime/values/index.ts";
-import { SequenceMap, Writer } from "../../runtime/packing/index.ts";
 import type { TellOutcome } from "./enlistment.ts";
-import type { SubmitCall, TransactionRunner } from "./runner.ts";
+import type { InteractiveTransactions } from "./interactive.ts";
+import type { SubmitCall } from "./calls.ts";
 import { AT_HOME } from "./sessions.ts";
 
 export interface KeyedCall extends SubmitCall {
@@ -67,7 +68,9 @@ export interface MissingAnswer {
 }
 
 export interface KeyedOptions {
-  readonly runner: Pick<TransactionRunner, "submit" | "read">;
+  readonly runner: Pick<InteractiveTransactions, "read"> & {
+    submit(call: SubmitCall, onOutcome: TellOutcome): TransactionId;
+  };
   readonly clock: Pick<Clock, "nowMs">;
   readonly scheduler: Pick<Scheduler, "after">;
   /** How long a request may take that names no time, in milliseconds. */

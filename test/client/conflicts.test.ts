@@ -1,14 +1,14 @@
 /** A submit that is tried again after conflicts. The coordinator only says so: the network and the clock are simulated. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { TransactionRunner } from "../../coordinator/transactions/runner.ts";
+import { Submits } from "../../coordinator/transactions/submits.ts";
 import { simulatedCluster } from "../../lab/testing/index.ts";
 
 test("every other try begins anew, and those between have the age of the first", async () => {
   const cluster = await simulatedCluster({ participants: { shop: "CREATE TABLE stock (left INTEGER)" } });
   onTestFinished(() => cluster.close());
   const ages: (number | undefined)[] = [];
-  const submit = vi.spyOn(TransactionRunner.prototype, "submit").mockImplementation(({ id, ageMs }, tell) => {
+  const submit = vi.spyOn(Submits.prototype, "submit").mockImplementation(({ id, ageMs }, tell) => {
     ages.push(ageMs);
     const transaction = id ?? "";
     if (ages.length === 5) tell({ outcome: "committed", results: new Map(), heuristic: false }, transaction);

@@ -34,7 +34,7 @@ function submit(world: World, work: SimulatedWork = transfer, timeoutMs = LONG_M
     work: () => bytes(items.join("; ")),
   }));
   const request = { id: null, protocol: "", timeoutMs, patienceMs: timeoutMs, branches };
-  world.coordinator.coordinator.runner.submit(request, (answer) => answers.push(answer));
+  world.coordinator.coordinator.submits.submit(request, (answer) => answers.push(answer));
   return answers;
 }
 
@@ -70,8 +70,8 @@ describe.each(["2pc", "2pc-presumed-nothing", "3pc", "paxos-commit"] satisfies P
   test("a branch that its participant gave up, cut off for seconds, makes the client run it all again", async () => {
     const world = await open(protocol);
     const { coordinator } = world.coordinator;
-    const { id } = coordinator.runner.begin("");
-    const work = coordinator.runner.execute(id, "P2", bytes("add y 5"), LONG_MS);
+    const { id } = coordinator.interactive.begin("");
+    const work = coordinator.interactive.execute(id, "P2", bytes("add y 5"), LONG_MS);
     await world.run(SOON_MS);
     expect(await work).toMatchObject({ kind: "done" });
     world.cut(C, "P2", true);
@@ -79,7 +79,7 @@ describe.each(["2pc", "2pc-presumed-nothing", "3pc", "paxos-commit"] satisfies P
     world.cut(C, "P2", false);
     await world.run(SOON_MS);
     const answers: Answer[] = [];
-    coordinator.runner.commit(id, 0, (answer) => answers.push(answer));
+    coordinator.interactive.commit(id, 0, (answer) => answers.push(answer));
     await world.run(LONG_MS);
     expect(answers).toMatchObject([
       { outcome: "aborted", reason: expect.stringMatching(/^(BRANCH_LOST|COORDINATOR_RESTARTED)$/) },
@@ -104,8 +104,8 @@ describe.each(["paxos-commit", "paxos-commit-fast"] satisfies ProtocolName[])("%
     await world.run(DOWN_AFTER_MS + SOON_MS);
     const refused = /^1 of 3 acceptors are linked, and 2 are needed: no link to A1, A2. Nothing was begun.$/;
     expect(() => submit(world)).toThrow(refused);
-    expect(() => world.coordinator.coordinator.runner.begin("")).toThrow(refused);
-    expect(world.coordinator.coordinator.runner.begin("2pc").id).not.toBe("");
+    expect(() => world.coordinator.coordinator.interactive.begin("")).toThrow(refused);
+    expect(world.coordinator.coordinator.interactive.begin("2pc").id).not.toBe("");
     world.host("A1").start();
     await world.run(SOON_MS);
     const answers = submit(world);

@@ -117,8 +117,8 @@ describe("its own word on what is closed", () => {
     const { world } = await started({ acceptors: 1 });
     await pay(world);
     const open = world.participant("P1");
-    const before = world.coordinator.coordinator.runner.begin("");
-    const work = world.coordinator.coordinator.runner.execute(before.id, "P1", Buffer.from("add a 1"), 0);
+    const before = world.coordinator.coordinator.interactive.begin("");
+    const work = world.coordinator.coordinator.interactive.execute(before.id, "P1", Buffer.from("add a 1"), 0);
     await world.run(20);
     expect((await work).kind).toBe("done");
     world.cut("C", "P1", true);
@@ -180,13 +180,13 @@ describe("transactions of another coordinator", () => {
     expect(await status).toMatchObject({ transaction: foreign, state: "aborted" });
     expect(coordinator.queries.list("", 10, "").transactions.map(({ transaction }) => transaction)).toEqual([foreign]);
     const told: string[] = [];
-    coordinator.runner.commit(foreign, 0, ({ outcome }) => told.push(outcome));
-    coordinator.runner.abort(foreign, ({ outcome }) => told.push(outcome));
+    coordinator.interactive.commit(foreign, 0, ({ outcome }) => told.push(outcome));
+    coordinator.interactive.abort(foreign, ({ outcome }) => told.push(outcome));
     await world.run(10);
     expect(told).toEqual(["aborted", "aborted"]);
     for (const ask of [
       () => coordinator.queries.status(transactionId("C2", 9, 8)),
-      () => coordinator.runner.commit(transactionId("C2", 9, 8), 0, () => undefined),
+      () => coordinator.interactive.commit(transactionId("C2", 9, 8), 0, () => undefined),
     ])
       expect(ask).toThrow(expect.objectContaining({ reason: "NOT_MINE" }) as NemconError);
   });

@@ -31,6 +31,8 @@ const coordinator = [
   "resources",
   "runner",
   "sessions",
+  "submits",
+  "interactive",
   "openBlock",
   "unusedIn",
   "retire",

@@ -141,7 +141,7 @@ export class Dialogue {
     this.tell((probe) => probe.asked?.(id));
     this.underway += 1;
     try {
-      const done = await coordinator.runner.execute(id, participant, bytes(item), manner.statementMs, isLast);
+      const done = await coordinator.interactive.execute(id, participant, bytes(item), manner.statementMs, isLast);
       this.underway -= 1;
       isAnswered();
       this.tell((probe) => probe.heard?.(id, true));

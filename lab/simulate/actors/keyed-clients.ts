@@ -13,8 +13,8 @@ import type { SentRequest } from "../schedule/plan.ts";
 import type { Probe } from "../world/probe.ts";
 import type { World } from "../world/world.ts";
 
-type Runner = Coordinator["runner"];
-type SubmitCall = Parameters<Runner["submit"]>[0];
+type Submits = Coordinator["submits"];
+type SubmitCall = Parameters<Submits["submit"]>[0];
 
 type Sent = Omit<KeyedRequest, "atMs" | "coordinator">;
 
@@ -34,7 +34,7 @@ export class KeyedClients implements Probe {
 
   restored(node: NodeId): void {
     const at = this.world.coordinators.find(({ name }) => name === node);
-    if (at !== undefined) this.watch(at, at.coordinator.runner);
+    if (at !== undefined) this.watch(at, at.coordinator.submits);
   }
 
   /** Sends a request. @returns false if the coordinator refused it */
@@ -67,9 +67,9 @@ export class KeyedClients implements Probe {
   }
 
   /** Lets judges hear of the transactions that a coordinator begins for requests with a key. */
-  private watch(at: CoordinatorHost, runner: Runner): void {
-    const submit = runner.submit.bind(runner);
-    runner.submit = (call, told) => {
+  private watch(at: CoordinatorHost, submits: Submits): void {
+    const submit = submits.submit.bind(submits);
+    submits.submit = (call, told) => {
       const works = call.branches.map(({ participant, work }) => [participant, unpacked(work())] as const);
       const heading = works[0]?.[1].heading;
       if (heading?.kind !== "key") return submit(call, told);

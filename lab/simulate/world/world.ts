@@ -264,7 +264,7 @@ export class World implements SimulatedSurroundings {
       () => `submit of ${given}`,
       tell,
       (told) => {
-        given = at.coordinator.runner.submit({ id, protocol, timeoutMs, patienceMs, branches }, told);
+        given = at.coordinator.submits.submit({ id, protocol, timeoutMs, patienceMs, branches }, told);
       },
     );
     if (given === null) return null;
@@ -301,7 +301,7 @@ export class World implements SimulatedSurroundings {
       at,
       () => `second submit of ${id}`,
       tell,
-      (told) => at.coordinator.runner.submit({ id, protocol, timeoutMs: 0, patienceMs, branches }, told),
+      (told) => at.coordinator.submits.submit({ id, protocol, timeoutMs: 0, patienceMs, branches }, told),
     );
   }
 
@@ -324,7 +324,7 @@ export class World implements SimulatedSurroundings {
     const since = manner?.isAgain === true ? this.began : 0;
     this.orRefused(at, () => {
       const openMs = manner?.openMs ?? 0;
-      const { id, began } = at.coordinator.runner.begin(protocol, {
+      const { id, began } = at.coordinator.interactive.begin(protocol, {
         timeoutMs,
         initiator: initiator ?? "",
         openMs,
@@ -368,7 +368,7 @@ export class World implements SimulatedSurroundings {
       at,
       () => `abort of ${id}`,
       tell,
-      (told) => at.coordinator.runner.abort(id, told),
+      (told) => at.coordinator.interactive.abort(id, told),
     );
   }
 
@@ -440,7 +440,7 @@ export class World implements SimulatedSurroundings {
       at,
       () => `commit of ${id}`,
       tell,
-      (told) => at.coordinator.runner.commit(id, timeoutMs, told),
+      (told) => at.coordinator.interactive.commit(id, timeoutMs, told),
     );
     // If the commit was refused, the transaction is still open for work.
     if (!at.isOpenForWork(id)) this.committing.add(id);

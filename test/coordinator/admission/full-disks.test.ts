@@ -87,10 +87,10 @@ test("a coordinator with a full disk begins nothing, and answers for what it has
   world.startAll();
   await world.run(50);
   const { coordinator, disk } = world.coordinator;
-  const open = coordinator.runner.begin("").id;
+  const open = coordinator.interactive.begin("").id;
   const answers: string[] = [];
   const submit = (id: string | null) =>
-    coordinator.runner.submit(
+    coordinator.submits.submit(
       {
         id,
         protocol: "",
@@ -104,8 +104,10 @@ test("a coordinator with a full disk begins nothing, and answers for what it has
   await world.run(200);
   disk.shortage = shortage;
   expect(() => submit(null)).toThrow("The disk of C is full");
-  expect(() => coordinator.runner.begin("")).toThrow("The disk of C is full");
-  await expect(coordinator.runner.execute(open, "P1", bytes("add x 1"), 0)).rejects.toThrow("The disk of C is full");
+  expect(() => coordinator.interactive.begin("")).toThrow("The disk of C is full");
+  await expect(coordinator.interactive.execute(open, "P1", bytes("add x 1"), 0)).rejects.toThrow(
+    "The disk of C is full",
+  );
   submit(known);
   await world.run(200);
   expect(answers).toEqual(["committed", "committed"]);

@@ -3,7 +3,8 @@
 import { expect, test } from "vitest";
 import { LocalTransactions } from "../../../coordinator/api/transactions.ts";
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
-import type { SubmitCall, TransactionRunner } from "../../../coordinator/transactions/runner.ts";
+import type { SubmitCall } from "../../../coordinator/transactions/calls.ts";
+import type { Submits } from "../../../coordinator/transactions/submits.ts";
 import { idInBlock } from "../../../service/grpc/index.ts";
 import { bytes } from "../../../lab/simulate/world/work.ts";
 import { World } from "../../../lab/simulate/world/world.ts";
@@ -16,7 +17,7 @@ async function full() {
   const { rule } = world.network;
   world.network.rule = (sending) => (sending.envelope?.body.kind === "vote" ? [] : rule(sending));
   const { coordinator } = world.coordinator;
-  const open = coordinator.runner.begin("2pc");
+  const open = coordinator.interactive.begin("2pc");
   const block = coordinator.openBlock(1);
   const known = idInBlock(block, block.first, "");
   const request = (id: string | null, work = () => bytes("read x")): SubmitCall => ({
@@ -26,8 +27,8 @@ async function full() {
     patienceMs: Number.POSITIVE_INFINITY,
     branches: ["P1", "P2"].map((participant) => ({ participant, work })),
   });
-  coordinator.runner.submit(request(known), () => undefined);
-  for (let taken = 1; taken < 500; taken += 1) coordinator.runner.submit(request(null), () => undefined);
+  coordinator.submits.submit(request(known), () => undefined);
+  for (let taken = 1; taken < 500; taken += 1) coordinator.submits.submit(request(null), () => undefined);
   await world.run(20);
   return { world, coordinator, open, known, request };
 }
@@ -35,42 +36,42 @@ async function full() {
 test("a full coordinator refuses what begins, before its work is looked at, with a time to come again", async () => {
   const { coordinator, request } = await full();
   const unread = request(null, () => expect.unreachable());
-  expect(() => coordinator.runner.submit(unread, () => undefined)).toThrow(
+  expect(() => coordinator.submits.submit(unread, () => undefined)).toThrow(
     expect.objectContaining({ reason: "OVERLOADED", code: 8, retryAfterMs: expect.any(Number) }),
   );
-  expect(() => coordinator.runner.begin("2pc")).toThrow(expect.objectContaining({ reason: "OVERLOADED" }));
+  expect(() => coordinator.interactive.begin("2pc")).toThrow(expect.objectContaining({ reason: "OVERLOADED" }));
 });
 
 test("a full coordinator takes retries, commits, aborts and status asks; a refused id may be used later", async () => {
   const { world, coordinator, open, known, request } = await full();
-  coordinator.runner.submit(request(known), () => undefined);
+  coordinator.submits.submit(request(known), () => undefined);
   expect((await coordinator.queries.status(open.id)).state).toBe("active");
   const told: string[] = [];
-  coordinator.runner.commit(open.id, 0, ({ outcome }) => told.push(outcome));
-  coordinator.runner.abort(known, ({ outcome }) => told.push(outcome));
+  coordinator.interactive.commit(open.id, 0, ({ outcome }) => told.push(outcome));
+  coordinator.interactive.abort(known, ({ outcome }) => told.push(outcome));
   const free = coordinator.openBlock(1);
   const later = request(idInBlock(free, free.first, ""));
   await world.run(50);
   expect(told).toEqual(["committed", "aborted"]);
   // The abort has made room for one.
   const { coordinator: same } = world.coordinator;
-  expect(same.runner.submit(later, () => undefined)).toBe(later.id);
-  expect(() => same.runner.submit(request(null), () => undefined)).toThrow(
+  expect(same.submits.submit(later, () => undefined)).toBe(later.id);
+  expect(() => same.submits.submit(request(null), () => undefined)).toThrow(
     expect.objectContaining({ reason: "OVERLOADED" }),
   );
-  expect(same.runner.submit(later, () => undefined)).toBe(later.id);
+  expect(same.submits.submit(later, () => undefined)).toBe(later.id);
 });
 
 test("the time that a caller has left is its patience", async () => {
   const seen: number[] = [];
-  const runner: Pick<TransactionRunner, "submit"> = {
+  const submits: Pick<Submits, "submit"> = {
     submit: ({ patienceMs }, tell) => {
       seen.push(patienceMs);
       setImmediate(() => tell({ outcome: "forgotten" }, "c.0001.00000001"));
       return "c.0001.00000001";
     },
   };
-  const transactions = new LocalTransactions({ runner } as unknown as Coordinator, {
+  const transactions = new LocalTransactions({ submits } as unknown as Coordinator, {
     scheduler: { after: () => ({ cancel: () => undefined }) },
     operationLimit: 1_000,
     query: () => expect.unreachable(),

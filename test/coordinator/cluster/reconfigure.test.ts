@@ -65,13 +65,13 @@ const kept = (): number[] =>
 
 describe("what was begun before", () => {
   test("finishes with the group that it was begun with, though a member of it is gone; what comes after has the new one", async () => {
-    const before = coordinator().runner.begin("").id;
-    void coordinator().runner.execute(before, "P1", bytes("add a 1"), 0);
+    const before = coordinator().interactive.begin("").id;
+    void coordinator().interactive.execute(before, "P1", bytes("add a 1"), 0);
     await world.run(50);
     expect(coordinator().reconfigure(NEW, "A1 is lost")).toBe(true);
     world.host("A1").crash("lost");
     await world.run(20);
-    coordinator().runner.commit(before, 0, (answer) => answers.set(before, answer));
+    coordinator().interactive.commit(before, 0, (answer) => answers.set(before, answer));
     const after = await pay();
     for (const id of [before, after]) expect(answers.get(id)).toMatchObject({ outcome: "committed" });
     expect([versions.get(before), versions.get(after)]).toEqual([1, 2]);

@@ -257,7 +257,7 @@ test("a participant tells what committed page by page, and nothing while a branc
 
 test("a participant takes a branch for open whose first work waits for its turn", async () => {
   const { engine } = world.host("P1");
-  const { id } = world.coordinator.coordinator.runner.begin("");
+  const { id } = world.coordinator.coordinator.interactive.begin("");
   const isOpen = () => reportBranches(engine, "C", { ranges: [id], after: "" }).isOpen;
   expect(isOpen()).toBe(false);
   const body = { kind: "work", token: null, item: 1, work: Buffer.from("add a 1") } as const;

@@ -1,7 +1,7 @@
 /** Convoys and held answers at a simulated coordinator. No message arrives: the test votes for the participants. */
 
 import { beforeEach, describe, expect, test } from "vitest";
-import type { SubmitCall } from "../../../coordinator/transactions/runner.ts";
+import type { SubmitCall } from "../../../coordinator/transactions/calls.ts";
 import { C } from "../../../lab/simulate/setting.ts";
 import { bytes } from "../../../lab/simulate/world/work.ts";
 import { World } from "../../../lab/simulate/world/world.ts";
@@ -48,7 +48,7 @@ function submit(name: string, more: Partial<SubmitCall> = {}, operations = [sql(
   const answers: Answer[] = [];
   const branches = at.map((participant) => ({ participant, work: () => packWork(operations) }));
   const request = { id: null, protocol: "", timeoutMs: 10_000, patienceMs: 10_000, branches, ...more };
-  return { id: coordinator().runner.submit(request, (answer) => answers.push(answer)), answers };
+  return { id: coordinator().submits.submit(request, (answer) => answers.push(answer)), answers };
 }
 
 async function submitMany(count: number, more: Partial<SubmitCall> = {}) {
@@ -260,7 +260,7 @@ describe("the members of a convoy", () => {
   ])("one %s can be aborted, and the others go on", async (_, count, at) => {
     const members = await submitMany(count);
     const answers: Answer[] = [];
-    coordinator().runner.abort(members[at]?.id ?? "", (answer) => answers.push(answer));
+    coordinator().interactive.abort(members[at]?.id ?? "", (answer) => answers.push(answer));
     await world.run(5);
     expect(answers).toMatchObject([{ outcome: "aborted", reason: "CANCELLED" }]);
     expect(members.flatMap((each) => each.answers)).toEqual(answers);

@@ -37,7 +37,7 @@ function submit(
     work: () => bytes(items.join("; ")),
   }));
   const request = { id, protocol: "", timeoutMs: TIMEOUT_MS, patienceMs: TIMEOUT_MS, branches };
-  return { id: world.coordinator.coordinator.runner.submit(request, (answer) => answers.push(answer)), answers };
+  return { id: world.coordinator.coordinator.submits.submit(request, (answer) => answers.push(answer)), answers };
 }
 
 function given(): TransactionId {
@@ -102,8 +102,10 @@ test("the same id again joins while the work is under way, while it commits, and
     const first = submit({ P1: ["add a 1"], P2: ["add b 1"] }, id);
     const again = submit({ P1: ["add a 1"], P2: ["add b 1"] }, id);
     const commit: Answer[] = [];
-    world.coordinator.coordinator.runner.commit(id, 0, (answer) => commit.push(answer));
-    expect(() => world.coordinator.coordinator.runner.submit({ ...nothing, id }, () => undefined)).toThrow(NemconError);
+    world.coordinator.coordinator.interactive.commit(id, 0, (answer) => commit.push(answer));
+    expect(() => world.coordinator.coordinator.submits.submit({ ...nothing, id }, () => undefined)).toThrow(
+      NemconError,
+    );
     await world.run(500);
     const late = submit({ P1: ["add a 1"], P2: ["add b 1"] }, id);
     await world.run(500);
@@ -141,7 +143,7 @@ test("cancelled in the middle of its work it aborts, for whoever waits", () =>
   withMachines("2pc", underTokens, async () => {
     const { id, answers } = submit({ P1: ["add a 1"], P2: ["add b 1"] });
     const told: Answer[] = [];
-    world.coordinator.coordinator.runner.abort(id, (answer) => told.push(answer));
+    world.coordinator.coordinator.interactive.abort(id, (answer) => told.push(answer));
     await world.run(500);
     expect(aborted(answers).reason).toBe("CANCELLED");
     expect(aborted(told).reason).toBe("CANCELLED");
@@ -165,11 +167,11 @@ test("nobody else works in it, and admission counts it once", () =>
     const { coordinator } = world.coordinator;
     world.network.rule = ({ to }) => (to === "P2" ? [] : [5]);
     const { id } = submit({ P2: ["add a 1"] });
-    await expect(coordinator.runner.execute(id, "P2", bytes("add z 1"), 0)).rejects.toThrow(/submitted whole/);
+    await expect(coordinator.interactive.execute(id, "P2", bytes("add z 1"), 0)).rejects.toThrow(/submitted whole/);
     // Of what may be open half may be interactive: it is not counted among those.
-    for (let count = 0; count < 499; count += 1) coordinator.runner.begin("");
+    for (let count = 0; count < 499; count += 1) coordinator.interactive.begin("");
     for (let count = 1; count < ALWAYS; count += 1) submit({ P2: ["add a 1"] });
-    coordinator.runner.begin("");
+    coordinator.interactive.begin("");
     await world.run(TIMEOUT_MS + 500);
     // All that waited is over, and so are its places: as many are taken again.
     for (let count = 0; count < ALWAYS; count += 1) submit({ P2: ["add a 1"] });

@@ -44,13 +44,15 @@ async function within<T>(world: World, promised: Promise<T>, forMs = 200): Promi
 /** Begun at P1, with work at P2 and P3 done. */
 async function begun(world: World): Promise<TransactionId> {
   const { coordinator } = world.coordinator;
-  const { id } = coordinator.runner.begin("", { initiator: "P1" });
+  const { id } = coordinator.interactive.begin("", { initiator: "P1" });
   for (const [node, work] of [
     ["P1", "add a 1"],
     ["P2", "add b 2"],
     ["P3", "add c 3"],
   ] as const)
-    expect(await within(world, coordinator.runner.execute(id, node, bytes(work), 0))).toMatchObject({ kind: "done" });
+    expect(await within(world, coordinator.interactive.execute(id, node, bytes(work), 0))).toMatchObject({
+      kind: "done",
+    });
   return id;
 }
 
@@ -61,7 +63,7 @@ describe.each(names)("%s", (protocol) => {
     const { world, sent } = await started(protocol);
     const id = await begun(world);
     const from = sent.length;
-    const last = world.coordinator.coordinator.runner.execute(id, "P1", bytes("add a 4; read a"), 0, true);
+    const last = world.coordinator.coordinator.interactive.execute(id, "P1", bytes("add a 4; read a"), 0, true);
     const executed = await within(world, last, 500);
     if (executed.kind !== "ended" || executed.answer.outcome !== "committed") throw new Error(JSON.stringify(executed));
     expect(text(executed.result)).toBe("a=5");
@@ -76,7 +78,7 @@ describe.each(names)("%s", (protocol) => {
     for (const { name, disk } of world.participants) expect([name, disk.image.applied.has(id)]).toEqual([name, true]);
     expect(world.isQuiet).toBe(true);
     const told: Answer[] = [];
-    world.coordinator.coordinator.runner.commit(id, 0, (answer) => told.push(answer));
+    world.coordinator.coordinator.interactive.commit(id, 0, (answer) => told.push(answer));
     await world.run(10);
     expect(told.map(({ outcome }) => outcome)).toEqual(["committed"]);
   });
@@ -84,10 +86,10 @@ describe.each(names)("%s", (protocol) => {
   test("its first work may be the last one, and no other may begin beside it", async () => {
     const { world } = await started(protocol);
     const { coordinator } = world.coordinator;
-    const { id } = coordinator.runner.begin("", { initiator: "P1" });
-    await within(world, coordinator.runner.execute(id, "P2", bytes("add b 1"), 0));
-    const last = coordinator.runner.execute(id, "P1", bytes("add a 1; read a"), 0, true);
-    const beside = within(world, coordinator.runner.execute(id, "P2", bytes("add b 1"), 0), 500);
+    const { id } = coordinator.interactive.begin("", { initiator: "P1" });
+    await within(world, coordinator.interactive.execute(id, "P2", bytes("add b 1"), 0));
+    const last = coordinator.interactive.execute(id, "P1", bytes("add a 1; read a"), 0, true);
+    const beside = within(world, coordinator.interactive.execute(id, "P2", bytes("add b 1"), 0), 500);
     await expect(beside).rejects.toThrow(expect.objectContaining({ reason: "NOT_ACTIVE" }) as NemconError);
     const executed = await within(world, last, 500);
     if (executed.kind !== "ended") throw new Error(executed.kind);
@@ -98,10 +100,10 @@ describe.each(names)("%s", (protocol) => {
     for (const node of ["P1", "P2"]) {
       const { world } = await started(protocol);
       const { coordinator } = world.coordinator;
-      const { id } = coordinator.runner.begin("", { initiator: "P1" });
-      await within(world, coordinator.runner.execute(id, "P1", bytes(node === "P1" ? "no" : "add a 1"), 0));
-      await within(world, coordinator.runner.execute(id, "P2", bytes(node === "P2" ? "no" : "add b 1"), 0));
-      const executed = await within(world, coordinator.runner.execute(id, "P1", bytes("add a 1"), 0, true), 8_000);
+      const { id } = coordinator.interactive.begin("", { initiator: "P1" });
+      await within(world, coordinator.interactive.execute(id, "P1", bytes(node === "P1" ? "no" : "add a 1"), 0));
+      await within(world, coordinator.interactive.execute(id, "P2", bytes(node === "P2" ? "no" : "add b 1"), 0));
+      const executed = await within(world, coordinator.interactive.execute(id, "P1", bytes("add a 1"), 0, true), 8_000);
       expect(executed).toMatchObject({ kind: "ended", answer: { outcome: "aborted", reason: "VOTED_NO" } });
       expect(world.isQuiet).toBe(true);
       for (const { resource } of world.participants) expect(resource.lockCount).toBe(0);
@@ -113,7 +115,7 @@ describe.each(names)("%s", (protocol) => {
       for (let step = 1; step < 60; step += 6) {
         const { world } = await started(protocol);
         const id = await begun(world);
-        world.coordinator.coordinator.runner.execute(id, "P1", bytes("add a 4"), 0, true).catch(() => undefined);
+        world.coordinator.coordinator.interactive.execute(id, "P1", bytes("add a 4"), 0, true).catch(() => undefined);
         await world.run(step);
         world.host(victim).crash("lost");
         await world.run(1_000);
@@ -132,7 +134,7 @@ describe.each(names)("%s", (protocol) => {
     const id = await begun(world);
     world.network.rule = ({ to, envelope }) =>
       to === "P1" && (envelope?.body.kind === "last-work" || envelope?.body.kind === "paxos-last-work") ? [] : [5];
-    const last = world.coordinator.coordinator.runner.execute(id, "P1", bytes("add a 4"), 0, true);
+    const last = world.coordinator.coordinator.interactive.execute(id, "P1", bytes("add a 4"), 0, true);
     const executed = await within(world, last, defaultTimes.voteMs + 5_000);
     expect(executed).toMatchObject({ kind: "ended", answer: { outcome: "aborted", reason: "TIMEOUT" } });
     await world.run(10_000);
@@ -143,10 +145,10 @@ describe.each(names)("%s", (protocol) => {
     for (let step = 1; step < 60; step += 4) {
       const { world } = await started(protocol);
       const id = await begun(world);
-      world.coordinator.coordinator.runner.execute(id, "P1", bytes("add a 4"), 0, true).catch(() => undefined);
+      world.coordinator.coordinator.interactive.execute(id, "P1", bytes("add a 4"), 0, true).catch(() => undefined);
       await world.run(step);
       const told: Answer[] = [];
-      world.coordinator.coordinator.runner.abort(id, (answer) => told.push(answer));
+      world.coordinator.coordinator.interactive.abort(id, (answer) => told.push(answer));
       await world.run(20_000);
       const applied = world.participants.map(({ disk }) => disk.image.applied.has(id));
       expect(new Set(applied).size).toBe(1);
@@ -159,13 +161,13 @@ describe.each(names)("%s", (protocol) => {
     const { world } = await started(protocol);
     const { coordinator } = world.coordinator;
     const id = await begun(world);
-    const refusals = [() => coordinator.runner.execute(id, "P2", bytes("add b 1"), 0, true)];
-    const plain = coordinator.runner.begin("").id;
-    refusals.push(() => coordinator.runner.execute(plain, "P1", bytes("add z 1"), 0, true));
+    const refusals = [() => coordinator.interactive.execute(id, "P2", bytes("add b 1"), 0, true)];
+    const plain = coordinator.interactive.begin("").id;
+    refusals.push(() => coordinator.interactive.execute(plain, "P1", bytes("add z 1"), 0, true));
     for (const refused of refusals)
       await expect(refused()).rejects.toThrow(expect.objectContaining({ reason: "INVALID_REQUEST" }) as NemconError);
-    const busy = coordinator.runner.execute(id, "P2", bytes("add b 1"), 0);
-    await expect(coordinator.runner.execute(id, "P1", bytes("add a 1"), 0, true)).rejects.toThrow(/under way/);
+    const busy = coordinator.interactive.execute(id, "P2", bytes("add b 1"), 0);
+    await expect(coordinator.interactive.execute(id, "P1", bytes("add a 1"), 0, true)).rejects.toThrow(/under way/);
     await within(world, busy);
   });
 
@@ -173,13 +175,13 @@ describe.each(names)("%s", (protocol) => {
     const { world } = await started(protocol);
     const { coordinator } = world.coordinator;
     const id = await begun(world);
-    const commit = (): void => coordinator.runner.commit(id, 0, () => undefined);
+    const commit = (): void => coordinator.interactive.commit(id, 0, () => undefined);
     const refused = expect.objectContaining({ reason: "LAST_WORK_MISSING" }) as NemconError;
     expect(commit).toThrow(refused);
-    const busy = coordinator.runner.execute(id, "P2", bytes("add b 1"), 0);
+    const busy = coordinator.interactive.execute(id, "P2", bytes("add b 1"), 0);
     expect(commit).toThrow(refused);
     await within(world, busy);
-    const executed = await within(world, coordinator.runner.execute(id, "P1", bytes("add a 4"), 0, true), 500);
+    const executed = await within(world, coordinator.interactive.execute(id, "P1", bytes("add a 4"), 0, true), 500);
     expect(executed).toMatchObject({ kind: "ended", answer: { outcome: "committed" } });
     expect(commit).not.toThrow();
   });
@@ -188,7 +190,7 @@ describe.each(names)("%s", (protocol) => {
 test("a protocol whose branches prepare only when asked has no initiator, and the refusal says so", () =>
   withMachines("2pc", { as: { unsolicitedVotes: false } }, async () => {
     const { world } = await started("2pc");
-    expect(() => world.coordinator.coordinator.runner.begin("2pc", { initiator: "P1" })).toThrow(
+    expect(() => world.coordinator.coordinator.interactive.begin("2pc", { initiator: "P1" })).toThrow(
       /Under 2pc no branch prepares before it is asked/,
     );
   }));

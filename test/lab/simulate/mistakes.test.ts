@@ -4,7 +4,7 @@
  */
 import { afterEach, expect, test, vi } from "vitest";
 import { Admission } from "../../../coordinator/admission/admission.ts";
-import { TransactionRunner } from "../../../coordinator/transactions/runner.ts";
+import { InteractiveTransactions } from "../../../coordinator/transactions/interactive.ts";
 import { Sessions } from "../../../coordinator/transactions/sessions.ts";
 import type { Protocols } from "../../../lab/simulate/capabilities.ts";
 import { found, type RuleName } from "../../../lab/simulate/checks/judges.ts";
@@ -70,7 +70,7 @@ const mistakes: readonly Mistake[] = [
     workload: "messages",
     plant: () =>
       vi
-        .spyOn(TransactionRunner.prototype, "read")
+        .spyOn(InteractiveTransactions.prototype, "read")
         .mockImplementation((_participant, _work, _timeoutMs, told) => told({ kind: "done", result: packResults([]) })),
   },
   {

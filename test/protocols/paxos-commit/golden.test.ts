@@ -34,12 +34,12 @@ async function commit(world: World): Promise<void> {
 /** P1 begins: its last work is in the same words, and P2's is done before. */
 async function initiated(world: World): Promise<void> {
   const { coordinator } = world.coordinator;
-  const { id } = coordinator.runner.begin("", { initiator: "P1" });
+  const { id } = coordinator.interactive.begin("", { initiator: "P1" });
   world.timeline.promises += 1;
-  const done = coordinator.runner.execute(id, "P2", bytes("add y 5"), 0);
+  const done = coordinator.interactive.execute(id, "P2", bytes("add y 5"), 0);
   await world.run(50);
   await done;
-  const last = coordinator.runner.execute(id, "P1", bytes("add x -5"), 0, true);
+  const last = coordinator.interactive.execute(id, "P1", bytes("add x -5"), 0, true);
   await world.run(LONG_MS);
   await last;
   world.timeline.promises -= 1;

@@ -153,7 +153,7 @@ describe("after the retirement", () => {
       message: expect.stringContaining(GONE) as string,
     }) as Error;
     const submit = () =>
-      coordinator().runner.submit(
+      coordinator().submits.submit(
         {
           id: null,
           protocol: "",
@@ -169,8 +169,8 @@ describe("after the retirement", () => {
     await world.run(100);
     expect(submit).toThrow(refused);
     expect(() => coordinator().checks.nodeOf("P1")).toThrow(refused);
-    const { id } = coordinator().runner.begin("2pc");
-    await expect(coordinator().runner.execute(id, "P1", new Uint8Array(1), 100)).rejects.toThrow(refused);
+    const { id } = coordinator().interactive.begin("2pc");
+    await expect(coordinator().interactive.execute(id, "P1", new Uint8Array(1), 100)).rejects.toThrow(refused);
     const other = world.submit({ P2: ["add y 1"] });
     await world.run(100);
     expect(outcomeOf(other ?? "")?.outcome).toBe("committed");

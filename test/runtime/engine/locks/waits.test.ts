@@ -55,15 +55,15 @@ describe("a younger transaction that wants the lock", () => {
     const { world, answers, release } = await held(5_000);
     release();
     const { coordinator } = world.coordinator;
-    const { id: holder } = coordinator.runner.begin("2pc");
+    const { id: holder } = coordinator.interactive.begin("2pc");
     for (const participant of ["P1", "P2"]) {
-      const done = coordinator.runner.execute(holder, participant, bytes("read y"), 0);
+      const done = coordinator.interactive.execute(holder, participant, bytes("read y"), 0);
       await world.run(50);
       await done;
     }
     // Both ask P1 to prepare in one frame, and the holder has only read.
     const id = world.submit({ P1: ["add y 1"], P2: ["add z 1"] });
-    coordinator.runner.commit(holder, 0, () => undefined);
+    coordinator.interactive.commit(holder, 0, () => undefined);
     await world.run(100);
     expect(answers.get(id ?? "")).toBe("committed");
   });
@@ -152,16 +152,16 @@ test("a statement that waited briefly for a submit waits for an older transactio
   await world.run(20);
   const { rule } = world.network;
   const { coordinator } = world.coordinator;
-  const [older, younger] = [coordinator.runner.begin("").id, coordinator.runner.begin("").id];
+  const [older, younger] = [coordinator.interactive.begin("").id, coordinator.interactive.begin("").id];
   world.network.rule = (sending) => (sending.envelope?.body.kind === "decision" ? [100] : rule(sending));
   // It has voted, and both wait for it.
   world.submit({ P1: ["add x 1"], P2: ["add x 1"] });
   await world.run(20);
-  const first = coordinator.runner.execute(older, "P1", bytes("add x 10"), 0);
-  const second = coordinator.runner.execute(younger, "P1", bytes("add x 100"), 0);
+  const first = coordinator.interactive.execute(older, "P1", bytes("add x 10"), 0);
+  const second = coordinator.interactive.execute(younger, "P1", bytes("add x 100"), 0);
   await world.run(1_000);
   expect(await first).toMatchObject({ kind: "done" });
-  coordinator.runner.commit(older, 0, () => undefined);
+  coordinator.interactive.commit(older, 0, () => undefined);
   await world.run(100);
   expect(await second).toMatchObject({ kind: "done" });
 });
@@ -172,11 +172,11 @@ test("a brief wait ends in time also where other locks come free all the time", 
   await world.run(20);
   const { rule } = world.network;
   const { coordinator } = world.coordinator;
-  const older = coordinator.runner.begin("").id;
+  const older = coordinator.interactive.begin("").id;
   world.network.rule = (sending) => (sending.envelope?.body.kind === "decision" ? [] : rule(sending));
   world.submit({ P1: ["add x 1"], P2: ["add x 1"] });
   await world.run(20);
-  const answer = coordinator.runner.execute(older, "P1", bytes("add x 10"), 0);
+  const answer = coordinator.interactive.execute(older, "P1", bytes("add x 10"), 0);
   for (let passedMs = 0; passedMs < 400; passedMs += 20) {
     // Its no is a lock that comes free, and everything that waits is tried again.
     world.submit({ P1: ["add z 1", "no"] });

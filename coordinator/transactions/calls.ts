@@ -1,0 +1,50 @@
+/** What callers ask of a coordinator's core. */
+
+import type { AbortReason, NodeId, TransactionId } from "../../protocols/index.ts";
+import type { TransactionKey } from "../../runtime/values/index.ts";
+import type { AnswerWhen } from "../../service/index.ts";
+
+export interface SubmitCall {
+  /** The name of the caller, which its work carries; empty, or absent: none is known. */
+  readonly caller?: string;
+  /** An id that this coordinator gave out: its first use starts the transaction, others are retries. null: a new id. */
+  readonly id: TransactionId | null;
+  readonly protocol: string;
+  /** Milliseconds; 0: the coordinator's default. */
+  readonly timeoutMs: number;
+  /** How long the caller waits for an answer, in milliseconds. A transaction that would take longer is refused. */
+  readonly patienceMs: number;
+  /** For a retry: milliseconds since the first attempt at the same work was submitted; 0: this is the first. */
+  readonly ageMs?: number;
+  readonly answerWhen?: AnswerWhen | undefined;
+  /** `work` is called only after the request was admitted. @throws what is wrong with the work */
+  readonly branches: readonly { readonly participant: NodeId; readonly work: () => Uint8Array }[];
+  /** The caller's trace context; absent: none. */
+  readonly traceparent?: string | undefined;
+}
+
+export interface BeginCall {
+  /** The name of the caller: nobody else may add work, or commit. Empty: none is known. */
+  readonly caller?: string;
+  /** The commit's timeout if `commit` names none, in milliseconds; 0: the coordinator's default. */
+  readonly timeoutMs?: number;
+  /** The participant whose last work begins the commit; "": only `commit` begins it. */
+  readonly initiator?: string;
+  /** For a retry: when the first attempt at the same work began, as returned by `begin`; 0: this is the first. */
+  readonly since?: number;
+  /** How long the transaction may stay open, in milliseconds; 0: no limit except the idle timeout. */
+  readonly openMs?: number;
+  /** Its idempotency key; null: none. */
+  readonly key?: TransactionKey | null;
+  /** The participant that holds the key; "": each one that it changes does. */
+  readonly keyAt?: NodeId;
+  /** The client that keeps it open (client-presence.ts); empty: not known. */
+  readonly client?: string;
+  /** The caller's trace context; absent: none. */
+  readonly traceparent?: string | undefined;
+}
+
+/** What a branch has returned that only reads, or why there is nothing. */
+export type ReadResult =
+  | { readonly kind: "done"; readonly result: Uint8Array }
+  | { readonly reason: AbortReason; readonly detail: string };

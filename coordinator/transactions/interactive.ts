@@ -1,0 +1,267 @@
+/** Interactive transactions, from their first work to the commit. */
+
+import { protocols, unlinked, type NodeId, type ProtocolName, type TransactionId } from "../../protocols/index.ts";
+import type { Engine } from "../../runtime/engine/index.ts";
+import { NemconError } from "../../runtime/errors/index.ts";
+import type { Admission } from "../admission/admission.ts";
+import type { Ids } from "../ids/ids.ts";
+import type { BeginCall, ReadResult } from "./calls.ts";
+import type { RequestChecks } from "./checks.ts";
+import type { TellOutcome } from "./enlistment.ts";
+import type { ProtocolSelector } from "./protocol-selector.ts";
+import { COMMITTING, type RunnerOptions, type TransactionRunner } from "./runner.ts";
+import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
+import { READ } from "./status.ts";
+
+/** All safe protocols read alike; this one needs nothing but a coordinator. */
+const READING = "2pc";
+
+export class InteractiveTransactions {
+  private readonly options: RunnerOptions;
+  private readonly runner: TransactionRunner;
+  private readonly engine: Engine;
+  private readonly sessions: Sessions;
+  private readonly ids: Ids;
+  private readonly protocolSelector: ProtocolSelector;
+  private readonly checks: RequestChecks;
+  private readonly admission: Admission;
+
+  constructor(options: RunnerOptions, runner: TransactionRunner) {
+    this.options = options;
+    this.runner = runner;
+    this.engine = options.engine;
+    this.sessions = options.sessions;
+    this.ids = options.ids;
+    this.protocolSelector = options.protocolSelector;
+    this.checks = options.checks;
+    this.admission = options.admission;
+  }
+
+  /** Opens an interactive transaction. */
+  begin(
+    protocolName: string,
+    {
+      timeoutMs = 0,
+      initiator: first = "",
+      since = 0,
+      openMs = 0,
+      key = null,
+      keyAt = "",
+      client = "",
+      traceparent,
+      caller = "",
+    }: BeginCall = {},
+  ): {
+    readonly id: TransactionId;
+    readonly protocol: ProtocolName;
+    readonly idleMs: number;
+    readonly began: number;
+  } {
+    const protocol = this.protocolSelector.named(protocolName);
+    const initiator = this.engine.services.nodeOf(first);
+    if (initiator !== "") {
+      this.protocolSelector.checkInitiator(protocol, initiator);
+      this.checks.branches([initiator]);
+      this.checks.notRetired([initiator]);
+    }
+    this.runner.checkServing();
+    this.runner.checkNeeds(protocol, []);
+    this.admission.checkBegin(
+      this.runner.underway,
+      this.sessions.size - this.runner.enlistments.size,
+      caller,
+      this.sessions.shares,
+    );
+    this.admission.checkRate(caller);
+    const id = this.ids.next(this.protocolSelector.groupNameFor(protocol));
+    const now = this.engine.begins.next();
+    const began = since === 0 ? now : Math.min(since, now);
+    this.sessions.begin(id, protocol, {
+      timeoutMs,
+      began,
+      isRetry: since !== 0,
+      openMs,
+      key,
+      keyAt: keyAt === "" ? null : this.engine.services.nodeOf(keyAt),
+      client,
+      caller,
+      initiator: initiator === "" ? null : initiator,
+    });
+    this.options.spans?.begun(id, protocol, traceparent);
+    this.options.queries.changed([id]);
+    return { id, protocol, idleMs: this.options.times.idleMs, began };
+  }
+
+  /**
+   * Executes work in a branch of an open transaction.
+   *
+   * @throws NemconError; OPERATION_FAILED if the statement failed and the branch can go on
+   */
+  async execute(
+    id: TransactionId,
+    service: NodeId,
+    work: Uint8Array,
+    timeoutMs: number,
+    last = false,
+  ): Promise<ExecutedWork> {
+    this.checks.mine(id);
+    const participant = this.engine.services.nodeOf(service);
+    const session = this.sessions.get(id);
+    if (session === undefined || this.runner.enlistments.has(id)) return this.executedElsewhere(id);
+    if (session.isEnding)
+      throw new NemconError(
+        "NOT_ACTIVE",
+        `${id} takes no more work: its last work is under way, and begins its commit.`,
+      );
+    if (last) this.checkLast(session, participant);
+    const members = new Set([...session.branches.keys(), participant]);
+    this.checks.branches([...members]);
+    this.checks.notRetired([participant]);
+    if (this.options.downNodes.isDown(participant)) {
+      const cause = unlinked([participant]);
+      this.runner.abandon(session, cause);
+      return { kind: "aborted", reason: cause.reason, detail: cause.detail };
+    }
+    const timeMs = this.runner.timeOf(timeoutMs);
+    // Only the first work can be refused for load: after it the transaction may hold locks that others wait for.
+    if (session.branches.size === 0) {
+      this.runner.checkNeeds(session.protocol, [participant]);
+      this.admission.check(this.runner.underway - 1, [participant], timeMs, session.caller);
+      this.admission.checkSize(work.length, session.caller);
+    }
+    if (last && this.beginsWithWork(session, participant)) {
+      const whole = this.sessions.withHeadings(session, participant, work);
+      return this.lastInCommit(session, participant, whole);
+    }
+    const ticket = this.admission.enter([participant], work.length, timeMs, session.caller);
+    let executed: ExecutedWork;
+    if (last) session.isEnding = true;
+    try {
+      executed = await this.sessions.execute(session, participant, work, timeMs);
+    } finally {
+      if (last) session.isEnding = false;
+      this.admission.leave(ticket);
+    }
+    if (!last || executed.kind !== "done" || this.sessions.get(id) !== session) return executed;
+    const { result } = executed;
+    return new Promise((resolve) => {
+      this.commitSession(session, 0, (answer) => resolve({ kind: "ended", result, answer }));
+    });
+  }
+
+  commit(id: TransactionId, timeoutMs: number, tell: TellOutcome): void {
+    this.checks.here(id);
+    const session = this.sessions.get(id);
+    if (session === undefined || this.runner.enlistments.has(id)) {
+      this.runner.answerRetry(id, "", timeoutMs, tell);
+      return;
+    }
+    if (session.initiator !== null)
+      throw new NemconError(
+        "LAST_WORK_MISSING",
+        `${id} is committed by the last work of ${session.initiator}, which has not been done. Send it, or abort the transaction.`,
+      );
+    this.checkIdle(session);
+    this.commitSession(session, timeoutMs, tell);
+  }
+
+  abort(id: TransactionId, tell: TellOutcome): void {
+    this.checks.here(id);
+    const session = this.sessions.get(id);
+    if (session !== undefined) {
+      this.runner.abandon(session, { reason: "CANCELLED", detail: "the client aborted", participant: null }, tell);
+      return;
+    }
+    this.checks.confirmed(id);
+    this.checks.retry(id);
+    this.runner.convoys.separate(id);
+    this.engine.operate(id, this.protocolSelector.forLookup(id), "cancel", "", this.runner.named(id, tell));
+  }
+
+  /**
+   * Runs work that only reads in a branch of its own, and then aborts that: nobody has to write anything for it.
+   *
+   * @param told is called once, with the result or the reason why there is none
+   * @param caller its name; empty: none is known
+   * @throws NemconError if it is refused
+   */
+  read(service: NodeId, work: Uint8Array, timeoutMs: number, told: (read: ReadResult) => void, caller: string): void {
+    const participant = this.engine.services.nodeOf(service);
+    this.checks.branches([participant]);
+    this.checks.notRetired([participant]);
+    this.runner.checkServing();
+    if (this.options.downNodes.isDown(participant)) {
+      told(unlinked([participant]));
+      return;
+    }
+    // It may wait for a lock, which says nothing about how fast the participant is.
+    this.admission.check(this.runner.underway, [], timeoutMs, caller);
+    const times = { timeoutMs, began: this.engine.begins.next() };
+    const session = this.sessions.begin(this.ids.next(""), READING, { ...times, caller });
+    this.sessions.work(session, participant, work, timeoutMs, (worked) => {
+      if (this.sessions.get(session.id) === session) this.runner.abandon(session, READ);
+      told(worked);
+    });
+  }
+
+  private commitSession(session: Session, timeoutMs: number, tell: TellOutcome): void {
+    const timeMs = this.runner.timeOf(timeoutMs || session.timeoutMs);
+    this.admission.begin(session.id, [...session.branches.keys()], 0, timeMs, session.caller);
+    this.runner.startSession(session, timeMs, tell);
+  }
+
+  private checkLast(session: Session, participant: NodeId): void {
+    if (session.initiator !== participant)
+      throw new NemconError(
+        "INVALID_REQUEST",
+        session.initiator === null
+          ? `${session.id} was begun without an initiator: commit it with Commit.`
+          : `The last work of ${session.id} is done at ${session.initiator}, which begins its commit, and not at ${participant}.`,
+      );
+    this.checkIdle(session);
+  }
+
+  private checkIdle(session: Session): void {
+    if (this.sessions.isBusy(session))
+      throw new NemconError(
+        "NOT_ACTIVE",
+        `${session.id} still has operations under way: wait for their answers, then commit.`,
+      );
+  }
+
+  /**
+   * Whether the last work can travel with the request to prepare. For a branch that has not begun, only one-shot mode
+   * allows it (protocols §0.3).
+   */
+  private beginsWithWork({ protocol, branches }: Session, participant: NodeId): boolean {
+    return protocols[protocol].oneShot || branches.has(participant);
+  }
+
+  /** Starts the commit with the initiator's last work; the machine asks the others after its vote (§A.7-4). */
+  private lastInCommit(session: Session, initiator: NodeId, work: Uint8Array): Promise<ExecutedWork> {
+    const plans = this.sessions.plans(session);
+    const none = { participant: initiator, token: null, workCount: 0, work: null };
+    const all = plans.some(({ participant }) => participant === initiator) ? plans : [...plans, none];
+    const branches = all.map((plan) => (plan.participant === initiator ? { ...plan, work } : plan));
+    const { id: transaction, protocol, began, caller } = session;
+    const timeoutMs = this.runner.timeOf(session.timeoutMs);
+    this.sessions.end(session, COMMITTING);
+    const participants = branches.map(({ participant }) => participant);
+    this.admission.begin(transaction, participants, work.length, timeoutMs, caller);
+    return new Promise((resolve) => {
+      this.runner.start({ transaction, protocol, branches, timeoutMs, initiator, began }, (answer) => {
+        const result = answer.outcome === "committed" ? answer.results.get(initiator) : undefined;
+        resolve({ kind: "ended", result: result ?? new Uint8Array(0), answer });
+      });
+    });
+  }
+
+  private async executedElsewhere(id: TransactionId): Promise<ExecutedWork> {
+    if (this.runner.enlistments.has(id))
+      throw new NemconError("NOT_ACTIVE", `${id} takes no more work: it was submitted whole.`);
+    const status = await this.options.queries.status(id);
+    if (status.state === "aborted")
+      return { kind: "aborted", reason: status.reason === "" ? "CANCELLED" : status.reason, detail: status.detail };
+    throw new NemconError("NOT_ACTIVE", `${id} takes no more work: it is ${status.state}.`);
+  }
+}

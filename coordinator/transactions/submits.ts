@@ -1,0 +1,198 @@
+/**
+ * The way of a submit through the coordinator, in this order:
+ *
+ * 1. Key. A request with an idempotency key makes one attempt after the other (keyed.ts), and each takes the steps below.
+ * 2. Retry. A used id gets the outcome of its transaction, also while new work is refused.
+ * 3. Checks. What can't succeed is refused, or aborted if a participant is down, before it counts as load.
+ * 4. Admission. Only an admitted request has its work packed, and uses its id.
+ * 5. Convoy. Submits for the same database servers may share one transaction (convoys.ts).
+ * 6. Engine. The protocol runs (runner.ts).
+ */
+
+import {
+  assert,
+  protocols,
+  unreachable,
+  type BranchPlan,
+  type NodeId,
+  type ProtocolName,
+  type TransactionId,
+} from "../../protocols/index.ts";
+import type { Engine } from "../../runtime/engine/index.ts";
+import { NemconError } from "../../runtime/errors/index.ts";
+import { withCaller } from "../../runtime/values/index.ts";
+import type { Admission } from "../admission/admission.ts";
+import type { Ids } from "../ids/ids.ts";
+import type { SubmitCall } from "./calls.ts";
+import type { RequestChecks } from "./checks.ts";
+import { CONVOY_PROTOCOL } from "./convoys.ts";
+import { WorkFirstSubmit, type TellOutcome } from "./enlistment.ts";
+import { KeyedSubmits, type KeyedCall, type KeyedOptions, type KeyedSubmission } from "./keyed.ts";
+import type { ProtocolSelector } from "./protocol-selector.ts";
+import type { RunnerOptions, Started, TransactionRunner } from "./runner.ts";
+import type { Sessions } from "./sessions.ts";
+
+interface WholeSubmit extends Started {
+  readonly branches: readonly (BranchPlan & { readonly work: Uint8Array })[];
+  readonly began: number;
+}
+
+export class Submits {
+  readonly keyed: KeyedSubmits;
+  private readonly options: RunnerOptions;
+  private readonly runner: TransactionRunner;
+  private readonly engine: Engine;
+  private readonly sessions: Sessions;
+  private readonly ids: Ids;
+  private readonly protocolSelector: ProtocolSelector;
+  private readonly checks: RequestChecks;
+  private readonly admission: Admission;
+
+  constructor(options: RunnerOptions, runner: TransactionRunner, interactive: Pick<KeyedOptions["runner"], "read">) {
+    this.options = options;
+    this.runner = runner;
+    this.engine = options.engine;
+    this.sessions = options.sessions;
+    this.ids = options.ids;
+    this.protocolSelector = options.protocolSelector;
+    this.checks = options.checks;
+    this.admission = options.admission;
+    const { clock, convoys, times } = options;
+    const attempts = {
+      submit: (call: SubmitCall, onOutcome: TellOutcome) => this.submit(call, onOutcome),
+      read: (...call: Parameters<typeof interactive.read>) => interactive.read(...call),
+    };
+    this.keyed = new KeyedSubmits({ runner: attempts, clock, scheduler: convoys.scheduler, voteMs: times.voteMs });
+  }
+
+  /** @returns the request: it may be tried as one transaction after the other @throws NemconError if it is refused */
+  submitWithKey(request: KeyedCall, onOutcome: TellOutcome): KeyedSubmission {
+    return this.keyed.submit(request, onOutcome);
+  }
+
+  /** `onOutcome` is called once. @throws NemconError if the transaction is refused */
+  submit(request: SubmitCall, onOutcome: TellOutcome): TransactionId {
+    const protocol = this.protocolSelector.named(request.protocol);
+    const { services } = this.engine;
+    const participants = request.branches.map(({ participant }) => services.nodeOf(participant));
+    const { id, caller = "", ageMs = 0, answerWhen } = request;
+    this.checks.branches(participants);
+    if (id !== null && this.isRetry(id, caller)) {
+      // Even if its work differs: votes are never collected twice.
+      this.checks.here(id);
+      this.runner.answerRetry(id, protocol, request.timeoutMs, onOutcome, answerWhen);
+      return id;
+    }
+
+    if (id !== null) this.protocolSelector.checkId(protocol, id);
+    this.checks.notRetired(participants);
+    this.runner.checkServing();
+    this.runner.checkNeeds(protocol, participants);
+    const timeoutMs = this.runner.timeOf(request.timeoutMs);
+    if (this.areDown(participants)) {
+      const transaction = this.idFor(id, protocol);
+      this.options.spans?.begun(transaction, protocol, request.traceparent);
+      const branches = participants.map((participant) => ({ participant, token: null, workCount: 0, work: null }));
+      this.runner.start({ transaction, protocol, branches, timeoutMs }, onOutcome);
+      return transaction;
+    }
+
+    this.admission.check(this.runner.underway, participants, Math.min(request.patienceMs, timeoutMs), caller);
+    this.admission.checkRate(caller);
+    const branches = request.branches.map(({ participant, work }) => ({
+      participant: services.nodeOf(participant),
+      token: null,
+      workCount: 0,
+      work: withCaller(caller, work()),
+    }));
+    const sizeBytes = sizeOf(branches);
+    this.admission.checkSize(sizeBytes, caller);
+    const transaction = this.idFor(id, protocol);
+    const isTraced = this.options.spans?.begun(transaction, protocol, request.traceparent) === true;
+    this.admission.begin(transaction, participants, sizeBytes, timeoutMs, caller);
+
+    const began = this.engine.begins.next() - ageMs * 1_000;
+    const started = { transaction, protocol, branches, timeoutMs, began, answerWhen };
+    if (!protocols[protocol].oneShot) this.enlist(started, onOutcome);
+    // Participants have no spans of a member. A submit that has had a conflict needs its own age.
+    else if (protocol === CONVOY_PROTOCOL && !isTraced && ageMs === 0 && this.runner.convoys.serves(participants))
+      this.offerToConvoy(started, caller, onOutcome);
+    else this.runner.start(started, onOutcome);
+    return transaction;
+  }
+
+  /** @throws NemconError CALLER_REFUSED: the id's owner would take the outcome for that of its own work */
+  private isRetry(id: TransactionId, caller: string): boolean {
+    const holder = this.ids.holderOf(id);
+    const owner = holder ?? this.runner.callerOf(id);
+    if (owner !== null && owner !== caller)
+      throw new NemconError("CALLER_REFUSED", `${id} was given to another caller: only that one can use it.`);
+    return holder === null;
+  }
+
+  private offerToConvoy(request: Started, caller: string, tell: TellOutcome): void {
+    const { transaction, branches, timeoutMs } = request;
+    this.runner.convoys.submit({
+      transaction,
+      caller,
+      branches,
+      timeoutMs,
+      // It begins now: only a younger transaction may wait for the rows of its convoy, which is being rolled back.
+      runAlone: (leftMs, decided) =>
+        this.runner.start({ ...request, timeoutMs: leftMs, began: this.engine.begins.next() }, tell, decided),
+      committed: (answer, convoy) => {
+        const nowMs = this.options.clock.nowMs();
+        for (const { participant } of branches) this.admission.answered(transaction, participant, nowMs);
+        this.runner.decided(request, answer, tell, convoy);
+      },
+    });
+  }
+
+  /** Runs a submit under a protocol without one-shot mode: first its work, under branch tokens, then the commit. */
+  private enlist(request: WholeSubmit, tell: TellOutcome): void {
+    const { transaction: id, protocol, branches, timeoutMs: timeMs, began, answerWhen } = request;
+    const session = this.sessions.begin(id, protocol, { timeoutMs: timeMs, began });
+    const { clock } = this.options;
+    const enlistment = new WorkFirstSubmit(session, branches.length, clock.nowMs() + timeMs, tell);
+    this.runner.enlistments.set(id, enlistment);
+    this.options.queries.changed([id]);
+    for (const { participant, work } of branches) {
+      this.sessions.work(session, participant, work, timeMs, (worked) => {
+        switch (worked.kind) {
+          case "done": {
+            if (!enlistment.worked(participant, worked.result)) return;
+            const leftMs = Math.max(1, Math.round(enlistment.deadlineMs - clock.nowMs()));
+            this.runner.enlistments.delete(id);
+            this.runner.startSession(session, leftMs, enlistment.committed, answerWhen);
+            return;
+          }
+          case "failed": {
+            const { reason, detail } = worked;
+            this.runner.abandon(session, { reason, detail, participant });
+            return;
+          }
+          // The session was ended elsewhere, and its callers are told there.
+          case "aborted":
+            return;
+          default:
+            unreachable(worked);
+        }
+      });
+    }
+  }
+
+  /** The id of a new transaction: the one that its client chose, or a new one. */
+  private idFor(chosen: TransactionId | null, protocol: ProtocolName): TransactionId {
+    if (chosen !== null) assert(this.ids.use(chosen), "an id begins one transaction");
+    return chosen ?? this.ids.next(this.protocolSelector.groupNameFor(protocol));
+  }
+
+  private areDown(participants: readonly NodeId[]): boolean {
+    const { downNodes } = this.options;
+    return downNodes.areAnyAbsent && participants.some((each) => downNodes.isDown(each));
+  }
+}
+
+function sizeOf(branches: readonly { readonly work: Uint8Array | null }[]): number {
+  return branches.reduce((sum, { work }) => sum + (work?.length ?? 0), 0);
+}
