@@ -140,7 +140,7 @@ export class Coordinator {
         self: node,
         incarnation,
         times,
-        coordinators: () => namesOf(this.engine, "coordinator"),
+        coordinators: () => namesOf(this.engine.cluster, "coordinator"),
         group: (id) => this.groupOf(id),
         isLinked: isUp,
       },
@@ -163,7 +163,7 @@ export class Coordinator {
       lockWaitMs: 0,
       flushMs: 100,
     });
-    this.groups = new Groups(this.engine, () => clock.calendarMs());
+    this.groups = new Groups(this.engine.cluster, () => clock.calendarMs());
     this.disks = new FullDisks({
       self: node,
       own: () => journal.shortage,
@@ -245,7 +245,7 @@ export class Coordinator {
    */
   open(rows: Iterable<{ readonly sequence: number; readonly entries: readonly Entry[] }>): GroupEntry | null {
     this.engine.restore(rows);
-    for (const participant of namesOf(this.engine, "participant"))
+    for (const participant of namesOf(this.engine.cluster, "participant"))
       if (!this.engine.services.isRetired(participant)) this.downNodes.begin(participant, RETURN_MS);
     const staying = this.groups.configure(this.options.acceptors, this.ids.end);
     for (const { node } of this.groups.members()) this.downNodes.begin(node, RETURN_MS);
@@ -336,7 +336,7 @@ export class Coordinator {
 
   /** Whether a node may link. What this coordinator has learned about it is forced before it is accepted. */
   admit(hello: NodeHello): Admittance {
-    return admitNode(this.engine, hello, this.options.limits.peers);
+    return admitNode(this.engine.cluster, hello, this.options.limits.peers);
   }
 
   onUp(node: NodeId): void {
@@ -357,7 +357,8 @@ export class Coordinator {
   /** Whether transactions may need an answer of this node. */
   private isNeeded(node: NodeId): boolean {
     return (
-      this.engine.peer(node)?.role === "participant" || this.groups.members().some((member) => member.node === node)
+      this.engine.cluster.peer(node)?.role === "participant" ||
+      this.groups.members().some((member) => member.node === node)
     );
   }
 
@@ -370,7 +371,7 @@ export class Coordinator {
   linkedParticipants(): readonly NodeId[] {
     const { services } = this.engine;
     const isOpen = (node: NodeId): boolean => this.options.network.isUp(node) && !services.isRetired(node);
-    return namesOf(this.engine, "participant").filter(isOpen);
+    return namesOf(this.engine.cluster, "participant").filter(isOpen);
   }
 
   private clientGone(client: string): void {
@@ -409,7 +410,7 @@ export class Coordinator {
   }
 
   private tellRetirements(to: NodeId): void {
-    if (this.engine.peer(to)?.role !== "participant" || this.engine.services.isRetired(to)) return;
+    if (this.engine.cluster.peer(to)?.role !== "participant" || this.engine.services.isRetired(to)) return;
     for (const retirement of this.engine.services.retirements())
       this.engine.durability.after(() => this.options.network.sendRetirement(to, retirement));
   }

@@ -99,11 +99,11 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
       dial: (address, peer) => host.links.dial(address, peer),
       hangUp: (address, peer) => host.links.stopDialing(address, peer),
     },
-    roleOf: (peer) => coordinator.engine.peer(peer)?.role,
+    roleOf: (peer) => coordinator.engine.cluster.peer(peer)?.role,
     waitMs: REACH_MS,
   });
   const isNeeded = (peer: string): boolean =>
-    coordinator.engine.peer(peer)?.role !== "acceptor" ||
+    coordinator.engine.cluster.peer(peer)?.role !== "acceptor" ||
     coordinator.groups.members().some((each) => each.node === peer);
   const operated: OperatedNode = {
     node,

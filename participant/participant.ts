@@ -82,7 +82,7 @@ export class Participant extends EngineHost {
   override onDown(node: NodeId): void {
     super.onDown(node);
     this.unlinked.get(node)?.cancel();
-    if (this.engine.peer(node)?.role !== "coordinator") return;
+    if (this.engine.cluster.peer(node)?.role !== "coordinator") return;
     const end = () => this.engine.abortUnpreparedBefore(node, Number.POSITIVE_INFINITY, opening);
     this.unlinked.set(node, this.scheduler.after(UNLINKED_MS, end));
   }
@@ -115,7 +115,7 @@ export class Participant extends EngineHost {
   override onUp(node: NodeId): void {
     this.unlinked.get(node)?.cancel();
     this.unlinked.delete(node);
-    const peer = this.engine.peer(node);
+    const peer = this.engine.cluster.peer(node);
     if (peer?.role === "coordinator") this.engine.abortUnpreparedBefore(node, peer.incarnation, opening);
     super.onUp(node);
     this.refusals.onUp(node);
@@ -127,7 +127,7 @@ export class Participant extends EngineHost {
    * that would begin a branch are dropped, too.
    */
   override onEnvelopes(from: NodeId, envelopes: readonly Envelope[]): void {
-    const first = transactionId(from, this.engine.peer(from)?.incarnation ?? 0, 0);
+    const first = transactionId(from, this.engine.cluster.peer(from)?.incarnation ?? 0, 0);
     const isLate = ({ transaction, body }: Envelope): boolean =>
       opening.has(body.kind) &&
       ((transaction < first && transaction.startsWith(`${from}.`)) ||
@@ -145,7 +145,7 @@ export class Participant extends EngineHost {
 
   /** A coordinator reports that an operator retired another participant. @returns the nodes that never come back */
   onRetirement(from: NodeId, retirement: Retirement): readonly NodeId[] {
-    if (this.engine.peer(from)?.role !== "coordinator") return [];
+    if (this.engine.cluster.peer(from)?.role !== "coordinator") return [];
     return followRetirement(this.engine, retirement) ? retirement.retired : [];
   }
 

@@ -154,7 +154,7 @@ function partsOf(
   const linked = (peer: string) => host.links.peers().find((each) => each.node === peer && each.up) ?? null;
   const forward = host.closing(new WorkForwarder((coordinator) => linked(coordinator)?.address ?? null, host.security));
   const isNeeded = (peer: string): boolean =>
-    participant.engine.peer(peer)?.role !== "acceptor" || neighbours.needsAcceptor(peer);
+    participant.engine.cluster.peer(peer)?.role !== "acceptor" || neighbours.needsAcceptor(peer);
   const operated: OperatedNode = {
     node,
     role: "participant",
@@ -182,7 +182,7 @@ function partsOf(
     retire: null,
   };
   const reportDatabase = (to: string): void => {
-    if (external !== null && participant.engine.peer(to)?.role === "coordinator")
+    if (external !== null && participant.engine.cluster.peer(to)?.role === "coordinator")
       host.links.sendControl(to, { kind: "external-database", takesConvoys: external.takesConvoys });
   };
   return {
@@ -192,7 +192,7 @@ function partsOf(
         participant.onWatermark(from, item.below, item.except);
         // Again, since the server's settings are known only after a connection to it.
         reportDatabase(from);
-      } else if (item.kind === "roster" && participant.engine.peer(from)?.role === "coordinator")
+      } else if (item.kind === "roster" && participant.engine.cluster.peer(from)?.role === "coordinator")
         neighbours.take(from, item.members);
       else if (item.kind === "retirement") neighbours.drop(participant.onRetirement(from, item));
       else if (item.kind === "branches-request")

@@ -116,7 +116,7 @@ export class EarlierIds {
 
   private silent(): readonly NodeId[] {
     if (this.isOver) return [];
-    const all = new Set([...namesOf(this.options.engine, "participant"), ...[...this.settled.values()].flat()]);
+    const all = new Set([...namesOf(this.options.engine.cluster, "participant"), ...[...this.settled.values()].flat()]);
     return [...all].filter((participant) => !this.settled.has(participant));
   }
 

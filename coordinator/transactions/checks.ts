@@ -39,7 +39,7 @@ export class RequestChecks {
   nodeOf(participant: string): NodeId {
     const node = this.engine.services.nodeOf(participant);
     this.notRetired([node]);
-    if (this.engine.peer(node)?.role === "participant") return node;
+    if (this.engine.cluster.peer(node)?.role === "participant") return node;
     throw new NemconError(
       "UNKNOWN_PARTICIPANT",
       `No participant is called "${participant}" here. Is it running, in this cluster, with this coordinator in its list?`,
@@ -73,9 +73,9 @@ export class RequestChecks {
     if (twice !== undefined)
       throw new NemconError("INVALID_REQUEST", `${twice} has two branches: put all its operations into one.`);
     for (const participant of participants) {
-      if (this.engine.peer(participant)?.role === "participant") continue;
+      if (this.engine.cluster.peer(participant)?.role === "participant") continue;
       const { services } = this.engine;
-      const serving = namesOf(this.engine, "participant").filter((node) => !services.isRetired(node));
+      const serving = namesOf(this.engine.cluster, "participant").filter((node) => !services.isRetired(node));
       const known = services.names(serving);
       const who =
         known.length === 0 ? "none has connected yet" : `known are ${[...new Set(known)].toSorted().join(", ")}`;

@@ -58,7 +58,7 @@ export class EngineHost {
         self: node,
         incarnation,
         times,
-        coordinators: () => namesOf(this.engine, "coordinator"),
+        coordinators: () => namesOf(this.engine.cluster, "coordinator"),
         group: () => null,
         isLinked: (peer) => this.up.has(peer),
       },
@@ -102,7 +102,7 @@ export class EngineHost {
   }
 
   admit(hello: NodeHello): Admittance {
-    return admitNode(this.engine, hello, this.mostPeers);
+    return admitNode(this.engine.cluster, hello, this.mostPeers);
   }
 
   onUp(node: NodeId): void {

@@ -196,7 +196,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
   };
   try {
     const passesOn = (name: string): boolean => {
-      const { peers, services } = parts.core.engine;
+      const { peers, services } = parts.core.engine.cluster;
       return role === "coordinator" && peers.all.get(services.nodeOf(name))?.role === "participant";
     };
     const { identity } = security;

@@ -31,7 +31,7 @@ const endsNode: ReadonlySet<Reason> = new Set([
 
 /** The part of a node that its links use. */
 export interface LinkedNode {
-  readonly engine: Pick<Engine, "peers" | "begins" | "heard" | "liveIds" | "live" | "services"> & MeasuredEngine;
+  readonly engine: Pick<Engine, "cluster" | "begins" | "heard" | "liveIds" | "live" | "services"> & MeasuredEngine;
   admit(hello: NodeHello): Admittance;
   onEnvelopes(from: string, envelopes: readonly Envelope[]): void;
   onUp(node: string): void;
@@ -85,7 +85,7 @@ export function openLinks(options: PeeringOptions): Links {
     accepts,
     dials,
     sequence: () => journal.durableSequence,
-    heard: () => member.engine.peers.positionsForFrame(),
+    heard: () => member.engine.cluster.peers.positionsForFrame(),
     latestBegin: () => member.engine.begins.latestHeard,
     admit: (hello) => member.admit(hello),
     events: {
@@ -108,7 +108,7 @@ export function openLinks(options: PeeringOptions): Links {
       },
       onRefused: (refused) => {
         const { byPeer, node: peer, address, reason, message } = refused;
-        options.readiness.refused(refused, member.engine.peers.all.size > 0);
+        options.readiness.refused(refused, member.engine.cluster.peers.all.size > 0);
         // The node must stop: peers that never saw its lost votes would trust it.
         if (byPeer && isReason(reason) && endsNode.has(reason)) {
           const place = peer === null || address === null ? address : `${peer}@${address}`;

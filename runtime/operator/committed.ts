@@ -62,10 +62,10 @@ async function tell(asked: AskedNode, stream: Stream): Promise<void> {
     node,
     serving: isConnected(server) ? server : "",
     served,
-    journals: [...new Set([question.service, ...served])].flatMap((each) => engine.peer(each)?.log ?? []),
+    journals: [...new Set([question.service, ...served])].flatMap((each) => engine.cluster.peer(each)?.log ?? []),
     servedSinceMs: last?.sinceMs ?? 0,
     undecided: isUndecided(asked, question, server),
-    participants: namesOf(engine, "participant")
+    participants: namesOf(engine.cluster, "participant")
       .filter((each) => each !== server && !engine.services.isRetired(each))
       .map((each) => ({ node: each, address: addressOf(each) })),
   };

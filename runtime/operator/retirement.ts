@@ -63,7 +63,7 @@ function check(
   server: NodeId,
   isKnownElsewhere: boolean,
 ): void {
-  const role = engine.peer(server)?.role;
+  const role = engine.cluster.peer(server)?.role;
   if (role === undefined && isKnownElsewhere) return;
   if (role === undefined)
     throw new NemconError(

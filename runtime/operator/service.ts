@@ -77,7 +77,7 @@ export function acceptorOperatorService(
 
 /** The other servers, for an operator who asks all of them. */
 function* knownServers({ engine, addressOf, isNeeded }: AskedNode): Generator<proto.KnownServer> {
-  for (const [node, { role }] of engine.allPeers())
+  for (const [node, { role }] of engine.cluster.allPeers())
     if (isNeeded(node) && !engine.services.isRetired(node)) yield { node, role, address: addressOf(node) };
 }
 

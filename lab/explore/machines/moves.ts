@@ -422,7 +422,7 @@ function usedByLeader(state: unknown): unknown {
   return leader.phase === "proposing" ? { ...leader, promises: [], over: [] } : leader;
 }
 
-/** Whether its inputs wait for the database (runtime/engine/later-answers.ts). */
+/** Whether its inputs wait for the database (runtime/engine/turn/later-answers.ts). */
 function isCommitting({ database }: Site): boolean {
   return database?.request === "commit";
 }

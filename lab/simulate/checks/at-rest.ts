@@ -41,16 +41,17 @@ const given: ReadonlySet<string> = new Set([
 const kept: ReadonlySet<string> = new Set([
   // Also in the journal.
   "engine.outcomes",
-  "engine.peers.all",
-  "engine.groups",
+  "engine.cluster.peers.all",
+  "engine.cluster.groups",
+  "engine.cluster.services",
   "engine.services",
   "engine.retention",
   // Positions of other nodes' journals, which wait for the next row.
-  "engine.peers.unwritten",
+  "engine.cluster.peers.unwritten",
   // The positions that the last row holds; they stay until a row holds newer ones.
-  "engine.peers.lastWritten",
+  "engine.cluster.peers.lastWritten",
   // Both together, as frames carry them.
-  "engine.peers.forFrames",
+  "engine.cluster.peers.forFrames",
   // Facts about this run of the process.
   "engine.startSequence",
   "engine.confirmation",

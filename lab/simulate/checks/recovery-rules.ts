@@ -227,12 +227,12 @@ function knows(engine: Engine, note: Note): boolean {
     case "forgotten":
       return outcomes.isForgotten(note.through);
     case "peer": {
-      const { incarnation = 0, sequence = 0 } = engine.peer(note.node) ?? {};
+      const { incarnation = 0, sequence = 0 } = engine.cluster.peer(note.node) ?? {};
       // The node may have seen later rows of the other journal since.
       return incarnation > note.incarnation || (incarnation === note.incarnation && sequence >= note.sequence);
     }
     case "group":
-      return engine.allGroups().some((known) => isDeepStrictEqual(known, note));
+      return engine.cluster.allGroups().some((known) => isDeepStrictEqual(known, note));
     case "service":
       return (
         isDeepStrictEqual(services.current(note.service), note) &&

@@ -47,7 +47,7 @@ export class RestartRules implements Probe {
   delivered(from: NodeId, to: NodeId, { transaction, body }: Envelope): void {
     if (!("work" in body) || !transaction.startsWith(`${from}.`)) return;
     const { engine, heldUpUntilMs, rate } = this.world.host(to);
-    const known = engine.peer(from)?.incarnation ?? 1;
+    const known = engine.cluster.peer(from)?.incarnation ?? 1;
     if (known === 1 || engine.isLive(transaction) || (parseTransactionId(transaction)?.incarnation ?? 1) >= known)
       return;
     if (heldUpUntilMs < (this.world.timeline.nowMs - PROMPT_MS) * rate) this.late.add(`${to} ${transaction}`);

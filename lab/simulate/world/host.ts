@@ -341,7 +341,8 @@ export abstract class Host implements Receiver {
   /** The positions of journals that each of its frames carries. */
   protected get positions(): readonly JournalPosition[] {
     const { name: node, incarnation, lastRow: sequence } = this;
-    const { begins, peers } = this.engine;
+    const { begins } = this.engine;
+    const { peers } = this.engine.cluster;
     return [{ node, incarnation, sequence, latestBegin: begins.latestHeard }, ...peers.positionsForFrame()];
   }
 

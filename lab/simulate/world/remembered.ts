@@ -20,12 +20,10 @@ const passing: Readonly<Record<string, ReadonlySet<string>>> = {
     "options",
     "wheel",
     "waits",
-    "later",
     "durability",
     "retention",
     // The order of transactions that wait for locks; a restart ends all waits.
     "begins",
-    "expired",
     // For GET /metrics.
     "counts",
     // The current turn, and what waits for the next one.
@@ -33,26 +31,21 @@ const passing: Readonly<Record<string, ReadonlySet<string>>> = {
     "scheduled",
     "serving",
     "closed",
-    "flushTimer",
-    "unwritten",
-    "entries",
-    "force",
-    "executes",
-    "applies",
-    "frames",
-    "timerSteps",
+    "row",
+    "timers",
     "replies",
     "alarms",
-    "touched",
     "changed",
     // Callers lose their connections when the process ends.
     "callers",
     "nextReply",
     // Whether this process may answer others on the basis of its journal (runtime/engine/cluster/journal-confirmation.ts).
-    "heldBack",
+    "outgoing",
     "confirmation",
     "startSequence",
   ]),
+  cluster: new Set(["ports"]),
+  requests: new Set(["ports", "executes", "applies", "later"]),
   // The archive is on the disk; the other two fields are about this process.
   outcomes: new Set(["archive", "last", "firstBelow"]),
   // Written with the next row.
@@ -70,10 +63,11 @@ const hooks = { crashAt: () => null, wrote: () => undefined, appended: () => und
 
 /** @returns entries that the engine has collected since its last turn, for its next row */
 export function gatheredBy(engine: Engine): readonly Entry[] {
-  const news = engine.peers
+  const news = engine.cluster.peers
     .unwrittenPositions()
     .map(({ node, sequence }): Entry => ({ kind: "heard", node, sequence }));
-  return [...(Reflect.get(engine, "entries") as readonly Entry[]), ...news];
+  const { entries } = Reflect.get(engine, "row") as { readonly entries: readonly Entry[] };
+  return [...entries, ...news];
 }
 
 /**
@@ -132,7 +126,7 @@ function difference(field: string, known: unknown, written: unknown, path: strin
     return `${path.trim()} is ${textOf(known)}, and ${textOf(written)} by its journal`;
   for (const name of new Set([...Object.keys(known), ...Object.keys(written)])) {
     if (passing[field]?.has(name) === true) continue;
-    const own = field === "engine" ? name : field;
+    const own = field === "engine" || field === "cluster" ? name : field;
     const found = difference(own, Reflect.get(known, name), Reflect.get(written, name), `${path} ${name}`, isOver);
     if (found !== null) return found;
   }

@@ -69,7 +69,10 @@ export function reportBranches(
     .map(([transaction, { protocol, closed }]) => ({ transaction, protocol, participants: closed.participants }))
     .toSorted((a, b) => (a.transaction < b.transaction ? -1 : 1));
   // A participant may be linked with coordinators only. It knows other participants from transactions alone.
-  const known = new Set([...namesOf(engine, "participant"), ...ended.flatMap(([, { closed }]) => closed.participants)]);
+  const known = new Set([
+    ...namesOf(engine.cluster, "participant"),
+    ...ended.flatMap(([, { closed }]) => closed.participants),
+  ]);
   return {
     isOpen: false,
     committed: committed.slice(0, page),

@@ -34,7 +34,7 @@ export function retireService(engine: Engine, service: NodeId, reason: string, n
 export function followRetirement(engine: Engine, retirement: Retirement): boolean {
   const { service, node, sinceMs, retired, reason } = retirement;
   if ((engine.services.current(service)?.sinceMs ?? 0) >= sinceMs) return false;
-  engine.noteService({ kind: "service", service, node, sinceMs, retired, reason });
+  engine.cluster.noteService({ kind: "service", service, node, sinceMs, retired, reason });
   // Machines send again at once what a node may have missed when it has a link again. Here that is answered in its
   // place, without waiting for their next timeout. After that the node counts as down again.
   for (const each of retired) {

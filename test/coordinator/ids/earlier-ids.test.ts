@@ -174,7 +174,7 @@ test("a participant that was replaced is not waited for, and what only it knew i
   await restart();
   const { coordinator } = world.coordinator;
   expect(coordinator.earlier.waitingFor).toEqual(["P2"]);
-  coordinator.engine.noteService({
+  coordinator.engine.cluster.noteService({
     kind: "service",
     service: "P2",
     node: "P3",
@@ -380,7 +380,14 @@ test("of what its own journal tells, a coordinator forgets nothing when a partic
   host.crash("lost");
   world.host("P2").lose();
   host.start();
-  host.engine.noteService({ kind: "service", service: "P2", node: "P3", sinceMs: 1, retired: ["P2"], reason: "" });
+  host.engine.cluster.noteService({
+    kind: "service",
+    service: "P2",
+    node: "P3",
+    sinceMs: 1,
+    retired: ["P2"],
+    reason: "",
+  });
   await world.run(COLLECTED_MS);
   expect(host.coordinator.earlier.ranges).toEqual([]);
   answers.clear();

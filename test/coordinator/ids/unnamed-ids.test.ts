@@ -73,7 +73,7 @@ test("a commit that only a replaced participant knew is forgotten, not aborted",
   world.coordinator.crash("lost");
   world.coordinator.start();
   const replaced = { kind: "service", service: "P2", node: "P3", sinceMs: 1, retired: ["P2"], reason: "" } as const;
-  world.coordinator.engine.noteService(replaced);
+  world.coordinator.engine.cluster.noteService(replaced);
   await world.run(CLOSED_MS);
   expect(await askAfterCrash(id, CLOSED_MS)).toBe("forgotten");
 });

@@ -142,7 +142,7 @@ export class Cluster {
   private async linked(): Promise<void> {
     await until(() =>
       this.coordinators.every(({ coordinator }) =>
-        participants.every((name) => coordinator.engine.peer(name) !== undefined),
+        participants.every((name) => coordinator.engine.cluster.peer(name) !== undefined),
       ),
     );
   }

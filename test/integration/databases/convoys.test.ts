@@ -198,7 +198,7 @@ for (const kind of inSoak ? ([...serverKinds, "mysql"] as const) : serverKinds)
         sinceMs: 1,
         reason: "lost",
       } as const;
-      cluster.running.get("a")?.participant.engine.noteService(replaced);
+      cluster.running.get("a")?.participant.engine.cluster.noteService(replaced);
       expect(await forceCommit()).toBeNull();
       await until("a has committed", async () => Number(await a.sql(READ.sql)) === 105);
     });

@@ -41,7 +41,7 @@ async function besideApplication({ coordinator }: Cluster): Promise<RunningParti
     isBesideApplication: true,
     http: { transactions: service, messages: service.messages },
   });
-  await until(() => coordinator.coordinator.engine.peer("shop") !== undefined);
+  await until(() => coordinator.coordinator.engine.cluster.peer("shop") !== undefined);
   return server;
 }
 

@@ -1,7 +1,7 @@
 /** What the engine asserts about the steps of state machines. */
 import { expect, test } from "vitest";
 import type { LogRecord, Step } from "../../../protocols/index.ts";
-import { checkStep } from "../../../runtime/engine/contract.ts";
+import { checkStep } from "../../../runtime/engine/turn/contract.ts";
 import type { Instance } from "../../../runtime/engine/instance.ts";
 
 const state = { phase: "collecting" };

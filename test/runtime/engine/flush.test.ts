@@ -7,13 +7,13 @@ test("how far a peer was heard is written after the note of its link, and known 
   world.startAll();
   await world.run(20);
   const { coordinator } = world;
-  const seen = coordinator.engine.peer("P1") ?? expect.fail("never linked");
+  const seen = coordinator.engine.cluster.peer("P1") ?? expect.fail("never linked");
   const { incarnation, sequence } = seen;
-  coordinator.engine.notePeer("P1", seen, false);
+  coordinator.engine.cluster.notePeer("P1", seen, false);
   await world.run(5);
   // The flush of that note comes while the process takes no turn.
   coordinator.occupy(world.timeline.nowMs + 1_000);
-  coordinator.engine.notePeer("P1", seen, false);
+  coordinator.engine.cluster.notePeer("P1", seen, false);
   coordinator.engine.heard({ node: "P1", incarnation, sequence: sequence + 5 });
   await world.run(500);
   expect(coordinator.forgotten()).toBeNull();

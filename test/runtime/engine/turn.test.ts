@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { protocols, transactionId } from "../../../protocols/index.ts";
 import { otherIdKnowledge, Engine, type Entry, type Resource } from "../../../runtime/engine/index.ts";
-import { LaterAnswers } from "../../../runtime/engine/later-answers.ts";
+import { LaterAnswers } from "../../../runtime/engine/turn/later-answers.ts";
 import type { PendingRequest } from "../../../runtime/engine/locks/waits.ts";
 import { Disk } from "../../../lab/simulate/world/disk.ts";
 import type { Probe } from "../../../lab/simulate/world/probe.ts";

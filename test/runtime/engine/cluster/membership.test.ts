@@ -112,7 +112,7 @@ describe("a node", () => {
     const world = new World({});
     world.startAll();
     await world.run(10);
-    const { peers } = world.participant("P1").engine;
+    const { peers } = world.participant("P1").engine.cluster;
     for (const [node, incarnation, sequence] of [
       ["C", 1, 90],
       ["C", 1, 80],

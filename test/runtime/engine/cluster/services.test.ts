@@ -118,10 +118,10 @@ describe("who serves", () => {
   });
 
   test("finds a place where as many nodes are known as may be", () => {
-    const most = world.coordinator.coordinator.engine.peerCount;
-    expect(admitNode(engine(), hello("P1-2", { service: "P1", sinceMs: 5 }), most).ok).toBe(true);
-    expect(admitNode(engine(), hello("P1-3", { service: "P1", sinceMs: 9 }), most).ok).toBe(true);
-    expect(admitNode(engine(), hello("P9"), most).ok).toBe(false);
+    const most = world.coordinator.coordinator.engine.cluster.peerCount;
+    expect(admitNode(engine().cluster, hello("P1-2", { service: "P1", sinceMs: 5 }), most).ok).toBe(true);
+    expect(admitNode(engine().cluster, hello("P1-3", { service: "P1", sinceMs: 9 }), most).ok).toBe(true);
+    expect(admitNode(engine().cluster, hello("P9"), most).ok).toBe(false);
   });
 
   test("has the role of the one before", () => {

@@ -35,7 +35,7 @@ function knowledge(engine: Engine): unknown {
     outcomes: [...engine.outcomes.entries()].map(([id, { closed }]) => [id, closed]),
     forgotten: [...engine.outcomes.allForgotten()],
     watermarks: [...engine.outcomes.allWatermarks()].map(([node, { below, except }]) => [node, below, except.ranges]),
-    peers: new Map([...engine.allPeers()].map(([node, { incarnation }]) => [node, incarnation])),
+    peers: new Map([...engine.cluster.allPeers()].map(([node, { incarnation }]) => [node, incarnation])),
   };
 }
 

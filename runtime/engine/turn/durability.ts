@@ -1,6 +1,6 @@
 /** What may leave a node only when the rows written so far are durable, where its journal answers later. */
 
-import type { LaterJournal } from "./ports.ts";
+import type { LaterJournal } from "../ports.ts";
 
 export class Durability {
   private readonly journal: LaterJournal | undefined;

@@ -5,8 +5,8 @@
  * answer for it, before its resource has said whether it is committed.
  */
 
-import type { Input, TransactionId } from "../../protocols/index.ts";
-import type { PendingRequest } from "./locks/waits.ts";
+import type { Input, TransactionId } from "../../../protocols/index.ts";
+import type { PendingRequest } from "../locks/waits.ts";
 
 interface Awaited {
   readonly pending: PendingRequest;

@@ -1,7 +1,7 @@
 /** What the engine relies on in each step of a state machine. A step that breaks it stops the process before it acts. */
 
-import { AssertionError, type LogRecord, type Step, type TimerStep } from "../../protocols/index.ts";
-import type { Instance } from "./instance.ts";
+import { AssertionError, type LogRecord, type Step, type TimerStep } from "../../../protocols/index.ts";
+import type { Instance } from "../instance.ts";
 
 export function checkStep(instance: Instance, step: Step<unknown, LogRecord>): void {
   const breach = breachOf(instance, step);
