@@ -4,6 +4,7 @@
  * its transaction takes them (participant/tables/operations.ts).
  */
 
+import { assert } from "../../protocols/index.ts";
 import type { Clock, Scheduler } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import {
@@ -360,6 +361,7 @@ export class Deliveries {
         continue;
       }
       consumer.next = number + 1;
+      assert(lane.position < (messages[0]?.position ?? 0), "a batch begins after its lane's cursor");
       this.hold(lane, request, through);
       const { position, failures } = lane;
       return { ...nothingFor(request, consumer), lane: number, after: position, through, messages, failures };

@@ -1,7 +1,7 @@
 /** Topics in the SQLite file. Positions are drawn when a transaction is applied, so they are in the order of the commits. */
 
 import type Database from "better-sqlite3";
-import type { TransactionId } from "../../../protocols/index.ts";
+import { assert, type TransactionId } from "../../../protocols/index.ts";
 import type { ConsumerLane, StoredMessage, TopicStatus } from "../../../runtime/values/index.ts";
 import {
   MESSAGE_BYTES,
@@ -194,6 +194,7 @@ export class SqliteTopics implements StoredTopics {
 
   /** Deletes the topic's first messages up to this position: a limited number, and not many bytes, at a time. */
   deleteThrough(topic: string, through: number): void {
+    assert(through <= this.last(topic), "no consumer has taken more messages than there are");
     const { sizes, deleteThrough, forget } = this.statements;
     let [count, bytes, last] = [0, 0, 0];
     for (const [position, size] of sizes.iterate(topic, through)) {
@@ -209,6 +210,7 @@ export class SqliteTopics implements StoredTopics {
     const growth = this.growthOf(topic);
     growth.last += 1;
     const position = growth.last;
+    assert(Number.isSafeInteger(position), "each message has a position of its own");
     this.statements.insert.run(topic, position, slotOf(key, position), Date.now(), transaction, key, body);
   }
 }
