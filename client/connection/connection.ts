@@ -9,8 +9,14 @@ import {
   type ServiceError,
 } from "@grpc/grpc-js";
 import { channelOptions } from "../../runtime/grpc/index.ts";
-import { channelTo, environmentSecurity, hostOf, troubleWithTls, type Security } from "../../runtime/net/index.ts";
-import { defaultKeepalive } from "../../runtime/link/index.ts";
+import {
+  channelTo,
+  environmentSecurity,
+  hostOf,
+  troubleWithTls,
+  defaultKeepalive,
+  type Security,
+} from "../../runtime/net/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import type { Method } from "../../service/grpc/index.ts";
 

@@ -1,8 +1,7 @@
 /** A closed loop: a fixed number of transactions is running at any time, and each answer starts the next one. */
 
-import type { OneShot } from "../workloads/workload.ts";
-import { Samples, latencyOf, type Latency } from "../statistics.ts";
-import type { WayAnswer, Way } from "./ways/way.ts";
+import { latencyOf, Samples, type Latency, type OneShot } from "../index.ts";
+import type { Way, WayAnswer } from "./ways/way.ts";
 
 export interface Loop {
   readonly concurrency: number;

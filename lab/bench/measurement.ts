@@ -1,6 +1,6 @@
 /** The types of all measurements: they are printed, and the figures are computed from them. */
 
-import type { Latency } from "../statistics.ts";
+import type { Latency } from "../index.ts";
 
 /**
  * How the client sends its transactions. `keyed`: through the library, each with an idempotency key. `messages`: through the

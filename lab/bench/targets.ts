@@ -5,8 +5,8 @@ import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { protocols, type ProtocolName } from "../../protocols/index.ts";
-import type { Bank } from "../workloads/workload.ts";
 import type { TlsFiles } from "../../runtime/net/index.ts";
+import type { Bank } from "../index.ts";
 import type { Processes, StartedServer } from "./processes.ts";
 import { keyValue, type WorkloadOptions } from "./workload.ts";
 

@@ -1,6 +1,6 @@
 /** Measures how long an action typically takes. */
 
-import { percentile, Samples } from "../statistics.ts";
+import { percentile, Samples } from "../index.ts";
 
 /**
  * Repeats `act` for `forMs`. @returns the median time in milliseconds. @param act is given how often it was called

@@ -1,7 +1,6 @@
 /** The workload of all compared measurements: each transaction updates one row at each participant. */
 
-import { KeyValue } from "../workloads/key-value.ts";
-import type { Bank } from "../workloads/workload.ts";
+import { KeyValue, type Bank } from "../index.ts";
 import type { Keys } from "./measurement.ts";
 
 export interface WorkloadOptions {

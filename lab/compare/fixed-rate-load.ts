@@ -5,8 +5,7 @@
  */
 
 import type { Client } from "../../client/index.ts";
-import { answerTo, askAgain } from "../workloads/answers.ts";
-import type { Answered, Judge, Workload } from "../workloads/workload.ts";
+import { answerTo, askAgain, type Answered, type Judge, type Workload } from "../index.ts";
 
 export interface TimedAnswer {
   readonly answered: Answered;

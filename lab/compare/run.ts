@@ -1,9 +1,7 @@
 /** The result of one run: a protocol under a fault. */
 
 import type { ProtocolName } from "../../protocols/index.ts";
-import { latencyOf, Samples, type Latency } from "../statistics.ts";
-import type { Judgement } from "../check/judge.ts";
-import type { Verdict } from "../workloads/workload.ts";
+import { latencyOf, Samples, type Judgement, type Latency, type Verdict } from "../index.ts";
 import type { BranchTimes } from "./branch-times.ts";
 import { comparedFaults, type ComparedFaultName } from "./faults.ts";
 import type { TimedAnswer } from "./fixed-rate-load.ts";

@@ -127,7 +127,7 @@ export async function demonstrate(
   }
 }
 
-/** Kills the coordinator under two-phase commit, and again under Paxos Commit, to compare the two (second-act.ts). */
+/** Kills the coordinator under two-phase commit, and again under Paxos Commit, to compare the two (coordinator-loss.ts). */
 async function secondAct(
   { layout, supervisor, workload }: DemoStage,
   { judge, branches }: { readonly judge: Judge; readonly branches: DevBranches },

@@ -3,7 +3,7 @@
 import { Hono } from "hono";
 import { streamSSE } from "hono/streaming";
 import { z } from "zod";
-import { bodyOf, serveSite, serverActions, type ClusterView, type Site } from "../../service/http/index.ts";
+import { bodyOf, serveSite, serverActions, type ClusterView, type HttpSite } from "../../service/http/index.ts";
 import { LinkProxies, BreakableCluster, type DevLayout, type Supervisor } from "../cluster/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { diagramStyle } from "../../trace/index.ts";
@@ -74,7 +74,7 @@ async function serveCluster(
   cluster: BreakableCluster,
   port: number,
   { usesBanks, refusal }: DevPageOptions,
-): Promise<Site> {
+): Promise<HttpSite> {
   const browsers = new Set<(event: string, data: string) => void>();
   const tell = (event: string, data: string): void => {
     for (const browser of browsers) browser(event, data);

@@ -19,7 +19,7 @@ export interface Instance {
   timers: readonly InstanceTimer[];
   /** Calendar milliseconds. */
   readonly sinceMs: number;
-  /** When the transaction began (begin-order.ts); 0: no message has said so yet. */
+  /** When the transaction began (runtime/engine/locks/start-order.ts); 0: no message has said so yet. */
   began: number;
 }
 

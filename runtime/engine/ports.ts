@@ -125,7 +125,7 @@ export interface Envelope {
   readonly body: Message;
   /** Milliseconds left until its deadline when it was sent; absent: no deadline. */
   readonly timeoutMs?: number | undefined;
-  /** When the transaction began (begin-order.ts). Set only on messages with work, which may have to wait for locks. */
+  /** When the transaction began (runtime/engine/locks/start-order.ts). Set only on messages with work, which may have to wait for locks. */
   readonly began?: number | undefined;
   /** The sender's Lamport clock; set only if the sender writes a trace (tracer.ts). */
   readonly stamp?: number | undefined;
@@ -141,13 +141,13 @@ export interface Network {
 export interface ResourceCall {
   readonly transaction: TransactionId;
   readonly request: ResourceRequest;
-  /** When its transaction began (begin-order.ts). */
+  /** When its transaction began (runtime/engine/locks/start-order.ts). */
   readonly began: number;
   /** false: a lock held by another branch leads to a CONFLICT at once. */
   readonly mayWait: boolean;
 }
 
-/** Other transactions hold a lock that the request needs, and it should wait for them (lock-order.ts). */
+/** Other transactions hold a lock that the request needs, and it should wait for them (runtime/engine/locks/order.ts). */
 export interface Blocked {
   readonly kind: "blocked";
   readonly by: readonly TransactionId[];

@@ -4,8 +4,7 @@ import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { request, hostOf, ownMachine, portOf, type Security } from "../net/index.ts";
-import { defaultKeepalive, type Keepalive } from "./options.ts";
+import { request, hostOf, ownMachine, portOf, defaultKeepalive, type Security, type Keepalive } from "../net/index.ts";
 import { LINK_PREFACE, LinkSocket } from "./socket.ts";
 
 interface ConnectOptions {

@@ -13,9 +13,7 @@ export {
 export type { Call, CallMethod, CallResult, ControlMessage, RosterMember, WatermarkItem } from "./items.ts";
 export { Links, type PeerStatus } from "./links.ts";
 export {
-  defaultKeepalive,
   defaultTuning,
-  type Keepalive,
   type LinkEvents,
   type LinkLog,
   type LinkOptions,

@@ -2,7 +2,7 @@
 
 import type { NodeId } from "../../protocols/index.ts";
 import type { Envelope, JournalPosition, PeerRole } from "../engine/index.ts";
-import { defaultBackoff, type Backoff, type Security } from "../net/index.ts";
+import { defaultBackoff, defaultKeepalive, type Backoff, type Keepalive, type Security } from "../net/index.ts";
 import type { PeerAdmission, PeerIdentity } from "./handshake.ts";
 import type { ControlMessage } from "./items.ts";
 import { defaultOutboxBounds, type OutboxBounds } from "./outbox.ts";
@@ -83,15 +83,6 @@ export interface LinkTuning {
   /** In [0, 1). */
   readonly random: () => number;
 }
-
-export interface Keepalive {
-  /** Time without any data after which a ping is sent, in milliseconds. */
-  readonly timeMs: number;
-  /** Time without an answer to the ping after which the connection counts as lost, in milliseconds. */
-  readonly timeoutMs: number;
-}
-
-export const defaultKeepalive: Keepalive = { timeMs: 5_000, timeoutMs: 3_000 };
 
 export const defaultTuning: LinkTuning = {
   backoff: defaultBackoff,

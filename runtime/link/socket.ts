@@ -6,9 +6,8 @@ import type * as proto from "../../proto/gen/index.ts";
 import { isHttp2, ONLY_GRPC } from "./earlier-links.ts";
 import { refusal, type HandshakeRefusal } from "./handshake.ts";
 import { linkMessageBytes } from "../grpc/index.ts";
-import type { Keepalive } from "./options.ts";
+import type { Keepalive, PeerCertificate } from "../net/index.ts";
 import { framePacket, LENGTH_BYTES, MESSAGE_BYTES, messagePacket, readPacket, type Frame } from "./packet.ts";
-import type { PeerCertificate } from "../net/index.ts";
 
 /** The first bytes that a dialer sends. No HTTP request begins with them. */
 export const LINK_PREFACE = "\0LNK";

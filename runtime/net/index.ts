@@ -18,3 +18,4 @@ export {
   type SecurityConfig,
 } from "./security.ts";
 export { commonNameIn, nodesIn, TlsIdentity, troubleWithTls, type PeerCertificate, type TlsFiles } from "./tls.ts";
+export { defaultKeepalive, type Keepalive } from "./keepalive.ts";

@@ -2,7 +2,8 @@
 
 import type { Socket } from "node:net";
 import { NemconError } from "../errors/index.ts";
-import { refusal, defaultTuning, LinkSocket, type Keepalive } from "../link/index.ts";
+import { refusal, defaultTuning, LinkSocket } from "../link/index.ts";
+import type { Keepalive } from "../net/index.ts";
 import { wrongNode, type Authorize } from "../grpc/index.ts";
 
 export interface LinkTarget {

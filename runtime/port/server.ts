@@ -22,11 +22,21 @@ import {
   type Authorize,
   type ServedService,
 } from "../grpc/index.ts";
-import { earlierLinks, defaultKeepalive, type Keepalive } from "../link/index.ts";
+import { earlierLinks } from "../link/index.ts";
+import {
+  defaultKeepalive,
+  checkListen,
+  hostOf,
+  isLoopback,
+  ownMachine,
+  portOf,
+  type Keepalive,
+  type TlsIdentity,
+  type Security,
+} from "../net/index.ts";
 import { LinkConnections, type LinkTarget } from "./link-connections.ts";
 import { OnePort, type LoadHttp } from "./one-port.ts";
 import { describePortHolder } from "./port-holder.ts";
-import { checkListen, hostOf, isLoopback, ownMachine, portOf, type TlsIdentity, type Security } from "../net/index.ts";
 import { Reader } from "../packing/index.ts";
 
 export interface GrpcServerOptions {

@@ -1,16 +1,15 @@
 /** The gRPC services `nemcon.v1.Coordinator` and `nemcon.v1.Participant`, implemented by any TransactionService. */
 
-import { once } from "node:events";
 import type { ServerUnaryCall } from "@grpc/grpc-js";
+import { once } from "node:events";
 import type * as proto from "../../proto/gen/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { askedBy, identityOf, statusOf, unary } from "../../runtime/grpc/index.ts";
-import { operationsFromProto, resultToProto, sqlFromProto } from "./operations.ts";
 import { traceparentIn } from "../../runtime/spans/index.ts";
-import { answerWhenOf } from "../outcome.ts";
-import type { Caller, SubmitRequest, TransactionService } from "../transactions.ts";
+import { answerWhenOf, type Caller, type SubmitRequest, type TransactionService } from "../index.ts";
 import { outcomeMessageIn, packedOperationsOf } from "./earlier/packing-1.ts";
 import { outcomeMessage, transactionMessage } from "./messages.ts";
+import { operationsFromProto, resultToProto, sqlFromProto } from "./operations.ts";
 
 type Call = Pick<ServerUnaryCall<unknown, unknown>, "getDeadline"> & Parameters<typeof identityOf>[0];
 

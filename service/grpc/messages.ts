@@ -2,10 +2,9 @@
 
 import type * as proto from "../../proto/gen/index.ts";
 import type { AbortReason } from "../../protocols/index.ts";
-import { resultFromProto, resultToProto } from "./operations.ts";
 import type { OperationResult } from "../../runtime/values/index.ts";
-import { aborted, unknown, type TransactionOutcome } from "../outcome.ts";
-import type { TransactionStatus } from "../transactions.ts";
+import { aborted, unknown, type TransactionOutcome, type TransactionStatus } from "../index.ts";
+import { resultFromProto, resultToProto } from "./operations.ts";
 
 export function outcomeMessage(outcome: TransactionOutcome): proto.Outcome {
   const { transaction, kind } = outcome;

@@ -8,8 +8,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { FrameReader, FrameWriter, numbered, UnreadableBytes } from "../../runtime/packing/index.ts";
 import { packTraceparent, unpackTraceparent } from "../../runtime/spans/index.ts";
 import { limits, unpackResults, type OperationResult } from "../../runtime/values/index.ts";
-import { aborted, unknown, type AnswerWhen, type TransactionOutcome } from "../outcome.ts";
-import type { SubmitRequest } from "../transactions.ts";
+import { aborted, unknown, type AnswerWhen, type SubmitRequest, type TransactionOutcome } from "../index.ts";
 
 export interface TaggedSubmit {
   /** Chosen by the client, from 1; it comes back with the answer. */

@@ -1,6 +1,5 @@
 /** A MessageService that calls a coordinator over gRPC. It makes each call once; retries are up to its caller. */
 
-import { batchFromProto, parkedFromProto, parkedPlaceToProto, topicsFromProto } from "./topics.ts";
 import { services } from "../../runtime/grpc/index.ts";
 import type {
   FreeRequest,
@@ -11,9 +10,9 @@ import type {
   TopicPage,
   TopicStatus,
 } from "../../runtime/values/index.ts";
-import type { Caller } from "../transactions.ts";
-import type { MessageService } from "../messages.ts";
+import type { Caller, MessageService } from "../index.ts";
 import type { Connection } from "./remote.ts";
+import { batchFromProto, parkedFromProto, parkedPlaceToProto, topicsFromProto } from "./topics.ts";
 
 const { messages } = services;
 

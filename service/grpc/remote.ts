@@ -1,7 +1,6 @@
 /** A TransactionService that calls a coordinator over gRPC. It makes each call once; retries are up to its caller. */
 
 import { NemconError } from "../../runtime/errors/index.ts";
-import { operationToProto, resultFromProto, sqlToProto } from "./operations.ts";
 import { services } from "../../runtime/grpc/index.ts";
 import type { OperationResult, SqlOperation } from "../../runtime/values/index.ts";
 import type {
@@ -10,16 +9,17 @@ import type {
   Begun,
   Caller,
   CommitRequest,
-  ExecuteRequest,
   Executed,
+  ExecuteRequest,
   ListRequest,
   Page,
   SubmitRequest,
+  TransactionOutcome,
   TransactionService,
   TransactionStatus,
-} from "../transactions.ts";
-import type { TransactionOutcome } from "../outcome.ts";
+} from "../index.ts";
 import { outcomeFrom, statusFrom } from "./messages.ts";
+import { operationToProto, resultFromProto, sqlToProto } from "./operations.ts";
 
 /** What a caller needs of a gRPC method. */
 export interface Method<Request, Answer> {

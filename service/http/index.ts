@@ -3,5 +3,5 @@
 export { httpListener, type HttpServices } from "./app.ts";
 export { palette } from "./page-style.ts";
 export * from "./pages/cluster-state.ts";
-export { serveSite, type Site } from "./site.ts";
+export { serveSite, type HttpSite } from "./site.ts";
 export { bodyOf } from "./exchange.ts";

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { Hono } from "hono";
 import { liveStyle, palette } from "./page-style.ts";
 
-export interface Page {
+export interface WebPage {
   readonly title: string;
   /** The module in `pages/` that draws it, without its extension. */
   readonly script: string;
@@ -27,7 +27,7 @@ const importMapHash = createHash("sha256").update(importMap).digest("base64");
 const policy = `default-src 'self'; style-src 'unsafe-inline'; img-src data:; script-src 'self' 'sha256-${importMapHash}'; frame-ancestors 'none'; base-uri 'none'`;
 
 /** The page at `/`, and its modules below `/pages/`. */
-export function pageRoutes(page: Page): Hono {
+export function pageRoutes(page: WebPage): Hono {
   const files = new Set(readdirSync(folder).filter((file) => file.endsWith(extension)));
   return new Hono()
     .get("/", (context) => context.html(documentOf(page), 200, { "Content-Security-Policy": policy }))
@@ -45,7 +45,7 @@ export function pageRoutes(page: Page): Hono {
     });
 }
 
-function documentOf({ title, script, link = null, style = "" }: Page): string {
+function documentOf({ title, script, link = null, style = "" }: WebPage): string {
   return `<!doctype html>
 <html lang="en">
 <head>

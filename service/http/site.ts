@@ -4,14 +4,14 @@ import { createServer } from "node:http";
 import { getRequestListener } from "@hono/node-server";
 import type { Hono } from "hono";
 import { guarded } from "./guard.ts";
-import { pageRoutes, type Page } from "./page.ts";
+import { pageRoutes, type WebPage } from "./page.ts";
 
-export interface Site {
+export interface HttpSite {
   close(): void;
 }
 
 /** @throws Error EADDRINUSE and others of the system */
-export async function serveSite(port: number, page: Page, routes: Hono): Promise<Site> {
+export async function serveSite(port: number, page: WebPage, routes: Hono): Promise<HttpSite> {
   const app = guarded();
   app.route("/", pageRoutes(page));
   app.route("/", routes);

@@ -46,7 +46,11 @@ const allowed: Readonly<Record<string, Row>> = {
   "service/document": { folders: ["leaf"], packages: /^(jsonc-parser|zod)$/ },
   "service/http": { folders: ["leaf", "service", "service/document"], packages: any },
   // Beside index.ts each role has its core, which knows no gRPC and no SQLite, so that the lab can run it.
-  coordinator: { folders: server, packages: any, entries: ["coordinator.ts", "embedded.ts", "api/*"] },
+  coordinator: {
+    folders: server,
+    packages: any,
+    entries: ["coordinator.ts", "embedded.ts", "api/*", "admission/pace.ts"],
+  },
   participant: {
     folders: server,
     packages: any,
@@ -57,7 +61,7 @@ const allowed: Readonly<Record<string, Row>> = {
   client: {
     folders: ["leaf", "proto", ...runtime("net", "grpc"), "service", "service/grpc"],
     packages: any,
-    entries: ["client.ts", "time.ts", "connection/*"],
+    entries: ["client.ts", "time.ts", "transaction.ts", "connection/*"],
   },
   relay: { folders: ["leaf", "client"], packages: /^(node:|@nats-io\/)/, entries: ["marks.ts"] },
   recovery: { folders: [...server, "participant", "client"], packages: grpc },

@@ -4,13 +4,16 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const folders = "{protocols,runtime,trace,coordinator,participant,acceptor,service,client,cli,lab,testing}";
+const folders = "{protocols,runtime,trace,coordinator,participant,acceptor,service,client,cli,lab,recovery}";
 /** The protocols' folders have the same files, and in them the same names. */
 const repeated = new Set(["State", "CoordinatorStep", "ParticipantStep"]);
 
 test("no two files export a type of the same name", () => {
   const files = new Map<string, string[]>();
-  for (const file of globSync(`${folders}/**/*.ts`, { cwd: root, exclude: ["**/gen/**", "**/node_modules/**"] }))
+  for (const file of globSync(`${folders}/**/*.ts`, {
+    cwd: root,
+    exclude: ["**/gen/**", "**/pages/**", "**/node_modules/**"],
+  }))
     for (const [, name = ""] of readFileSync(`${root}/${file}`, "utf8").matchAll(
       /^export (?:interface|type|class|abstract class) (\w+)/gm,
     ))

@@ -1,6 +1,6 @@
 /**
- * Arranges a trace as a sequence diagram: a column for each node, a row for each event. The files diagram-text.ts and
- * diagram-svg.ts draw it.
+ * Arranges a trace as a sequence diagram: a column for each node, a row for each event. The files text.ts and
+ * svg.ts draw it.
  */
 
 import { clean, marksOf, messageLabel, messageTone } from "./label.ts";

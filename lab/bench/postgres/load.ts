@@ -2,9 +2,7 @@
 
 import pg, { type Pool, type PoolClient } from "pg";
 import { connect } from "../../../client/index.ts";
-import { oneShot } from "../../workloads/one-shot.ts";
-import { SeededRandom } from "../../random.ts";
-import type { OneShot } from "../../workloads/workload.ts";
+import { oneShot, SeededRandom, type OneShot } from "../../index.ts";
 import { machineCpuMs } from "../cpu.ts";
 import { drive, type Driven, type Loop } from "../drive.ts";
 import { libraryWay, untilCommitted } from "../ways/library.ts";

@@ -2,8 +2,8 @@
  * The figures of a benchmark: ratios of measurements from the same round, and whether the data behind them is usable.
  */
 
+import { spreadOf, type Spread } from "../../index.ts";
 import { STREAMED, UNARY, type MachineLimits, type Measurement, type StorageMeasurement } from "../measurement.ts";
-import { spreadOf, type Spread } from "../../statistics.ts";
 
 export type FigureName =
   | "atomicity"

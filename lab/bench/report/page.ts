@@ -1,8 +1,8 @@
 /** Writes the report as a page of the documentation. */
 
-import type { Figure, FigureName } from "./figures.ts";
+import { spreadOf } from "../../index.ts";
 import type { BenchReport } from "../run.ts";
-import { spreadOf } from "../../statistics.ts";
+import type { Figure, FigureName } from "./figures.ts";
 import { measuredFigures, said, type PrintedTable } from "./tables.ts";
 
 const BAR_CELLS = 48;

@@ -1,9 +1,9 @@
 /** The contents of a report as tables, for the terminal and for the documentation. */
 
-import type { Figure } from "./figures.ts";
+import { spreadOf } from "../../index.ts";
 import type { MachineLimits, Measurement, StorageMeasurement } from "../measurement.ts";
 import type { BenchReport } from "../run.ts";
-import { spreadOf } from "../../statistics.ts";
+import type { Figure } from "./figures.ts";
 
 export interface PrintedTable {
   readonly head: readonly string[];

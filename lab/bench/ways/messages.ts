@@ -5,9 +5,9 @@
 
 import type { SqlStatement } from "../../../client/index.ts";
 import { channelOptions, CoordinatorStub } from "../../../runtime/grpc/index.ts";
-import { operationToProto } from "../../../service/grpc/index.ts";
 import type { SqlOperation } from "../../../runtime/values/index.ts";
-import type { JobBranch } from "../../workloads/workload.ts";
+import { operationToProto } from "../../../service/grpc/index.ts";
+import type { JobBranch } from "../../index.ts";
 
 /** The same options as in the client library. */
 export const clientOptions = {

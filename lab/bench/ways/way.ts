@@ -1,7 +1,7 @@
 /** The interface for the different ways to send transactions. */
 
 import type * as proto from "../../../proto/gen/index.ts";
-import type { OneShot } from "../../workloads/workload.ts";
+import type { OneShot } from "../../index.ts";
 
 /** The outcome that a client was told. */
 export type WayAnswer = "committed" | "aborted" | "unknown";

@@ -1,24 +1,22 @@
 /** The client process of the benchmark: it sends transactions, and compares every answer with the databases. */
 
+import Database from "better-sqlite3";
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import Database from "better-sqlite3";
 import { connect, type ConnectOptions, type Outcome } from "../../../client/index.ts";
-import { ownMachine, securityOf } from "../../../runtime/net/index.ts";
 import { ParticipantStub } from "../../../runtime/grpc/index.ts";
-import { latencyOf, Samples } from "../../statistics.ts";
-import type { Bank } from "../../workloads/workload.ts";
-import type { KeyValue } from "../../workloads/key-value.ts";
+import { ownMachine, securityOf } from "../../../runtime/net/index.ts";
+import { latencyOf, Samples, type Bank, type KeyValue } from "../../index.ts";
 import { machineCpuMs, processCpuMs } from "../cpu.ts";
 import { drive, type Driven, type Loop, type LoopEvents } from "../drive.ts";
 import type { Keys, Plant, WayName } from "../measurement.ts";
 import type { Target } from "../targets.ts";
-import { keyValue, type WorkloadOptions } from "../workload.ts";
 import { fanOutWay } from "../ways/fan-out.ts";
 import { floodWay, libraryWay, untilCommitted, withKey, withMessage } from "../ways/library.ts";
 import { stubsWay } from "../ways/stubs.ts";
 import { unaryWay } from "../ways/unary.ts";
-import type { WayAnswer, Way } from "../ways/way.ts";
+import type { Way, WayAnswer } from "../ways/way.ts";
+import { keyValue, type WorkloadOptions } from "../workload.ts";
 
 export interface LoadRequest extends Loop {
   readonly target: Target;

@@ -1,4 +1,4 @@
-/** What differs between SQL servers: resources/postgres and resources/mariadb implement this, and sql-database.ts uses it. */
+/** What differs between SQL servers: resources/postgres and resources/mariadb implement this, and database.ts uses it. */
 
 import type { AbortReason, Decision, TransactionId } from "../../../protocols/index.ts";
 import { sqlFailureText, type SqlFailure } from "../../../runtime/errors/index.ts";

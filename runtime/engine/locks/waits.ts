@@ -1,5 +1,5 @@
 /**
- * Resource requests that wait for locks of other transactions (lock-order.ts). All are tried again when a lock may be
+ * Resource requests that wait for locks of other transactions (runtime/engine/locks/order.ts). All are tried again when a lock may be
  * free. A request is dropped when its transaction ends, and fails when it has waited for too long.
  */
 

@@ -4,7 +4,7 @@ import type * as proto from "../../../proto/gen/index.ts";
 import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
 import { Reader, UnreadableBytes } from "../../../runtime/packing/index.ts";
 import { packResults, readValue, type SqlOperation } from "../../../runtime/values/index.ts";
-import { unknown, type TransactionOutcome } from "../../outcome.ts";
+import { unknown, type TransactionOutcome } from "../../index.ts";
 import { outcomeMessage } from "../messages.ts";
 
 const PACKING = 1;

@@ -106,7 +106,7 @@ describe("refused before anything is begun", () => {
     },
   );
 
-  // A protocol that is unsafe is the registry's word: coordinator/protocol-selector.test.ts has it also where none is.
+  // A protocol that is unsafe is the registry's word: coordinator/transactions/protocol-selector.test.ts has it also where none is.
   test.each(withoutAcceptors.filter((name) => protocols[name].unsafe !== null))("%s, which is unsafe", async (name) => {
     await expect(submitted(name, 1)).rejects.toMatchObject({ reason: "PROTOCOL_UNSAFE" });
   });

@@ -2,19 +2,17 @@
 
 import { once, EventEmitter } from "node:events";
 import type { PeerRole, Envelope, JournalPosition } from "../../../runtime/engine/index.ts";
+import { defaultKeepalive, ownMachine, type Keepalive, type Security } from "../../../runtime/net/index.ts";
 import {
-  defaultKeepalive,
   Links,
   type PeerAdmission,
   type PeerIdentity,
-  type Keepalive,
   type LinkOptions,
   type LinkTuning,
   type Peer,
   type RefusedPeer,
   type ControlMessage,
 } from "../../../runtime/link/index.ts";
-import { ownMachine, type Security } from "../../../runtime/net/index.ts";
 import { serve, type RunningServer } from "../../../runtime/port/index.ts";
 
 /** What happened, in order. */

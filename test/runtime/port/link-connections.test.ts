@@ -13,7 +13,8 @@ import { connectLink, type LinkSocket } from "../../../runtime/link/index.ts";
 import { securityOf, type Security } from "../../../runtime/net/index.ts";
 import { serve } from "../../../runtime/port/index.ts";
 import { LinkConnections } from "../../../runtime/port/link-connections.ts";
-import { defaultKeepalive, defaultTuning } from "../../../runtime/link/options.ts";
+import { defaultKeepalive } from "../../../runtime/net/keepalive.ts";
+import { defaultTuning } from "../../../runtime/link/options.ts";
 import { messagePacket } from "../../../runtime/link/packet.ts";
 
 test("once a machine has a link, no caller can have the machine's name", async () => {
