@@ -1,11 +1,11 @@
 /** Rebuilds an engine's state from the entries of its journal. */
 
 import { unreachable, type TransactionId } from "../../protocols/index.ts";
-import { SequenceMap } from "../packing/index.ts";
+import type { SequenceMap } from "../packing/index.ts";
 import type { ClusterRegistry } from "./cluster/registry.ts";
 import type { Entry } from "./entry.ts";
 import type { Instance } from "./instance.ts";
-import { Outcomes } from "./outcomes/outcomes.ts";
+import type { Outcomes } from "./outcomes/outcomes.ts";
 import type { Clock } from "./ports.ts";
 
 export interface ReplayedState {

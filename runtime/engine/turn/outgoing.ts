@@ -2,7 +2,8 @@
 
 import type { NodeId, Send, TransactionId } from "../../../protocols/index.ts";
 import { reliesOnMissingRecords } from "../cluster/journal-confirmation.ts";
-import { redirectionOf, ServiceDirectory } from "../cluster/services.ts";
+import type { ServiceDirectory } from "../cluster/services.ts";
+import { redirectionOf } from "../cluster/services.ts";
 import type { Instance } from "../instance.ts";
 import type { Envelope, Network } from "../ports.ts";
 

@@ -10,7 +10,8 @@ import {
 import { NemconError } from "../../errors/index.ts";
 import type { Instance } from "../instance.ts";
 import { LaterAnswers } from "./later-answers.ts";
-import { LockWaits, type PendingRequest } from "../locks/waits.ts";
+import type { LockWaits } from "../locks/waits.ts";
+import { type PendingRequest } from "../locks/waits.ts";
 import type { Later, Resource, ResourceAnswer } from "../ports.ts";
 
 export interface ResourceRequestPorts {

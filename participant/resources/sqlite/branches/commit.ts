@@ -5,7 +5,8 @@ import type { ResourceResult, TransactionId } from "../../../../protocols/index.
 import type { ResourceCall } from "../../../../runtime/engine/index.ts";
 import { shorten } from "../../../../runtime/errors/index.ts";
 import type { TableChange } from "../../../tables/index.ts";
-import { SqliteTables, type EndedBranch } from "../../../tables/sqlite/tables.ts";
+import type { SqliteTables } from "../../../tables/sqlite/tables.ts";
+import { type EndedBranch } from "../../../tables/sqlite/tables.ts";
 import type { SqliteResourceOptions } from "../options.ts";
 import { applyChecked, misfitOf } from "../rows/apply.ts";
 import type { SqliteBranch } from "../rows/branch.ts";

@@ -26,7 +26,7 @@ import {
   type RowLock,
   type TableChange,
 } from "../../../tables/index.ts";
-import { SqliteTables } from "../../../tables/sqlite/tables.ts";
+import type { SqliteTables } from "../../../tables/sqlite/tables.ts";
 import type { PreparePath, SqliteResourceOptions } from "../options.ts";
 import { attempt, attemptInGroup, type BranchSoFar, type Done, type Failed } from "../prepare/attempt.ts";
 import { attemptWithSavepoints, hasSavepoints, passed } from "../prepare/savepoints.ts";

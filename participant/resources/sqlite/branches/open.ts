@@ -5,7 +5,7 @@ import type { LockHolder } from "../../../../runtime/engine/index.ts";
 import { SequenceMap } from "../../../../runtime/packing/index.ts";
 import type { Others } from "../prepare/attempt.ts";
 import { newBranch, type SqliteBranch } from "../rows/branch.ts";
-import { Guards } from "../rows/guards.ts";
+import type { Guards } from "../rows/guards.ts";
 import { HighestInserts } from "../rows/highest.ts";
 import { LockTable, lockText } from "../rows/locks.ts";
 import { unpackRedo, type RowChange } from "../rows/redo.ts";

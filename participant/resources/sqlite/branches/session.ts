@@ -3,7 +3,7 @@
 import type { SqliteResourceOptions } from "../options.ts";
 import { openWorkConnection, type WorkConnection } from "../prepare/connection.ts";
 import { Planner } from "../prepare/planned.ts";
-import { Rows } from "../rows/rows.ts";
+import type { Rows } from "../rows/rows.ts";
 import { snapshotOf, type Snapshot } from "../snapshot.ts";
 import { schemaVersion } from "../statements/schema.ts";
 import type { FileWatch } from "./file-watch.ts";
