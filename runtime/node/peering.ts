@@ -145,6 +145,6 @@ export function loggedObserver(log: Log, tracing: Tracing | null, onFatal: (erro
 }
 
 /** The network for an engine, with a trace if one is configured. Its links may be opened later. */
-export function networkOver<N extends Network>(network: N, tracing: Tracing | null): N {
+function networkOver<N extends Network>(network: N, tracing: Tracing | null): N {
   return tracing?.tracer.network(network) ?? network;
 }

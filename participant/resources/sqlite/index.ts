@@ -4,4 +4,3 @@ export { removeGuards } from "./rows/guard-triggers.ts";
 export { QueryProcesses } from "./query-processes.ts";
 export { StatementWatch } from "./statement-watch.ts";
 export { openSqliteResource, type SqliteResource } from "./resource.ts";
-export type { SqliteResourceOptions } from "./options.ts";
