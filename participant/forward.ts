@@ -6,7 +6,7 @@
 import type * as proto from "../proto/gen/index.ts";
 import { parseTransactionId } from "../protocols/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import { errorOfServer, fromServiceError, metadataFor, ParticipantStub } from "../runtime/grpc/index.ts";
+import { errorOfCall, metadataFor, ParticipantStub } from "../runtime/grpc/index.ts";
 import type { Security } from "../runtime/net/index.ts";
 import type { ServiceError } from "@grpc/grpc-js";
 
@@ -62,9 +62,9 @@ export class WorkForwarder {
 
 function passedOn(error: ServiceError | null): NemconError {
   if (error === null) return new NemconError("INTERNAL", "The coordinator gave no answer.");
-  const told = fromServiceError(error);
-  return (
-    errorOfServer(told) ??
-    new NemconError("COORDINATOR_UNREACHABLE", `The call to the coordinator failed: ${told.message}.`, { cause: error })
+  return errorOfCall(
+    error,
+    (_reason, message) =>
+      new NemconError("COORDINATOR_UNREACHABLE", `The call to the coordinator failed: ${message}.`, { cause: error }),
   );
 }

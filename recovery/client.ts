@@ -3,7 +3,7 @@
 import type { ServiceError } from "@grpc/grpc-js";
 import type * as proto from "../proto/gen/index.ts";
 import { hostOf } from "../runtime/net/index.ts";
-import { OperatorStub, call, errorOf } from "../runtime/grpc/index.ts";
+import { OperatorStub, call, errorOf, type Called } from "../runtime/grpc/index.ts";
 import { limits } from "../runtime/values/index.ts";
 
 /** How long to wait for an answer: the server forces a record before it answers, and may wait for links. */
@@ -102,7 +102,7 @@ export class Operator {
       }
       return told;
     } catch (error) {
-      throw errorOf(error as ServiceError, this.at, "server", "--at");
+      throw errorOf(error as ServiceError, this.called());
     } finally {
       this.signal.removeEventListener("abort", cancel);
     }
@@ -112,12 +112,8 @@ export class Operator {
     this.stub.close();
   }
 
-  private called() {
-    return {
-      address: this.at,
-      signal: this.signal,
-      errorOf: (error: Parameters<typeof errorOf>[0], address: string) => errorOf(error, address, "server", "--at"),
-    };
+  private called(): Called {
+    return { address: this.at, signal: this.signal, option: "--at" };
   }
 }
 

@@ -2,14 +2,13 @@
 
 import { exit } from "../../runtime/errors/index.ts";
 import { branchesAndLocks } from "../branch-pages.ts";
-import { errorOf } from "../../runtime/grpc/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
 
 export async function listLocks(shell: Shell, coordinators: string, participant: string): Promise<void> {
   const { output, signal } = shell;
   const [address = ""] = coordinators.split(",");
-  const asked = branchesAndLocks({ address, signal, errorOf }, participant);
+  const asked = branchesAndLocks({ address, signal, option: "--coordinator" }, participant);
   const { leases } = await output.progress(`waiting for ${address}`, asked);
   const locks = leases.map(({ lock, holder, token, leftMs }) => ({
     lock,

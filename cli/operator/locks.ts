@@ -5,7 +5,6 @@
 import type * as proto from "../../proto/gen/index.ts";
 import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
 import { branchesAndLocks } from "../branch-pages.ts";
-import { errorOf } from "../../runtime/grpc/index.ts";
 import type { Json } from "../../service/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
@@ -25,11 +24,7 @@ const why: Readonly<Record<string, string>> = {
 export async function showLocks(shell: Shell, at: string, participant: string): Promise<void> {
   const { output, signal } = shell;
   try {
-    const called = {
-      address: at,
-      signal,
-      errorOf: (error: Parameters<typeof errorOf>[0], address: string) => errorOf(error, address, "server", "--at"),
-    };
+    const called = { address: at, signal, option: "--at" } as const;
     const { branches } = await output.progress(`waiting for ${at}`, branchesAndLocks(called, participant));
     if (output.json) output.document(locksJson(branches));
     else output.answer(locksText(branches));

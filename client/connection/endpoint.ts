@@ -2,8 +2,8 @@
 
 import { randomUUID } from "node:crypto";
 import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
-import { code, NemconError, type Reason } from "../../runtime/errors/index.ts";
-import { errorOfServer, fromServiceError, services } from "../../runtime/grpc/index.ts";
+import { NemconError } from "../../runtime/errors/index.ts";
+import { errorOfCall, services } from "../../runtime/grpc/index.ts";
 import { RemoteTransactions, type Connection, type Method } from "../../service/grpc/index.ts";
 import type { BeginRequest, Begun, Caller } from "../../service/index.ts";
 import type { Dial, OpenConnection } from "./connection.ts";
@@ -126,13 +126,11 @@ export class Endpoint {
     const { address } = this;
     if (error === null)
       return new NemconError("COORDINATOR_UNREACHABLE", `${address} ended the call without an answer.`);
-    const told = fromServiceError(error);
-    const { code: status, message } = told;
-    const own = errorOfServer(told);
-    if (own !== null) return own;
-    if (status === code.deadlineExceeded && timeoutMs !== null)
-      return new NemconError("DEADLINE_EXCEEDED", `${address} did not answer within ${Math.round(timeoutMs)} ms.`);
-    return new NemconError(reasonOf(status), `${address}: ${message}`, { cause: error, details: { address } });
+    return errorOfCall(error, (reason, message) =>
+      reason === "DEADLINE_EXCEEDED" && timeoutMs !== null
+        ? new NemconError(reason, `${address} did not answer within ${Math.round(timeoutMs)} ms.`)
+        : new NemconError(reason, `${address}: ${message}`, { cause: error, details: { address } }),
+    );
   }
 
   /** Ends all calls at once, and aborts open interactive transactions, which nobody can commit any more. */
@@ -250,14 +248,6 @@ export class Endpoint {
 
 export function closedError(): NemconError {
   return new NemconError("CLIENT_CLOSED", "The client is closed.");
-}
-
-/** The reason for a status that does not come from the coordinator, but from gRPC or a proxy. */
-function reasonOf(status: number): Reason {
-  if (status === code.unavailable) return "COORDINATOR_UNREACHABLE";
-  if (status === code.deadlineExceeded) return "DEADLINE_EXCEEDED";
-  if (status === code.resourceExhausted) return "MESSAGE_TOO_LARGE";
-  return status === code.unimplemented ? "NOT_AVAILABLE" : "INTERNAL";
 }
 
 function isServiceError(thrown: unknown): thrown is ServiceError {

@@ -1,8 +1,8 @@
 /** A gRPC call as a promise. It ends when its timeout passes or the signal aborts. */
 
 import type { CallOptions, ServiceError } from "@grpc/grpc-js";
-import { code, NemconError } from "../errors/index.ts";
-import { errorOfServer, fromServiceError } from "./status.ts";
+import { code, NemconError, type Reason } from "../errors/index.ts";
+import { errorOfCall } from "./status.ts";
 
 export type Callback<T> = (error: ServiceError | null, response?: T) => void;
 
@@ -10,20 +10,21 @@ export interface Called {
   readonly address: string;
   /** Aborting it cancels the call. */
   readonly signal: AbortSignal;
-  /** Turns a gRPC error into the error to report. */
-  readonly errorOf: (error: ServiceError, address: string) => NemconError;
+  /** The command's option that names the address: any server with `--at`, or a coordinator. */
+  readonly option: "--at" | "--coordinator";
 }
 
 export function call<T>(
-  { address, signal, errorOf }: Called,
+  called: Called,
   timeoutMs: number,
   start: (options: CallOptions, done: Callback<T>) => { cancel(): void },
 ): Promise<T> {
+  const { address, signal } = called;
   return new Promise((resolve, reject) => {
     const cancel = (): void => started.cancel();
     const started = start({ deadline: Date.now() + timeoutMs }, (error, response) => {
       signal.removeEventListener("abort", cancel);
-      if (error !== null) reject(errorOf(error, address));
+      if (error !== null) reject(errorOf(error, called));
       else if (response === undefined) reject(new NemconError("INTERNAL", `${address} sent an empty answer.`));
       else resolve(response);
     });
@@ -32,34 +33,18 @@ export function call<T>(
   });
 }
 
-/**
- * Turns a gRPC error into a NemconError: the server's own error where it sent one, otherwise one for the status code.
- */
-export function errorOf(
-  error: ServiceError,
-  address: string,
-  what = "coordinator",
-  option = "--coordinator",
-): NemconError {
-  const told = fromServiceError(error);
-  const own = errorOfServer(told);
-  if (own !== null) return own;
-  const { message } = told;
+/** The error of a command's call. */
+export function errorOf(error: ServiceError, { address, option }: Called): NemconError {
+  const what = option === "--at" ? "server" : "coordinator";
   const options = { cause: error };
-  switch (error.code as number) {
-    case code.unavailable:
-      return new NemconError(
-        "COORDINATOR_UNREACHABLE",
-        `No connection to a ${what} at ${address} (${message}). Check that it runs, or name another one with ${option}.`,
-        options,
-      );
-    case code.deadlineExceeded:
-      return new NemconError("DEADLINE_EXCEEDED", `The ${what} at ${address} did not answer in time.`, options);
-    case code.cancelled:
+  return errorOfCall(error, (reason, message) => {
+    if ((error.code as number) === code.cancelled)
       return new NemconError("DEADLINE_EXCEEDED", "Interrupted before the answer came.", options);
-    case code.unimplemented:
-      return new NemconError("NOT_AVAILABLE", `The server at ${address} does not offer this: ${message}.`, options);
-    default:
-      return new NemconError("INTERNAL", `The ${what} at ${address} failed: ${message}.`, options);
-  }
+    const texts: Partial<Record<Reason, string>> = {
+      COORDINATOR_UNREACHABLE: `No connection to a ${what} at ${address} (${message}). Check that it runs, or name another one with ${option}.`,
+      DEADLINE_EXCEEDED: `The ${what} at ${address} did not answer in time.`,
+      NOT_AVAILABLE: `The server at ${address} does not offer this: ${message}.`,
+    };
+    return new NemconError(reason, texts[reason] ?? `The ${what} at ${address} failed: ${message}.`, options);
+  });
 }

@@ -17,5 +17,5 @@ export {
   type Right,
 } from "./rights.ts";
 export { joinServices, splitPlace, wrongNode, type AddressedNode, type ServedService } from "./route.ts";
-export { errorOfServer, fromServiceError, toServiceError, type StatusToSend, type WireError } from "./status.ts";
+export { errorOfCall, fromServiceError, toServiceError, type StatusToSend, type WireError } from "./status.ts";
 export { statusOf, unary } from "./unary.ts";

@@ -97,7 +97,7 @@ test("whatever bytes come, they are read or refused", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       try {
-        decodeStatus(bytes);
+        decodeStatus(Buffer.from(bytes));
         return true;
       } catch (error) {
         return error instanceof UnreadableBytes;
