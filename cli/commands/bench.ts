@@ -5,7 +5,7 @@
 import { accessSync, constants, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { InvalidArgumentError, Option, type Command } from "commander";
-import { commandFile, freePorts, serverNode, version } from "../../runtime/process/index.ts";
+import { freePorts, version } from "../../runtime/process/index.ts";
 import { exit, usage } from "../../runtime/errors/index.ts";
 import { count, positive } from "../arguments.ts";
 import type { Json } from "../../service/index.ts";
@@ -98,8 +98,6 @@ async function run(options: Options, shell: Shell): Promise<void> {
   if (isPostgres) checkPostgres(options);
   const only = partsOf(options.only, lab.parts);
   const common = {
-    nemcon: [...serverNode, commandFile],
-    serverNode,
     directory,
     rounds: quick ? 1 : rounds,
     seconds: quick ? QUICK_SECONDS : options.seconds,

@@ -1,11 +1,12 @@
 /** The processes of a run: nemcon's servers and the benchmark's own processes. All of them end with the run. */
 
 import { spawn, type ChildProcess } from "node:child_process";
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { appendFileSync, closeSync, openSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { NemconError } from "../../runtime/errors/index.ts";
+import { serverNode } from "../../runtime/process/index.ts";
+import { how, launch } from "../cluster/index.ts";
 import { BenchCaller, type WorkerRole } from "./calls.ts";
 import { profiling } from "./profile.ts";
 
@@ -30,16 +31,8 @@ const worker = fileURLToPath(new URL(import.meta.url.endsWith(".ts") ? "./worker
 /** Without the environment variables of nemcon and OpenTelemetry, so that servers have their default settings. */
 const environment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(NEMCON|OTEL)_/.test(name)));
 
-/** The beginnings of command lines. */
-interface Commands {
-  readonly nemcon: readonly string[];
-  /** Node with the options that servers run with. */
-  readonly serverNode: readonly string[];
-}
-
 export class Processes {
   private readonly directory: string;
-  private readonly commands: Commands;
   private readonly profiles: string | null;
   private readonly children = new Set<ChildProcess>();
   private readonly dismissed = new Set<ChildProcess>();
@@ -51,9 +44,8 @@ export class Processes {
   /**
    * @param profiles the directory where each process writes its CPU profile when it ends; null: no profiles are written
    */
-  constructor(directory: string, commands: Commands, profiles: string | null = null) {
+  constructor(directory: string, profiles: string | null = null) {
     this.directory = directory;
-    this.commands = commands;
     this.profiles = profiles;
     this.lost = new Promise((_resolve, reject) => (this.lose = reject));
     // Prevents an unhandled rejection where no code waits for this promise.
@@ -72,34 +64,36 @@ export class Processes {
     args: readonly string[],
     more: Readonly<Record<string, string>> = {},
   ): Promise<StartedServer> {
-    const [program = "", ...words] = this.commands.nemcon;
-    const child = this.start(
-      logFile(directory, name),
-      program,
-      [...this.profiling(name), ...words, ...args, "--node", name, "--json", "--stop-with-stdin"],
-      "pipe",
-      more,
-    );
-    const address = await new Promise<string>((resolve, reject) => {
-      if (child.stdout !== null)
-        createInterface({ input: child.stdout }).on("line", (line) => {
-          if (line.startsWith('{"ready":true')) resolve((JSON.parse(line) as { address: string }).address);
-        });
-      child.once("error", reject);
-      void this.lost.catch(reject);
+    this.checkRuns();
+    const log = logFile(directory, name);
+    const { child, ready } = launch({
+      name,
+      args: [...args, "--node", name],
+      nodeFlags: this.profiling(name),
+      environment: { ...environment, ...more },
+      onLine: (line) => appendFileSync(log, `${line}\n`),
+      logFile: log,
     });
+    this.watch(child, log);
+    const address = await Promise.race([ready, this.lost]);
     return { name, pid: child.pid ?? 0, address };
   }
 
   /** Starts one of the benchmark's own processes: a server with the same Node options as nemcon's, or a client. */
   worker(name: string, role: WorkerRole): StartedWorker {
-    const [program = "", ...flags] = role === "fan-out" ? this.commands.serverNode : [process.execPath];
-    const child = this.start(
-      logFile(this.directory, name),
-      program,
-      [...this.profiling(name), ...flags, worker, role],
-      "ipc",
-    );
+    this.checkRuns();
+    const [program, ...flags] = role === "fan-out" ? serverNode : [process.execPath];
+    const log = logFile(this.directory, name);
+    const descriptor = openSync(log, "a");
+    const child = spawn(program, [...this.profiling(name), ...flags, worker, role], {
+      stdio: ["ignore", "ignore", descriptor, "ipc"],
+      serialization: "advanced",
+      env: environment,
+      // As for servers: Ctrl-C reaches only the benchmark.
+      detached: true,
+    });
+    closeSync(descriptor);
+    this.watch(child, log);
     const caller = new BenchCaller(name, child);
     return { name, pid: child.pid ?? 0, call: (method, argument) => caller.call(method, argument) };
   }
@@ -123,7 +117,7 @@ export class Processes {
     await Promise.all(
       children.map(async (child) => {
         this.dismissed.add(child);
-        const gone = new Promise<void>((resolve) => child.once("exit", () => resolve()));
+        const gone = new Promise<void>((resolve) => child.once("close", () => resolve()));
         if (!this.children.has(child)) return;
         if (child.connected) child.disconnect();
         child.stdin?.end();
@@ -134,36 +128,24 @@ export class Processes {
     );
   }
 
-  private start(
-    log: string,
-    program: string,
-    args: readonly string[],
-    kind: "pipe" | "ipc",
-    more: Readonly<Record<string, string>> = {},
-  ): ChildProcess {
+  private checkRuns(): void {
     if (this.stopping) throw new NemconError("SHUTTING_DOWN", "The bench stops.");
-    const descriptor = openSync(log, "a");
-    const child = spawn(program, args, {
-      stdio: kind === "ipc" ? ["ignore", "ignore", descriptor, "ipc"] : ["pipe", "pipe", descriptor],
-      serialization: "advanced",
-      env: { ...environment, ...more },
-      // In a process group of its own: Ctrl-C in the terminal then reaches only the benchmark, which ends the others in
-      // order.
-      detached: true,
-    });
-    closeSync(descriptor);
+  }
+
+  private watch(child: ChildProcess, log: string): void {
+    appendFileSync(log, "");
     this.children.add(child);
-    child.once("exit", (code, signal) => {
+    // Not `exit`: the last lines of the log come after that.
+    child.once("close", (code, signal) => {
       this.children.delete(child);
-      if (!this.dismissed.delete(child)) this.lose(ended(log, signal ?? `exit ${code}`));
+      if (!this.dismissed.delete(child)) this.lose(ended(log, how(code, signal)));
     });
-    return child;
   }
 }
 
-function ended(log: string, how: string): NemconError {
+function ended(log: string, why: string): NemconError {
   const words = readFileSync(log, "utf8").trim().split("\n").slice(-LAST_WORDS).join(" ");
-  return new NemconError("INTERNAL", `${basename(log, ".log")} ended in the middle (${how}): ${words}`);
+  return new NemconError("INTERNAL", `${basename(log, ".log")} ended in the middle (${why}): ${words}`);
 }
 
 function logFile(directory: string, name: string): string {

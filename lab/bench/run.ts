@@ -13,9 +13,6 @@ import { copyBanks, makeBanks, makeCertificates, startCluster, startFanOut, type
 import type { WorkloadOptions } from "./workload.ts";
 
 export interface BenchOptions {
-  /** The beginnings of command lines: of `nemcon`, and of Node with the options that servers run with. */
-  readonly nemcon: readonly string[];
-  readonly serverNode: readonly string[];
   /** A new directory for the data is created here and removed afterwards; null: in the system's temporary directory. */
   readonly directory: string | null;
   readonly rounds: number;
@@ -54,14 +51,13 @@ export interface BenchReport {
 
 /** @throws the signal's reason; NemconError if a process can't be started or ends too early */
 export async function bench(options: BenchOptions): Promise<BenchReport> {
-  const { directory: parent, nemcon, serverNode } = options;
+  const { directory: parent } = options;
   const startedAt = new Date();
   const beganMs = performance.now();
   mkdirSync(parent ?? tmpdir(), { recursive: true });
   const directory = mkdtempSync(join(parent ?? tmpdir(), "nemcon-bench-"));
-  const commands = { nemcon, serverNode };
   try {
-    const results = await within(options, new Processes(directory, commands), (processes) =>
+    const results = await within(options, new Processes(directory), (processes) =>
       allRounds(options, processes, directory),
     );
     const profiled = options.profile ? await profiles(options, directory) : { profiles: [], measurements: [] };
@@ -109,12 +105,12 @@ async function profiles(
   options: BenchOptions,
   parent: string,
 ): Promise<{ readonly profiles: Profile[]; readonly measurements: readonly Measurement[] }> {
-  const { nemcon, serverNode, seconds } = options;
+  const { seconds } = options;
   const directory = join(parent, "profiled");
   mkdirSync(directory);
   const some = { ...options, only: new Set(["streamed"]), seconds: seconds * PROFILED_TIMES };
   options.progress(1, 1, "where the time goes");
-  const processes = new Processes(directory, { nemcon, serverNode }, directory);
+  const processes = new Processes(directory, directory);
   const { measurements } = await within(options, processes, async () => {
     const stage = await setUp(some, processes, directory);
     return runRound(1, stage, some, () => undefined);

@@ -1,14 +1,10 @@
 /** Runs servers as child processes. Restarts them with back-off when they end, except those that are held down. */
 
-import { spawn, type ChildProcessByStdio } from "node:child_process";
 import { openSync } from "node:fs";
-import { getCompileCacheDir } from "node:module";
-import { dirname } from "node:path";
-import { createInterface } from "node:readline";
-import type { Readable, Writable } from "node:stream";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { Lines } from "../../runtime/logs/index.ts";
-import { commandFile, signalAtTheEnd, serverNode } from "../../runtime/process/index.ts";
+import { signalAtTheEnd } from "../../runtime/process/index.ts";
+import { how, launch, type Launched } from "./launch.ts";
 
 export interface ServerSpec {
   readonly name: string;
@@ -22,7 +18,7 @@ export interface ServerSpec {
 /** "stopped": it is held down, and "starting": it does not serve yet. */
 export type ServerState = "running" | "starting" | "paused" | "stopped";
 
-type Child = ChildProcessByStdio<Writable, Readable, Readable>;
+type Child = Launched["child"];
 
 interface Supervised {
   readonly spec: ServerSpec;
@@ -55,14 +51,7 @@ const RETRY_CAP_MS = 5_000;
 const STOP_BOUND_MS = 10_000;
 /** After a run of this length, the pauses before restarts begin short again. */
 const LIVED_MS = 5_000;
-const LAST_WORDS = 20;
-const [node, ...flags] = serverNode;
 
-/** Servers read this process's compile cache from their first module on, and never load the TypeScript parser. */
-function compileCache(): { readonly NODE_COMPILE_CACHE?: string } {
-  const directory = getCompileCacheDir();
-  return directory === undefined ? {} : { NODE_COMPILE_CACHE: dirname(directory) };
-}
 
 export class Supervisor {
   private readonly servers = new Map<string, Supervised>();
@@ -187,60 +176,29 @@ export class Supervisor {
     process.off("exit", this.killAll);
   }
 
-  private launch(server: Supervised): Promise<number> {
-    const { spec } = server;
+  private async launch(server: Supervised): Promise<number> {
+    const { spec, log } = server;
     spec.prepare?.();
-    const child: Child = spawn(node, [...flags, commandFile, ...spec.args, "--json", "--stop-with-stdin"], {
-      stdio: ["pipe", "pipe", "pipe"],
-      env: { ...process.env, ...compileCache() },
-      // In a process group of its own, so that Ctrl-C on the terminal reaches only the supervisor, which then stops all
-      // servers in order.
-      detached: true,
-    });
+    const { child, ready } = launch({ ...spec, environment: process.env, onLine: (line) => log.write(`${line}\n`) });
     server.child = child;
     server.serves = false;
     const startedMs = performance.now();
-    const lastWords: string[] = [];
-    createInterface({ input: child.stderr }).on("line", (line) => {
-      server.log.write(`${line}\n`);
-      lastWords.push(line);
-      if (lastWords.length > LAST_WORDS) lastWords.shift();
+    child.once("close", (code, signal) => {
+      if (server.child === child) server.child = null;
+      server.goOn?.();
+      server.goOn = null;
+      if (this.stopping || server.held || !server.hasServed) return;
+      this.events.died(spec.name, how(code, signal));
+      server.deaths = performance.now() - startedMs > LIVED_MS ? 1 : server.deaths + 1;
+      server.retry = setTimeout(
+        () => this.relaunch(server),
+        Math.min(RETRY_CAP_MS, FIRST_RETRY_MS * 2 ** (server.deaths - 1)),
+      );
     });
-    return new Promise((resolve, reject) => {
-      let serves = false;
-      createInterface({ input: child.stdout }).on("line", (line) => {
-        server.log.write(`${line}\n`);
-        if (serves || !line.startsWith('{"ready":true')) {
-          lastWords.push(line);
-          return;
-        }
-        serves = true;
-        server.serves = true;
-        server.hasServed = true;
-        resolve(child.pid ?? 0);
-      });
-      child.once("error", reject);
-      child.once("close", (code, signal) => {
-        if (server.child === child) server.child = null;
-        server.goOn?.();
-        server.goOn = null;
-        if (!serves)
-          reject(
-            fatalIn(lastWords, spec.name) ??
-              new NemconError(
-                "INTERNAL",
-                `${spec.name} ended before it served (${how(code, signal)}): ${lastWords.join(" ")}. Its log: ${spec.logFile}`,
-              ),
-          );
-        if (this.stopping || server.held || !server.hasServed) return;
-        this.events.died(spec.name, how(code, signal));
-        server.deaths = performance.now() - startedMs > LIVED_MS ? 1 : server.deaths + 1;
-        server.retry = setTimeout(
-          () => this.relaunch(server),
-          Math.min(RETRY_CAP_MS, FIRST_RETRY_MS * 2 ** (server.deaths - 1)),
-        );
-      });
-    });
+    await ready;
+    server.serves = true;
+    server.hasServed = true;
+    return child.pid ?? 0;
   }
 
   private relaunch(server: Supervised): void {
@@ -277,15 +235,3 @@ function ended(child: Child): Promise<void> {
   });
 }
 
-function how(code: number | null, signal: NodeJS.Signals | null): string {
-  return signal === null ? `exit ${code}` : signal;
-}
-
-/** The error with which a server has ended by itself, from its output; null: there is none. */
-function fatalIn(lines: readonly string[], name: string): NemconError | null {
-  const line = lines.findLast((each) => /^\{("level":"fatal"|"error":).*\}$/.test(each));
-  if (line === undefined) return null;
-  const said = JSON.parse(line) as { reason?: string; msg?: string; error?: { reason: string; message: string } };
-  const { reason, message } = said.error ?? { reason: said.reason, message: said.msg };
-  return reason === undefined ? null : NemconError.fromWire(reason, `${name}: ${message}`);
-}

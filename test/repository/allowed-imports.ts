@@ -67,7 +67,7 @@ const allowed: Readonly<Record<string, Row>> = {
   recovery: { folders: [...server, "participant", "client"], packages: grpc },
   lab: { folders: [...base, "runtime/engine", "client", "relay", ...roles], packages: /^(node:|better-sqlite3$)/ },
   "lab/testing": { folders: [...processes, ...roles], packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/ },
-  "lab/bench": { folders: processes, packages: /^(node:|better-sqlite3$|pg$|@grpc\/grpc-js$)/ },
+  "lab/bench": { folders: [...processes, "lab/cluster"], packages: /^(node:|better-sqlite3$|pg$|@grpc\/grpc-js$)/ },
   // These entries load no gRPC, so that --help need not wait for it.
   "lab/cluster": { folders: processes, packages: any, entries: ["own-participants.ts"] },
   "lab/demo": { folders: [...processes, "lab/cluster"], packages: any, entries: ["orders.ts"] },

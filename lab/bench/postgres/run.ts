@@ -47,7 +47,7 @@ const WARM = 10_000;
 
 /** @throws the signal's reason; NemconError if PostgreSQL is not installed, or a process ends too early */
 export async function benchPostgres(options: PostgresBenchOptions): Promise<PostgresReport> {
-  const { nemcon, serverNode, rounds, seconds, ports } = options;
+  const { rounds, seconds, ports } = options;
   const programs = postgresPrograms();
   if (programs === null)
     throw new NemconError(
@@ -62,7 +62,7 @@ export async function benchPostgres(options: PostgresBenchOptions): Promise<Post
     options.progress(1, 1, "starting PostgreSQL");
     // One after the other: after a failure none may be still starting.
     for (const server of servers) await server.start().catch(notStarted);
-    const measurements = await within(options, new Processes(directory, { nemcon, serverNode }), async (processes) => {
+    const measurements = await within(options, new Processes(directory), async (processes) => {
       const urls = Object.fromEntries(servers.map(({ url }, at) => [`bank-${at + 1}`, url]));
       const load = processes.worker("load", "postgres");
       await load.call("create", { urls, rows: options.workload.records, seed: options.workload.seed });
