@@ -453,8 +453,15 @@ export function transactionSchema(): Readonly<Record<string, unknown>> {
  * @param place where a schema is, for the references of others to it
  */
 export function documentSchemas(place: (name: string) => string): Readonly<Record<string, unknown>> {
+  return schemasOf(place, { transaction, begin, work, commit, operation, parameter, value });
+}
+
+/** JSON schemas by name, which refer to each other by their `place`. */
+export function schemasOf(
+  place: (name: string) => string,
+  all: Readonly<Record<string, z.ZodType>>,
+): Readonly<Record<string, unknown>> {
   const schemas = z.registry<{ id: string }>();
-  const all = { transaction, begin, work, commit, operation, parameter, value };
   for (const [id, schema] of Object.entries(all)) schemas.add(schema, { id });
   const made = z.toJSONSchema(schemas, { io: "input", unrepresentable: "any", uri: place }).schemas;
   // Their place in the document is what names them.

@@ -2,140 +2,19 @@
 
 import { limits } from "../../runtime/values/index.ts";
 import { documentSchemas } from "../document/index.ts";
-import type { TransactionStatus } from "../index.ts";
+import { answerSchemas, states } from "./answers.ts";
 
 type Schema = Readonly<Record<string, unknown>>;
 
 const place = (name: string): string => `#/components/schemas/${name}`;
 const ref = (name: string): Schema => ({ $ref: place(name) });
 const text = { type: "string" };
-const texts = { type: "array", items: text };
 const number = { type: "integer", minimum: 0 };
 const most = (maximum: number): Schema => ({ ...number, maximum });
 
-function object(properties: Readonly<Record<string, Schema>>, ...optional: readonly string[]): Schema {
-  return { type: "object", properties, required: Object.keys(properties).filter((name) => !optional.includes(name)) };
+function object(properties: Readonly<Record<string, Schema>>): Schema {
+  return { type: "object", properties, required: Object.keys(properties) };
 }
-
-const states = [
-  "active",
-  "preparing",
-  "committing",
-  "aborting",
-  "committed",
-  "aborted",
-  "in-doubt",
-  "heuristic",
-  "forgotten",
-] satisfies readonly TransactionStatus["state"][];
-
-/** What answers contain (service/json.ts). */
-const answers: Readonly<Record<string, Schema>> = {
-  result: object(
-    {
-      rowsAffected: number,
-      columns: texts,
-      types: { ...texts, description: "The type of each column, as PostgreSQL, MariaDB or MySQL names it." },
-      rows: { type: "array", items: { type: "array", items: ref("value") } },
-      unlocked: { type: "boolean", description: "The statement was to lock rows, and the database had no such lock." },
-    },
-    "types",
-    "unlocked",
-  ),
-  outcome: object(
-    {
-      transaction: { type: ["string", "null"] },
-      outcome: { enum: ["committed", "aborted", "unknown", "forgotten"] },
-      reason: text,
-      detail: text,
-      participant: text,
-      retryable: {
-        type: "boolean",
-        description: "After an abort: the same transaction may commit if it is run again.",
-      },
-      sqlState: { ...text, description: "Where a database server refused a statement, such as 23505." },
-      errorNumber: { ...number, description: "Of that error at MariaDB and MySQL." },
-      constraint: { ...text, description: "The constraint or unique index that the statement violated." },
-      heuristic: { type: "boolean" },
-      branches: {
-        type: "array",
-        description: "In the order of the request.",
-        items: object({ participant: text, results: { type: "array", items: ref("result") } }),
-      },
-    },
-    "reason",
-    "detail",
-    "participant",
-    "retryable",
-    "sqlState",
-    "errorNumber",
-    "constraint",
-    "heuristic",
-    "branches",
-  ),
-  begun: object({ transaction: text, protocol: text, idleTimeoutMs: number }),
-  status: object(
-    {
-      transaction: text,
-      protocol: text,
-      state: { enum: states },
-      settled: { type: "boolean" },
-      reason: text,
-      detail: text,
-      participants: texts,
-      startedAt: { type: ["string", "null"], format: "date-time" },
-      endedAt: { type: ["string", "null"], format: "date-time" },
-    },
-    "settled",
-    "reason",
-    "detail",
-  ),
-  list: object({ transactions: { type: "array", items: ref("status") }, next: text }, "next"),
-  waiting: object({
-    node: text,
-    role: text,
-    transactions: {
-      type: "array",
-      items: object({
-        node: text,
-        role: text,
-        transaction: text,
-        protocol: text,
-        state: text,
-        coordinator: text,
-        coordinatorConnected: { type: "boolean" },
-        participants: texts,
-        forMs: number,
-        locks: texts,
-        detail: text,
-        replacedBy: text,
-      }),
-    },
-  }),
-  topics: object({
-    topics: { type: "array", items: object({ topic: text, last: number, messages: number, bytes: number }) },
-  }),
-  messages: object(
-    {
-      messages: {
-        type: "array",
-        items: object({ position: number, key: text, body: {}, transaction: text, committedAt: text }),
-      },
-      failures: number,
-      operation: ref("operation"),
-    },
-    "failures",
-    "operation",
-  ),
-  problem: object({
-    type: text,
-    title: text,
-    status: number,
-    reason: text,
-    detail: text,
-    retryable: { type: "boolean" },
-  }),
-};
 
 function json(description: string, schema: Schema, type = "application/json"): Schema {
   return { description, content: { [type]: { schema } } };
@@ -303,6 +182,7 @@ const transactions = {
 
 /** @param hasTransactions false: of a server that clients don't send transactions to */
 export function openApi(hasTransactions: boolean): Schema {
+  const answers = answerSchemas(place);
   const { problem, waiting } = answers;
   return {
     openapi: "3.1.0",

@@ -1,0 +1,92 @@
+/** What the answers of the HTTP API contain (service/json.ts writes them), for its description in OpenAPI. */
+
+import { z } from "zod";
+import { schemasOf } from "../document/index.ts";
+import type { TransactionStatus } from "../index.ts";
+
+export const states = [
+  "active",
+  "preparing",
+  "committing",
+  "aborting",
+  "committed",
+  "aborted",
+  "in-doubt",
+  "heuristic",
+  "forgotten",
+] as const satisfies readonly TransactionStatus["state"][];
+
+const text = z.string();
+const texts = z.array(text);
+const flag = z.boolean();
+const count = z.number().min(0).meta({ type: "integer" });
+const time = text.nullable().meta({ format: "date-time" });
+
+/** @param place where the schema of a name is, for references to it */
+export function answerSchemas(place: (name: string) => string): Readonly<Record<string, unknown>> {
+  const ofRequests = (name: string) => z.unknown().meta({ $ref: place(name) });
+  const result = z.object({
+    rowsAffected: count,
+    columns: texts,
+    types: texts.optional().describe("The type of each column, as PostgreSQL, MariaDB or MySQL names it."),
+    rows: z.array(z.array(ofRequests("value"))),
+    unlocked: flag.optional().describe("The statement was to lock rows, and the database had no such lock."),
+  });
+  const outcome = z.object({
+    transaction: text.nullable(),
+    outcome: z.enum(["committed", "aborted", "unknown", "forgotten"]),
+    reason: text.optional(),
+    detail: text.optional(),
+    participant: text.optional(),
+    retryable: flag.optional().describe("After an abort: the same transaction may commit if it is run again."),
+    sqlState: text.optional().describe("Where a database server refused a statement, such as 23505."),
+    errorNumber: count.optional().describe("Of that error at MariaDB and MySQL."),
+    constraint: text.optional().describe("The constraint or unique index that the statement violated."),
+    heuristic: flag.optional(),
+    branches: z
+      .array(z.object({ participant: text, results: z.array(result) }))
+      .optional()
+      .describe("In the order of the request."),
+  });
+  const status = z.object({
+    transaction: text,
+    protocol: text,
+    state: z.enum(states),
+    settled: flag.optional(),
+    reason: text.optional(),
+    detail: text.optional(),
+    participants: texts,
+    startedAt: time,
+    endedAt: time,
+  });
+  const waits = z.object({
+    node: text,
+    role: text,
+    transaction: text,
+    protocol: text,
+    state: text,
+    coordinator: text,
+    coordinatorConnected: flag,
+    participants: texts,
+    forMs: count,
+    locks: texts,
+    detail: text,
+    replacedBy: text,
+  });
+  const message = z.object({ position: count, key: text, body: z.unknown(), transaction: text, committedAt: text });
+  return schemasOf(place, {
+    result,
+    outcome,
+    begun: z.object({ transaction: text, protocol: text, idleTimeoutMs: count }),
+    status,
+    list: z.object({ transactions: z.array(status), next: text.optional() }),
+    waiting: z.object({ node: text, role: text, transactions: z.array(waits) }),
+    topics: z.object({ topics: z.array(z.object({ topic: text, last: count, messages: count, bytes: count })) }),
+    messages: z.object({
+      messages: z.array(message),
+      failures: count.optional(),
+      operation: ofRequests("operation").optional(),
+    }),
+    problem: z.object({ type: text, title: text, status: count, reason: text, detail: text, retryable: flag }),
+  });
+}
