@@ -145,11 +145,7 @@ const profiledProcesses = ["load", "coordinator", "bank-a", "bank-b", "bank-c"];
 const ownServers = ["unsynced", "unguarded", "traced", "tls", "keyed", "messages", "paxos"] as const;
 
 /** Starts only the processes that the chosen parts need. */
-async function setUp(
-  { workload, only, nemcon }: BenchOptions,
-  processes: Processes,
-  directory: string,
-): Promise<Stage> {
+async function setUp({ workload, only }: BenchOptions, processes: Processes, directory: string): Promise<Stage> {
   const place = (name: string): string => join(directory, name);
   const banks = makeBanks(place("forced"), workload);
   // Before any server has opened the files.
@@ -160,7 +156,7 @@ async function setUp(
   const collector = only.has("traced")
     ? await processes.worker("collector", "collector").call<string>("serve", null)
     : "";
-  const certificates = only.has("tls") ? { certificates: await makeCertificates(nemcon, place("certificates")) } : {};
+  const certificates = only.has("tls") ? { certificates: await makeCertificates(place("certificates")) } : {};
   const clusterFor = async (part: (typeof ownServers)[number], settings?: TargetOptions) =>
     only.has(part) ? startCluster(processes, place(part), copyFor(part), settings) : null;
   // One after the other: dozens of processes that start at once stop everything else on a small machine.

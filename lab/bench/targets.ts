@@ -3,6 +3,7 @@
 import { execFile } from "node:child_process";
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { commandFile, serverNode } from "../../runtime/process/index.ts";
 import { promisify } from "node:util";
 import { protocols, type ProtocolName } from "../../protocols/index.ts";
 import type { TlsFiles } from "../../runtime/net/index.ts";
@@ -114,9 +115,9 @@ export async function startCluster(
 /** The name in the client's certificate. */
 const CLIENT = "client";
 
-/** Makes certificates for the servers of a cluster and for the client. @param nemcon the beginning of its command line */
-export async function makeCertificates(nemcon: readonly string[], directory: string): Promise<string> {
-  const [program = "", ...words] = nemcon;
+/** Makes certificates for the servers of a cluster and for the client. */
+export async function makeCertificates(directory: string): Promise<string> {
+  const [program, ...words] = [...serverNode, commandFile];
   const holders = ["--nodes", ["coordinator", ...NAMES].join(","), "--callers", CLIENT];
   await promisify(execFile)(program, [...words, "certificates", "--directory", directory, ...holders]);
   return directory;

@@ -52,7 +52,6 @@ const STOP_BOUND_MS = 10_000;
 /** After a run of this length, the pauses before restarts begin short again. */
 const LIVED_MS = 5_000;
 
-
 export class Supervisor {
   private readonly servers = new Map<string, Supervised>();
   private readonly events: SupervisorEvents;
@@ -234,4 +233,3 @@ function ended(child: Child): Promise<void> {
     child.once("close", () => resolve());
   });
 }
-

@@ -23,7 +23,9 @@ interface Messages {
 }
 
 /** Fields are numbered from 1 in the order given. */
-function fields(types: Readonly<Record<string, string>>): { readonly fields: object } {
+function fields(types: Readonly<Record<string, string>>): {
+  readonly fields: Record<string, { id: number; type: string }>;
+} {
   const all = Object.entries(types).map(([name, type], at) => {
     const isList = type.endsWith("[]");
     return [name, { id: at + 1, type: type.replace("[]", ""), ...(isList && { rule: "repeated" }) }] as const;
@@ -135,14 +137,20 @@ export function errorOfCall(
 export function encodeStatus({ code, reason, message, retryAfterMs, details }: WireError): Buffer {
   const parts: Messages["Any"][] = [];
   if (reason !== null) {
-    const metadata = Object.entries(details).map(([key, value]) => ({ key, value }));
-    parts.push({ type: errorInfoType, value: codecOf("ErrorInfo").serialize({ reason, domain: errorDomain, metadata }) });
+    const metadata = Object.entries(details).map(([key, value]) => withoutDefaults({ key, value }));
+    parts.push({
+      type: errorInfoType,
+      value: encode("ErrorInfo", { reason, domain: errorDomain, metadata }),
+    });
   }
   if (retryAfterMs !== null) {
-    const delay = { seconds: Math.floor(retryAfterMs / 1000), nanos: Math.round((retryAfterMs % 1000) * 1e6) };
-    parts.push({ type: retryInfoType, value: codecOf("RetryInfo").serialize({ delay }) });
+    const delay = withoutDefaults({
+      seconds: Math.floor(retryAfterMs / 1000),
+      nanos: Math.round((retryAfterMs % 1000) * 1e6),
+    });
+    parts.push({ type: retryInfoType, value: encode("RetryInfo", { delay }) });
   }
-  return codecOf("Status").serialize({ code, message, details: parts });
+  return encode("Status", { code, message, details: parts });
 }
 
 /** Decodes a `google.rpc.Status`. Details of other types and domains are ignored. @throws UnreadableBytes */
@@ -161,6 +169,15 @@ export function decodeStatus(bytes: Buffer): WireError {
     retryAfterMs: delay === null ? null : Math.ceil(delay.seconds * 1000 + delay.nanos / 1e6),
     details: Object.fromEntries((info?.metadata ?? []).map(({ key, value }) => [key, value])),
   };
+}
+
+function encode<Name extends keyof Messages>(name: Name, message: Messages[Name]): Buffer {
+  return codecOf(name).serialize(withoutDefaults(message));
+}
+
+/** proto3 leaves out fields that are 0 or empty, and the loader writes what it is given. */
+function withoutDefaults<Message extends object>(message: Message): Message {
+  return Object.fromEntries(Object.entries(message).filter(([, value]) => value !== "" && value !== 0)) as Message;
 }
 
 function decode<Name extends keyof Messages>(name: Name, bytes: Buffer): Messages[Name] {

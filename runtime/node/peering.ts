@@ -4,7 +4,6 @@ import {
   provesOldCopy,
   type Engine,
   type Envelope,
-  type Network,
   type Observer,
   type PeerRole,
   type Admittance,
@@ -142,9 +141,4 @@ export function loggedObserver(log: Log, tracing: Tracing | null, onFatal: (erro
     },
   };
   return tracing?.tracer.observer(observer) ?? observer;
-}
-
-/** The network for an engine, with a trace if one is configured. Its links may be opened later. */
-function networkOver<N extends Network>(network: N, tracing: Tracing | null): N {
-  return tracing?.tracer.network(network) ?? network;
 }

@@ -9,7 +9,6 @@ import { makeCertificates } from "../../cli/certificates/make.ts";
 import { connect, type NemconError } from "../../client/index.ts";
 import {
   CoordinatorStub,
-  errorOfServer,
   fromServiceError,
   metadataFor,
   OperatorStub,
@@ -235,7 +234,7 @@ function executing(transaction: string) {
     const request = { transaction, participant: "payments", operations: [operationToProto(operation)] };
     const told = await new Promise<string>((resolve) => {
       stub.Execute(request, askedBy === undefined ? new Metadata() : metadataFor(askedBy), (error) =>
-        resolve(error === null ? "done" : (errorOfServer(fromServiceError(error))?.reason ?? error.message)),
+        resolve(error === null ? "done" : (fromServiceError(error).reason ?? error.message)),
       );
     });
     stub.close();
@@ -283,7 +282,7 @@ test("nobody can use ids that were given to another caller", async () => {
   const request = { transaction: next, branches: [{ participant: "orders", operations: [operationToProto(work)] }] };
   const error = await new Promise<ServiceError | null>((resolve) => stub.Submit(request, resolve));
   stub.close();
-  expect(error && errorOfServer(fromServiceError(error))).toMatchObject({ reason: "CALLER_REFUSED" });
+  expect(error && fromServiceError(error)).toMatchObject({ reason: "CALLER_REFUSED" });
   expect(await client.submit({ branches })).toMatchObject({ transaction: next, results: { orders: [{}] } });
   client.close();
 });
@@ -331,7 +330,7 @@ test("a stream that is open ends when its caller is taken out of the file", asyn
   const stub = new CoordinatorStub(coordinator, securityOf({ tls: nodes.tlsOf("shop"), plaintext: "refused" }));
   const stream = stub.KeepOpen({ client: "a client" });
   const ended = new Promise<unknown>((resolve) =>
-    stream.on("error", (error) => resolve(errorOfServer(fromServiceError(error as ServiceError))?.reason)),
+    stream.on("error", (error) => resolve(fromServiceError(error as ServiceError).reason)),
   );
   // The server has the stream when it answers a later call on the same connection.
   await new Promise((resolve) => stub.GetTransaction({}, resolve));

@@ -23,14 +23,14 @@ const batch = { topic: "orders", through: 7 } as MessageBatch;
 /** Reads while the registration aborts for this reason. */
 function readAfter(reason: AbortReason): Promise<MessageBatch> {
   let reads = 0;
-  const runner = {
+  const submits = {
     submit: (_call: unknown, tell: (answer: unknown, id: string) => void) => {
       tell({ outcome: "aborted", reason, detail: "why", participant: "shop" }, "c.0001.00000001");
       return "c.0001.00000001";
     },
   };
   const options = {
-    coordinator: { checks: { nodeOf: (name: string) => name }, runner },
+    coordinator: { checks: { nodeOf: (name: string) => name }, submits },
     read: () => {
       reads += 1;
       return reads === 1 ? Promise.reject(new NemconError("UNKNOWN_CONSUMER", "unknown")) : Promise.resolve(batch);

@@ -5,7 +5,6 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import {
   CoordinatorStub,
-  errorOfServer,
   fromServiceError,
   joinServices,
   OperatorStub,
@@ -40,7 +39,7 @@ beforeAll(async () => {
 afterAll(() => server.shutdown(0));
 
 const reasonOf = (error: ServiceError | null): string =>
-  error === null ? "done" : (errorOfServer(fromServiceError(error))?.reason ?? error.message);
+  error === null ? "done" : (fromServiceError(error).reason ?? error.message);
 
 test.each([
   [
