@@ -71,7 +71,7 @@ const commands: readonly Entry[] = [
   },
   {
     name: "operator",
-    summary: "end blocked transactions by hand, restore a lost database, replace acceptors",
+    summary: "end blocked transactions manually, restore a lost database, replace acceptors",
     load: () => import("./commands/operator.ts"),
   },
   {

@@ -3,7 +3,7 @@
 import type { NodeId, TransactionId } from "../protocols/index.ts";
 import type { Page, TransactionStatus } from "../service/index.ts";
 import { Coordinator } from "./coordinator.ts";
-import type { TellOutcome } from "./transactions/enlistment.ts";
+import type { OnOutcome } from "./transactions/enlistment.ts";
 import type { SubmitCall } from "./transactions/calls.ts";
 import type { InteractiveTransactions } from "./transactions/interactive.ts";
 import type { ExecutedWork } from "./transactions/sessions.ts";
@@ -19,7 +19,7 @@ type TimedStatus = Required<EmbeddedStatus>;
 
 export class EmbeddedCoordinator extends Coordinator {
   /** Runs a whole transaction. `onOutcome` is called once. @throws NemconError if it is refused */
-  submit(request: SubmitCall, onOutcome: TellOutcome): TransactionId {
+  submit(request: SubmitCall, onOutcome: OnOutcome): TransactionId {
     return this.submits.submit(request, onOutcome);
   }
 
@@ -44,11 +44,11 @@ export class EmbeddedCoordinator extends Coordinator {
     return this.interactive.execute(id, participant, work, timeoutMs, last);
   }
 
-  commit(id: TransactionId, timeoutMs: number, onOutcome: TellOutcome): void {
+  commit(id: TransactionId, timeoutMs: number, onOutcome: OnOutcome): void {
     this.interactive.commit(id, timeoutMs, onOutcome);
   }
 
-  abort(id: TransactionId, onOutcome: TellOutcome): void {
+  abort(id: TransactionId, onOutcome: OnOutcome): void {
     this.interactive.abort(id, onOutcome);
   }
 

@@ -1,4 +1,4 @@
-/** Takes a copy of a participant's database into service, and ends its prepared branches as they were decided. */
+/** Restores a copy of a participant's database, and ends its prepared branches as they were decided. */
 
 import { basename } from "node:path";
 import type { TransactionId } from "../protocols/index.ts";

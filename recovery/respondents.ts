@@ -19,7 +19,7 @@ export interface Compared {
   readonly missing: readonly proto.Committed__Output[];
   /** The decision on each branch that the copy holds prepared; null: no node knows it. */
   readonly prepared: ReadonlyMap<string, KnownDecision | null>;
-  /** The decision on each branch that an operator had ended by hand in the copy; null: no node knows it. */
+  /** The decision on each branch that an operator had ended manually in the copy; null: no node knows it. */
   readonly forced: ReadonlyMap<string, KnownDecision | null>;
   /** Why the copy may lack more transactions than these; empty: it lacks no others. */
   readonly gaps: readonly string[];

@@ -162,7 +162,7 @@ function isProtocol(name: string): name is ProtocolName {
 }
 
 /**
- * Records of heuristic outcomes: branches that an operator had ended by hand, against a decision that was or may have
+ * Records of heuristic outcomes: branches that an operator had ended manually, against a decision that was or may have
  * been the other one.
  */
 function damageIn({ forced }: JournalCopy, compared: Compared, decision: KnownDecision | null): readonly Entry[] {

@@ -167,6 +167,6 @@ export interface TransactionStatus {
   /** null: not known. */
   readonly startedAt: Date | null;
   readonly endedAt: Date | null;
-  /** Of a heuristic outcome: an operator has looked after the data (`nemcon operator forget`). */
+  /** Of a heuristic outcome: an operator has checked the data (`nemcon operator forget`). */
   readonly settled: boolean;
 }

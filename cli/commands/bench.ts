@@ -38,7 +38,10 @@ export function define(command: Command, shell: Shell): void {
         "It runs real processes with forced writes, and compares every answer with the databases. docs/reference/benchmarks.md explains the figures.",
     )
     .addOption(
-      new Option("--databases <kind>", "postgres: start two PostgreSQL servers, and compare with commits by hand")
+      new Option(
+        "--databases <kind>",
+        "postgres: start two PostgreSQL servers, and compare with plain commits and manual two-phase commit",
+      )
         .choices(["sqlite", "postgres"])
         .default("sqlite"),
     )
@@ -74,10 +77,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --databases postgres", "over two PostgreSQL servers, with and without nemcon; four minutes"],
     ["nemcon bench --json --directory /data > bench.json", "on another disk, as JSON"],
     ["nemcon bench --only streamed --rounds 1 --profile", "where the time goes"],
-    [
-      "nemcon bench --profile --write docs/reference/benchmarks.md",
-      "write the page docs/reference/benchmarks.md of the repository",
-    ],
+    ["nemcon bench --profile --write report.md", "all tables, also in a file"],
   ]);
 }
 

@@ -37,12 +37,12 @@ function acting(command: Command): Command {
 
 export function define(command: Command, shell: Shell): void {
   command.description(
-    "Shows what is blocked, and lets an operator end it by hand, restore a lost database, retire a lost participant or replace acceptors. nemcon never does this by itself.",
+    "Shows what is blocked, and lets an operator end it manually, restore a lost database, retire a lost participant or replace acceptors. nemcon never does this by itself.",
   );
   subcommand(
     command,
     "in-doubt",
-    "Lists the transactions that wait anywhere for a decision or for a server, what is missing, and transactions that were ended by hand. Asks one server, and all others that are found from it.",
+    "Lists the transactions that wait anywhere for a decision or for a server, what is missing, and transactions that were ended manually. Asks one server, and all others that are found from it.",
     [
       ["nemcon operator in-doubt", "at every server: how long each waits, for whom, with which locks"],
       ["nemcon operator in-doubt --at 127.0.0.1:7420 --json", "found from a participant, as JSON"],
@@ -66,7 +66,7 @@ export function define(command: Command, shell: Shell): void {
     subcommand(
       command,
       "resolve <transaction>",
-      "Commits or aborts a transaction at one node by hand, without the protocol's decision. Other participants may end it the other way, and the data then disagrees: wait for the coordinator wherever you can.",
+      "Commits or aborts a transaction at one node manually, without the protocol's decision. Other participants may end it the other way, and the data then disagrees: wait for the coordinator wherever you can.",
       [
         [
           'nemcon operator resolve coordinator-1.0001.00000001 --at 127.0.0.1:7420 --decision abort --reason "the coordinator\'s disk is lost"',
@@ -91,7 +91,7 @@ export function define(command: Command, shell: Shell): void {
       "Deletes the record of a heuristic outcome once its data was repaired. Do it at the coordinator, which tells the participants; at a participant only if its coordinator never comes back.",
       [
         [
-          'nemcon operator forget coordinator-1.0001.00000001 --reason "bank-a corrected by hand, ticket 1234"',
+          'nemcon operator forget coordinator-1.0001.00000001 --reason "bank-a corrected manually, ticket 1234"',
           "at the coordinator",
         ],
         [
@@ -107,7 +107,7 @@ export function define(command: Command, shell: Shell): void {
     subcommand(
       command,
       "restore <database>",
-      "Takes a backup copy into service when the newest files are lost: a participant's SQLite database, the journal.db of a participant with a server, or a coordinator's directory. Put the copy where the lost files were. Clients go on using the same name; the other nodes know the restored one under a new name, and no longer wait for the lost one. Shows first which committed transactions the copy lacks, and keeps that list in the restored database.",
+      "Restores a backup when the newest files are lost: a participant's SQLite database, the journal.db of a participant with a server, or a coordinator's directory. Put the copy where the lost files were. Clients go on using the same name; the other nodes know the restored one under a new name, and no longer wait for the lost one. Shows first which committed transactions the copy lacks, and keeps that list in the restored database.",
       [
         ["nemcon operator restore data/bank-a.db --dry-run", "shows what is missing, and changes nothing"],
         [
@@ -231,7 +231,7 @@ export function define(command: Command, shell: Shell): void {
   withExamples(command, [
     ["nemcon operator in-doubt", "transactions that wait for a decision anywhere, and what is missing"],
     ["nemcon operator locks bank-a", "which transactions hold locks, and which wait for them"],
-    ["nemcon operator resolve --help", "how to end a transaction by hand"],
+    ["nemcon operator resolve --help", "how to end a transaction manually"],
     ["nemcon operator reconfigure", "list the acceptors of a coordinator"],
   ]);
 }

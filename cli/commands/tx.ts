@@ -219,7 +219,7 @@ function defineList(parent: Command, shell: Shell): void {
   subcommand(parent, "list", "Lists the transactions that the coordinator knows, newest first.", [
     ["nemcon tx list", "the last hundred"],
     ["nemcon tx list --state in-doubt", "transactions that wait for a decision or for a server, in whatever state"],
-    ["nemcon tx list --state heuristic", "those whose data an operator has to look after, without settled ones"],
+    ["nemcon tx list --state heuristic", "those with an unresolved heuristic outcome"],
     ["nemcon tx list --limit 10000 --json", "up to ten thousand, as JSON"],
   ])
     .option("--state <state>", "active, preparing, committing, aborting, committed, aborted, in-doubt or heuristic", "")

@@ -31,7 +31,7 @@ export interface Reconfigure {
 }
 
 /**
- * Ends a transaction by hand, or forgets that one was. Needs a reason, and a confirmation after the consequences were
+ * Ends a transaction manually, or forgets that one was. Needs a reason, and a confirmation after the consequences were
  * shown.
  */
 export function act(shell: Shell, { at, transaction, act: what, reason: given, yes }: Act): Promise<void> {
@@ -54,7 +54,7 @@ export function act(shell: Shell, { at, transaction, act: what, reason: given, y
     } else {
       const { state } = await operator.resolve(transaction, what, reason);
       if (output.json) output.document({ transaction, node: answer.node, did: what, state, reason });
-      else output.answer(`${state}  ${transaction}  at ${answer.node}: ended as ${what}, by hand`);
+      else output.answer(`${state}  ${transaction}  at ${answer.node}: ended as ${what}, manually`);
     }
     shell.exitCode = exit.done;
   });

@@ -18,7 +18,7 @@ export interface Retire {
 }
 
 const ELSEWHERE =
-  "Where a copy of its database exists, take that into service instead: nemcon operator restore. Every coordinator has to be told: name all of them with --at.";
+  "Where a copy of its database exists, restore that instead: nemcon operator restore. Every coordinator has to be told: name all of them with --at.";
 
 /**
  * Shows what the retirement ends, asks, and does it at each coordinator. Where the participant is retired already, it

@@ -1,4 +1,4 @@
-/** What an operator is told of a transaction in doubt, and of the consequences of ending it by hand. */
+/** What an operator is told of a transaction in doubt, and of the consequences of ending it manually. */
 
 import type * as proto from "../../proto/gen/index.ts";
 import { oneLine } from "../output.ts";
@@ -53,7 +53,7 @@ export function actText(
     return lines.join("\n");
   }
   lines.push(
-    `This breaks the guarantee of ${protocol}: ${node} ${act === "commit" ? "commits" : "rolls back"} whatever the others do. If the decision is, or was, the other one, the data of ${participants.join(", ")} disagrees afterwards and has to be repaired by hand. End it the same way at every participant that is left.`,
+    `This breaks the guarantee of ${protocol}: ${node} ${act === "commit" ? "commits" : "rolls back"} whatever the others do. If the decision is, or was, the other one, the data of ${participants.join(", ")} disagrees afterwards and has to be repaired manually. End it the same way at every participant that is left.`,
   );
   if (coordinatorConnected && role === "participant" && replacedBy === "")
     lines.push(`${coordinator} is linked and will send its decision. Wait for it.`);

@@ -16,7 +16,7 @@ import {
   unpackSubmits,
   type TaggedAnswer,
 } from "../../service/grpc/index.ts";
-import type { TellOutcome } from "../transactions/enlistment.ts";
+import type { OnOutcome } from "../transactions/enlistment.ts";
 import type { Block } from "../ids/ids.ts";
 import { outcomeOf, returnedBy, unpacked } from "./outcome.ts";
 import type { RefusalPace } from "../admission/pace.ts";
@@ -126,9 +126,9 @@ export function serveStream(
     open += 1;
     try {
       if (request === null) throw new NemconError("INVALID_REQUEST", "The message has no submit.");
-      const tell: TellOutcome = (told, transaction) =>
+      const onOutcome: OnOutcome = (told, transaction) =>
         answer({ tag, answer: outcomeOf(transaction, told, request.branches.length), packing }, resultBytes(told));
-      transactions.start(request, caller, tell, traceparent);
+      transactions.start(request, caller, onOutcome, traceparent);
       pace.taken();
       // A refused request does not use its id.
       if (request.transaction !== null) left -= 1;

@@ -35,7 +35,7 @@ import {
   type TransactionStatus,
 } from "../../service/index.ts";
 import { outcomeOf, resultsOf, unpacked, UNDECIDED } from "./outcome.ts";
-import type { TellOutcome } from "../transactions/enlistment.ts";
+import type { OnOutcome } from "../transactions/enlistment.ts";
 import { KeySearch } from "../transactions/key-search.ts";
 import type { KeyedSubmission, UsedKey } from "../transactions/keyed.ts";
 import { Watchers } from "./watchers.ts";
@@ -97,7 +97,7 @@ export class LocalTransactions implements TransactionService {
   }
 
   async submit(caller: Caller, request: SubmitRequest): Promise<TransactionOutcome> {
-    const begin = (tell: TellOutcome) => this.start(request, caller, tell, caller.traceparent);
+    const begin = (onOutcome: OnOutcome) => this.start(request, caller, onOutcome, caller.traceparent);
     const outcome = await this.outcomeWithin(caller, begin, request.branches.length);
     return withResults(outcome, (results) => results, request.branches);
   }
@@ -112,7 +112,7 @@ export class LocalTransactions implements TransactionService {
   start(
     request: SubmitRequest<Operations>,
     { identity, leftMs: patienceMs }: Pick<Caller, "identity" | "leftMs">,
-    tell: TellOutcome,
+    onOutcome: OnOutcome,
     traceparent: string | undefined,
   ): TransactionId | KeyedSubmission {
     const { transaction: id, protocol, timeoutMs, ageMs, key, answerWhen } = request;
@@ -125,7 +125,7 @@ export class LocalTransactions implements TransactionService {
     if (key === "")
       return submits.submit(
         { id, protocol, timeoutMs, ageMs, answerWhen, caller, patienceMs, branches, traceparent },
-        tell,
+        onOutcome,
       );
     // Written out, since V8 copies an object slowly if the copy gets another field.
     const call = {
@@ -140,7 +140,7 @@ export class LocalTransactions implements TransactionService {
       traceparent,
       key: keyOf({ caller }, key),
     };
-    return submits.submitWithKey(call, tell);
+    return submits.submitWithKey(call, onOutcome);
   }
 
   async begin(caller: Caller, { protocol, openTimeoutMs, key, keyAt = "", ...request }: BeginRequest): Promise<Begun> {
@@ -214,12 +214,13 @@ export class LocalTransactions implements TransactionService {
         return { results: resultsOf(participant, executed.result), outcome: null };
       case "ended": {
         const outcome = unpacked(outcomeOf(transaction, executed.answer));
-        if (outcome.kind === "aborted") return { results: [], outcome: await this.orBefore(caller, before, outcome) };
+        if (outcome.kind === "aborted")
+          return { results: [], outcome: await this.earlierCommitOr(caller, before, outcome) };
         return { results: resultsOf(participant, executed.result), outcome };
       }
       case "aborted": {
         const outcome = aborted(transaction, executed.reason, executed.detail);
-        return { results: [], outcome: await this.orBefore(caller, before, outcome) };
+        return { results: [], outcome: await this.earlierCommitOr(caller, before, outcome) };
       }
       default:
         return executed satisfies never;
@@ -271,7 +272,7 @@ export class LocalTransactions implements TransactionService {
    * If an earlier transaction with the same key has committed, its outcome counts, and not the abort of this one. A
    * conflict is tried again anyway, and is asked about then.
    */
-  private async orBefore(
+  private async earlierCommitOr(
     caller: Caller,
     before: KeyPlace | null,
     outcome: TransactionOutcome,
@@ -290,16 +291,16 @@ export class LocalTransactions implements TransactionService {
     this.checkOwner(caller, transaction);
     const before = this.keyIn(transaction);
     if (value !== "") await this.store(transaction, value, timeoutMs);
-    const outcome = await this.outcomeWithin(caller, (tell) => {
-      this.coordinator.interactive.commit(transaction, timeoutMs, tell);
+    const outcome = await this.outcomeWithin(caller, (onOutcome) => {
+      this.coordinator.interactive.commit(transaction, timeoutMs, onOutcome);
       return transaction;
     });
-    return this.orBefore(caller, before, outcome);
+    return this.earlierCommitOr(caller, before, outcome);
   }
 
   abort(caller: Caller, transaction: string): Promise<TransactionOutcome> {
-    return this.outcomeWithin(caller, (tell) => {
-      this.coordinator.interactive.abort(transaction, tell);
+    return this.outcomeWithin(caller, (onOutcome) => {
+      this.coordinator.interactive.abort(transaction, onOutcome);
       return transaction;
     });
   }
@@ -360,7 +361,7 @@ export class LocalTransactions implements TransactionService {
    */
   private outcomeWithin(
     caller: Caller,
-    begin: (tell: TellOutcome) => TransactionId | KeyedSubmission,
+    begin: (onOutcome: OnOutcome) => TransactionId | KeyedSubmission,
     branches = 0,
   ): Promise<TransactionOutcome> {
     const { scheduler } = this.options;

@@ -15,10 +15,10 @@ export interface AppliedAnswersOptions {
   readonly resources: ResourceKinds;
 }
 
-type Tell = (answer: Answer) => void;
+type OnAnswer = (answer: Answer) => void;
 
 interface Held {
-  readonly callers: { readonly answer: Answer & { readonly outcome: "committed" }; readonly tell: Tell }[];
+  readonly callers: { readonly answer: Answer & { readonly outcome: "committed" }; readonly onAnswer: OnAnswer }[];
   readonly timer: { cancel(): void };
 }
 
@@ -39,31 +39,31 @@ export class AppliedAnswers {
   }
 
   /**
-   * Calls `tell` once, now or later.
+   * Calls `onAnswer` once, now or later.
    *
    * @param id the transaction that the participants know: for a member of a convoy, the convoy
    * @param when undefined: `applied` if a participant has an external database
    * @param leftMs how much longer the caller waits
    */
-  pass(id: TransactionId, answer: Answer, when: AnswerWhen | undefined, leftMs: number, tell: Tell): void {
-    if (answer.outcome !== "committed" || !this.hasToWait(id, when)) return tell(answer);
+  pass(id: TransactionId, answer: Answer, when: AnswerWhen | undefined, leftMs: number, onAnswer: OnAnswer): void {
+    if (answer.outcome !== "committed" || !this.hasToWait(id, when)) return onAnswer(answer);
     const held = this.held.get(id) ?? {
       callers: [],
       timer: this.options.scheduler.after(Math.max(0, Math.min(APPLY_MS, leftMs)), () => this.release(id)),
     };
-    held.callers.push({ answer, tell });
+    held.callers.push({ answer, onAnswer });
     this.held.set(id, held);
   }
 
   /** As `pass`, for a retry: its transaction may have been in a convoy, or be from before a restart. */
-  passAgain(id: TransactionId, answer: Answer, when: AnswerWhen | undefined, leftMs: number, tell: Tell): void {
-    if (answer.outcome !== "committed") return tell(answer);
+  passAgain(id: TransactionId, answer: Answer, when: AnswerWhen | undefined, leftMs: number, onAnswer: OnAnswer): void {
+    if (answer.outcome !== "committed") return onAnswer(answer);
     const { engine, resources } = this.options;
     const convoy = convoyIn(engine.outcomes.get(id)?.closed);
     const isDamaged = convoy !== null && engine.outcomes.get(convoy)?.closed.outcome === "heuristic";
-    if (isDamaged) return tell({ ...answer, heuristic: true });
+    if (isDamaged) return onAnswer({ ...answer, heuristic: true });
     const mayBeExternal = engine.live(convoy ?? id)?.view.participants.some((each) => !resources.hasLinked(each));
-    this.pass(convoy ?? id, answer, when ?? (mayBeExternal === true ? "applied" : undefined), leftMs, tell);
+    this.pass(convoy ?? id, answer, when ?? (mayBeExternal === true ? "applied" : undefined), leftMs, onAnswer);
   }
 
   private hasToWait(id: TransactionId, when: AnswerWhen | undefined): boolean {
@@ -93,6 +93,6 @@ export class AppliedAnswers {
     const news = engine.isLive(id)
       ? { detail: UNAPPLIED }
       : engine.outcomes.recent(id)?.closed.outcome === "heuristic" && { heuristic: true };
-    for (const { answer, tell } of held.callers) tell(news === false ? answer : { ...answer, ...news });
+    for (const { answer, onAnswer } of held.callers) onAnswer(news === false ? answer : { ...answer, ...news });
   }
 }

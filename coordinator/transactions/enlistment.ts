@@ -8,26 +8,26 @@ import type { Answer, NodeId, TransactionId } from "../../protocols/index.ts";
 import type { Session } from "./sessions.ts";
 
 /** @param transaction the one whose outcome the answer is: another than the caller's if that has used its idempotency key before */
-export type TellOutcome = (answer: Answer, transaction: TransactionId) => void;
+export type OnOutcome = (answer: Answer, transaction: TransactionId) => void;
 
 export class WorkFirstSubmit {
   readonly session: Session;
   /** When work and votes should have arrived, in milliseconds of the monotonic clock. */
   readonly deadlineMs: number;
   private readonly results = new Map<NodeId, Uint8Array>();
-  private readonly tells: TellOutcome[];
+  private readonly callers: OnOutcome[];
   private missing: number;
 
-  constructor(session: Session, branches: number, deadlineMs: number, tell: TellOutcome) {
+  constructor(session: Session, branches: number, deadlineMs: number, onOutcome: OnOutcome) {
     this.session = session;
     this.missing = branches;
     this.deadlineMs = deadlineMs;
-    this.tells = [tell];
+    this.callers = [onOutcome];
   }
 
   /** Adds the caller of a retry, who gets the same outcome. */
-  join(tell: TellOutcome): void {
-    this.tells.push(tell);
+  join(onOutcome: OnOutcome): void {
+    this.callers.push(onOutcome);
   }
 
   /** A branch has done its work. @returns whether it was the last one */
@@ -38,16 +38,16 @@ export class WorkFirstSubmit {
   }
 
   /** Tells every caller the outcome of the commit, with the results of the work. */
-  readonly committed: TellOutcome = (answer, transaction) => {
+  readonly committed: OnOutcome = (answer, transaction) => {
     // The answer's own results are empty here: statements ran before the vote.
-    this.tell(
+    this.onOutcome(
       answer.outcome === "committed" ? { ...answer, results: new Map([...answer.results, ...this.results]) } : answer,
       transaction,
     );
   };
 
   /** Tells every caller this answer. */
-  readonly tell: TellOutcome = (answer, transaction) => {
-    for (const tell of this.tells) tell(answer, transaction);
+  readonly onOutcome: OnOutcome = (answer, transaction) => {
+    for (const onOutcome of this.callers) onOutcome(answer, transaction);
   };
 }

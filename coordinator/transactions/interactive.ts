@@ -7,7 +7,7 @@ import type { Admission } from "../admission/admission.ts";
 import type { Ids } from "../ids/ids.ts";
 import type { BeginCall, ReadResult } from "./calls.ts";
 import type { RequestChecks } from "./checks.ts";
-import type { TellOutcome } from "./enlistment.ts";
+import type { OnOutcome } from "./enlistment.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
 import { COMMITTING, type RunnerOptions, type TransactionRunner } from "./runner.ts";
 import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
@@ -149,11 +149,11 @@ export class InteractiveTransactions {
     });
   }
 
-  commit(id: TransactionId, timeoutMs: number, tell: TellOutcome): void {
+  commit(id: TransactionId, timeoutMs: number, onOutcome: OnOutcome): void {
     this.checks.here(id);
     const session = this.sessions.get(id);
     if (session === undefined || this.runner.enlistments.has(id)) {
-      this.runner.answerRetry(id, "", timeoutMs, tell);
+      this.runner.answerRetry(id, "", timeoutMs, onOutcome);
       return;
     }
     if (session.initiator !== null)
@@ -162,20 +162,20 @@ export class InteractiveTransactions {
         `${id} is committed by the last work of ${session.initiator}, which has not been done. Send it, or abort the transaction.`,
       );
     this.checkIdle(session);
-    this.commitSession(session, timeoutMs, tell);
+    this.commitSession(session, timeoutMs, onOutcome);
   }
 
-  abort(id: TransactionId, tell: TellOutcome): void {
+  abort(id: TransactionId, onOutcome: OnOutcome): void {
     this.checks.here(id);
     const session = this.sessions.get(id);
     if (session !== undefined) {
-      this.runner.abandon(session, { reason: "CANCELLED", detail: "the client aborted", participant: null }, tell);
+      this.runner.abandon(session, { reason: "CANCELLED", detail: "the client aborted", participant: null }, onOutcome);
       return;
     }
     this.checks.confirmed(id);
     this.checks.retry(id);
     this.runner.convoys.separate(id);
-    this.engine.operate(id, this.protocolSelector.forLookup(id), "cancel", "", this.runner.named(id, tell));
+    this.engine.operate(id, this.protocolSelector.forLookup(id), "cancel", "", this.runner.named(id, onOutcome));
   }
 
   /**
@@ -204,10 +204,10 @@ export class InteractiveTransactions {
     });
   }
 
-  private commitSession(session: Session, timeoutMs: number, tell: TellOutcome): void {
+  private commitSession(session: Session, timeoutMs: number, onOutcome: OnOutcome): void {
     const timeMs = this.runner.timeOf(timeoutMs || session.timeoutMs);
     this.admission.begin(session.id, [...session.branches.keys()], 0, timeMs, session.caller);
-    this.runner.startSession(session, timeMs, tell);
+    this.runner.startSession(session, timeMs, onOutcome);
   }
 
   private checkLast(session: Session, participant: NodeId): void {

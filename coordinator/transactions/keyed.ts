@@ -23,7 +23,7 @@ import {
   withPackedHeading,
   type TransactionKey,
 } from "../../runtime/values/index.ts";
-import type { TellOutcome } from "./enlistment.ts";
+import type { OnOutcome } from "./enlistment.ts";
 import type { InteractiveTransactions } from "./interactive.ts";
 import type { SubmitCall } from "./calls.ts";
 import { AT_HOME } from "./sessions.ts";
@@ -69,7 +69,7 @@ export interface MissingAnswer {
 
 export interface KeyedOptions {
   readonly runner: Pick<InteractiveTransactions, "read"> & {
-    submit(call: SubmitCall, onOutcome: TellOutcome): TransactionId;
+    submit(call: SubmitCall, onOutcome: OnOutcome): TransactionId;
   };
   readonly clock: Pick<Clock, "nowMs">;
   readonly scheduler: Pick<Scheduler, "after">;
@@ -95,7 +95,7 @@ export class KeyedSubmits {
   }
 
   /** @throws NemconError if the request is refused */
-  submit(call: KeyedCall, tell: TellOutcome): KeyedSubmission {
+  submit(call: KeyedCall, onOutcome: OnOutcome): KeyedSubmission {
     const works = call.branches.map(({ participant, work }) => ({ participant, work: work() }));
     const { caller, key } = call.key;
     const payload = hashOf(works);
@@ -108,13 +108,13 @@ export class KeyedSubmits {
     const name = `${caller}\0${key}`;
     const same = this.running.get(name);
     if (same !== undefined && Buffer.compare(same.payload, payload) === 0) {
-      same.join(whole, tell);
+      same.join(whole, onOutcome);
       return same;
     }
     const request = new SharedRequest(this.options, payload, () => {
       if (this.running.get(name) === request) this.running.delete(name);
     });
-    request.join(whole, tell);
+    request.join(whole, onOutcome);
     request.begin();
     if (same === undefined && !request.isOver) this.running.set(name, request);
     return request;
@@ -141,7 +141,7 @@ export class KeyedSubmits {
 
 interface KeyedCaller {
   readonly call: KeyedCall;
-  readonly tell: TellOutcome;
+  readonly onOutcome: OnOutcome;
   /** When its time is over, by the monotonic clock. */
   readonly untilMs: number;
 }
@@ -172,11 +172,11 @@ class SharedRequest implements KeyedSubmission {
     return this.callers.length === 0;
   }
 
-  join(call: KeyedCall, tell: TellOutcome): void {
+  join(call: KeyedCall, onOutcome: OnOutcome): void {
     const { clock, voteMs } = this.options;
-    if (this.callers.length > limits.waitingRetries) return tell(NOT_ASKED, this.transaction);
+    if (this.callers.length > limits.waitingRetries) return onOutcome(NOT_ASKED, this.transaction);
     const untilMs = clock.nowMs() + Math.min(call.patienceMs, call.timeoutMs || voteMs);
-    const caller = { call, tell, untilMs };
+    const caller = { call, onOutcome, untilMs };
     this.newcomers.add(caller);
     this.callers = this.isOver ? [caller] : [...this.callers, caller].toSorted((a, b) => b.untilMs - a.untilMs);
   }
@@ -187,7 +187,7 @@ class SharedRequest implements KeyedSubmission {
     if (first === undefined) return;
     this.triedUntilMs = first.untilMs;
     this.request = new KeyedRequest(this.options, first, this.payload, {
-      tell: (answer, id) => this.answered(answer, id),
+      onOutcome: (answer, id) => this.answered(answer, id),
       onRecall: () => this.newcomers.clear(),
     });
     this.request.begin();
@@ -205,14 +205,15 @@ class SharedRequest implements KeyedSubmission {
       (caller) =>
         (isLate && caller.untilMs > triedUntilMs + PAUSE_MS.first) || (unproven.has(caller) && caller.untilMs > nowMs),
     );
-    const tell = (caller: KeyedCaller): void => caller.tell(unproven.has(caller) ? NOT_ASKED : answer, transaction);
-    for (const caller of callers) if (!this.callers.includes(caller)) tell(caller);
+    const onOutcome = (caller: KeyedCaller): void =>
+      caller.onOutcome(unproven.has(caller) ? NOT_ASKED : answer, transaction);
+    for (const caller of callers) if (!this.callers.includes(caller)) onOutcome(caller);
     try {
       this.begin();
     } catch (thrown) {
       // Such as an overload: the answer that is known tells more.
       if (!NemconError.is(thrown)) throw thrown;
-      for (const caller of this.callers) tell(caller);
+      for (const caller of this.callers) onOutcome(caller);
       this.callers = [];
     }
     if (this.isOver) this.over();
@@ -231,7 +232,7 @@ const NOT_ASKED: Answer = {
 };
 
 interface RequestEvents {
-  readonly tell: TellOutcome;
+  readonly onOutcome: OnOutcome;
   /** Participants are asked for the key now. */
   readonly onRecall: () => void;
 }
@@ -241,7 +242,7 @@ class KeyedRequest implements KeyedSubmission {
   private readonly options: KeyedOptions;
   private readonly call: KeyedCall;
   private readonly payload: Uint8Array;
-  private readonly tell: TellOutcome;
+  private readonly onOutcome: OnOutcome;
   private readonly onRecall: () => void;
   private readonly untilMs: number;
   private readonly sinceMs: number;
@@ -252,7 +253,7 @@ class KeyedRequest implements KeyedSubmission {
     this.options = options;
     this.call = call;
     this.payload = payload;
-    this.tell = events.tell;
+    this.onOutcome = events.onOutcome;
     this.onRecall = events.onRecall;
     this.untilMs = untilMs;
     this.sinceMs = options.clock.nowMs();
@@ -278,11 +279,11 @@ class KeyedRequest implements KeyedSubmission {
     switch (answer.outcome) {
       case "committed":
         // A transaction that is asked for again has no results, and neither has one that acceptors decided late.
-        if (this.call.branches.every(({ participant }) => answer.results.has(participant))) this.tell(answer, id);
+        if (this.call.branches.every(({ participant }) => answer.results.has(participant))) this.onOutcome(answer, id);
         else
           this.recall(({ used, missing }) => {
             const known = used === null ? answer : committedWith(used, answer);
-            if (missing === null) this.tell(known, id);
+            if (missing === null) this.onOutcome(known, id);
             else this.waitForResults(missing, known, id, () => this.answered(answer, id));
           });
         return;
@@ -296,7 +297,7 @@ class KeyedRequest implements KeyedSubmission {
       case "pending":
       case "not-mine":
       case "unknown":
-        this.tell(answer, id);
+        this.onOutcome(answer, id);
         return;
       default:
         unreachable(answer);
@@ -308,16 +309,16 @@ class KeyedRequest implements KeyedSubmission {
     this.recall(({ used, unused, missing }) => {
       if (used !== null && missing !== null)
         this.waitForResults(missing, committedWith(used), used.transaction, () => this.notDone(answer, id));
-      else if (used !== null) this.tell(committedWith(used), used.transaction);
+      else if (used !== null) this.onOutcome(committedWith(used), used.transaction);
       // The first transaction's key has just expired.
       else if (answer.outcome === "aborted" && answer.reason === "KEY_USED")
         this.again(answer, id, () => this.run(null));
-      else if (missing === null || unused.length > 0) this.tell(answer, id);
+      else if (missing === null || unused.length > 0) this.onOutcome(answer, id);
       else {
         const { participant, isDown } = missing;
         const detail = notKnown(this.call.key, missing);
         const inProgress = { outcome: "aborted", reason: "KEY_IN_PROGRESS", detail, participant } as const;
-        if (isDown) this.tell(inProgress, id);
+        if (isDown) this.onOutcome(inProgress, id);
         else this.again(inProgress, id, () => this.notDone(answer, id));
       }
     });
@@ -325,7 +326,7 @@ class KeyedRequest implements KeyedSubmission {
 
   /** The request was carried out; a participant that has not answered may have more results. */
   private waitForResults({ isDown }: MissingAnswer, known: Answer, id: TransactionId, run: () => void): void {
-    if (isDown && this.options.clock.nowMs() - this.sinceMs >= RESULTS_MS) this.tell(known, id);
+    if (isDown && this.options.clock.nowMs() - this.sinceMs >= RESULTS_MS) this.onOutcome(known, id);
     else this.again(known, id, run);
   }
 
@@ -343,7 +344,7 @@ class KeyedRequest implements KeyedSubmission {
   private again(answer: Answer, id: TransactionId, run: () => void): void {
     const { pauseMs } = this;
     if (this.leftMs <= pauseMs) {
-      this.tell(answer, id);
+      this.onOutcome(answer, id);
       return;
     }
     this.pauseMs = Math.min(pauseMs * 2, PAUSE_MS.longest);
@@ -353,7 +354,7 @@ class KeyedRequest implements KeyedSubmission {
       } catch (thrown) {
         // Such as an overload: the answer that is known tells more.
         if (!NemconError.is(thrown)) throw thrown;
-        this.tell(answer, id);
+        this.onOutcome(answer, id);
       }
     });
   }

@@ -2,7 +2,7 @@
 
 import type { Answer, TransactionId } from "../../protocols/index.ts";
 import { limits } from "../../runtime/values/index.ts";
-import type { TellOutcome } from "./enlistment.ts";
+import type { OnOutcome } from "./enlistment.ts";
 
 /** No refusal, which would say that nothing was begun. */
 const NOT_YET: Answer = { outcome: "pending", state: "preparing", participants: [] };
@@ -11,10 +11,10 @@ export class WaitingRetries {
   private readonly counts = new Map<TransactionId, number>();
 
   /** @returns what to call with the outcome; null: too many wait, and this one was told that it is not known yet */
-  admit(id: TransactionId, tell: TellOutcome): TellOutcome | null {
+  admit(id: TransactionId, onOutcome: OnOutcome): OnOutcome | null {
     const count = this.counts.get(id) ?? 0;
     if (count >= limits.waitingRetries) {
-      tell(NOT_YET, id);
+      onOutcome(NOT_YET, id);
       return null;
     }
     this.counts.set(id, count + 1);
@@ -22,7 +22,7 @@ export class WaitingRetries {
       const left = (this.counts.get(id) ?? 0) - 1;
       if (left > 0) this.counts.set(id, left);
       else this.counts.delete(id);
-      tell(answer, transaction);
+      onOutcome(answer, transaction);
     };
   }
 }

@@ -26,7 +26,7 @@ import type { RequestChecks } from "./checks.ts";
 import { CONVOY_PROTOCOL, Convoys, type ConvoysOptions, type StartedConvoy } from "./convoys.ts";
 import { DecisionCounts } from "./decision-counts.ts";
 import type { WorkFirstSubmit } from "./enlistment.ts";
-import { type TellOutcome } from "./enlistment.ts";
+import { type OnOutcome } from "./enlistment.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
 import type { Queries } from "./queries.ts";
 import { WaitingRetries } from "./retries.ts";
@@ -116,12 +116,12 @@ export class TransactionRunner {
     id: TransactionId,
     asked: ProtocolName | "",
     timeoutMs: number,
-    tell: TellOutcome,
+    onOutcome: OnOutcome,
     when?: AnswerWhen,
   ): void {
     const enlistment = this.enlistments.get(id);
     if (enlistment !== undefined) {
-      const waiting = this.retries.admit(id, tell);
+      const waiting = this.retries.admit(id, onOutcome);
       if (waiting !== null) enlistment.join(waiting);
       return;
     }
@@ -129,7 +129,7 @@ export class TransactionRunner {
     this.checks.retry(id);
     const protocol = this.protocolSelector.forLookup(id, asked);
     const request = { transaction: id, protocol, branches: [], timeoutMs: this.timeOf(timeoutMs) };
-    const waiting = this.retries.admit(id, tell);
+    const waiting = this.retries.admit(id, onOutcome);
     if (waiting === null) return;
     this.engine.start(this.descriptor(request), false, null, (answer) =>
       this.options.applied.passAgain(id, answer, when, request.timeoutMs, this.named(id, waiting)),
@@ -137,30 +137,30 @@ export class TransactionRunner {
   }
 
   /** Commits a session whose work was done under tokens. */
-  startSession(session: Session, timeoutMs: number, tell: TellOutcome, answerWhen?: AnswerWhen): void {
+  startSession(session: Session, timeoutMs: number, onOutcome: OnOutcome, answerWhen?: AnswerWhen): void {
     const branches = this.sessions.plans(session);
     this.sessions.end(session, COMMITTING);
     const { id: transaction, protocol, began } = session;
-    this.start({ transaction, protocol, branches, timeoutMs, began, answerWhen }, tell);
+    this.start({ transaction, protocol, branches, timeoutMs, began, answerWhen }, onOutcome);
   }
 
-  /** @param onDecided called at the decision, also where `tell` waits for the participants */
-  start(request: Started, tell: TellOutcome, onDecided?: () => void): void {
+  /** @param onDecided called at the decision, also where `onOutcome` waits for the participants */
+  start(request: Started, onOutcome: OnOutcome, onDecided?: () => void): void {
     this.startInEngine(request, (answer) => {
-      this.decided(request, answer, tell, request.transaction);
+      this.decided(request, answer, onOutcome, request.transaction);
       onDecided?.();
     });
   }
 
   /** @param knownAs the id under which the participants know the transaction */
-  decided(request: Started, answer: Answer, tell: TellOutcome, knownAs: TransactionId): void {
+  decided(request: Started, answer: Answer, onOutcome: OnOutcome, knownAs: TransactionId): void {
     const { transaction, protocol, answerWhen, timeoutMs } = request;
     // A decided transaction no longer counts as under way, even if a participant has not acknowledged it yet.
     const tookMs = this.admission.end(transaction);
     if (answer.outcome === "committed") this.counts.committed(protocol, tookMs);
     else if (answer.outcome === "aborted") this.counts.aborted(protocol, answer.reason);
     this.options.spans?.decided(transaction, answer);
-    this.options.applied.pass(knownAs, answer, answerWhen, timeoutMs - tookMs, this.named(transaction, tell));
+    this.options.applied.pass(knownAs, answer, answerWhen, timeoutMs - tookMs, this.named(transaction, onOutcome));
   }
 
   /** Starts the commit. If a participant is down, the transaction aborts at once and nobody is asked to vote. */
@@ -189,7 +189,7 @@ export class TransactionRunner {
     };
   }
 
-  abandon(session: Session, cause: Cause, tell: TellOutcome | null = null): void {
+  abandon(session: Session, cause: Cause, onOutcome: OnOutcome | null = null): void {
     const { id: transaction, protocol } = session;
     const branches = this.sessions.plans(session);
     this.sessions.end(session, cause);
@@ -198,8 +198,8 @@ export class TransactionRunner {
     this.options.spans?.decided(transaction, { outcome: "aborted", reason: cause.reason });
     const enlistment = this.enlistments.get(transaction);
     this.enlistments.delete(transaction);
-    if (enlistment !== undefined && tell !== null) enlistment.join(tell);
-    const told = enlistment === undefined ? tell : enlistment.tell;
+    if (enlistment !== undefined && onOutcome !== null) enlistment.join(onOutcome);
+    const told = enlistment === undefined ? onOutcome : enlistment.onOutcome;
     const request = { transaction, protocol, branches, timeoutMs: this.timeOf(0) };
     this.engine.start(this.descriptor(request), true, cause, told && this.named(transaction, told));
   }
@@ -212,8 +212,8 @@ export class TransactionRunner {
   }
 
   /** Replaces node names in the answer by the participant names that clients use. */
-  named(id: TransactionId, tell: TellOutcome): (answer: Answer) => void {
-    return (answer) => tell(this.engine.services.named(answer), id);
+  named(id: TransactionId, onOutcome: OnOutcome): (answer: Answer) => void {
+    return (answer) => onOutcome(this.engine.services.named(answer), id);
   }
 
   /** How many transactions are not decided, with requests that wait for the engine's next turn. */

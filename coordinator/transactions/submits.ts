@@ -26,7 +26,7 @@ import type { Ids } from "../ids/ids.ts";
 import type { SubmitCall } from "./calls.ts";
 import type { RequestChecks } from "./checks.ts";
 import { CONVOY_PROTOCOL } from "./convoys.ts";
-import { WorkFirstSubmit, type TellOutcome } from "./enlistment.ts";
+import { WorkFirstSubmit, type OnOutcome } from "./enlistment.ts";
 import { KeyedSubmits, type KeyedCall, type KeyedOptions, type KeyedSubmission } from "./keyed.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
 import type { RunnerOptions, Started, TransactionRunner } from "./runner.ts";
@@ -59,19 +59,19 @@ export class Submits {
     this.admission = options.admission;
     const { clock, convoys, times } = options;
     const attempts = {
-      submit: (call: SubmitCall, onOutcome: TellOutcome) => this.submit(call, onOutcome),
+      submit: (call: SubmitCall, onOutcome: OnOutcome) => this.submit(call, onOutcome),
       read: (...call: Parameters<typeof interactive.read>) => interactive.read(...call),
     };
     this.keyed = new KeyedSubmits({ runner: attempts, clock, scheduler: convoys.scheduler, voteMs: times.voteMs });
   }
 
   /** @returns the request: it may be tried as one transaction after the other @throws NemconError if it is refused */
-  submitWithKey(request: KeyedCall, onOutcome: TellOutcome): KeyedSubmission {
+  submitWithKey(request: KeyedCall, onOutcome: OnOutcome): KeyedSubmission {
     return this.keyed.submit(request, onOutcome);
   }
 
   /** `onOutcome` is called once. @throws NemconError if the transaction is refused */
-  submit(request: SubmitCall, onOutcome: TellOutcome): TransactionId {
+  submit(request: SubmitCall, onOutcome: OnOutcome): TransactionId {
     const protocol = this.protocolSelector.named(request.protocol);
     const { services } = this.engine;
     const participants = request.branches.map(({ participant }) => services.nodeOf(participant));
@@ -130,7 +130,7 @@ export class Submits {
     return holder === null;
   }
 
-  private offerToConvoy(request: Started, caller: string, tell: TellOutcome): void {
+  private offerToConvoy(request: Started, caller: string, onOutcome: OnOutcome): void {
     const { transaction, branches, timeoutMs } = request;
     this.runner.convoys.submit({
       transaction,
@@ -139,21 +139,21 @@ export class Submits {
       timeoutMs,
       // It begins now: only a younger transaction may wait for the rows of its convoy, which is being rolled back.
       runAlone: (leftMs, decided) =>
-        this.runner.start({ ...request, timeoutMs: leftMs, began: this.engine.begins.next() }, tell, decided),
+        this.runner.start({ ...request, timeoutMs: leftMs, began: this.engine.begins.next() }, onOutcome, decided),
       committed: (answer, convoy) => {
         const nowMs = this.options.clock.nowMs();
         for (const { participant } of branches) this.admission.answered(transaction, participant, nowMs);
-        this.runner.decided(request, answer, tell, convoy);
+        this.runner.decided(request, answer, onOutcome, convoy);
       },
     });
   }
 
   /** Runs a submit under a protocol without one-shot mode: first its work, under branch tokens, then the commit. */
-  private enlist(request: WholeSubmit, tell: TellOutcome): void {
+  private enlist(request: WholeSubmit, onOutcome: OnOutcome): void {
     const { transaction: id, protocol, branches, timeoutMs: timeMs, began, answerWhen } = request;
     const session = this.sessions.begin(id, protocol, { timeoutMs: timeMs, began });
     const { clock } = this.options;
-    const enlistment = new WorkFirstSubmit(session, branches.length, clock.nowMs() + timeMs, tell);
+    const enlistment = new WorkFirstSubmit(session, branches.length, clock.nowMs() + timeMs, onOutcome);
     this.runner.enlistments.set(id, enlistment);
     this.options.queries.changed([id]);
     for (const { participant, work } of branches) {

@@ -27,7 +27,7 @@ import {
 } from "./plan.ts";
 import { calmCommit, longestOfKind, shownOf } from "./shown.ts";
 import { TraceDisk } from "./space.ts";
-import { strike } from "./inject.ts";
+import { injectFault } from "./inject.ts";
 import type { Contender } from "./summary.ts";
 
 export interface CompareTeller {
@@ -263,7 +263,7 @@ async function runs(
     await pause(CALM_MS, undefined, { signal });
     if (fault === "none") await pause(outageMs, undefined, { signal });
     else {
-      const struck = await strike(fault, cluster, protocols, moment);
+      const struck = await injectFault(fault, cluster, protocols, moment);
       ({ isolated, atMs: struckMs } = struck);
       await pause(outageMs, undefined, { signal });
       await struck.heal();

@@ -37,7 +37,7 @@ export interface Struck {
  *
  * @param moment null: that of the fault
  */
-export async function strike(
+export async function injectFault(
   fault: Exclude<ComparedFaultName, "none">,
   cluster: ComparedCluster,
   protocols: readonly ProtocolName[],

@@ -208,7 +208,7 @@ class Run {
     const { timeline } = world;
     const isBroken = (): boolean =>
       world.copy?.wasRefused === true || judges.violations.some(({ rule }) => options.until?.includes(rule) === true);
-    for (const fault of schedule.faults) if (fault.kind === "drift") this.strike(fault);
+    for (const fault of schedule.faults) if (fault.kind === "drift") this.injectFault(fault);
     world.startAll();
     await world.run(LINKED_MS);
     for (const [at, planned] of schedule.transactions.entries())
@@ -377,14 +377,14 @@ class Run {
     if (fault.kind === "drift" || fault.kind === "message") return;
     const { timeline } = this.world;
     timeline.after(fault.atMs, () => {
-      if (!this.over) this.strike(fault);
+      if (!this.over) this.injectFault(fault);
     });
     const copiedAtMs = "copiedAtMs" in fault ? (fault.copiedAtMs ?? null) : null;
     if (copiedAtMs !== null && "node" in fault)
       timeline.after(copiedAtMs, () => this.copies.set(fault, this.world.host(fault.node).disk.copy()));
   }
 
-  private strike(fault: Fault): void {
+  private injectFault(fault: Fault): void {
     if (this.strikes(fault)) this.struck(fault);
   }
 

@@ -1,4 +1,4 @@
-/** The parts of a participant that look after messages, idempotency keys and locks, put together. */
+/** The parts of a participant that keep messages, idempotency keys and locks, put together. */
 
 import type { Clock, Scheduler } from "../../runtime/engine/index.ts";
 import {

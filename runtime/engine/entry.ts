@@ -77,7 +77,7 @@ export type ServiceEntry = Entry & { readonly kind: "service" };
 /** A service entry by which an operator retired a participant, as coordinators tell it to other participants. */
 export type Retirement = Omit<ServiceEntry, "kind">;
 
-/** A node's claim that an operator put it into service in place of an earlier node. */
+/** A node's claim that an operator restored it in place of an earlier node. */
 export interface Succession {
   readonly service: NodeId;
   /** When the operator did so, in calendar milliseconds. Of several nodes that claim one service the latest serves. */

@@ -43,7 +43,7 @@ const table = {
     meaning:
       "An operator retired the participant for good (`nemcon operator retire`). New work that names it is refused, and so is the participant itself if it comes back.",
     remedy:
-      "Name another participant. Leave the retired one off, or take its database into service under a new identity: `nemcon operator restore`.",
+      "Name another participant. Leave the retired one off, or restore its database under a new identity: `nemcon operator restore`.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
@@ -131,8 +131,8 @@ const table = {
     retryable: false,
   },
   NOT_HEURISTIC: {
-    meaning: "Nothing here was ended against the protocol and waits to be looked after.",
-    remedy: "See what does: `nemcon operator in-doubt`.",
+    meaning: "No transaction here has an unresolved heuristic outcome.",
+    remedy: "List those that have: `nemcon operator in-doubt`.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,
@@ -340,7 +340,7 @@ const table = {
   JOURNAL_DAMAGED: {
     meaning: "Rows of the journal fail their checksum, or are missing from its middle.",
     remedy:
-      "Stop, keep a copy of all files, and look with `nemcon doctor --journal`. Where no better files are left, the message names the command that takes these into service.",
+      "Stop, keep a copy of all files, and look with `nemcon doctor --journal`. Where no better files are left, the message names the command that restores these.",
     code: code.dataLoss,
     exit: exit.journalDamaged,
     retryable: false,
@@ -348,7 +348,7 @@ const table = {
   JOURNAL_SHORTENED: {
     meaning: "The journal ends before what it was known to hold: promises that others rely on are gone.",
     remedy:
-      "Bring the lost files back (the -wal file belongs to the journal). Where they are gone for good, the message names the command that takes what is there into service.",
+      "Bring the lost files back (the -wal file belongs to the journal). Where they are gone for good, the message names the command that restores what is there.",
     code: code.dataLoss,
     exit: exit.journalDamaged,
     retryable: false,
@@ -364,7 +364,7 @@ const table = {
   JOURNAL_RESTORED: {
     meaning: "The journal, or its peer's, is an older copy of itself: it lacks what others have seen of it.",
     remedy:
-      "Bring the newest files back. Where they are gone for good, the message names the command that takes the copy into service under a new identity.",
+      "Bring the newest files back. Where they are gone for good, the message names the command that restores the copy under a new identity.",
     code: code.dataLoss,
     exit: exit.journalDamaged,
     retryable: false,
@@ -407,7 +407,7 @@ const table = {
     retryable: false,
   },
   USAGE: {
-    meaning: "The command was called in a way that it does not have.",
+    meaning: "The command has invalid arguments.",
     remedy: "See the command's --help.",
     code: code.invalidArgument,
     exit: exit.usage,
@@ -421,7 +421,7 @@ const table = {
     retryable: false,
   },
   NODE_REPLACED: {
-    meaning: "An operator took a restored copy into service in place of this node (`nemcon operator restore`).",
+    meaning: "An operator restored a copy in place of this node (`nemcon operator restore`).",
     remedy: "Leave it off: the copy serves under the name. Its files may still be read.",
     code: code.failedPrecondition,
     exit: exit.configuration,
@@ -430,7 +430,7 @@ const table = {
   IDENTITY_MISMATCH: {
     meaning: "A node of this name is known, and this is not it: its journal has another identity.",
     remedy:
-      "Bring the old journal back, or give the node a name of its own. Where the journal is gone for good, the message names the command that takes what is there into service.",
+      "Bring the old journal back, or give the node a name of its own. Where the journal is gone for good, the message names the command that restores what is there.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,

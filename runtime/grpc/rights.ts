@@ -10,7 +10,7 @@ import { NemconError } from "../errors/index.ts";
 import { toServiceError } from "./status.ts";
 import type { PeerCertificate } from "../net/index.ts";
 
-/** `operate`: to end transactions by hand, and to change who belongs to the cluster. */
+/** `operate`: to end transactions manually, and to change who belongs to the cluster. */
 export const rights = ["submit", "read", "operate"] as const;
 export type Right = (typeof rights)[number];
 

@@ -1,5 +1,5 @@
 /**
- * What an operator was told when a copy was taken into service: the table `nemcon_restores` of the restored database.
+ * What an operator was told when a copy was restored: the table `nemcon_restores` of the restored database.
  * The list of transactions that the copy lacked can so be read again after the restore.
  */
 

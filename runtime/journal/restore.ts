@@ -1,5 +1,5 @@
 /**
- * Puts a restored copy of a database into service. The copy lacks the votes that the node gave after the copy was made,
+ * Restores a copy of a database. The copy lacks the votes that the node gave after the copy was made,
  * so it comes back as another node with a new journal: it can't contradict those votes. Outcomes in the copy are final,
  * and are kept.
  */
@@ -38,7 +38,7 @@ export interface PreparedBranch {
   readonly isBound: boolean;
 }
 
-/** A branch that an operator ended by hand. If the decision was different, only this copy knows what was done. */
+/** A branch that an operator ended manually. If the decision was different, only this copy knows what was done. */
 export interface ForcedBranch {
   readonly transaction: TransactionId;
   readonly did: Decision;

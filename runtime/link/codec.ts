@@ -209,7 +209,7 @@ function writeEnvelope({ transaction, protocol, body, timeoutMs, stamp, began, t
   writeBody(body);
 }
 
-/** @param first the envelope's tag, or that of its Lamport stamp, its begin or its trace context, which stand before it */
+/** @param first the envelope's tag, or that of its Lamport stamp, its start time or its trace context, which stand before it */
 function readEnvelope(from: MessageReader, first: number): Envelope {
   let stamp: number | undefined;
   let began: number | undefined;
@@ -219,7 +219,7 @@ function readEnvelope(from: MessageReader, first: number): Envelope {
     if (tag === tags.began) began = from.began();
     else if (tag === tags.stamp) stamp = from.varint();
     else if (tag === tags.span) traceparent = unpackTraceparent(from.bytes());
-    else throw new UnreadableBytes("a stamp or a begin without its message");
+    else throw new UnreadableBytes("a stamp or a start time without its message");
   const transaction = from.id();
   const protocol = protocolNumbers.name(from.byte());
   const timeoutMs = tag < timed ? undefined : from.varint();
@@ -698,7 +698,7 @@ class MessageReader extends FrameReader {
     return said;
   }
 
-  /** Reads a begin, written by `writeBegan` as the difference to the one before. */
+  /** Reads a start time, written by `writeBegan` as the difference to the one before. */
   began(): number {
     const zigzag = this.varint();
     this.lastBegan += zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2;

@@ -59,7 +59,7 @@ export interface LinkOptions {
   readonly sequence: () => number;
   /** Returns positions of other nodes' journals that this node's journal may lack. Sent with each frame. */
   readonly heard: () => readonly JournalPosition[];
-  /** Returns the latest begin of a transaction that this node has heard of. Sent with each frame. */
+  /** Returns the latest start time of a transaction that this node has heard of. Sent with each frame. */
   readonly latestBegin: () => number;
   /** Decides whether to accept a peer, by comparing its description with what was last seen of it. */
   readonly admit: (peer: PeerIdentity) => PeerAdmission;

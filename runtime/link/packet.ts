@@ -13,7 +13,7 @@ export interface Frame {
   readonly version: number;
   /** The sender's last durable journal row. */
   readonly sequence: number;
-  /** The latest begin of a transaction that the sender has heard of, in microseconds. */
+  /** The latest start time of a transaction that the sender has heard of, in microseconds. */
   readonly latestBegin: number;
   /** How far the sender has seen the journals of others, where its own journal does not say so yet. */
   readonly heard: readonly JournalPosition[];

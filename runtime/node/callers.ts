@@ -65,7 +65,7 @@ export interface CallersOptions {
 const allowed: Readonly<Record<Right, string>> = {
   submit: "run transactions or handle messages",
   read: "list transactions, topics and locks, or read metrics",
-  operate: "end transactions by hand or change the cluster",
+  operate: "end transactions manually or change the cluster",
 };
 
 /** How often it is looked whether the file has changed, in milliseconds. */

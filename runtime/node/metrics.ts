@@ -177,7 +177,7 @@ function waitingMetrics(waiting: Iterable<Waiting>, activeMs: number): readonly 
     {
       name: "nemcon_waiting_transactions",
       type: "gauge",
-      help: "Transactions that wait for a decision or for a server, and heuristic ones whose data nobody has looked after.",
+      help: "Transactions that wait for a decision or for a server, and those with an unresolved heuristic outcome.",
       samples: Array.from(counts, ([state, value]) => ({ labels: { state }, value })),
     },
     {

@@ -35,7 +35,7 @@ export function withRestoreAdvice(error: NemconError, refused: RefusedNode): Nem
 
 function adviceFor(reason: Reason, refused: RefusedNode): string | null {
   if (reason === "PARTICIPANT_RETIRED")
-    return `To serve its data again, take its database into service under a new identity: ${restoreCommand(refused)}`;
+    return `To serve its data again, restore its database under a new identity: ${restoreCommand(refused)}`;
   if (reason === "JOURNAL_FOREIGN" && refused.role !== "acceptor")
     return `Only where these files are to replace lost ones of ${refused.node ?? "this node"}: ${restoreCommand(refused)}`;
   return COPIES.includes(reason) ? adviceOnCopy(refused) : null;
@@ -49,8 +49,8 @@ function adviceOnCopy(refused: RefusedNode): string {
     );
   const command = restoreCommand(refused);
   if (refused.role === "coordinator")
-    return `Where the newest files are lost, put the newest copy in their place, or leave the new files where there is no copy. Take them into service under a new identity, which gets the list of what was committed from the participants: ${command}`;
-  return `Where the newest files are lost, put the newest copy in their place and take it into service under a new identity: ${command}`;
+    return `Where the newest files are lost, put the newest copy in their place, or leave the new files where there is no copy. Restore them under a new identity, which gets the list of what was committed from the participants: ${command}`;
+  return `Where the newest files are lost, put the newest copy in their place and restore it under a new identity: ${command}`;
 }
 
 function restoreCommand({ role, node, cluster, coordinators = [], refusedAt = null, file }: RefusedNode): string {

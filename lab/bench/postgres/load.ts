@@ -16,7 +16,7 @@ export interface Accounts {
 }
 
 export interface TransferRequest extends Loop {
-  /** `local`: a commit on each server. `raw`: two-phase commit by hand. Otherwise a coordinator's address. */
+  /** `local`: a commit on each server. `raw`: manual two-phase commit. Otherwise a coordinator's address. */
   readonly way: string;
 }
 

@@ -1,4 +1,4 @@
-/** The report of `nemcon bench --databases postgres` as tables, and as a page of the documentation. */
+/** The report of `nemcon bench --databases postgres` as tables, and in Markdown. */
 
 import { aligned, bullets, fenced, machineLines } from "../report/page.ts";
 import { figureTable, median, ranged, type PrintedTable } from "../report/tables.ts";
@@ -28,12 +28,10 @@ export function postgresPageOf(report: PostgresReport & { readonly nemcon: strin
     ...postgresTables(report).map(aligned),
     bullets([
       ...figures.map(({ name, meaning }) => `**${name}**: ${meaning}.`),
-      "_two local commits_ go to both servers at the same time. _By hand_ is BEGIN, UPDATE and PREPARE TRANSACTION on one server after the other, then COMMIT PREPARED on each; it stores no decision, so a crash leaves branches in doubt for ever. Both use the driver `pg`, with kept plans and up to 32 connections to each server.",
-      "_nemcon_ is a coordinator and two participants with default settings, under `2pc`. It answers when both servers have committed. [Convoys](../databases.md#convoys) begin past four transactions under way.",
-      "CPU is that of the whole machine, for each transaction that committed.",
+      "docs/reference/benchmarks.md explains each way.",
       `After each measurement the sums of both databases are compared with the answers: ${compared.toLocaleString("en-US")} in this run, and ${verdict === "valid" ? "all agree" : "**they do not agree**"}.`,
     ]),
-    "This page is written by the benchmark itself. Run it on your machine:",
+    "This command wrote the report, and repeats the run:",
     fenced(command, "sh"),
     bullets(machineLines(report)),
   ].join("\n\n")}\n`;

@@ -14,7 +14,7 @@ import { PostgresProcess, postgresPrograms } from "./server.ts";
 
 export const transferWays = {
   local: "two local commits, not atomic",
-  raw: "two-phase commit by hand, no log",
+  raw: "manual two-phase commit, no log",
   single: "nemcon, convoys off",
   convoys: "nemcon",
 } as const;

@@ -1,4 +1,4 @@
-/** Writes the report as a page of the documentation. */
+/** Writes the report in Markdown. */
 
 import { spreadOf } from "../../index.ts";
 import type { BenchReport } from "../run.ts";
@@ -41,12 +41,12 @@ export function pageOf(report: BenchReport & { readonly nemcon: string }, comman
           `Each transaction updates a row in each of three SQLite databases. All servers and the client share ${machine.cores} cores.`,
           aligned(tables.summary),
         ]),
-    "This page is written by the benchmark itself. It is what one machine did on one day; run it on yours:",
+    "This command wrote the report, and repeats the run:",
     fenced(command, "sh"),
     bullets(machineLines(report)),
     ...(disturbed === null ? [] : [disturbed]),
     "## Figures",
-    "Each is computed within a round, from what was measured seconds apart; then the median, the smallest and the largest of all rounds. So a figure may differ from the ratio of two medians below. A goal after _then_ is the next one, once the first is reached.",
+    "Each is computed within a round, from what was measured seconds apart; then the median, the smallest and the largest of all rounds. So a figure may differ from the ratio of two medians below.",
     aligned(tables.figures),
     ...(invalid.length === 0 ? [] : ["Figures that say nothing, and why:", bullets(invalid)]),
     bullets(measuredFigures(report).map(explained)),
@@ -69,21 +69,7 @@ export function pageOf(report: BenchReport & { readonly nemcon: string }, comman
         ]),
     "## How it is measured",
     bullets([
-      `A transaction is one \`UPDATE\` of one row by its key at each of three participants, of ${workload.records.toLocaleString("en-US")} rows each, with a value of ${workload.valueBytes} bytes. Ascending keys go through the table in order; random ones are drawn, seed ${workload.seed}.`,
-      "Every server is a process with the default configuration, and with the flags of Node that docs/operations.md recommends. The client is a process too, and keeps so many transactions under way as the line says: an answer starts the next. All of them share this machine.",
-      "_Paxos Commit_ has a coordinator, three participants and three acceptors of its own. With F = 1 an acceptor may be gone for good, and so may the coordinator: two acceptors force every vote, and the coordinator forces nothing.",
-      "_library_ is `submit` of the client library; _stubs_ the same stream over the generated stubs; _unary calls_ one gRPC call a transaction.",
-      "_fan-out_ sends the same statements straight to three servers that know nothing of each other. They run what has arrived in one SQLite transaction with one forced write, under the same pragmas, and speak the packed frames of peer links. There is no journal, no vote, no lock, no decision.",
-      "_the writes of 2PC, without messages_ does again, in four processes, what the journals show that the product did in that measurement: as many forced transactions, rows of the same sizes, the same number of updates.",
-      "_2PC without guards_ has participants with `outsideWrites: detected`.",
-      "_2PC, traced_ has servers that send the spans of each transaction to a collector on this machine, which throws them away. To trace one transaction of a hundred costs a hundredth of what that adds.",
-      "_2PC with TLS_ has certificates by `nemcon certificates` for servers and client, and TLS on all connections.",
-      "_2PC in fresh processes_ starts servers and a client in each round, and measures their first 1,000 transactions without a warm-up. The start itself is not counted.",
-      "_2PC never forced_ is the product with `synchronous = OFF`, which no configuration can ask for.",
-      `A measurement lasts ${seconds} s after a warm-up of the same length, which is thrown away, and so is a whole round before the first, with up to 100,000 transactions for each line with 1,024 under way. Everything is measured once a round.`,
-      "_2PC, library, 1,024_ and the four lines that figures compare with it take turns of 0.4 s, each on servers of its own, so that a slow second of the machine meets all of them. So do _2PC, library, 1_ and _2PC never forced_. The client is one process for all lines.",
-      "_a step of an empty loop_ says how fast a core is: on a machine that is shared below the operating system it moves, and every figure of CPU with it.",
-      "CPU is user and system time of each process, as the kernel accounts it, between the edges of the measurement.",
+      `Each table has ${workload.records.toLocaleString("en-US")} rows with values of ${workload.valueBytes} bytes, the seed is ${workload.seed}, and a measurement lasts ${seconds} s. docs/reference/benchmarks.md explains each line.`,
       `After each measurement, when no branch is open any more, every answer is compared with the databases: ${compared.toLocaleString("en-US")} in this run${wrong.length === 0 ? ", and all agree" : ""}. A run with an answer that does not agree is invalid and counts for nothing.`,
     ]),
     ...(wrong.length === 0 ? [] : ["**Invalid:**", bullets(wrong)]),

@@ -56,15 +56,14 @@ export function figureTable({
   readonly figures: readonly (Omit<Figure, "name"> & { readonly name: string })[];
 }): PrintedTable {
   return {
-    head: ["figure", "median", "min – max", "goal", "reached"],
-    rows: figures.map(({ name, unit, spread, direction, target, later, reached }) => {
+    head: ["figure", "median", "min – max", "unit"],
+    rows: figures.map(({ name, unit, spread, invalid }) => {
       const digits = unit === "ratio" ? 2 : 1;
       const [median = NONE, range = NONE] =
         spread === null
           ? []
           : [spread.median.toFixed(digits), `${spread.min.toFixed(digits)} – ${spread.max.toFixed(digits)}`];
-      const goal = `${direction} ${target}${later === null ? "" : `, then ${later}`}${unit === "ratio" ? "" : ` ${unit}`}`;
-      return [name, median, range, goal, reached === null ? "invalid" : reached ? "yes" : "no"];
+      return [name, invalid === null ? median : `${median}, invalid`, range, unit];
     }),
   };
 }

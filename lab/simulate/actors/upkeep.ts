@@ -50,7 +50,7 @@ export function drawUpkeep(random: SeededRandom, setup: Setup, nodes: readonly N
 }
 
 /**
- * A participant is lost, and a copy of its database is taken into service on a new node. Later somebody starts the old
+ * A participant is lost, and a copy of its database is restored on a new node. Later somebody starts the old
  * node by mistake.
  *
  * @param copy absent: it has all the data

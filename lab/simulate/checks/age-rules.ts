@@ -1,7 +1,7 @@
 /**
  * Checks the time at which a transaction began, which decides who waits for whose locks (runtime/engine/locks/order.ts).
  * All its participants must be told the same time. It must be later than every begin that its coordinator had heard of,
- * and a transaction that is run again keeps the begin of its first run.
+ * and a transaction that is run again keeps the start time of its first run.
  */
 
 import type { NodeId, TransactionId } from "../../../protocols/index.ts";
@@ -11,9 +11,9 @@ import type { Probe } from "../world/probe.ts";
 import type { World } from "../world/world.ts";
 
 interface Age {
-  /** Its begin must be later than this: the latest one that its coordinator had heard of. 0 where it is run again. */
+  /** Its start time must be later than this: the latest one that its coordinator had heard of. 0 where it is run again. */
   readonly after: number;
-  /** Its begin must not be later than this: the begin of its first run. Infinity where this is the first run. */
+  /** Its start time must not be later than this: the start time of its first run. Infinity where this is the first run. */
   readonly since: number;
   /** The begin that the first request for work named; null: no work was requested yet. */
   began: number | null;
@@ -23,9 +23,9 @@ export class AgeRules implements Probe {
   private readonly world: World;
   private readonly report: (what: string) => void;
   private readonly ages = new Map<TransactionId, Age>();
-  /** By node: the latest begin that it has heard of since its process started. */
+  /** By node: the latest start time that it has heard of since its process started. */
   private readonly known = new Map<NodeId, number>();
-  /** By number of a message: the latest begin that its sender had heard of. */
+  /** By number of a message: the latest start time that its sender had heard of. */
   private readonly sentWith = new Map<number, number>();
 
   constructor(world: World, report: (what: string) => void) {

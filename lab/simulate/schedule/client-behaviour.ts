@@ -15,7 +15,7 @@ import { C } from "../setting.ts";
 const SHARE = 0.35;
 
 /** @param nodes that may be too busy to take turns; empty: every message is processed in time */
-export function withManners(schedule: Schedule, nodes: readonly NodeId[]): Schedule {
+export function withClientBehaviour(schedule: Schedule, nodes: readonly NodeId[]): Schedule {
   const random = randomFor(hashOf(`${schedule.seed} manners`));
   if (!random.chance(SHARE)) return schedule;
   // A second source of random numbers for choices that were added later, so that earlier seeds still give much the same
@@ -26,13 +26,13 @@ export function withManners(schedule: Schedule, nodes: readonly NodeId[]): Sched
     queue: random.pick([1_000, 1_000, 12, 4]),
     idleMs: random.pick([schedule.setup.idleMs, 500, 150]),
   };
-  const mannerly = {
+  const withClients = {
     ...schedule,
     setup,
     transactions: schedule.transactions.map((planned) => mannered(planned, random, others)),
     faults: [...schedule.faults, ...busy(schedule.transactions, nodes, random)],
   };
-  return nodes.length > 0 && others.chance(0.2) ? slow(mannerly, others) : mannerly;
+  return nodes.length > 0 && others.chance(0.2) ? slow(withClients, others) : withClients;
 }
 
 /**

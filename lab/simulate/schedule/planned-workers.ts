@@ -17,7 +17,7 @@ const TOPIC = "t";
 
 /**
  * The random numbers come from a source of their own, so that all other schedules stay the same. Runs with transfers
- * have none, since workers add to accounts. Where an operator ends branches by hand, their effects may happen twice.
+ * have none, since workers add to accounts. Where an operator ends branches manually, their effects may happen twice.
  */
 export function withWorkers(schedule: Schedule, chaosMs: number): Schedule {
   const random = randomFor(hashOf(`${schedule.seed} workers`));

@@ -10,7 +10,7 @@ import type { ByHandAct } from "../actors/operator.ts";
 import { hashOf } from "../world/digest.ts";
 import type { Fault } from "../world/faults.ts";
 import { withKeyedRequests } from "./keyed-requests.ts";
-import { withManners } from "./client-behaviour.ts";
+import { withClientBehaviour } from "./client-behaviour.ts";
 import { randomFor, type SeededRandom } from "../../random.ts";
 import type {
   FaultClass,
@@ -141,8 +141,8 @@ class Draw {
     const acts = calm || !isSafe || workload === "money" ? [] : this.acts(setup, transactions);
     const drawnUp = { protocol, workload, seed, setup, transactions, clientRetries, acts, faults: drawn, network };
     const whole = { ...drawnUp, keyed: [], workers: [], messages: null };
-    const mannerly = withManners(whole, calm || !asynchronous ? [] : nodesOf(setup));
-    return withRelay(withWorkers(withKeyedRequests(mannerly, CHAOS_MS), CHAOS_MS), CHAOS_MS);
+    const withClients = withClientBehaviour(whole, calm || !asynchronous ? [] : nodesOf(setup));
+    return withRelay(withWorkers(withKeyedRequests(withClients, CHAOS_MS), CHAOS_MS), CHAOS_MS);
   }
 
   /**

@@ -61,7 +61,7 @@ const LATER_MS = 20;
 export abstract class Host implements Receiver {
   readonly name: NodeId;
   isAlive = false;
-  /** The node is not running and will not be started: it was lost for good, or was not put into service yet. */
+  /** The node is not running and will not be started: it was lost for good, or was not started yet. */
   isGone = false;
   /** Another node serves in place of this one. */
   isReplaced = false;

@@ -348,8 +348,8 @@ export function overtakenBy(older: TransactionId): BranchFailure {
 
 function endedByHand(transaction: TransactionId, { did }: BranchEnding): string {
   return did === "commit"
-    ? `${transaction} was to be rolled back, and the database had committed it already. If it is aborted at its other participants (nemcon tx show), undo its changes here by hand.`
-    : `${transaction} was to be committed, and the database no longer has it: somebody rolled it back there, or the database lost it. Make its changes by hand, then run nemcon operator forget.`;
+    ? `${transaction} was to be rolled back, and the database had committed it already. If it is aborted at its other participants (nemcon tx show), undo its changes here manually.`
+    : `${transaction} was to be committed, and the database no longer has it: somebody rolled it back there, or the database lost it. Make its changes manually, then run nemcon operator forget.`;
 }
 
 export function unavailable(error: unknown): string {

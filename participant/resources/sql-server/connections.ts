@@ -14,8 +14,8 @@ const ROLLBACK = statement("ROLLBACK");
 export class ServerConnection {
   readonly id: number;
   private readonly driver: DriverConnection;
-  /** What callers' statements may have done to the session. spoilt: what only a reset or its end undoes. */
-  private session: "new" | "used" | "spoilt" = "new";
+  /** What callers' statements may have done to the session. changed: what only a reset or its end undoes. */
+  private session: "new" | "used" | "changed" = "new";
   private last: Promise<unknown> = Promise.resolve();
 
   constructor(driver: DriverConnection) {
@@ -59,7 +59,7 @@ export class ServerConnection {
     const { session, driver } = this;
     const { reset } = driver;
     this.session = "new";
-    if (session === "spoilt" && reset === undefined) this.close();
+    if (session === "changed" && reset === undefined) this.close();
     if (session === "new" || reset === undefined) return null;
     return this.inTurn(reset, OWN_STATEMENT_MS).catch(() => this.close());
   }
@@ -70,7 +70,7 @@ export class ServerConnection {
 
   private noteUse(statements: readonly ServerStatement[]): void {
     for (const each of statements)
-      if (isCallers(each) && this.session !== "spoilt") this.session = each.changesSession ? "spoilt" : "used";
+      if (isCallers(each) && this.session !== "changed") this.session = each.changesSession ? "changed" : "used";
   }
 
   private inTurn<Result>(request: () => Promise<Result>, timeoutMs: number): Promise<Result> {

@@ -308,7 +308,7 @@ function definitionOf(name: OwnTableName): string {
  * were made before now are refused, since their requests may have been carried out. No token of a lock is given out or let
  * through that may have been given out before.
  *
- * @param restoredMs when the copy is taken into service, later than any copy before it; in milliseconds since 1970
+ * @param restoredMs when the copy is restored, later than any copy before it; in milliseconds since 1970
  */
 export function skipWhatWasUsed(database: Database.Database, restoredMs: number): void {
   new SqliteTables(database, () => 0, "").create();

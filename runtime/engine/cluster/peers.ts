@@ -19,7 +19,7 @@ export interface JournalPosition {
   readonly node: NodeId;
   readonly incarnation: number;
   readonly sequence: number;
-  /** The latest begin of a transaction that the sender knows of (runtime/engine/locks/start-order.ts). Only in the sender's own position. */
+  /** The latest start time of a transaction that the sender knows of (runtime/engine/locks/start-order.ts). Only in the sender's own position. */
   readonly latestBegin?: number;
 }
 

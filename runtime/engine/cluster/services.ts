@@ -1,7 +1,7 @@
 /**
  * Maps the name of a service to the node that serves it. Clients write the service name (`payments`); transactions,
  * journals and peers use the node's name, since a vote is tied to the journal that holds it. The two names are the same
- * until an operator puts a restored copy of the database into service. The copy lacks the latest votes, so it gets a
+ * until an operator restores a copy of the database. The copy lacks the latest votes, so it gets a
  * node name of its own, and the node that served before is retired: nobody waits for it, and it is refused if it comes
  * back. An operator may also retire a participant that nothing replaces (retirement.ts).
  */

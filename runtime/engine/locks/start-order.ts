@@ -1,10 +1,10 @@
 /**
  * The order in which transactions began, over all coordinators. When two want the same lock, it decides which one waits
- * and which one gives way. A transaction that is run again keeps its first begin, so that it becomes the oldest at some
+ * and which one gives way. A transaction that is run again keeps its first start time, so that it becomes the oldest at some
  * time and succeeds.
  *
  * A begin is a time in microseconds on a hybrid logical clock (Kulkarni and others, 2014): the calendar time, but
- * always later than the latest begin that this node has heard of. Each frame between two nodes carries that one.
+ * always later than the latest start time that this node has heard of. Each frame between two nodes carries that one.
  */
 
 import type { TransactionId } from "../../../protocols/index.ts";
@@ -15,7 +15,7 @@ export interface BeginRecord {
   readonly began: number;
 }
 
-/** In the year 2096. Frames can't carry a begin past 2^52, and there has to be room to count on from one that was heard. */
+/** In the year 2096. Frames can't carry a start time past 2^52, and there has to be room to count on from one that was heard. */
 const LATEST_HEARD = 4e15;
 
 export class BeginClock {
@@ -26,7 +26,7 @@ export class BeginClock {
     this.clock = clock;
   }
 
-  /** Returns a begin that is later than every one heard of so far. */
+  /** Returns a start time that is later than every one heard of so far. */
   next(): number {
     this.latest = Math.max(this.latest + 1, Math.floor(this.clock.calendarMs() * 1_000));
     return this.latest;

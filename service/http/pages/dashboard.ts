@@ -124,8 +124,8 @@ function Decisions({
   const figures = [
     ["commits a second", numberText(rateOf(from, last, name, { outcome: "committed" }))],
     ["aborts a second", numberText(rateOf(from, last, name, { outcome: "aborted" }))],
-    ["half of the commits took", bound(0.5)],
-    ["99 of 100 took", bound(0.99)],
+    ["commit time, p50", bound(0.5)],
+    ["commit time, p99", bound(0.99)],
     ["open now", numberText(sumOf(last, "nemcon_open_transactions"))],
   ];
   return h(

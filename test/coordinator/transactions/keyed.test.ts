@@ -2,7 +2,7 @@
 
 import { setImmediate } from "node:timers/promises";
 import { beforeEach, expect, test } from "vitest";
-import type { TellOutcome } from "../../../coordinator/transactions/enlistment.ts";
+import type { OnOutcome } from "../../../coordinator/transactions/enlistment.ts";
 import { KeySearch } from "../../../coordinator/transactions/key-search.ts";
 import { KeyedSubmits, type Recalled } from "../../../coordinator/transactions/keyed.ts";
 import { C, type SimulatedWork } from "../../../lab/simulate/setting.ts";
@@ -225,10 +225,10 @@ test.each([
   ["without time left is told that it is not known", 0, ["KEY_IN_PROGRESS"]],
 ])("a request that comes after a participant has denied the key, %s", (_, timeLeftMs, reasons) => {
   // The key may have been used at another coordinator in between, so the denial says nothing to the later caller.
-  const [tries, reads, told] = [[] as TellOutcome[], [] as ((read: never) => void)[], [[], []] as unknown[][]];
+  const [tries, reads, told] = [[] as OnOutcome[], [] as ((read: never) => void)[], [[], []] as unknown[][]];
   let nowMs = 0;
   const runner = {
-    submit: (_call: unknown, tell: TellOutcome) => `t${tries.push(tell)}`,
+    submit: (_call: unknown, tell: OnOutcome) => `t${tries.push(tell)}`,
     read: (_at: string, _work: Uint8Array, _ms: number, done: (read: never) => void) => void reads.push(done),
   };
   const keyed = new KeyedSubmits({ runner, clock: { nowMs: () => nowMs }, scheduler: world.timeline, voteMs: 5_000 });

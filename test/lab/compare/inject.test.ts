@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import type { ComparedCluster } from "../../../lab/compare/cluster.ts";
-import { FirstSends, strike } from "../../../lab/compare/inject.ts";
+import { FirstSends, injectFault } from "../../../lab/compare/inject.ts";
 import { TraceTail } from "../../../lab/cluster/trace-tail.ts";
 import { LinkProxies } from "../../../lab/cluster/index.ts";
 import type { ComparedFaultName, Moment } from "../../../lab/compare/faults.ts";
@@ -55,7 +55,7 @@ test.each<[fault: Exclude<ComparedFaultName, "none">, struck: Struck]>([
     links
       .map(({ from, to }) => ({ from, to, ...proxies.condition(from, to) }))
       .filter((link) => Object.keys(link).length > 2);
-  const { heal, isolated } = await strike(fault, clusterWith(proxies), [], "voted");
+  const { heal, isolated } = await injectFault(fault, clusterWith(proxies), [], "voted");
   expect(changed()).toEqual(links.filter(({ from, to }) => isCut(from, to)).map((link) => ({ ...link, isCut: true })));
   expect(isolated).toEqual(unreachable);
   await heal();
@@ -73,7 +73,7 @@ test.each<[moment: Moment, protocol: ProtocolName, from: string, to: string, mes
     // The clock stands still: after five seconds a fault would strike whatever is under way.
     vi.useFakeTimers({ toFake: ["Date"] });
     onTestFinished(() => void vi.useRealTimers());
-    const struck = strike("partition", clusterWith(new LinkProxies()), [protocol], moment);
+    const struck = injectFault("partition", clusterWith(new LinkProxies()), [protocol], moment);
 
     const header = { lamport: 1, node: from, host: from, incarnation: 1, atMs: Date.now() };
     const sent = { ...header, kind: "send", transaction: "c.0001.00000001", protocol, to, message };

@@ -87,7 +87,7 @@ export class FileWatch {
 
 /** To whom it may still help: nothing is asked of the branch yet. */
 const UNDO =
-  "If that is undone before the transaction commits, it is applied. Otherwise nothing of it is applied here, and its rows have to be put right by hand: nemcon operator in-doubt, then nemcon operator forget.";
+  "If that is undone before the transaction commits, it is applied. Otherwise nothing of it is applied here, and its rows have to be repaired manually: nemcon operator in-doubt, then nemcon operator forget.";
 
 export function unreadableRows(why: string): string {
   return `its rows, or their places in an index, lie on a page that can't be read (${why})`;

@@ -116,7 +116,7 @@ test("3pc: a transaction that has lost its majority with it says so, and that an
   await world.run(20_000);
   expect(isOpen(id)).toBe(true);
   expect(coordinator().queries.missing(id)).toMatch(
-    /^P1 never answers, since an operator .*end the transaction by hand/,
+    /^P1 never answers, since an operator .*end the transaction manually/,
   );
 });
 
