@@ -117,7 +117,7 @@ export class Processes {
     await Promise.all(
       children.map(async (child) => {
         this.dismissed.add(child);
-        const gone = new Promise<void>((resolve) => child.once("close", () => resolve()));
+        const gone = new Promise<void>((resolve) => child.once("exit", () => resolve()));
         if (!this.children.has(child)) return;
         if (child.connected) child.disconnect();
         child.stdin?.end();
@@ -135,10 +135,10 @@ export class Processes {
   private watch(child: ChildProcess, log: string): void {
     appendFileSync(log, "");
     this.children.add(child);
-    // Not `exit`: the last lines of the log come after that.
-    child.once("close", (code, signal) => {
+    child.once("exit", (code, signal) => {
       this.children.delete(child);
-      if (!this.dismissed.delete(child)) this.lose(ended(log, how(code, signal)));
+      // The last lines of the log come before `close`. Node does not send that event after a `disconnect`.
+      if (!this.dismissed.delete(child)) child.once("close", () => this.lose(ended(log, how(code, signal))));
     });
   }
 }
