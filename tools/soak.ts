@@ -1,6 +1,6 @@
 /**
  * `npm run soak -- --minutes M`: runs what is too long for CI, with fresh seeds, until the time is over or a job fails.
- * The files of test/soak/ come first, and run to their end. Then the kinds of work in tools/soak/work.ts share the time.
+ * The kinds of work in tools/soak/work.ts share the time.
  * `--seed N` begins where an earlier soak began. A failure prints its output, and the command that repeats it.
  */
 
@@ -10,7 +10,7 @@ import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { runJob } from "./soak/job.ts";
-import { kindsIn, onceIn, Turns, type Job } from "./soak/work.ts";
+import { kindsIn, Turns, type Job } from "./soak/work.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const { values } = parseArgs({ options: { minutes: { type: "string", default: "10" }, seed: { type: "string" } } });
@@ -28,7 +28,6 @@ const AT_ONCE = Math.min(availableParallelism() + 1, 8);
 
 const kinds = kindsIn(root);
 const turns = new Turns(kinds, seed);
-const once = onceIn(root, seed);
 const passed = new Map(kinds.map(({ name }) => [name, 0]));
 const failures: string[] = [];
 /** By a failure, or by a signal. */
@@ -42,9 +41,9 @@ function say(text: string): void {
 }
 
 /** @returns how long it took, in milliseconds */
-async function run(kind: string, job: Job, stop: AbortSignal): Promise<number> {
+async function run(kind: string, job: Job): Promise<number> {
   const beganMs = performance.now();
-  const { result, output } = await runJob(root, job, stop);
+  const { result, output } = await runJob(root, job, over);
   const ms = performance.now() - beganMs;
   say(`${result.padEnd(8)}${(ms / 1_000).toFixed(0).padStart(5)} s  ${kind.padEnd(15)}${job.command}`);
   if (result === "passed") passed.set(kind, (passed.get(kind) ?? 0) + 1);
@@ -56,11 +55,9 @@ async function run(kind: string, job: Job, stop: AbortSignal): Promise<number> {
 }
 
 async function work(): Promise<void> {
-  for (let job = once.shift(); job !== undefined && !given.signal.aborted; job = once.shift())
-    await run("test/soak", job, given.signal);
   while (!over.aborted) {
     const turn = turns.next();
-    turn.end(await run(turn.kind, turn.job, over));
+    turn.end(await run(turn.kind, turn.job));
   }
 }
 

@@ -11,7 +11,7 @@ export function tierOf({ TIER, CI }: Readonly<Record<string, string | undefined>
   return tier;
 }
 
-/** Files that the soak runs once, and no other tier. */
+/** Files that only the soak runs. */
 export const soakOnly = "test/soak/**/*.test.ts";
 
 /** Files that `npm test` leaves to CI, since they start many processes, wait for database servers, or search long. */

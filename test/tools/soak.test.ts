@@ -19,6 +19,7 @@ test.each([
   ["models", "test/lab/explore/paxos-commit.test.ts"],
   ["statements", "test/participant/differential.test.ts"],
   ["schedules", "test/lab/simulate/databases-money.test.ts"],
+  ["releases", "test/soak/upgrade.test.ts"],
   ["simulations", "--workload messages"],
   ["specifications", "--only PaxosCommit-2-3-2"],
 ])("the kind %s has %s", (kind, words) => {

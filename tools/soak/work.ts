@@ -51,13 +51,6 @@ function configuration(name: string): Job {
   return { args: ["tools/spec.ts", ...args], environment: {}, command: `npm run spec -- ${args.join(" ")}` };
 }
 
-/** The files of test/soak/, each of which a soak runs once. */
-export function onceIn(root: string, seed: number): Job[] {
-  return globSync(soakOnly, { cwd: root })
-    .toSorted()
-    .map((file) => testFile(file, seed));
-}
-
 /** All that does more in the soak than in CI. A new test file is found by what it imports. */
 export function kindsIn(root: string): Kind[] {
   const files = globSync("test/**/*.test.ts", { cwd: root, exclude: [soakOnly] })
@@ -71,6 +64,12 @@ export function kindsIn(root: string): Kind[] {
       name,
       jobs: files.filter((file) => kindOf(file) === name).map((file) => (seed: number) => testFile(file, seed)),
     })),
+    {
+      name: "releases",
+      jobs: globSync(soakOnly, { cwd: root })
+        .toSorted()
+        .map((file) => (seed: number) => testFile(file, seed)),
+    },
     {
       name: "simulations",
       jobs: ["operations", "money", "messages"].map((workload) => (seed: number) => simulation(workload, seed)),
