@@ -46,16 +46,7 @@ export function tableOf(
       durationText(run.latencyMs.p99),
       durationText(run.inDoubtMs.max),
     ]);
-    const head = [
-      "protocol",
-      "databases",
-      "committed",
-      "aborted",
-      "unknown",
-      "typical",
-      "slowest 1 %",
-      "rows locked for",
-    ];
+    const head = ["protocol", "databases", "committed", "aborted", "unknown", "p50", "p99", "rows locked for"];
     const why = all.filter((run) => run.why !== "").map((run) => `  ${labelOf(run)}: ${run.why}`);
     const aborts = all.flatMap((run) => {
       const text = abortsText(run);

@@ -62,11 +62,11 @@ test("a comparison that was stopped early has no verdict, unless databases disag
   expect(await nemcon(["compare", "--report", directory])).toMatchObject({ code: 1 });
 });
 
-test("the table has outcomes, the typical and the slowest latency, and the longest doubt", async () => {
+test("the table has outcomes, p50 and p99, and the longest doubt", async () => {
   const latencyMs = { p50: 12, p90: 40, p99: 900, max: 1_300 };
   finds({ committed: 100, aborted: 20, unknown: 3, latencyMs, inDoubtMs: { p50: 5, p99: 800, max: 7_000 } });
   const { stdout } = await nemcon(["compare", "--report", directory]);
-  expect(stdout).toMatch(/committed +aborted +unknown +typical +slowest 1 % +rows locked for\n/);
+  expect(stdout).toMatch(/committed +aborted +unknown +p50 +p99 +rows locked for\n/);
   expect(stdout).toMatch(/2pc +agree +100 +20 +3 +12\sms +900\sms +7\.0\ss\n/);
 });
 
