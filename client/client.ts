@@ -328,7 +328,7 @@ export class Client {
    * once for each message, whatever crashes. Everything else that it does may happen again.
    *
    * If `handler` throws, the messages come again one by one. One that fails too often is parked, and the next ones are
-   * handled (docs/messaging.md).
+   * handled (docs/use/messaging.md).
    *
    * @throws NemconError if the topic can't be read: UNKNOWN_PARTICIPANT, COORDINATOR_UNREACHABLE, …
    */

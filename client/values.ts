@@ -18,10 +18,10 @@ import {
   type TakeOperation,
 } from "../runtime/values/index.ts";
 
-/** What a branch does: a statement, or something with messages and locks (docs/messaging.md). */
+/** What a branch does: a statement, or something with messages and locks (docs/use/messaging.md). */
 export type Operation = SqlStatement | DefinedCall | MessagingOperation;
 
-/** An operation that the participant's owner has defined, with its arguments by name (docs/defined-operations.md). */
+/** An operation that the participant's owner has defined, with its arguments by name (docs/use/defined-operations.md). */
 export interface DefinedCall {
   readonly call: string;
   readonly arguments?: Arguments;

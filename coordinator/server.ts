@@ -223,7 +223,7 @@ function warnOfUnanswered(log: Log, participants: readonly NodeId[]): void {
   if (participants.length === 0) return;
   log.warn(
     { participants },
-    `What was under way when this coordinator was killed, or replaced, is kept at all nodes until ${participants.join(", ")} can say what became of it. Start those that are down. Where one is lost, restore a copy of it or retire it; where one has a branch in doubt, end that (docs/reference/recovery.md).`,
+    `What was under way when this coordinator was killed, or replaced, is kept at all nodes until ${participants.join(", ")} can say what became of it. Start those that are down. Where one is lost, restore a copy of it or retire it; where one has a branch in doubt, end that (docs/operate/recovery.md).`,
   );
 }
 

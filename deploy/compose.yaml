@@ -1,5 +1,11 @@
 # Three machines on one host: docker compose --file deploy/compose.yaml up
-# Each has a container and keeps its files in ./data. Stop one, and see the others go on.
+# It needs the image of the Dockerfile beside it. Each machine has a container, and all keep their files in a volume. A transfer:
+#
+#   docker compose --file deploy/compose.yaml exec m1 sh -c '
+#     export NEMCON_TLS_CERTIFICATE=certs/shop.pem NEMCON_TLS_KEY=certs/shop.key NEMCON_TLS_AUTHORITY=certs/authority.pem
+#     nemcon tx submit --on payments "UPDATE account SET amount = amount - 10" --on stock "UPDATE account SET amount = amount + 10"'
+#
+# Transactions go on after: docker compose --file deploy/compose.yaml kill m3
 name: nemcon
 
 x-machine: &machine

@@ -1,4 +1,4 @@
-# Alerts for nemcon's servers, for `rule_files` of Prometheus. docs/operations.md says what to do about each. Two more
+# Alerts for nemcon's servers, for `rule_files` of Prometheus. docs/operate/operations.md says what to do about each. Two more
 # signs are in the log only: lines with `alarm`, and level `fatal`.
 groups:
   - name: nemcon
@@ -33,7 +33,7 @@ groups:
         for: 5m
         annotations:
           summary: "{{ $labels.instance }} has no link to the {{ $labels.role }} {{ $labels.peer }}"
-          description: "Start it. If it is lost for good, restore, replace or retire it (docs/reference/recovery.md)."
+          description: "Start it. If it is lost for good, restore, replace or retire it (docs/operate/recovery.md)."
 
       - alert: NemconDiskFull
         expr: nemcon_disk_full == 1
@@ -52,4 +52,4 @@ groups:
         expr: nemcon_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         annotations:
           summary: "The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          description: "Replace the files, without a restart (docs/security.md)."
+          description: "Replace the files, without a restart (docs/operate/security.md)."

@@ -1,4 +1,4 @@
-/** Loads the planted bugs (docs/reference/lab.md) where they are wanted: they come with the repository, not with the package. */
+/** Loads the planted bugs (docs/internals/lab.md) where they are wanted: they come with the repository, not with the package. */
 
 import type * as Bugs from "./bugs/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";

@@ -76,13 +76,13 @@ export function openResource(
   if (defined.hasFunctions)
     throw new NemconError(
       "CONFIG_INVALID",
-      "Operations that are functions need an SQLite database, since they can't wait for a server. Write them as SQL (docs/defined-operations.md).",
+      "Operations that are functions need an SQLite database, since they can't wait for a server. Write them as SQL (docs/use/defined-operations.md).",
     );
   if (kind !== "http") return openExternal(host, config, hooks);
   if (config.operations !== "")
     throw new NemconError(
       "CONFIG_INVALID",
-      "An application defines its operations itself: leave operations out (docs/databases.md).",
+      "An application defines its operations itself: leave operations out (docs/reference/applications.md).",
     );
   return openExternal(host, config, { ...hooks, resolve: (work) => defined.admit(work) ?? work });
 }
@@ -115,7 +115,10 @@ function openEmbedded({ journal, log, closing }: NodeHost, config: ParticipantCo
     journal.setGuard(resource.guard);
     closing({
       close: () => {
-        log.info({ ways: resource.ways }, "calls of branches, by the way in which they were prepared (docs/sqlite.md)");
+        log.info(
+          { ways: resource.ways },
+          "calls of branches, by the way in which they were prepared (docs/internals/architecture.md)",
+        );
         resource.close();
       },
     });

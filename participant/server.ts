@@ -36,7 +36,7 @@ export interface RunningParticipant extends RunningNode {
 export interface ServeParticipantOptions extends ServeOptions, PortOptions {
   /** What this server passes on for clients that ask it over HTTP. Default: nothing. */
   readonly http?: HttpServices;
-  /** Operations that callers may name, beside those of the configuration's file (docs/defined-operations.md). Default: none. */
+  /** Operations that callers may name, beside those of the configuration's file (docs/use/defined-operations.md). Default: none. */
   readonly operations?: Readonly<Record<string, OperationFunction>>;
 }
 
@@ -229,7 +229,7 @@ function warnOfPrepared(log: Log, prepared: number): void {
   if (prepared === 0) return;
   log.warn(
     { prepared },
-    `${prepared} prepared branches have not heard their decision, and may be committed: they end after the next start. Until then rename no column or table, change no type and drop no table, or they can't be applied. New columns do no harm (docs/sqlite.md).`,
+    `${prepared} prepared branches have not heard their decision, and may be committed: they end after the next start. Until then rename no column or table, change no type and drop no table, or they can't be applied. New columns do no harm (docs/use/sqlite.md).`,
   );
 }
 

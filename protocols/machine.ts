@@ -1,6 +1,6 @@
 /**
  * The contract of a protocol machine: a pure function from (environment, state, input) to a step, without clock, random
- * numbers or I/O. `docs/architecture.md` describes how the engine runs it.
+ * numbers or I/O. `docs/internals/architecture.md` describes how the engine runs it.
  */
 
 import type { Message } from "./message.ts";
@@ -186,7 +186,7 @@ export type Answer =
   | { readonly outcome: "not-mine" }
   | { readonly outcome: "unknown" };
 
-/** The states of a transaction as users see them (docs/glossary.md). */
+/** The states of a transaction as users see them (docs/reference/glossary.md). */
 export type PublicState =
   | "active"
   | "preparing"

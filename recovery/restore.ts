@@ -94,7 +94,7 @@ export async function planRestore(asked: RestoreRequest, signal: AbortSignal): P
   if (role === "acceptor")
     throw new NemconError(
       "NOT_AVAILABLE",
-      `${node} is an acceptor, and a copy lacks the last votes and promises that it stored. Replace it by a new acceptor: nemcon operator reconfigure (docs/reference/recovery.md).`,
+      `${node} is an acceptor, and a copy lacks the last votes and promises that it stored. Replace it by a new acceptor: nemcon operator reconfigure (docs/operate/recovery.md).`,
     );
   const cluster = asked.cluster ?? meta?.cluster ?? "nemcon";
   const isAsked = role === "participant" || asked.isAtGiven;

@@ -14,7 +14,7 @@ export interface CommittedOutcome<R = readonly OperationResult[]> {
    * larger than a message may be (docs/reference/limits.md).
    */
   readonly results: Readonly<Record<string, R>>;
-  /** A branch contradicts the decision: see docs/reference/recovery.md. */
+  /** A branch contradicts the decision: see docs/operate/recovery.md. */
   readonly heuristic: boolean;
   /** Why results are missing, or that a participant has not committed yet, as text for people. */
   readonly detail?: string;

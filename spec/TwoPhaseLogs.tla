@@ -21,7 +21,7 @@
 (*              and to keep an abort until everybody has acknowledged.     *)
 (*                                                                         *)
 (* In the code: protocols/two-phase/, with the table of presumptions in    *)
-(* presumption.ts; docs/reference/protocols-explained.md. Phases and records have the names    *)
+(* presumption.ts; docs/internals/protocols.md. Phases and records have the names    *)
 (* that they have there. "none" is a transaction without a state: the code *)
 (* calls it absent.                                                        *)
 (*                                                                         *)

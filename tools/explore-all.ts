@@ -2,18 +2,15 @@
  * `npm run explore:all`: explores the shipped state machines with the largest budgets for which a machine with 16 GiB
  * needs at most half an hour each. The entries run one after the other, for hours. The results must equal the earlier
  * ones in tools/explore/explored.json. `-- --only NAME` runs one entry; `--seconds S` and `--memory GIB` limit each;
- * `--record` writes the results to that file and to the table of docs/reference/lab.md.
+ * `--record` writes the results to that file.
  */
 
-import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { difference, type Entry, type Found, readManifest, writeManifest } from "./explore/manifest.ts";
 import { runOne } from "./explore/run.ts";
-import { withTable } from "./explore/table.ts";
 
 const manifest = fileURLToPath(new URL("explore/explored.json", import.meta.url));
-const page = fileURLToPath(new URL("../docs/reference/lab.md", import.meta.url));
 const MIB_PER_GIB = 1024;
 
 const { values: options } = parseArgs({
@@ -43,7 +40,6 @@ function chosen(entries: readonly Entry[]): readonly Entry[] {
 function record(name: string, found: Found): void {
   const entries = readManifest(manifest).map((entry) => (entry.name === name ? { ...entry, found } : entry));
   writeManifest(manifest, entries);
-  writeFileSync(page, withTable(readFileSync(page, "utf8"), entries));
 }
 
 function words({ distinct, depth, stopped, broken, minutes, memoryMiB }: Found): string {

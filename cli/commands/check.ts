@@ -19,7 +19,7 @@ function readingTraces<T>(read: () => T): T {
     if (!(cause instanceof TraceFault)) throw cause;
     throw new NemconError(
       "USAGE",
-      `${cause.file} is not a trace: ${cause.message}. A server writes a trace when it is started with --trace FILE (docs/reference/trace.md).`,
+      `${cause.file} is not a trace: ${cause.message}. A server writes a trace when it is started with --trace FILE (docs/internals/formats.md).`,
       { cause },
     );
   }
@@ -64,7 +64,7 @@ function run(files: readonly string[], { diagram: form, transaction, out }: Opti
   if (empty.length === files.length)
     throw new NemconError(
       "USAGE",
-      `There is nothing to check: ${empty.join(", ")} ${empty.length === 1 ? "is" : "are"} empty. A server that is started with --trace FILE writes to it while it runs (docs/reference/trace.md).`,
+      `There is nothing to check: ${empty.join(", ")} ${empty.length === 1 ? "is" : "are"} empty. A server that is started with --trace FILE writes to it while it runs (docs/internals/formats.md).`,
     );
   const ids = new TransactionIds(transaction);
   const judgement = readingTraces(() => judgeTrace(ids.notedFrom(trace)));
@@ -79,7 +79,7 @@ function run(files: readonly string[], { diagram: form, transaction, out }: Opti
     tell(judgement, shell, isPrinted);
     if (leftOut > 0)
       output.note(
-        `Not checked: ${counted(leftOut, "event")} that depend on messages missing from the end of the sender's trace (docs/reference/trace.md).`,
+        `Not checked: ${counted(leftOut, "event")} that depend on messages missing from the end of the sender's trace (docs/internals/formats.md).`,
       );
   }
   shell.exitCode = judgement.violations.length === 0 ? exit.done : exit.failed;

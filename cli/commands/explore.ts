@@ -62,7 +62,7 @@ export function define(command: Command, shell: Shell): void {
   command
     .description(
       "Explores every reachable state of a specification by Gray and Lamport, or of the shipped state machines running " +
-        "one transaction under faults, and checks each state and each step: docs/reference/lab.md. Exit code 1 with a shortest " +
+        "one transaction under faults, and checks each state and each step: docs/internals/lab.md. Exit code 1 with a shortest " +
         "counterexample if a rule is broken, 2 if not every state was explored.",
     )
     .addOption(new Option("--spec <name>", "the specification to explore").choices(specNames))
@@ -71,7 +71,7 @@ export function define(command: Command, shell: Shell): void {
         Object.keys(protocols),
       ),
     )
-    // Planted bugs are for those who work on nemcon: docs/reference/lab.md has their names, and the published package none.
+    // Planted bugs are for those who work on nemcon: docs/internals/lab.md has their names, and the published package none.
     .addOption(new Option("--bug <name>").hideHelp())
     .option("--rms <number>", "specifications: resource managers (default: 3)", between(1, LARGEST_RMS))
     .option("--acceptors <number>", "Paxos Commit: acceptors (default: 3)", between(1, LARGEST_ACCEPTORS))

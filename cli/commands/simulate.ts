@@ -43,7 +43,7 @@ export function define(command: Command, shell: Shell): void {
   command
     .description(
       "Runs the shipped coordinators, participants and acceptors in one process and in virtual time, under crashes, " +
-        "lost and late messages, partitions, false suspicions, and faulty disks and clocks: docs/reference/lab.md. The same seed " +
+        "lost and late messages, partitions, false suspicions, and faulty disks and clocks: docs/internals/lab.md. The same seed " +
         "gives the same run and the same hash. Exit codes: 0: no rule is broken; 1: a rule is broken, and a shortened schedule is shown; " +
         "2: no verdict, since it was stopped, or since no schedule showed the known error of the protocol.",
     )
@@ -83,7 +83,7 @@ export function define(command: Command, shell: Shell): void {
       ).choices(storageKinds),
     )
     .option("--workers <number>", "threads (default: one for each processor)", positive)
-    // Planted bugs are for those who work on nemcon: docs/reference/lab.md has their names, and the published package none.
+    // Planted bugs are for those who work on nemcon: docs/internals/lab.md has their names, and the published package none.
     .addOption(new Option("--bug <name>").hideHelp())
     .option("--trace <file>", "write the trace of the broken schedule, or of the only one, for nemcon check")
     .action(() => run(command.opts<Options>(), shell));

@@ -76,7 +76,7 @@ export function printOutcome(outcome: TransactionOutcome, address: string, outpu
     if (kind === "forgotten") output.answer("  It finished so long ago that its outcome is no longer kept.");
     if (isDamaged)
       output.answer(
-        "  A branch did not follow the decision, and its data may need repair: see docs/reference/recovery.md.",
+        "  A branch did not follow the decision, and its data may need repair: see docs/operate/recovery.md.",
       );
     if (kind === "committed" && outcome.detail !== undefined) output.answer(`  ${oneLine(outcome.detail)}`);
     if (kind === "committed")

@@ -1,5 +1,5 @@
 /**
- * Locks that end by themselves (docs/messaging.md): taken at a participant, renewed while a function runs, and given
+ * Locks that end by themselves (docs/use/messaging.md): taken at a participant, renewed while a function runs, and given
  * back. The holder judges by its own clock how long it can be sure of a lock.
  */
 

@@ -107,7 +107,7 @@ export class SubmitStream {
     if (ids.packing !== PACKING)
       throw new NemconError(
         "VERSION_MISMATCH",
-        `This library packs requests by version ${PACKING}, and the coordinator ${ids.packing === 0 ? "runs release 55c67ae" : `reads version ${ids.packing}`}. Nothing was sent: upgrade ${ids.packing < PACKING ? "the servers first" : "this library"} (docs/upgrading.md).`,
+        `This library packs requests by version ${PACKING}, and the coordinator ${ids.packing === 0 ? "runs release 55c67ae" : `reads version ${ids.packing}`}. Nothing was sent: upgrade ${ids.packing < PACKING ? "the servers first" : "this library"} (docs/operate/upgrading.md).`,
       );
     this.ids.add({ ...ids, first: Number(ids.first) });
     this.greeted = true;

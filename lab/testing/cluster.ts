@@ -66,7 +66,7 @@ export type Delivery = "arrives" | "is lost" | { readonly lateMs: number };
 export interface SentMessage {
   readonly from: string;
   readonly to: string;
-  /** For example `prepare`, `vote` or `decision` (docs/reference/protocols-explained.md). "": a message that belongs to no transaction. */
+  /** For example `prepare`, `vote` or `decision` (docs/internals/protocols.md). "": a message that belongs to no transaction. */
   readonly kind: string;
 }
 
@@ -281,7 +281,7 @@ export class SimulatedCluster {
     return resultFrom(this.read(participant, toSqlOperation({ sql, parameters })), false);
   }
 
-  /** The rules of atomic commitment that were broken so far (docs/reference/lab.md). If there are any, nemcon has a bug. */
+  /** The rules of atomic commitment that were broken so far (docs/internals/lab.md). If there are any, nemcon has a bug. */
   get violations(): readonly string[] {
     const { violations } = judgeTrace(mergeTraces([this.events]));
     return [...this.broken, ...violations.map(({ rule, what }) => `${rule}: ${what}`)];

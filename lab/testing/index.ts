@@ -4,7 +4,7 @@ import { SimulatedCluster, type SimulatedClusterOptions } from "./cluster.ts";
 import { runAtEveryCrash } from "./crashes.ts";
 
 /**
- * Creates a simulated cluster in virtual time, for tests (docs/testing.md). Call its `close` when the test is over.
+ * Creates a simulated cluster in virtual time, for tests (docs/use/testing.md). Call its `close` when the test is over.
  *
  * @throws NemconError INVALID_REQUEST; an SqliteError if a schema is wrong
  */

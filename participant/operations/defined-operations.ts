@@ -1,6 +1,6 @@
 /**
  * Operations that the owner of a participant defines: callers name one with its arguments, and do not know its tables. They
- * are statements in a YAML file, or functions of the process that embeds the participant (docs/defined-operations.md). In a
+ * are statements in a YAML file, or functions of the process that embeds the participant (docs/use/defined-operations.md). In a
  * branch the statements or the function take the place of the call.
  */
 
@@ -70,7 +70,7 @@ const functions = z.record(
   }),
 );
 
-/** What a participant's owner names in place of each operation that is not the owner's own (docs/security.md). */
+/** What a participant's owner names in place of each operation that is not the owner's own (docs/operate/security.md). */
 const groupOf: Readonly<Record<Exclude<BranchOperation["kind"], "call">, OperationGroup>> = {
   sql: "sql",
   message: "messages",
@@ -364,7 +364,7 @@ function contentOf(file: string): unknown {
 }
 
 function invalid(file: string, what: string): NemconError {
-  return new NemconError("CONFIG_INVALID", `${file}: ${what} (docs/defined-operations.md).`, { details: { file } });
+  return new NemconError("CONFIG_INVALID", `${file}: ${what} (docs/use/defined-operations.md).`, { details: { file } });
 }
 
 /** The names of a statement's parameters. */

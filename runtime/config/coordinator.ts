@@ -107,7 +107,7 @@ export const coordinatorSchema = z
     convoyAfter: count(0, 1024)
       .default(4)
       .describe(
-        "When a caller has more transactions under way over the same SQL servers, they are prepared and committed together (docs/databases.md); 0: never.",
+        "When a caller has more transactions under way over the same SQL servers, they are prepared and committed together (docs/use/databases.md); 0: never.",
       ),
     times,
     outcomes,

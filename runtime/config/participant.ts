@@ -58,7 +58,7 @@ const messages = z
       ),
   })
   .prefault({})
-  .describe("Messages of transactions (docs/messaging.md).");
+  .describe("Messages of transactions (docs/use/messaging.md).");
 
 const keys = z
   .strictObject({
@@ -69,7 +69,7 @@ const keys = z
       ),
   })
   .prefault({})
-  .describe("Idempotency keys (docs/messaging.md).");
+  .describe("Idempotency keys (docs/use/messaging.md).");
 
 const names = z
   .strictObject({
@@ -89,7 +89,7 @@ export const participantSchema = z
     host,
     listen: listen("127.0.0.1:7420"),
     database: databaseAddress().describe(
-      "An SQLite file, which also holds the journal; or postgres://…, mariadb://…, or the application's http://… (docs/databases.md).",
+      "An SQLite file, which also holds the journal; or postgres://…, mariadb://…, or the application's http://… (docs/use/databases.md).",
     ),
     directory: z
       .string({ error: "a path" })
@@ -100,19 +100,19 @@ export const participantSchema = z
       .describe("PostgreSQL, MariaDB: how many branches work at once, each on a connection of its own."),
     isolation: oneOf(["read-committed", "repeatable-read", "locking-reads", "serializable"])
       .default("repeatable-read")
-      .describe("PostgreSQL, MariaDB: how branches are isolated from other transactions (docs/databases.md)."),
+      .describe("PostgreSQL, MariaDB: how branches are isolated from other transactions (docs/use/databases.md)."),
     coordinators: addresses().describe("The coordinators to connect to, host:port each."),
     operations: z
       .string({ error: "a path" })
       .default("")
-      .describe("A YAML file with operations that callers may name (docs/defined-operations.md); empty: none."),
+      .describe("A YAML file with operations that callers may name (docs/use/defined-operations.md); empty: none."),
     sql: oneOf(["allowed", "refused"])
       .default("allowed")
       .describe("Whether callers may send statements of their own, or only name operations."),
     outsideWrites: oneOf(["refused", "detected"])
       .default("refused")
       .describe(
-        "What becomes of other programs' writes to what a prepared transaction holds: refused, by triggers on the application's tables; or detected afterwards, when that transaction may be committed elsewhere and is no longer atomic (docs/sqlite.md).",
+        "What becomes of other programs' writes to what a prepared transaction holds: refused, by triggers on the application's tables; or detected afterwards, when that transaction may be committed elsewhere and is no longer atomic (docs/use/sqlite.md).",
       ),
     times,
     limits: nodeLimits,

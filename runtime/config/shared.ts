@@ -27,7 +27,7 @@ const trace = z
   .string({ error: "a path" })
   .default("")
   .describe(
-    "A file that gets every step, message and forced write of this node (docs/reference/trace.md); empty: none.",
+    "A file that gets every step, message and forced write of this node (docs/internals/formats.md); empty: none.",
   );
 
 export const peers = count(1, 100_000)
@@ -54,7 +54,7 @@ function pem(): z.ZodDefault<z.ZodString> {
 
 export const tls = z
   .strictObject({
-    certificate: pem().describe("This node's certificate, a PEM file (docs/security.md); empty: no TLS."),
+    certificate: pem().describe("This node's certificate, a PEM file (docs/operate/security.md); empty: no TLS."),
     key: pem().describe("The certificate's key, a PEM file."),
     authority: pem().describe("The certificates of the authorities whose nodes and callers are trusted, a PEM file."),
   })
@@ -70,7 +70,9 @@ export const tls = z
 export const callers = z
   .string({ error: "a path" })
   .default("")
-  .describe("A YAML file that says what each caller may do (docs/security.md); empty: everybody may do everything.");
+  .describe(
+    "A YAML file that says what each caller may do (docs/operate/security.md); empty: everybody may do everything.",
+  );
 
 export const plaintext = oneOf(["refused", "allowed"])
   .default("refused")

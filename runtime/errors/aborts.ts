@@ -118,7 +118,7 @@ export const aborts: Readonly<Record<string, AbortEntry>> = {
     meaning:
       "Whether a request with the same idempotency key was carried out is not known yet: one is under way or in doubt, or the participants that would know are down. This one was not.",
     remedy:
-      "Send the same request again later, with its key. Where the first one stays in doubt, its coordinator is down: start it (docs/reference/recovery.md).",
+      "Send the same request again later, with its key. Where the first one stays in doubt, its coordinator is down: start it (docs/operate/recovery.md).",
     retryable: true,
   },
   KEY_EXPIRED: {
@@ -150,12 +150,12 @@ export const aborts: Readonly<Record<string, AbortEntry>> = {
   },
   OPERATION_REFUSED: {
     meaning: "An operation that the participant's owner wrote as a function threw an error.",
-    remedy: "The detail has the error's message; what it means is the owner's to say (docs/defined-operations.md).",
+    remedy: "The detail has the error's message; what it means is the owner's to say (docs/use/defined-operations.md).",
     retryable: false,
   },
   OPERATION_FORBIDDEN: {
     meaning: "The participant's owner does not let this caller run an operation.",
-    remedy: "Ask the owner for the operation that the detail names (docs/security.md), or use another one.",
+    remedy: "Ask the owner for the operation that the detail names (docs/operate/security.md), or use another one.",
     retryable: false,
   },
 };

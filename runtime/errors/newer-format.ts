@@ -1,8 +1,9 @@
-/** Refuses data of a newer version in the same words, whichever format it is (docs/reference/formats.md). */
+/** Refuses data of a newer version in the same words, whichever format it is (docs/internals/formats.md). */
 
 import { NemconError } from "./error.ts";
 
-export const WRITTEN_BY_NEWER = "A newer version of nemcon wrote it: run that one, or a later one (docs/upgrading.md).";
+export const WRITTEN_BY_NEWER =
+  "A newer version of nemcon wrote it: run that one, or a later one (docs/operate/upgrading.md).";
 
 /** The format of the files that people write: configuration, cluster, callers and operations. */
 const FILE_FORMAT = 1;

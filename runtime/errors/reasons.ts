@@ -297,7 +297,7 @@ const table = {
   },
   ADDRESS_NOT_LOOPBACK: {
     meaning: "The server was told to listen where other machines reach it, and it has no TLS to do so safely.",
-    remedy: "Give it a certificate (docs/security.md), or listen on 127.0.0.1 or [::1].",
+    remedy: "Give it a certificate (docs/operate/security.md), or listen on 127.0.0.1 or [::1].",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
@@ -437,14 +437,14 @@ const table = {
   },
   CALLER_REFUSED: {
     meaning: "The caller is known, and may not do this.",
-    remedy: "Ask the operators of the server for the right that the message names (docs/security.md).",
+    remedy: "Ask the operators of the server for the right that the message names (docs/operate/security.md).",
     code: code.permissionDenied,
     exit: exit.failed,
     retryable: false,
   },
   CERTIFICATE_MISMATCH: {
     meaning: "A node's certificate names another node.",
-    remedy: "Give the node a certificate with its own name (docs/security.md), or correct its name.",
+    remedy: "Give the node a certificate with its own name (docs/operate/security.md), or correct its name.",
     code: code.permissionDenied,
     exit: exit.configuration,
     retryable: false,
@@ -453,7 +453,7 @@ const table = {
     meaning:
       "A node does not accept another one's certificate: it is of another authority, has expired, or names another host.",
     remedy:
-      "Make all certificates in one place, and copy authority.pem with this node's certificate and key from there (docs/security.md).",
+      "Make all certificates in one place, and copy authority.pem with this node's certificate and key from there (docs/operate/security.md).",
     code: code.permissionDenied,
     exit: exit.configuration,
     retryable: false,

@@ -1,5 +1,5 @@
 /**
- * The packed layout of a journal row: the only file that knows it. `docs/reference/journal.md` draws it and
+ * The packed layout of a journal row: the only file that knows it. `docs/internals/formats.md` draws it and
  * `test/golden/journal` holds its bytes; any change of what is written raises `ROW_FORMAT`.
  *
  *   byte     format

@@ -61,7 +61,7 @@ export class Dialer {
 const TLS_TROUBLE = /certificate|altnames|tls alert/i;
 
 const NO_NODE =
-  "does not answer like a server of nemcon. Check the address; a proxy between servers has to pass TCP on as it is (docs/security.md).";
+  "does not answer like a server of nemcon. Check the address; a proxy between servers has to pass TCP on as it is (docs/operate/deployment.md).";
 
 type State =
   | { readonly at: "hello" }

@@ -1,4 +1,4 @@
-/** The handshake of a link: a node's description of itself, and the checks of it. Pure; message order: docs/reference/link.md. */
+/** The handshake of a link: a node's description of itself, and the checks of it. Pure; message order: docs/internals/formats.md. */
 
 import type * as proto from "../../proto/gen/index.ts";
 import { copyName, type PeerRole, type NodeHello, type IncarnationStart } from "../engine/index.ts";
@@ -95,7 +95,7 @@ function versionMismatch(
   const older = versions.some((version) => version > Math.max(...frameVersions)) ? self.node : "that node";
   return refusal(
     "VERSION_MISMATCH",
-    `${peer} reads the link's versions ${versions.join(", ") || "none"}, ${self.node} (${self.software}) ${frameVersions.join(", ")}. Upgrade ${older} (docs/upgrading.md).`,
+    `${peer} reads the link's versions ${versions.join(", ") || "none"}, ${self.node} (${self.software}) ${frameVersions.join(", ")}. Upgrade ${older} (docs/operate/upgrading.md).`,
   );
 }
 

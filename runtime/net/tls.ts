@@ -198,7 +198,7 @@ export function troubleWithTls(host: string, port: number, identity: TlsIdentity
       resolve(text);
     };
     socket.once("secureConnect", () => {
-      if (identity === null) end("It uses TLS, and this caller has no certificate (docs/security.md).");
+      if (identity === null) end("It uses TLS, and this caller has no certificate (docs/operate/security.md).");
       // A server refuses a certificate after the handshake.
       else setTimeout(() => end(""), REFUSED_MS).unref();
     });

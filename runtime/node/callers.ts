@@ -1,4 +1,4 @@
-/** Who may do what: a YAML file names callers, as their certificates or tokens do, and their rights (docs/security.md). */
+/** Who may do what: a YAML file names callers, as their certificates or tokens do, and their rights (docs/operate/security.md). */
 
 import { hash, timingSafeEqual } from "node:crypto";
 import { unwatchFile, watchFile } from "node:fs";

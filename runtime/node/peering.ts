@@ -135,7 +135,7 @@ export function loggedObserver(log: Log, tracing: Tracing | null, onFatal: (erro
         onFatal(
           new NemconError(
             "JOURNAL_RESTORED",
-            `${transaction}: ${detail}. Whole journals never contradict each other: this node's, or that of the node named, is an older copy of itself. Restore the latest files of that one, then start this node again (docs/reference/journal.md).`,
+            `${transaction}: ${detail}. Whole journals never contradict each other: this node's, or that of the node named, is an older copy of itself. Restore the latest files of that one, then start this node again (docs/operate/recovery.md).`,
           ),
         );
     },

@@ -45,7 +45,7 @@ function adviceOnCopy(refused: RefusedNode): string {
   if (refused.role === "acceptor")
     return (
       "Where its newest files are lost, replace it, since no copy has what it promised last: start another acceptor under a name that was never used, " +
-      "in a directory of its own, and name it at each coordinator with: nemcon operator reconfigure (docs/reference/recovery.md)"
+      "in a directory of its own, and name it at each coordinator with: nemcon operator reconfigure (docs/operate/recovery.md)"
     );
   const command = restoreCommand(refused);
   if (refused.role === "coordinator")

@@ -1,4 +1,4 @@
-/** The trace of a server: a file of events, one JSON document per line (docs/reference/trace.md). */
+/** The trace of a server: a file of events, one JSON document per line (docs/internals/formats.md). */
 
 import { closeSync, fstatSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
 

@@ -1,4 +1,4 @@
-/** What is read of a topic: committed messages, lane by lane (docs/messaging.md). */
+/** What is read of a topic: committed messages, lane by lane (docs/use/messaging.md). */
 
 import type { ConsumerLane } from "./values.ts";
 

@@ -18,7 +18,7 @@ import {
 
 /**
  * The version of the encoding that every node reads, as messages of the public API name it. Packing 5 adds the notes,
- * which a reader of 4 skips, and the tags of `typedTags`, for which it refuses the work (docs/reference/formats.md).
+ * which a reader of 4 skips, and the tags of `typedTags`, for which it refuses the work (docs/internals/formats.md).
  */
 export const PACKING = 4;
 

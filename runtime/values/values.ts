@@ -29,7 +29,7 @@ export interface SqlOperation {
   readonly isLockOptional?: boolean;
 }
 
-/** Runs an operation that the participant's owner has defined (docs/defined-operations.md). */
+/** Runs an operation that the participant's owner has defined (docs/use/defined-operations.md). */
 export interface CallOperation {
   readonly kind: "call";
   readonly name: string;

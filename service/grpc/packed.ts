@@ -1,6 +1,6 @@
 /**
  * What the client library and a coordinator say to each other on a SubmitStream: many submits, or many answers, in one
- * field of bytes. As protobuf messages they cost several times as much. docs/reference/link.md describes the layout.
+ * field of bytes. As protobuf messages they cost several times as much. docs/internals/formats.md describes the layout.
  */
 
 import type { AbortReason } from "../../protocols/index.ts";

@@ -67,13 +67,13 @@ export class RemoteTransactions implements TransactionService {
     if (used === null && Number(began) === 0)
       throw new NemconError(
         "VERSION_MISMATCH",
-        "The coordinator runs release 55c67ae, which this library can't use. Nothing was done: upgrade the servers first (docs/upgrading.md).",
+        "The coordinator runs release 55c67ae, which this library can't use. Nothing was done: upgrade the servers first (docs/operate/upgrading.md).",
       );
     if (used === null && begun.keyAt !== (request.keyAt ?? "")) {
       await this.abort(caller, begun.transaction).catch(() => undefined);
       throw new NemconError(
         "VERSION_MISMATCH",
-        "The coordinator does not know keyAt. Nothing was done: upgrade the coordinators first (docs/upgrading.md).",
+        "The coordinator does not know keyAt. Nothing was done: upgrade the coordinators first (docs/operate/upgrading.md).",
       );
     }
     return { ...begun, began: Number(began), used: used && outcomeFrom(used) };

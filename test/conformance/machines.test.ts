@@ -1,4 +1,4 @@
-/** The contract of a machine (docs/architecture.md), held for every protocol of the registry over what random schedules meet. */
+/** The contract of a machine (docs/internals/architecture.md), held for every protocol of the registry over what random schedules meet. */
 import { isDeepStrictEqual } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
 import type { NoStateReason, OutcomeRow, Input, LogRecord, Step, Timer } from "../../protocols/index.ts";

@@ -1,6 +1,6 @@
 /** A user's SQL file as a workload: what it draws, what its judge sees, and mistakes told with file and line. */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -64,12 +64,6 @@ function apply({ branches }: Job, only: (participant: string) => boolean = () =>
           parameters,
         );
 }
-
-test("the file in docs/reference/workloads.md is docs/shop.sql", () => {
-  expect(readFileSync(new URL("../../docs/reference/workloads.md", import.meta.url), "utf8")).toContain(
-    `\`\`\`sql\n${readFileSync(shop, "utf8")}\`\`\``,
-  );
-});
 
 describe("docs/shop.sql", () => {
   const workload = (seed = 5) => new SqlScript({ file: shop, participants, seed });

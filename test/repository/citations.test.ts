@@ -29,11 +29,11 @@ function sectionsOf(reference: string): ReadonlySet<string> {
   return sections;
 }
 
-test("every section that is cited exists in docs/reference/protocols.md", () => {
-  const sections = sectionsOf(read("docs/reference/protocols.md"));
+test("every section that is cited exists in docs/internals/protocols.md", () => {
+  const sections = sectionsOf(read("docs/internals/protocols.md"));
   const missing: string[] = [];
   let cited = 0;
-  for (const file of [...sources, "docs/reference/protocols.md"]) {
+  for (const file of [...sources, "docs/internals/protocols.md"]) {
     // Sections of papers have bare numbers: §5, §7.5.
     for (const [, section = ""] of read(file).matchAll(/§((?:0\.\d|[A-I](?:\.\d+)?)(?:-[mS]?\d+)?)/g)) {
       cited += 1;
@@ -64,8 +64,8 @@ test("the pages that messages name come with the package", () => {
   expect(published).toContain("docs");
 });
 
-test("the functions that docs/one-transaction.md names are in the files beside them", () => {
-  const page = read("docs/one-transaction.md");
+test("the functions that docs/internals/one-transaction.md names are in the files beside them", () => {
+  const page = read("docs/internals/one-transaction.md");
   const missing: string[] = [];
   let named = 0;
   for (const [text, list = "", file = ""] of page.matchAll(

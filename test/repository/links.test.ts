@@ -8,16 +8,28 @@ import { expect, test } from "vitest";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
-/** The links of these pages to files that are not there, as `page: link`. */
+/** The anchors of a page's headings, as GitHub makes them. */
+function anchorsOf(page: string): string[] {
+  const headings = readFileSync(join(root, page), "utf8").matchAll(/^#+ (.*)$/gm);
+  return Array.from(headings, ([, title = ""]) =>
+    title
+      .toLowerCase()
+      .replaceAll(/[^\w -]/g, "")
+      .replaceAll(" ", "-"),
+  );
+}
+
+/** The links of these pages to files or headings that are not there, as `page: link`. */
 function deadLinks(pages: readonly string[], isThere: (path: string) => boolean): string[] {
   const dead: string[] = [];
   for (const page of pages) {
     const text = readFileSync(join(root, page), "utf8").replaceAll(/^```[^]*?^```$/gm, "");
     for (const [, inText, inTag] of text.matchAll(/\]\(([^)\s]+)\)|(?:src|srcset|href)="([^"]+)"/g)) {
       const link = inText ?? inTag ?? "";
-      const [path = ""] = link.split("#");
-      if (path === "" || /^[a-z]+:/.test(path)) continue;
-      if (!isThere(normalize(join(page, "..", path)))) dead.push(`${page}: ${link}`);
+      const [path = "", anchor] = link.split("#");
+      if (/^[a-z]+:/.test(path)) continue;
+      const file = path === "" ? page : normalize(join(page, "..", path));
+      if (!isThere(file) || (anchor !== undefined && !anchorsOf(file).includes(anchor))) dead.push(`${page}: ${link}`);
     }
   }
   return dead;

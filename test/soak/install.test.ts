@@ -1,5 +1,5 @@
 /**
- * The last commit, installed outside the clone in every way that docs/installing.md has, on a machine with Node 20. The
+ * The last commit, installed outside the clone in every way that docs/use/installing.md has, on a machine with Node 20. The
  * commands are those of that page.
  */
 
@@ -53,7 +53,7 @@ beforeAll(async () => {
   environment["URL"] = `git+${pathToFileURL(clone).href}#${await shell("git rev-parse HEAD", clone)}`;
 }, TIMEOUT_MS);
 
-const page = readFileSync(join(root, "docs", "installing.md"), "utf8");
+const page = readFileSync(join(root, "docs", "use", "installing.md"), "utf8");
 const commands = [...page.matchAll(/`(p?npm [^`]*"\$(?:FILE|URL)")`/g)].map(([, command = ""]) => command);
 const installs = commands.flatMap((command) => [command, `${command} --global`]);
 

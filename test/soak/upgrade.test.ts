@@ -1,4 +1,4 @@
-/** Today's servers and library together with those of the releases, which are built from the history (docs/upgrading.md). */
+/** Today's servers and library together with those of the releases, which are built from the history (docs/operate/upgrading.md). */
 
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";

@@ -20,7 +20,7 @@ export const allServerKinds = [...serverKinds, "mysql", "newest-postgres"] as co
 export type ServerKind = (typeof allServerKinds)[number];
 
 export const isPostgres = (kind: ServerKind): boolean => kind.endsWith("postgres");
-type Settings = Readonly<Record<string, string | number>>;
+type Settings = Readonly<Record<string, string | number | null>>;
 
 export interface DatabaseServer {
   readonly port: number;

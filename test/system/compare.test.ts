@@ -63,7 +63,7 @@ test("the safe protocols agree under every fault, and two-phase commit waits for
     runs.find((run) => run.protocol === protocol && run.fault === "coordinator-loss")?.inDoubtMs.max ?? Number.NaN;
   expect(longest("2pc")).toBeGreaterThan(OUTAGE_MS);
   // That Paxos Commit needs no return of the coordinator is in takeover.test.ts, and in virtual time in cli/compare.test.ts.
-  // The messages and forced writes of two participants that are asked by a coordinator (docs/reference/protocols.md).
+  // The messages and forced writes of two participants that are asked by a coordinator (docs/internals/protocols.md).
   // A message that is not acknowledged in time is sent again.
   expect(runs.find(({ protocol }) => protocol === "2pc")?.perCommit).toEqual({
     messages: slow.length === 0 ? 6 : expect.any(Number),

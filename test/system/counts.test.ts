@@ -1,10 +1,9 @@
 /**
  * What a commit costs, read off the traces of real processes over real links, against the formulas of Gray and Lamport
  * (protocols §B.1, §C.7, §C.8): every N from 2 to 5, F from 0 to 2, on computers of their own and together, begun by a
- * participant and by a client. docs/reference/protocols-explained.md has the figures: `TIER=soak npx vitest run <this file> -u` writes them.
+ * participant and by a client.
  */
 
-import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { judgeTrace, type Judgement } from "../../lab/index.ts";
 import { protocols, type ProtocolName } from "../../protocols/index.ts";
@@ -12,14 +11,12 @@ import { countsOf, type Counts } from "../../trace/index.ts";
 import { shareOf } from "../../lab/compare/index.ts";
 import { tracesOf } from "./checks.ts";
 import { costOf, placements, topologies, type Placement, type Topology } from "./costs.ts";
-import { cellOf, withCosts, type Measured } from "./costs-page.ts";
 import { Cluster } from "./processes.ts";
 import { inSoak } from "../support/counts.ts";
 
 const MOST_BANKS = 5;
 const sizes = [2, 3, 4, 5];
 const names = Object.keys(protocols) as ProtocolName[];
-const page = new URL("../../docs/reference/protocols-explained.md", import.meta.url);
 
 /** `apart`: every node on a computer of its own, but for the leader, which is on the first acceptor's. */
 function hostOf(placement: Placement): (name: string) => string {
@@ -71,7 +68,6 @@ async function committed(cluster: Cluster, topology: Topology, protocol: Protoco
   return transaction.id;
 }
 
-const measured: Measured[] = [];
 const faults = inSoak ? [0, 1, 2] : [1];
 const settings = faults.flatMap((F) => placements.map((placement) => ({ F, placement })));
 
@@ -110,7 +106,6 @@ describe.each(settings)("F = $F, computers $placement", ({ F, placement }) => {
     const { messageDelays, ...numbers } = costOf(row);
     expect(counted, JSON.stringify([...(counted?.paper ?? [])])).toMatchObject(numbers);
     expect(messageDelays).toContain(counted?.messageDelays);
-    if (counted !== undefined) measured.push({ ...row, cell: cellOf(counted, messageDelays) });
   });
 
   test("every rule holds in these traces, and all of it is over", () => {
@@ -128,11 +123,6 @@ describe.each(settings)("F = $F, computers $placement", ({ F, placement }) => {
     if (F === 0) expect(costs("paxos-commit")).toEqual(costs("2pc"));
     else expect(costs("paxos-commit")).not.toEqual(costs("2pc"));
   });
-});
-
-test("docs/reference/protocols-explained.md says what was measured", async () => {
-  expect(measured.length).toBeGreaterThan(0);
-  await expect(withCosts(readFileSync(page, "utf8"), measured)).toMatchFileSnapshot(page.pathname);
 });
 
 /** No participant begins the commit where none prepares unasked. */

@@ -27,7 +27,7 @@ test("a service serves its own database", async () => {
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const database = new SqliteDatabase(join(directory, "shop.db"));
   database.exec("CREATE TABLE stock (id INTEGER PRIMARY KEY, left INTEGER); INSERT INTO stock VALUES (7, 5)");
-  writeFileSync(join(directory, "service.mts"), exampleOf("docs/embedding.md", "nemcon/participant"));
+  writeFileSync(join(directory, "service.mts"), exampleOf("docs/use/embedding.md", "nemcon/participant"));
   const { stdout } = await promisify(execFile)(process.execPath, ["service.mts"], { cwd: directory });
   expect(stdout).toBe("committed\n");
   expect(database.prepare("SELECT left FROM stock").pluck().get()).toBe(4);
@@ -47,7 +47,7 @@ test.runIf(inSoak)(
     });
     database.exec(`CREATE TABLE checking (customer INTEGER PRIMARY KEY, balance INTEGER); INSERT INTO checking VALUES (1, 100);
     CREATE TABLE payments (id TEXT PRIMARY KEY, customer INTEGER, amount INTEGER)`);
-    const source = exampleOf("docs/defined-operations.md", "nemcon/participant");
+    const source = exampleOf("docs/use/defined-operations.md", "nemcon/participant");
     const own = `coordinators: ["${cluster.coordinator.address}"], listen: "127.0.0.1:0"`;
     writeFileSync(join(cluster.directory, "service.mts"), source.replace('coordinators: ["127.0.0.1:7410"]', own));
     const start = async (): Promise<ChildProcess> => {

@@ -67,30 +67,14 @@ test("the examples of nemcon lock", async () => {
   for (const example of examples) expect((await shell(example)).stderr, example).toBe("");
 });
 
-test("README's transfer, and its transaction step by step", async () => {
+test("README's transfer", async () => {
   const blocks = readFileSync(join(root, "README.md"), "utf8").matchAll(/```ts\n([^]*?)```/g);
   const code = [...blocks].map(([, block = ""]) => block).join("\n");
-  expect(code).toContain("bank.transact");
+  expect(code).toContain("bank.submit");
   const script = code
     .replace('"nemcon"', JSON.stringify(join(root, "client/index.ts")))
     .replace("127.0.0.1:7410", environment["NEMCON_COORDINATOR"] ?? "");
-  writeFileSync(join(directory, "readme.ts"), `${script}\nbank.close();\n`);
+  writeFileSync(join(directory, "readme.ts"), script);
   const { stdout } = await run(process.execPath, [join(directory, "readme.ts")]);
   expect(stdout).toBe("committed\n");
-});
-
-test("the examples of docs/http.md", async () => {
-  const page = readFileSync(join(root, "docs/http.md"), "utf8");
-  const examples = [...page.matchAll(/```sh\n([^]*?)```/g)].map(([, example = ""]) =>
-    example
-      .replaceAll("127.0.0.1:7410", environment["NEMCON_COORDINATOR"] ?? "")
-      .replaceAll("curl ", "curl --fail-with-body "),
-  );
-  const answers = [];
-  for (const example of examples) answers.push((await shell(example)).stdout);
-  expect(answers).toEqual([
-    expect.stringContaining('"outcome":"committed"'),
-    expect.stringMatching(/"rows":\[\[-?\d+\]\].*"outcome":"committed"/s),
-    expect.stringMatching(/"outcome":"committed".*"body":\{"customer":1\}.*"operation":\{"take":/s),
-  ]);
 });

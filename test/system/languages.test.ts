@@ -1,4 +1,4 @@
-/** The programs of docs/languages.md run as they stand, where their languages are installed. CI needs all. */
+/** The programs of docs/use/languages.md run as they stand, where their languages are installed. CI needs all. */
 
 import { execFile, execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { dev, type Dev, type Ready } from "./dev.ts";
 import { inCi } from "../support/counts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-languages-"));
-const page = readFileSync(new URL("../../docs/languages.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/use/languages.md", import.meta.url), "utf8");
 
 let cluster: Dev;
 let url = "";

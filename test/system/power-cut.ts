@@ -90,7 +90,7 @@ async function run(cluster: Cluster, { victim: role, seed }: PowerCut): Promise<
   await load.over();
   await cluster.settled();
   const end = stopped.length > 0 ? "refused" : "admitted";
-  // The limit in docs/reference/journal.md: no other node may have written down that a decision was made. A participant's
+  // The limit in docs/internals/formats.md: no other node may have written down that a decision was made. A participant's
   // vote is always written down by another node before a client is told.
   const mayBeLost = end === "admitted" && role !== "participant" ? load.lastCommitted : [];
   const committed = load.done.filter((number) => !mayBeLost.includes(number));

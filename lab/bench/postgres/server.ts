@@ -38,7 +38,7 @@ export class PostgresProcess {
   }
 
   /** Resolves when the server accepts connections. */
-  async start(settings: Readonly<Record<string, string | number>> = {}): Promise<void> {
+  async start(settings: Readonly<Record<string, string | number | null>> = {}): Promise<void> {
     const { directory, programs, port } = this;
     const options = { ...user, cwd: directory };
     if (!existsSync(join(directory, "PG_VERSION")))
@@ -55,7 +55,9 @@ export class PostgresProcess {
       max_connections: 300,
       ...settings,
     };
-    const args = ["-D", directory, ...Object.entries(all).map(([name, value]) => `--${name}=${value}`)];
+    // A setting that is null is left to the server's files.
+    const flags = Object.entries(all).flatMap(([name, value]) => (value === null ? [] : [`--${name}=${value}`]));
+    const args = ["-D", directory, ...flags];
     const child = (this.child = spawn(join(programs, "postgres"), args, {
       ...options,
       stdio: ["ignore", "ignore", "pipe"],

@@ -43,7 +43,7 @@ export function logLostCommits({ journal, isRestored, log }: LostCommitsOptions,
   for (let at = 0; at < lost.length; at += PER_LINE)
     log.error(
       { alarm: "lost-commits", lost: lost.slice(at, at + PER_LINE) },
-      `The database lacks these committed transactions, ${at + 1} to ${Math.min(at + PER_LINE, lost.length)} of ${lost.length}. Their keys and messages stay, so a request with such a key is answered committed and does not run again (docs/reference/recovery.md).`,
+      `The database lacks these committed transactions, ${at + 1} to ${Math.min(at + PER_LINE, lost.length)} of ${lost.length}. Their keys and messages stay, so a request with such a key is answered committed and does not run again (docs/operate/recovery.md).`,
     );
   const toCommit = unmarked.flatMap(({ transaction }) => prepared.get(transaction) ?? []);
   if (toCommit.length > 0)

@@ -11,7 +11,7 @@ export class WrongAnswer extends Error {
   override readonly name = "WrongAnswer";
 }
 
-/** The version of the requests and answers (docs/databases.md). */
+/** The version of the requests and answers (docs/reference/applications.md). */
 const FORMAT = 1;
 const MOST_LIST_BYTES = 64 * 1024 * 1024;
 
@@ -64,7 +64,7 @@ export class ApplicationConnection {
     if (error === undefined) return data;
     const [issue] = error.issues;
     throw new WrongAnswer(
-      `the answer to ${method} ${url} is not as docs/databases.md says: ${issue?.path.join(".")} ${issue?.message}`,
+      `the answer to ${method} ${url} is not as docs/reference/applications.md says: ${issue?.path.join(".")} ${issue?.message}`,
     );
   }
 }

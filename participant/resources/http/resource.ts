@@ -1,4 +1,4 @@
-/** The application itself as a resource: it answers prepare, commit, abort and branches over HTTP (docs/databases.md). */
+/** The application itself as a resource: it answers prepare, commit, abort and branches over HTTP (docs/reference/applications.md). */
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { z } from "zod";
@@ -121,7 +121,9 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
       .filter(({ branch }) => branch !== this.name && branch.startsWith(`${service}:`))
       .map(({ transaction, branch }) => this.foreignBranch(transaction, branch));
     for (const { transaction } of earlier?.take(foreign) ?? foreign)
-      warn(`${transaction} was prepared by ${service} with another journal, and is left as it is (docs/databases.md).`);
+      warn(
+        `${transaction} was prepared by ${service} with another journal, and is left as it is (docs/reference/applications.md).`,
+      );
     return all.filter(({ branch }) => branch === this.name).map(({ transaction }) => transaction);
   }
 
@@ -131,7 +133,7 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
       // An application may rely on the operations in a commit.
       if (decision === "commit" && redo === null) {
         warn(
-          `${transaction} has committed, and its operations were lost with a journal. Commit it manually in the application, where its branch is ${branch} (docs/reference/recovery.md).`,
+          `${transaction} has committed, and its operations were lost with a journal. Commit it manually in the application, where its branch is ${branch} (docs/operate/recovery.md).`,
         );
         return false;
       }

@@ -127,7 +127,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     for (const { name, owner } of branches)
       if (rows.some(([each]) => each === owner))
         warn(
-          `${name} was prepared by ${service} with another journal, and keeps its locks. Start the participant with that journal; if it is lost, end the transaction manually as nemcon tx show says (docs/databases.md).`,
+          `${name} was prepared by ${service} with another journal, and keeps its locks. Start the participant with that journal; if it is lost, end the transaction manually as nemcon tx show says (docs/operate/recovery.md).`,
         );
   }
 

@@ -26,7 +26,7 @@ export function driverTooOld(name: string, oldest: string): NemconError {
 
 export function noTls(): NemconError {
   const message =
-    "The database's address demands TLS, and the server has none. Turn it on there, or take it out of the address (docs/databases.md).";
+    "The database's address demands TLS, and the server has none. Turn it on there, or take it out of the address (docs/reference/database-servers.md).";
   return new NemconError("DATABASE_UNUSABLE", message);
 }
 
@@ -34,7 +34,7 @@ export function noTls(): NemconError {
 export function untrusted(why: string, authority: string, trusting: string): NemconError {
   return new NemconError(
     "DATABASE_UNUSABLE",
-    `The database server's certificate is not trusted: ${why}. Name its authority in the address with ${authority}, and the host as the certificate does; or take any certificate with ${trusting} (docs/databases.md).`,
+    `The database server's certificate is not trusted: ${why}. Name its authority in the address with ${authority}, and the host as the certificate does; or take any certificate with ${trusting} (docs/reference/database-servers.md).`,
   );
 }
 
@@ -45,6 +45,6 @@ export function refusedByServer(
 ): NemconError {
   return new NemconError(
     "DATABASE_UNUSABLE",
-    `The database server refuses this participant: ${why}. ${advice} (docs/databases.md).`,
+    `The database server refuses this participant: ${why}. ${advice} (docs/reference/database-servers.md).`,
   );
 }

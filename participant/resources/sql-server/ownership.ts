@@ -248,7 +248,7 @@ export class Ownership {
         ? `it is an older copy of the database that ${service} has served, or another database. ${this.refused?.summary}`
         : `the journal of ${service} is an older copy, which may lack votes.`;
     throw new Error(
-      `${what} To go on nevertheless, end the prepared transactions named nc1:${owner}:… manually, compare the data, and run: UPDATE ${nodes} SET generation = ${ours} WHERE owner = '${owner}' (docs/databases.md).`,
+      `${what} To go on nevertheless, end the prepared transactions named nc1:${owner}:… manually, compare the data, and run: UPDATE ${nodes} SET generation = ${ours} WHERE owner = '${owner}' (docs/operate/recovery.md).`,
     );
   }
 

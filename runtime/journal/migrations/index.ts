@@ -1,6 +1,6 @@
 /**
  * Journals in the formats of earlier releases. They are read as they are, as today's values, and rewritten when their
- * node starts. No code outside this folder knows an earlier format (docs/reference/formats.md).
+ * node starts. No code outside this folder knows an earlier format (docs/internals/formats.md).
  */
 
 import type { EarlierFormat } from "./earlier-format.ts";

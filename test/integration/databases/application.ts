@@ -1,4 +1,4 @@
-/** An application that is a resource (docs/databases.md), and whose answers a test can hold back or spoil. */
+/** An application that is a resource (docs/reference/applications.md), and whose answers a test can hold back or spoil. */
 
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";

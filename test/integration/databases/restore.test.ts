@@ -1,4 +1,4 @@
-/** A participant's journal, or its database, comes back from a backup (docs/reference/recovery.md). */
+/** A participant's journal, or its database, comes back from a backup (docs/operate/recovery.md). */
 
 import { copyFileSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -3,7 +3,6 @@
  * machines keep every rule there as far.
  */
 
-import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { withinBudgets } from "../../../lab/explore/machines/budgets.ts";
 import { exploreMachines } from "../../../lab/explore/machines/index.ts";
@@ -58,12 +57,3 @@ describe.each(found.filter(([, , distinct]) => distinct < MOST_STATES))("%s", (n
     expect((await exploreMachines(shipped, { states: distinct })).violations).toEqual([]);
   });
 });
-
-test.each(found.filter(([name]) => bugNamed(name).foundBy === "explorer"))(
-  "docs/reference/lab.md says how %s is found",
-  (name, rule, distinct, steps) => {
-    const row = readFileSync("docs/reference/lab.md", "utf8").match(new RegExp(`^\\| \`${name}\` .*$`, "m"))?.[0];
-    const cells = row?.split("|").map((cell) => cell.trim());
-    expect(cells?.slice(4, 7)).toEqual([rule, `${steps} steps`, `${distinct.toLocaleString("en-US")} states`]);
-  },
-);

@@ -1,9 +1,10 @@
-/** docs/reference/lab.md says which shipped files no simulation runs, and which tests guard them. */
+/** not-simulated.ts says which shipped files no simulation runs, and which tests guard them. */
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { inSoak } from "../../support/counts.ts";
+import { notSimulated as rows } from "./not-simulated.ts";
 
 const root = new URL("../../../", import.meta.url);
 /** All that serve transactions, and the command. Machines are explored, too. */
@@ -14,30 +15,22 @@ function hasCode(file: string): boolean {
   return /^(export )?((async )?function|(abstract )?class|const .*=>)/m.test(readFileSync(new URL(file, root), "utf8"));
 }
 
-test.runIf(inSoak)("the page names exactly the files that no simulation runs, and tests that are there", () => {
+test.runIf(inSoak)("the list names exactly the files that no simulation runs, and tests that are there", () => {
   const script = fileURLToPath(new URL("simulated-files.ts", import.meta.url));
   // V8 does not count the calls of functions that come from a compile cache.
   const env = { ...process.env, NODE_DISABLE_COMPILE_CACHE: "1" };
   const simulated = new Set(
     JSON.parse(execFileSync(process.execPath, [script], { encoding: "utf8", env })) as string[],
   );
-  const page = readFileSync(new URL("docs/reference/lab.md", root), "utf8");
-  const table = page.slice(page.indexOf("<!-- not simulated -->"), page.indexOf("<!-- /not simulated -->"));
-  const rows = table.split("\n").flatMap((line) => {
-    const [, files, tests] = line
-      .split("|")
-      .map((cell) => [...cell.matchAll(/`([^`]+)`/g)].map(([, path = ""]) => path));
-    return files === undefined || tests === undefined || files.length === 0 ? [] : [{ files, tests }];
-  });
   const named = rows.flatMap(({ files }) => files);
   const isNamed = (file: string): boolean =>
     named.some((path) => file === path || (path.endsWith("/") && file.startsWith(path)));
   const shipped = globSync(`${FOLDERS}/**/*.ts`, { cwd: root }).filter(hasCode);
   expect(
     shipped.filter((file) => !simulated.has(file) && !isNamed(file)),
-    "run by no simulation, and not on the page",
+    "run by no simulation, and not in the list",
   ).toEqual([]);
-  expect([...simulated].filter(isNamed), "on the page, and run by simulations").toEqual([]);
+  expect([...simulated].filter(isNamed), "in the list, and run by simulations").toEqual([]);
   expect(
     rows.flatMap(({ tests }) => tests).filter((path) => !existsSync(new URL(path, root))),
     "no such test",

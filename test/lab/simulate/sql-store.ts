@@ -24,7 +24,7 @@ import {
 } from "../../../runtime/values/index.ts";
 import { SqliteStore } from "../../../lab/testing/store.ts";
 
-/** Each way of preparing a branch has a schema that needs it (docs/sqlite.md). */
+/** Each way of preparing a branch has a schema that needs it (docs/internals/architecture.md). */
 const schemas = {
   planned: "CREATE TABLE item(key TEXT PRIMARY KEY, value INTEGER NOT NULL, writer TEXT NOT NULL)",
   grouped:

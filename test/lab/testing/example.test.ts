@@ -1,11 +1,11 @@
-/** The examples of docs/testing.md are tests, and run here as the page has them. */
+/** The examples of docs/use/testing.md are tests, and run here as the page has them. */
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 
-const page = readFileSync(new URL("../../../docs/testing.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/use/testing.md", import.meta.url), "utf8");
 const source = [...page.matchAll(/```ts\n(.*?)```/gsu)]
   .map(([, example = ""]) => example)
   .join("\n")

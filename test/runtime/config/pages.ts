@@ -1,6 +1,6 @@
 /** docs/reference/configuration.md, from the schemas. `vitest -u` writes them anew. */
 
-import { clusterKeys, keysOf, type Key, type Role } from "../../../runtime/config/index.ts";
+import { clusterKeys, keysOf, roles, type Key, type Role } from "../../../runtime/config/index.ts";
 
 function standardOf(key: Key): string {
   if (key.standard === undefined) return "required";
@@ -58,9 +58,13 @@ Editors that know JSON schema help with the keys when a file begins with
 \`# yaml-language-server: $schema=…/docs/schema/coordinator.schema.json\` (or the one of another role, or cluster.schema.json).
 `;
 
+const isShared = (key: Key): boolean =>
+  roles.every((role) => keysOf(role).some((other) => keyEntry(other) === keyEntry(key)));
+
 function section(role: Role): string {
+  const own = keysOf(role).filter((key) => !isShared(key));
   const title = `${role.charAt(0).toUpperCase()}${role.slice(1)}`;
-  return `## ${title}\n\n\`\`\`yaml\n${examples[role]}\`\`\`\n\n${keysOf(role).map(keyEntry).join("")}`;
+  return `## ${title}\n\n\`\`\`yaml\n${examples[role]}\`\`\`\n\n${own.map(keyEntry).join("")}`;
 }
 
 /** Groups with the keys of another part of the page. */
@@ -71,7 +75,7 @@ function clusterSection(): string {
     `- \`${name}\`${groups.includes(name) ? " (a group)" : ""}: ${description}\n`;
   return `## Cluster
 
-The file of \`nemcon serve\`, the same on every machine ([security.md](../security.md)). Who connects to whom follows from it.
+The file of \`nemcon serve\`, the same on every machine ([deployment](../operate/deployment.md)). Who connects to whom follows from it.
 
 \`\`\`yaml
 ${clusterExample}\`\`\`
@@ -95,5 +99,8 @@ checks it, and what the machine needs for it.
 }
 
 export function configurationPage(): string {
-  return [head, section("coordinator"), section("participant"), section("acceptor"), clusterSection()].join("\n");
+  const shared = `## All roles\n\n${keysOf("coordinator").filter(isShared).map(keyEntry).join("")}`;
+  return [head, shared, section("coordinator"), section("participant"), section("acceptor"), clusterSection()].join(
+    "\n",
+  );
 }

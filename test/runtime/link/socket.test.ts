@@ -40,7 +40,7 @@ function open({ isAdmitted = true, peerReads = true } = {}) {
   return { link, socket, written, events, arrive: (bytes: Buffer) => socket.emit("data", bytes) };
 }
 
-test("the bytes of packets are those of docs/reference/link.md", () => {
+test("the bytes of packets are those of docs/internals/formats.md", () => {
   expect(framePacket(frame).toString("hex")).toBe(
     "00000013 01 01 ac02 0000000000000040 01 01610304 0109".replaceAll(" ", ""),
   );

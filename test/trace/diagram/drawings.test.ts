@@ -77,11 +77,6 @@ describe("golden", () => {
   });
 });
 
-test("docs/reference/trace.md shows the golden one", () => {
-  const page = readFileSync(new URL("../../../docs/reference/trace.md", import.meta.url), "utf8");
-  expect(page).toContain(diagramText(diagramOf(deathAfterTheDecision())));
-});
-
 describe("as text", () => {
   test.each(all)("%s: no character steers a terminal, no line is ragged", (_name, diagram) => {
     const text = diagramText(diagram());

@@ -40,8 +40,8 @@ function adviceFor(word: string): string {
   if (refusals[word] === "A transaction statement")
     return `The coordinator begins and ends the transaction. Leave the statement out.${word === "ROLLBACK" ? ` ${SAVEPOINTS}` : ""}`;
   if (refusals[word] === "Changing the schema")
-    return "It can't be prepared and undone row by row. Migrate the file directly, as docs/sqlite.md tells.";
-  return "It acts on the file or the connection, not on rows, so it can't be prepared. Run it on the file directly (docs/sqlite.md).";
+    return "It can't be prepared and undone row by row. Migrate the file directly, as docs/use/sqlite.md tells.";
+  return "It acts on the file or the connection, not on rows, so it can't be prepared. Run it on the file directly (docs/use/sqlite.md).";
 }
 
 /** @throws Refusal STATEMENT_REFUSED, or STATEMENT_FAILED where there is no statement */

@@ -1,0 +1,27 @@
+/** Each page of the manual that has examples has a test, and each file that a page names is there. */
+
+import { existsSync, globSync, readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { examplesOf } from "../system/manual/page.ts";
+
+const root = new URL("../../", import.meta.url);
+const read = (file: string): string => readFileSync(new URL(file, root), "utf8");
+const pages = globSync("docs/**/*.md", { cwd: root }).map((page) => page.replaceAll("\\", "/"));
+
+test("a test reads each page that has examples", () => {
+  const tests = globSync("test/**/*.test.ts", { cwd: root }).map(read).join("\n");
+  const withExamples = pages.filter((page) => examplesOf(page).length > 0);
+  expect(withExamples.length).toBeGreaterThan(10);
+  expect(withExamples.filter((page) => !new RegExp(`${page.slice("docs/".length)}"`).test(tests))).toEqual([]);
+});
+
+test("each file or folder of the repository that a page names is there", () => {
+  const folders = globSync("*/", { cwd: root }).filter((name) => !/^(node_modules|dist|data)\b/.test(name));
+  const named = [...pages, "README.md", "CONTRIBUTING.md", "spec/README.md"].flatMap((page) =>
+    [...read(page).matchAll(/`([\w-]+)(\/[\w./-]*(?:\/|\.\w+))`/g)]
+      .filter(([, folder = ""]) => folders.includes(folder))
+      .map(([, folder, rest]) => ({ page, path: `${folder}${rest}` })),
+  );
+  expect(named.length).toBeGreaterThan(100);
+  expect(named.filter(({ path }) => !existsSync(new URL(path, root)))).toEqual([]);
+});

@@ -1,0 +1,17 @@
+/** The commands of the page on the lab run as they stand. */
+
+import { expect, test } from "vitest";
+import { inSoak } from "../../support/counts.ts";
+import { pageOf } from "./page.ts";
+import { Terminal } from "./terminal.ts";
+
+test("simulating, drawing, exploring and comparing", async () => {
+  const terminal = new Terminal();
+  const page = pageOf("docs/internals/lab.md");
+  expect(await terminal.run(page("nemcon simulate"))).toContain("VALID");
+  expect(await terminal.run(page("nemcon check"))).toContain("forced write");
+  expect(await terminal.run(page("nemcon explore"))).toContain("288");
+  const compare = page("nemcon compare");
+  // It takes a minute. Its verdict is unknown, with exit code 2, on a machine that is too busy for its rate.
+  if (inSoak) expect(await terminal.run(`${compare.trim()} || test $? = 2`)).toContain("paxos-commit");
+});

@@ -1,0 +1,25 @@
+/** A page of the manual, whose examples a test takes one by one. The test fails if it leaves one out. */
+
+import { readFileSync } from "node:fs";
+import { expect, onTestFinished } from "vitest";
+
+const root = new URL("../../../", import.meta.url);
+
+/** The blocks of a page that are commands, programs, or files that those read. */
+export function examplesOf(path: string): string[] {
+  const blocks = readFileSync(new URL(path, root), "utf8").matchAll(/^```(\w*)\n([^]*?)^```$/gm);
+  return [...blocks].filter(([, kind]) => kind !== "text" && kind !== "json").map(([, , text = ""]) => text);
+}
+
+/** @returns a function that gives the first example with these words which was not taken yet */
+export function pageOf(path: string): (words: string) => string {
+  const left = examplesOf(path);
+  onTestFinished(({ task }) => {
+    if (task.result?.state !== "fail") expect(left, `examples of ${path} that did not run`).toEqual([]);
+  });
+  return (words) => {
+    const at = left.findIndex((example) => example.includes(words));
+    if (at < 0) throw new Error(`${path} has no further example with: ${words}`);
+    return left.splice(at, 1).join("");
+  };
+}
