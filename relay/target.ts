@@ -64,7 +64,8 @@ const flags: Readonly<Record<keyof Access, string>> = {
 /** A setting about security is never ignored. @throws NemconError USAGE */
 export function refuseUnused(access: Access, unused: readonly (keyof Access)[], system: string): void {
   const given = unused.find((name) => access[name] !== undefined);
-  if (given !== undefined) throw new NemconError("USAGE", `${flags[given]} is not for ${system} (docs/use/relays.md).`);
+  if (given !== undefined)
+    throw new NemconError("USAGE", `${flags[given]} is not for ${system} (docs/reference/relays.md).`);
 }
 
 /** Many services put a webhook's secret into its path. */

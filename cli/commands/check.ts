@@ -79,7 +79,7 @@ function run(files: readonly string[], { diagram: form, transaction, out }: Opti
     tell(judgement, shell, isPrinted);
     if (leftOut > 0)
       output.note(
-        `Not checked: ${counted(leftOut, "event")} that depend on messages missing from the end of the sender's trace (docs/internals/formats.md).`,
+        `Not checked: ${counted(leftOut, "event")} that depend on messages missing from the end of the sender's trace (docs/internals/lab.md).`,
       );
   }
   shell.exitCode = judgement.violations.length === 0 ? exit.done : exit.failed;

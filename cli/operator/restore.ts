@@ -72,7 +72,7 @@ function checkDecided({ compared: { prepared, forced }, decision, report }: Rest
       `The copy holds ${counted(unknown.length, "branch", "branches")} in doubt whose decision no node knows: ${unknown.join(", ")}. ` +
         "Name all coordinators with --at, or say how they end with --decision commit or abort." +
         (report.external === true
-          ? " That ends only their keys, messages and locks, not their part in the database (docs/operate/recovery.md)."
+          ? " That ends only their keys, messages and locks, not their part in the database (docs/reference/restores.md)."
           : ""),
     );
 }

@@ -3,8 +3,8 @@
  * acceptors what was chosen, sends the decision, and closes the transaction when every branch has it in its journal. It
  * writes no records: the acceptors store the decision, and any coordinator can find it there.
  *
- * voting (ballot 0) → committing | aborting → forgotten. After a timeout, a cancel or the question of a branch in
- * doubt, the leader runs a ballot of its own, in the phases promising and proposing. It can't abort alone: the
+ * voting (ballot 0) → committing | aborting → forgotten. After a timeout, a cancel, or a question that finds no
+ * state, the leader runs a ballot of its own, in the phases promising and proposing. It can't abort alone: the
  * acceptors must choose "aborted". A leader that did not start the commit asks no branch to prepare; it only recovers.
  */
 

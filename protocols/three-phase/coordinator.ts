@@ -277,9 +277,8 @@ function finish(
  * Aborts before any PRECOMMIT was sent. The record is not forced, since a missing record means abort too. It only
  * prevents that this node reports the id closed before all have acknowledged.
  *
- * @param knows the participant that has aborted already, with a forced record; null: none
+ * @param knows the participant that has aborted already; null: none has
  */
-/** @param knows the participant that has aborted already; null: none has */
 function abort(env: Env, state: State, cause: Cause, knows: NodeId | null): CoordinatorStep {
   const { reason, detail, participant } = cause;
   const step = decide(env, state, "abort", reason, detail, knows, false);

@@ -346,7 +346,7 @@ function decided({ phase }: State): Decision | null {
 
 /**
  * Answers a participant in doubt. Only those who voted yes are told "commit": a branch that voted read-only, and
- * prepared again because of a late copy, must not apply it (§A.7-1).
+ * prepared again because of a late copy, must not apply it (§A.8).
  */
 function onInquire(state: State, from: NodeId): CoordinatorStep {
   const decision = decided(state);

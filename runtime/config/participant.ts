@@ -112,7 +112,7 @@ export const participantSchema = z
     outsideWrites: oneOf(["refused", "detected"])
       .default("refused")
       .describe(
-        "What becomes of other programs' writes to what a prepared transaction holds: refused, by triggers on the application's tables; or detected afterwards, when that transaction may be committed elsewhere and is no longer atomic (docs/use/sqlite.md).",
+        "What becomes of other programs' writes to what a prepared transaction holds: refused, by triggers on the application's tables; or detected afterwards, when that transaction may be committed elsewhere and is no longer atomic (docs/reference/sqlite.md).",
       ),
     times,
     limits: nodeLimits,

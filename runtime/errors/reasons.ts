@@ -297,7 +297,7 @@ const table = {
   },
   ADDRESS_NOT_LOOPBACK: {
     meaning: "The server was told to listen where other machines reach it, and it has no TLS to do so safely.",
-    remedy: "Give it a certificate (docs/operate/security.md), or listen on 127.0.0.1 or [::1].",
+    remedy: "Give it a certificate (docs/operate/deployment.md), or listen on 127.0.0.1 or [::1].",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
@@ -453,7 +453,7 @@ const table = {
     meaning:
       "A node does not accept another one's certificate: it is of another authority, has expired, or names another host.",
     remedy:
-      "Make all certificates in one place, and copy authority.pem with this node's certificate and key from there (docs/operate/security.md).",
+      "Make all certificates in one place, and copy authority.pem with this node's certificate and key from there (docs/operate/deployment.md).",
     code: code.permissionDenied,
     exit: exit.configuration,
     retryable: false,

@@ -159,7 +159,7 @@ function checkConvoy({ engine, isConvoy }: OperatedNode, transaction: Transactio
   if (isConvoy?.(transaction) !== true || engine.services.isRetired(coordinator)) return;
   throw new NemconError(
     "INVALID_REQUEST",
-    `${transaction} is a convoy. If ${coordinator} aborts it, its members run again, and a forced commit would apply them twice. Wait for ${coordinator}, or force an abort. If it is lost, replace it first (docs/operate/recovery.md): then a commit can be forced.`,
+    `${transaction} is a convoy. If ${coordinator} aborts it, its members run again, and a forced commit would apply them twice. Wait for ${coordinator}, or force an abort. If it is lost, restore it first (docs/operate/recovery.md): then a commit can be forced.`,
   );
 }
 

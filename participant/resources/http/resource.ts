@@ -122,7 +122,7 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
       .map(({ transaction, branch }) => this.foreignBranch(transaction, branch));
     for (const { transaction } of earlier?.take(foreign) ?? foreign)
       warn(
-        `${transaction} was prepared by ${service} with another journal, and is left as it is (docs/reference/applications.md).`,
+        `${transaction} was prepared by ${service} with another journal, and is left as it is (docs/operate/recovery.md).`,
       );
     return all.filter(({ branch }) => branch === this.name).map(({ transaction }) => transaction);
   }
@@ -133,7 +133,7 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
       // An application may rely on the operations in a commit.
       if (decision === "commit" && redo === null) {
         warn(
-          `${transaction} has committed, and its operations were lost with a journal. Commit it manually in the application, where its branch is ${branch} (docs/operate/recovery.md).`,
+          `${transaction} has committed, and its operations were lost with a journal. Commit it manually in the application, where its branch is ${branch} (docs/reference/restores.md).`,
         );
         return false;
       }

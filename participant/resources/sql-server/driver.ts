@@ -45,6 +45,6 @@ export function refusedByServer(
 ): NemconError {
   return new NemconError(
     "DATABASE_UNUSABLE",
-    `The database server refuses this participant: ${why}. ${advice} (docs/reference/database-servers.md).`,
+    `The database server refuses this participant: ${why}. ${advice} (docs/use/databases.md).`,
   );
 }
