@@ -192,7 +192,7 @@ const table = {
   },
   OVERLOADED: {
     meaning:
-      "There is more to do than the server can do in time, or too much waits for it already (docs/reference/limits.md). Nothing of the request was begun.",
+      "There is more to do than the server can do in time, or too much waits for it already (docs/reference/limits.md). Nothing of the request was begun. A keyed transaction is also refused so while a participant that may have its key does not answer: an earlier one with that key may have committed.",
     remedy: "Try again after the time that the error carries, with fewer requests at once.",
     code: code.resourceExhausted,
     exit: exit.tryAgain,

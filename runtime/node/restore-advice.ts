@@ -36,6 +36,8 @@ export function withRestoreAdvice(error: NemconError, refused: RefusedNode): Nem
 function adviceFor(reason: Reason, refused: RefusedNode): string | null {
   if (reason === "PARTICIPANT_RETIRED")
     return `To serve its data again, restore its database under a new identity: ${restoreCommand(refused)}`;
+  if (reason === "NODE_REPLACED")
+    return `Only if the node that replaced it is lost too, and these files are to take its place: ${restoreCommand(refused)}`;
   if (reason === "JOURNAL_FOREIGN" && refused.role !== "acceptor")
     return `Only where these files are to replace lost ones of ${refused.node ?? "this node"}: ${restoreCommand(refused)}`;
   return COPIES.includes(reason) ? adviceOnCopy(refused) : null;

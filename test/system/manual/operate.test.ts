@@ -46,7 +46,7 @@ test("an acceptor, a coordinator and two participants are lost, one after the ot
     start(name, `participant --database data/${name}.db --coordinators 127.0.0.1:7410`, port);
   const transfer = `nemcon tx submit --coordinator 127.0.0.1:7410 --on bank-a ${INSERT} --on bank-b ${INSERT}`;
 
-  await terminal.run(`mkdir data backup\n${tables("data/bank-a", "data/bank-b")}`);
+  await terminal.run(`mkdir data\n${tables("data/bank-a", "data/bank-b")}`);
   for (const number of [1, 2, 3])
     await start(`acceptor-${number}`, `acceptor --directory data/acceptor-${number}`, 7449 + number);
   await coordinator(acceptor(3, 7452));
