@@ -194,3 +194,14 @@ test("a protocol whose branches prepare only when asked has no initiator, and th
       /Under 2pc no branch prepares before it is asked/,
     );
   }));
+
+test("a last work that fails as the first of its branch leaves the transaction open for another", async () => {
+  // Without one-shot mode that work runs before the commit begins.
+  const { world } = await started("3pc");
+  const { interactive } = world.coordinator.coordinator;
+  const { id } = interactive.begin("", { initiator: "P1" });
+  const failed = interactive.execute(id, "P1", bytes("fail"), 0, true).catch((error: unknown) => error);
+  expect(await within(world, failed)).toMatchObject({ reason: "OPERATION_FAILED" });
+  const again = interactive.execute(id, "P1", bytes("add a 1"), 0, true).catch((error: unknown) => error);
+  expect(await within(world, again, 500)).toMatchObject({ kind: "ended", answer: { outcome: "committed" } });
+});
