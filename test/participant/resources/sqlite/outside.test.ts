@@ -53,6 +53,23 @@ test.each(damages)("%s, while the participant was down", (_what, work, script) =
   expect(at.alarms).toHaveLength(1);
 });
 
+test("a branch that can't be applied sends no message and uses up no key; the one beside it does", () => {
+  const at = open(schema);
+  const branches = [1, 2].map((row) => ({
+    transaction: id(row),
+    operations: [
+      ...sql(`UPDATE t SET v = 'x${row}' WHERE id = ${row}`),
+      { kind: "message", topic: `topic-${row}`, key: "", body: "1", delayMs: 0 } as const,
+    ],
+    key: { caller: "c", key: `key ${row}`, payload: Buffer.from("r") },
+  }));
+  expect(at.prepareAll(branches).map(voteOf)).toEqual(["yes", "yes"]);
+  at.outside("UPDATE t SET v = 'y' WHERE id = 1");
+  expect(at.commit(id(1), id(2))).toMatchObject([{ outcome: "damaged" }, { outcome: "ok" }]);
+  expect(at.rows("SELECT key FROM nemcon_keys")).toEqual([["key 2"]]);
+  expect(at.rows("SELECT topic FROM nemcon_messages")).toEqual([["topic-2"]]);
+});
+
 test("the alarm comes with the next call, before any decision, and once", () => {
   const at = open(schema);
   at.prepare(id(1), sql("UPDATE t SET v = 'x' WHERE id = 1"));
