@@ -3,6 +3,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
+import { z } from "zod";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { services } from "../../runtime/grpc/index.ts";
 import { UnreadableBytes } from "../../runtime/packing/index.ts";
@@ -16,6 +17,7 @@ import {
   unpackSubmits,
   type TaggedSubmit,
 } from "../../service/grpc/index.ts";
+import { answerSchemas } from "../../service/http/answers.ts";
 import { aborted, outcomeToJson, unknown, withResults, type TransactionOutcome } from "../../service/index.ts";
 
 const id = "c.0001.00000001";
@@ -68,6 +70,14 @@ function sent(message: ReturnType<typeof outcomeMessage>): TransactionOutcome {
 test.each(outcomes)("$kind", (outcome, json) => {
   expect(sent(outcomeMessage(outcome))).toEqual(outcome);
   expect(outcomeToJson(outcome)).toEqual(json);
+});
+
+test("the description of the HTTP API allows each outcome's JSON, also where it has no transaction", () => {
+  // Values are described with the requests.
+  const $defs = { ...answerSchemas((name) => `#/$defs/${name}`), value: {} };
+  const described = z.fromJSONSchema({ $ref: "#/$defs/outcome", $defs });
+  for (const outcome of [...outcomes.map(([each]) => each), unknown(null, "not decided yet")])
+    expect(described.safeParse(outcomeToJson(outcome)).error).toBeUndefined();
 });
 
 test.each(outcomes)("packed: $kind", (outcome) => {
