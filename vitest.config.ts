@@ -14,9 +14,13 @@ const integration = "test/integration/**/*.test.ts";
  * Files that get a process of their own, and Vite's module runner: they replace a module with `vi.mock`, or install
  * OpenTelemetry for the whole process.
  */
-const isolated = ["test/cli/compare.test.ts", "test/runtime/net/tls.test.ts", "test/system/telemetry.test.ts"];
+const isolated = [
+  "test/cli/compare.test.ts",
+  "test/runtime/net/tls.test.ts",
+  "test/system/deployment/telemetry.test.ts",
+];
 /** Long files that mostly wait for timeouts of the product. */
-const waiting = /system\/(compare|dev-page|flood)\.test/;
+const waiting = /system\/\w+\/(compare|dev-page|flood)\.test/;
 
 // Only the arguments: the path of the program itself may contain anything.
 const { filter: named } = parseCLI(["vitest", ...process.argv.slice(2)], { allowUnknownOptions: true });

@@ -2,7 +2,7 @@
 
 import Database from "better-sqlite3";
 import type { Bank } from "./books.ts";
-import type { Told } from "./load.ts";
+import type { Told } from "./load/load.ts";
 
 /** What contradicts what was told, in words: each number is in two ledgers, with opposite changes, or in none. */
 export function contradictionsIn(banks: readonly Bank[], { committed, notDone }: Told): string[] {

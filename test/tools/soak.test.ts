@@ -14,8 +14,8 @@ const kinds = kindsIn(root);
 
 test.each([
   ["kills", "test/system/kill-at-write/3pc.test.ts"],
-  ["load", "test/system/million.test.ts"],
-  ["processes", "test/system/by-hand.test.ts"],
+  ["load", "test/system/load/million.test.ts"],
+  ["processes", "test/system/recovery/by-hand.test.ts"],
   ["models", "test/lab/explore/paxos-commit.test.ts"],
   ["statements", "test/participant/differential.test.ts"],
   ["schedules", "test/lab/simulate/databases-money.test.ts"],

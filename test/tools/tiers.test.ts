@@ -10,7 +10,7 @@ import { tierOf } from "../../tools/tiers.ts";
 import { freshDirectory } from "../cli/nemcon.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const quick = ["test/a.test.ts", "test/released/a.test.ts", "test/system/transactions.test.ts"];
+const quick = ["test/a.test.ts", "test/released/a.test.ts", "test/system/clients/transactions.test.ts"];
 const ci = ["test/released/system/a.test.ts", "test/system/a.test.ts", "test/system/kill-at-write/2pc.test.ts"];
 const later = "test/system/kill-at-write/2pc-presumed-commit.test.ts";
 const soak = "test/soak/a.test.ts";

@@ -20,8 +20,8 @@ export interface Kind {
 
 /** The kind of a test file is the first one whose pattern it matches. */
 const patterns = {
-  kills: /kill-at-|system\/(databases|old-copies|pipeline)\./,
-  load: /system\/(bench|flood|million|overload|sidecar|streams)\.|participant\/retention/,
+  kills: /kill-at-|system\/\w+\/(databases|old-copies|pipeline)\./,
+  load: /system\/\w+\/(bench|flood|million|overload|sidecar|streams)\.|participant\/retention/,
   processes: /^test\/(system|released|cli|integration)\//,
   models: /explore\/|ballots|tools\/spec/,
   statements: /^test\/participant\//,

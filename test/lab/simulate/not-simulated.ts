@@ -1,7 +1,7 @@
 /** The shipped files that no simulation runs, and the tests that guard them. */
 
 export const notSimulated = [
-  { files: ["client/"], tests: ["test/client/", "test/integration/client/", "test/system/client.test.ts"] },
+  { files: ["client/"], tests: ["test/client/", "test/integration/client/", "test/system/clients/client.test.ts"] },
   {
     files: [
       "runtime/link/",
@@ -12,7 +12,7 @@ export const notSimulated = [
       "runtime/packing/recent-ids.ts",
       "runtime/packing/unreadable.ts",
     ],
-    tests: ["test/runtime/link/", "test/system/mesh.test.ts"],
+    tests: ["test/runtime/link/", "test/system/protocols/mesh.test.ts"],
   },
   {
     files: [
@@ -26,8 +26,8 @@ export const notSimulated = [
       "test/runtime/journal/",
       "test/lab/simulate/databases-operations.test.ts",
       "test/system/kill-at-write/",
-      "test/system/kill-at-random.test.ts",
-      "test/system/way-back.test.ts",
+      "test/system/protocols/kill-at-random.test.ts",
+      "test/system/recovery/way-back.test.ts",
     ],
   },
   {
@@ -43,7 +43,7 @@ export const notSimulated = [
       "coordinator/api/transactions.ts",
       "service/",
     ],
-    tests: ["test/coordinator/", "test/service/", "test/system/streams.test.ts"],
+    tests: ["test/coordinator/", "test/service/", "test/system/clients/streams.test.ts"],
   },
   {
     files: [
@@ -55,7 +55,7 @@ export const notSimulated = [
       "coordinator/cluster/roster.ts",
       "coordinator/api/watchers.ts",
     ],
-    tests: ["test/coordinator/", "test/system/operator.test.ts"],
+    tests: ["test/coordinator/", "test/system/recovery/operator.test.ts"],
   },
   {
     files: [
@@ -64,7 +64,7 @@ export const notSimulated = [
       "participant/roster-links.ts",
       "participant/reads.ts",
     ],
-    tests: ["test/system/interactive.test.ts", "test/system/transactions.test.ts"],
+    tests: ["test/system/clients/interactive.test.ts", "test/system/clients/transactions.test.ts"],
   },
   {
     files: [
@@ -123,7 +123,7 @@ export const notSimulated = [
       "participant/resources/sql-server/server.ts",
       "participant/resources/sql-server/text.ts",
     ],
-    tests: ["test/integration/databases/", "test/system/databases.test.ts"],
+    tests: ["test/integration/databases/", "test/system/clients/databases.test.ts"],
   },
   { files: ["cli/", "trace/"], tests: ["test/cli/", "test/trace/"] },
   {
@@ -139,8 +139,8 @@ export const notSimulated = [
       "test/participant/messaging/messages.test.ts",
       "test/lab/simulate/databases-messages.test.ts",
       "test/lab/testing/consume.test.ts",
-      "test/system/messages.test.ts",
-      "test/system/locks.test.ts",
+      "test/system/messaging/messages.test.ts",
+      "test/system/messaging/locks.test.ts",
     ],
   },
   {

@@ -34,7 +34,7 @@ test("the library, HTTP, defined operations and monitoring", async () => {
     INSERT INTO checking VALUES (1, 100); CREATE TABLE ledger (customer, delta)"`);
   await terminal.run(defined("nemcon participant"));
   expect(await terminal.run(defined("--call"))).toContain("committed");
-  // test/system/embedding.test.ts runs this one, and kills it.
+  // test/system/clients/embedding.test.ts runs this one, and kills it.
   defined("defineOperation");
 
   expect(await terminal.run(pageOf("docs/operate/operations.md")("in-doubt"))).toMatch(/^true$/m);

@@ -1,0 +1,91 @@
+/** The examples of participants in a process of the user's own run as the pages have them. */
+
+import { execFile, spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import SqliteDatabase from "better-sqlite3";
+import { expect, onTestFinished, test } from "vitest";
+import { Cluster, eventually } from "../processes.ts";
+import { inSoak } from "../../support/counts.ts";
+
+const root = new URL("../../../", import.meta.url);
+
+/** The page's example that imports `part`, with this clone's modules in place of the package. */
+function exampleOf(page: string, part: string): string {
+  const examples = readFileSync(new URL(page, root), "utf8").matchAll(/```ts\n([^]*?)```/g);
+  const [, example = ""] = [...examples].find(([text]) => text.includes(`"${part}"`)) ?? [];
+  return example.replaceAll(/"nemcon(?:\/(\w+))?"/g, (_, folder = "client") =>
+    JSON.stringify(new URL(`${folder}/index.ts`, root).href),
+  );
+}
+
+test("a service serves its own database", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "nemcon-embedding-"));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const database = new SqliteDatabase(join(directory, "shop.db"));
+  database.exec("CREATE TABLE stock (id INTEGER PRIMARY KEY, left INTEGER); INSERT INTO stock VALUES (7, 5)");
+  writeFileSync(join(directory, "service.mts"), exampleOf("docs/use/embedding.md", "nemcon/participant"));
+  const { stdout } = await promisify(execFile)(process.execPath, ["service.mts"], { cwd: directory });
+  expect(stdout).toBe("committed\n");
+  expect(database.prepare("SELECT left FROM stock").pluck().get()).toBe(4);
+  database.close();
+});
+
+test.runIf(inSoak)(
+  "what a function of the service chose at random is committed after a kill -9 of the service",
+  async () => {
+    const cluster = await Cluster.open({ banks: 1, participantArgs: ["--times-lock-wait-ms", "20000"] });
+    const database = new SqliteDatabase(join(cluster.directory, "payments.db"));
+    let service: ChildProcess | null = null;
+    onTestFinished(async () => {
+      service?.kill("SIGKILL");
+      database.close();
+      await cluster.close();
+    });
+    database.exec(`CREATE TABLE checking (customer INTEGER PRIMARY KEY, balance INTEGER); INSERT INTO checking VALUES (1, 100);
+    CREATE TABLE payments (id TEXT PRIMARY KEY, customer INTEGER, amount INTEGER)`);
+    const source = exampleOf("docs/use/defined-operations.md", "nemcon/participant");
+    const own = `coordinators: ["${cluster.coordinator.address}"], listen: "127.0.0.1:0"`;
+    writeFileSync(join(cluster.directory, "service.mts"), source.replace('coordinators: ["127.0.0.1:7410"]', own));
+    const start = async (): Promise<ChildProcess> => {
+      const options = { cwd: cluster.directory, stdio: "ignore" } as const;
+      service = spawn(process.execPath, ["service.mts"], options);
+      await eventually("payments is reached", () => cluster.caller.reaches("payments"));
+      return service;
+    };
+    await cluster.start();
+    const first = await start();
+
+    // As long as a row of the other bank is locked, the payment is prepared and not decided.
+    const update = "UPDATE checking SET balance = balance + 10 WHERE customer = 1";
+    const holder = await cluster.client.begin();
+    await holder.on("bank-a").sql(update);
+    const outcome = cluster.client.submit({
+      branches: [
+        { participant: "payments", operations: [{ call: "charge", arguments: { customer: 1, amount: 10 } }] },
+        { participant: "bank-a", operations: [{ sql: update }] },
+      ],
+    });
+    await eventually("the payment is prepared", async () =>
+      (await cluster.caller.openAt("payments")).includes("in-doubt"),
+    );
+    const died = once(first, "close");
+    first.kill("SIGKILL");
+    await died;
+    const payments = database.prepare("SELECT id, customer, amount FROM payments").raw();
+    expect(payments.all()).toEqual([]);
+    await start();
+    await holder.abort();
+
+    const committed = await outcome;
+    if (committed.kind !== "committed") throw new Error(JSON.stringify(committed));
+    const chosen = committed.results["payments"]?.[0]?.objects()[0]?.["payment"];
+    expect(chosen).toMatch(/^[\da-f-]{36}$/);
+    await eventually("the payment is applied", async () => payments.all().length > 0);
+    expect(payments.all()).toEqual([[chosen, 1, 10]]);
+    expect(database.prepare("SELECT balance FROM checking").pluck().get()).toBe(90);
+  },
+);

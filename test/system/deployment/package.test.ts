@@ -1,0 +1,226 @@
+/** The packed package, installed in a project: the command, its workers and the library work as they do in a clone. */
+
+import { execFile, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { createInterface } from "node:readline";
+import { promisify } from "node:util";
+import { validate } from "dockerfile-utils";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { parse } from "yaml";
+import { freePorts } from "../../../runtime/process/ports.ts";
+import { connect } from "../../../client/index.ts";
+import { inSoak } from "../../support/counts.ts";
+import { dev, type Ready } from "../dev.ts";
+import { build, isIgnored, type BuiltImage } from "./image.ts";
+
+const root = fileURLToPath(new URL("../../../", import.meta.url));
+const directory = mkdtempSync(join(tmpdir(), "nemcon-package-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const run = promisify(execFile);
+const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+  readonly exports: Readonly<Record<string, unknown>>;
+  readonly devDependencies: Readonly<Record<string, string>>;
+};
+
+/** Links each package by itself: what npm deletes in the folder are links, and not this project's packages. */
+function linkModules(folder: string): void {
+  const modules = join(folder, "node_modules");
+  mkdirSync(modules);
+  for (const name of readdirSync(join(root, "node_modules")))
+    symlinkSync(join(root, "node_modules", name), join(modules, name));
+}
+
+/** The container's image, which has the package as npm installs it. */
+let image: BuiltImage;
+let nemcon = "";
+beforeAll(async () => {
+  const dockerfile = join(root, "deploy", "Dockerfile");
+  image = await build({ dockerfile, context: root, directory, onCopied: linkModules });
+  nemcon = join(image.root, "opt/nemcon/node_modules/nemcon");
+  symlinkSync(join(image.root, "opt/nemcon/node_modules"), join(directory, "node_modules"));
+}, 300_000);
+
+const isInstalled = (program: string): boolean => spawnSync(program, ["--version"]).error === undefined;
+
+test.runIf(inSoak && ["python3", "curl"].every(isInstalled))(
+  "the example runs in a project as npm makes it",
+  async () => {
+    writeFileSync(join(directory, "package.json"), '{"type": "commonjs"}');
+    cpSync(join(nemcon, "examples", "shop"), join(directory, "shop"), { recursive: true });
+    expect((await run(process.execPath, ["shop/run.mts"], { cwd: directory })).stdout).toContain("It adds up");
+  },
+);
+
+test("a project that installs the package has the command and the library", async () => {
+  const command = join(nemcon, "bin", "nemcon.cjs");
+  expect(existsSync(join(nemcon, "cli"))).toBe(false);
+
+  const cluster = dev(["--port", "0", "--acceptors", "1", "--directory", join(directory, "data")], command);
+  const end = async (): Promise<number | null> => {
+    cluster.child.kill("SIGTERM");
+    return cluster.ended;
+  };
+  onTestFinished(async () => void (await end()));
+  const {
+    coordinators: [coordinator = ""],
+    page = "",
+  } = await cluster.line<Ready>();
+  // The modules of its page are in the package, and the library that they import.
+  for (const path of ["/", "/pages/cluster.js", "/pages/format.js", "/pages/preact.mjs", "/pages/hooks.mjs"])
+    expect([path, (await fetch(`${page}${path}`)).status]).toEqual([path, 200]);
+  const operations = [{ sql: "UPDATE checking SET balance = balance + 1 WHERE customer = 3" }];
+  writeFileSync(
+    join(directory, "service.mjs"),
+    `import { connect } from "nemcon";
+     const client = connect(${JSON.stringify(coordinator)});
+     const outcome = await client.submit({ branches: [{ participant: "bank-a", operations: ${JSON.stringify(operations)} }] });
+     const { rows } = await client.query("bank-a", "SELECT count(*) AS customers FROM checking");
+     console.log(outcome.kind, rows[0][0]);
+     await client.close();`,
+  );
+  expect((await run(process.execPath, ["service.mjs"], { cwd: directory })).stdout).toBe("committed 200\n");
+  expect(await end(), cluster.stderr()).toBe(0);
+
+  // What one of the protocol buffers imports is found from the folder that docs/use/languages.md names.
+  writeFileSync(
+    join(directory, "load.mjs"),
+    `import { createRequire } from "node:module";
+     import { fileURLToPath } from "node:url";
+     import { loadSync } from "@grpc/proto-loader";
+     const name = "nemcon/proto/nemcon/v1/coordinator.proto";
+     const file = createRequire(import.meta.url).resolve(name);
+     const loaded = loadSync(file, { includeDirs: ["node_modules/nemcon/dist/proto"] });
+     console.log(fileURLToPath(import.meta.resolve(name)) === file, "nemcon.v1.Coordinator" in loaded);`,
+  );
+  expect((await run(process.execPath, ["load.mjs"], { cwd: directory })).stdout).toBe("true true\n");
+
+  // Its schedules run in workers, whose files the bundled command has to find.
+  const simulated = await run(process.execPath, [command, "simulate", "--schedules", "20", "--json"]);
+  expect(JSON.parse(simulated.stdout)).toMatchObject({ schedules: 140, violations: [] });
+});
+
+test("the package brings no Node that would take over a project's scripts", () => {
+  const commands = readdirSync(join(nemcon, "..", ".bin"));
+  expect(commands).toContain("nemcon");
+  expect(commands).not.toContain("node");
+});
+
+test("the types of every export pass a strict compiler that checks libraries", () => {
+  const modules = Object.keys(manifest.exports).filter((path) => !/\.(proto|json)$/.test(path));
+  expect(modules).toContain("./participant");
+  const lines = modules.map((path, at) => `export * as module${at} from "nemcon${path.slice(1)}";`);
+  writeFileSync(join(directory, "types.mts"), lines.join("\n"));
+  const compilerOptions = {
+    strict: true,
+    exactOptionalPropertyTypes: true,
+    skipLibCheck: false,
+    module: "nodenext",
+    lib: ["es2023"],
+    types: ["node"],
+    noEmit: true,
+  };
+  writeFileSync(join(directory, "tsconfig.json"), JSON.stringify({ compilerOptions, files: ["types.mts"] }));
+  const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
+  const { status, stdout } = spawnSync(process.execPath, [tsc], { cwd: directory, encoding: "utf8" });
+  expect({ status, stdout }).toEqual({ status: 0, stdout: "" });
+});
+
+test.each(["pg", "mariadb"])("the image has the driver %s, in the version that the tests use", (name) => {
+  const installed = JSON.parse(readFileSync(join(nemcon, "..", name, "package.json"), "utf8")) as unknown;
+  expect(installed).toMatchObject({ version: manifest.devDependencies[name] });
+});
+
+test("the image is built without what was installed, built or run in the clone", () => {
+  const local = [".git", "node_modules", "dist", "nemcon-1.0.0.tgz", "deploy/certs", "shop.key", "a/journal.db-wal"];
+  expect(local.filter((path) => !isIgnored(root, path))).toEqual([]);
+});
+
+interface Compose {
+  readonly services: Readonly<
+    Record<string, { readonly command: readonly string[]; readonly ports?: readonly string[] }>
+  >;
+}
+
+test.runIf(inSoak)(
+  "three machines run from the package as compose.yaml says",
+  async () => {
+    const data = join(directory, "machines");
+    const deploy = join(directory, "deploy");
+    mkdirSync(data);
+    cpSync(join(root, "deploy"), deploy, { recursive: true });
+    // Each container has an address of its own there.
+    const ports = await freePorts(3);
+    const addressOf = (machine: string): string => `127.0.0.1:${ports[Number(machine.slice(1)) - 1]}`;
+    const cluster = readFileSync(join(deploy, "cluster.yaml"), "utf8");
+    const own = cluster.replace(
+      /"(m\d):7410", listen: "0.0.0.0:7410"/g,
+      (_all, machine: string) => `"${addressOf(machine)}"`,
+    );
+    writeFileSync(join(deploy, "cluster.yaml"), own);
+    const { services } = parse(readFileSync(join(deploy, "compose.yaml"), "utf8"), { merge: true }) as Compose;
+    const { prepare, ...machines } = services;
+    const options = { cwd: data, env: { ...process.env, PATH: image.path } };
+    await run("sh", ["-ec", prepare!.command.join(" ").replaceAll("/deploy", deploy)], options);
+    const running = Object.values(machines).map(({ command }) => spawn("nemcon", [...command, "--json"], options));
+    const ended = running.map((child) => once(child, "exit"));
+    onTestFinished(async () => {
+      for (const child of running) child.kill("SIGTERM");
+      await Promise.all(ended);
+    });
+    const ready = await Promise.all(running.map(({ stdout }) => once(createInterface(stdout), "line")));
+    expect(ready.map(([line]) => (JSON.parse(String(line)) as Ready).ready)).toEqual([true, true, true]);
+    const file = (name: string): string => join(data, "certs", name);
+    const tls = { certificate: file("shop.pem"), key: file("shop.key"), authority: file("authority.pem") };
+    const client = connect(Object.keys(machines).map(addressOf), { tls });
+    const branches = ["payments", "stock"].map((participant) => ({
+      participant,
+      operations: [{ sql: "UPDATE account SET amount = amount - 1", expect: { rows: 1 } }],
+    }));
+    expect(await client.submit({ branches })).toMatchObject({ kind: "committed" });
+    client.close();
+  },
+  60_000,
+);
+
+test("the files for containers and systemd have no mistakes", async () => {
+  const dockerfile = readFileSync(join(root, "deploy", "Dockerfile"), "utf8");
+  expect(validate(dockerfile)).toEqual([]);
+  if (isInstalled("systemd-analyze"))
+    expect(await run("systemd-analyze", ["verify", join(root, "deploy", "nemcon.service")])).toEqual({
+      stdout: "",
+      stderr: "",
+    });
+});
+
+// Last, since it changes the installation.
+test.runIf(inSoak)(
+  "a project that pins the oldest drivers installs the package, and a pg that can't work is refused by name",
+  async () => {
+    const project = join(nemcon, "..", "..");
+    for (const file of globSync(join(directory, "package", "nemcon", "*.tgz")))
+      cpSync(file, join(project, basename(file)));
+    await run("npm", ["install", "--save-exact", "--prefer-offline", "pg@8.1.0", "mariadb@3.0.0"], { cwd: project });
+    const [port, coordinatorPort] = await freePorts(2);
+    const database = `postgres://app@127.0.0.1:${port}/orders`;
+    const participant = ["participant", "--node", "orders", "--database", database, "--listen", "127.0.0.1:0"];
+    participant.push("--coordinators", `127.0.0.1:${coordinatorPort}`);
+    await expect(
+      run(process.execPath, [join(nemcon, "bin", "nemcon.cjs"), ...participant], { cwd: directory }),
+    ).rejects.toThrow(/needs the driver pg 8\.2 or newer/);
+  },
+);

@@ -1,0 +1,234 @@
+/** `nemcon relay`: other systems get a topic's messages, in order, whatever dies on the way. */
+
+import { spawn, type ChildProcess } from "node:child_process";
+import { createServer, type IncomingHttpHeaders } from "node:http";
+import { jetstream, jetstreamManager } from "@nats-io/jetstream";
+import { connect as connectNats } from "@nats-io/transport-node";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { freePorts } from "../../../runtime/process/ports.ts";
+import { connect, type Client, type Operation } from "../../../client/index.ts";
+import { RemoteCoordinator } from "../../../client/connection/coordinator.ts";
+import { DefaultConsumer, openTarget } from "../../../relay/index.ts";
+import { nemcon } from "../../cli/nemcon.ts";
+import { natsProgram, NatsServer } from "../../support/nats.ts";
+import { main } from "../dev.ts";
+import { Cluster, progresses } from "../processes.ts";
+import { inSoak } from "../../support/counts.ts";
+
+const MESSAGES = inSoak ? 2_000 : 300;
+/** The longest time without a new message, in milliseconds: relays start, and pause after each fault of the receiver. */
+const QUIET_MS = 60_000;
+
+let cluster: Cluster;
+let client: Client;
+beforeAll(async () => {
+  cluster = await Cluster.open({ banks: 1 });
+  await cluster.start();
+  client = connect(cluster.coordinator.address);
+});
+afterAll(async () => {
+  client.close();
+  await cluster.close();
+});
+
+interface Event {
+  readonly id: string;
+  readonly source: string;
+  readonly data: { readonly number: number };
+}
+
+async function send(topic: string, from: number, to: number): Promise<void> {
+  for (let number = from; number <= to; number += 50) {
+    const numbers = Array.from({ length: Math.min(50, to - number + 1) }, (_, at) => number + at);
+    const operations = numbers.map((each) => ({ message: { topic, body: { number: each } } }));
+    const { kind } = await client.submit({ branches: [{ participant: "bank-a", operations }] });
+    expect(kind).toBe("committed");
+  }
+}
+
+/** Returns when it has begun to carry. */
+async function relay(topic: string, to: string): Promise<ChildProcess> {
+  const args = [main, "relay", topic, "--at", "bank-a", "--to", to, "--coordinator", cluster.coordinator.address];
+  const started = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "pipe"] });
+  onTestFinished(() => void started.kill("SIGKILL"));
+  await new Promise<void>((resolve, reject) => {
+    let said = "";
+    started.stderr.on("data", (part: Buffer) => (said += String(part)).includes("Carrying") && resolve());
+    started.once("close", () => reject(new Error(`The relay has ended: ${said}`)));
+  });
+  return started;
+}
+
+async function died(process: ChildProcess): Promise<void> {
+  expect(process.exitCode, "it has not ended by itself").toBeNull();
+  const ended = new Promise((resolve) => process.once("exit", resolve));
+  process.kill("SIGKILL");
+  await ended;
+}
+
+const all = Array.from({ length: MESSAGES }, (_, at) => at + 1);
+
+test("a webhook gets every message in order, over its own faults and the relay's death", async () => {
+  // A receiver recognizes what comes again by its id.
+  const events = new Map<string, number>();
+  let refusals = 3;
+  const server = createServer((request, response) => {
+    const parts: Buffer[] = [];
+    request.on("data", (part: Buffer) => parts.push(part));
+    request.on("end", () => {
+      refusals -= 1;
+      if (refusals >= 0) response.statusCode = 503;
+      else {
+        const { source, id, data } = JSON.parse(Buffer.concat(parts).toString()) as Event;
+        events.set(`${source} ${id}`, data.number);
+      }
+      response.end();
+    });
+  });
+  const [port] = await freePorts(1);
+  await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
+  onTestFinished(() => void server.close());
+  await send("orders", 1, MESSAGES / 2);
+  const url = `http://127.0.0.1:${port}/orders`;
+  const first = await relay("orders", url);
+  await progresses("messages have arrived", () => events.size, 21, QUIET_MS);
+  await died(first);
+  await relay("orders", url);
+  await send("orders", MESSAGES / 2 + 1, MESSAGES);
+  await progresses("messages have arrived", () => events.size, MESSAGES, QUIET_MS);
+  expect([...events.values()]).toEqual(all);
+});
+
+test("a 410 ends the command, which has sent the secrets of its environment and shows none", async () => {
+  const got: IncomingHttpHeaders[] = [];
+  const server = createServer(({ headers }, response) => (got.push(headers), response.writeHead(410).end()));
+  const [port] = await freePorts(1);
+  await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
+  onTestFinished(() => void server.close());
+  await send("retired", 1, 2);
+  const place = ["retired", "--at", "bank-a", "--coordinator", cluster.coordinator.address];
+  const flags = ["--token-env", "TOKEN", "--header-env", "X-Key=KEY", "--secret-env", "SECRET"];
+  const environment = { TOKEN: "hush-1", KEY: "hush-2", SECRET: `whsec_${"hush".repeat(8)}` };
+  const to = `http://127.0.0.1:${port}/in?code=hush-3`;
+  const { code, stdout, stderr } = await nemcon(["relay", ...place, "--to", to, ...flags], { environment });
+  expect({ code, stderr }).toEqual({ code: 78, stderr: expect.stringContaining("answered 410 Gone") });
+  expect(stdout + stderr).not.toContain("hush");
+  expect(got).toMatchObject([
+    { authorization: "Bearer hush-1", "x-key": "hush-2", "webhook-signature": expect.stringMatching(/^v1,/) },
+  ]);
+});
+
+/** A topic of five messages, of which the consumer with the plain name has taken two. Another one keeps them all. */
+async function withPlainConsumer(topic: string) {
+  const remote = new RemoteCoordinator(cluster.coordinator.address);
+  onTestFinished(() => remote.close());
+  const { signal } = new AbortController();
+  const source = { participant: "bank-a", topic };
+  const status = async () => (await remote.messages.topics({ leftMs: QUIET_MS, signal }, "bank-a", topic))[0];
+  const plain = { topic, consumer: "relay to http://127.0.0.1/in", lane: 0, lanes: 1 };
+  const run = async (...operations: Operation[]): Promise<void> => {
+    const { kind } = await client.submit({ branches: [{ participant: "bank-a", operations }] });
+    expect(kind).toBe("committed");
+  };
+  await send(topic, 1, 5);
+  await run(
+    { take: { ...plain, consumer: "other", after: 0, through: 0 } },
+    { take: { ...plain, after: 0, through: 2 } },
+  );
+  const open = async (url: string) => {
+    const usual = new DefaultConsumer(openTarget(url, { source }), { client, source, status, signal, note: () => {} });
+    onTestFinished(() => usual.close());
+    const tenMinutes = async (): Promise<void> => {
+      for (let looks = 0; looks < 10; looks += 1) await usual.look();
+    };
+    return { name: await usual.open(), tenMinutes };
+  };
+  const long = await Promise.all(["a", "b"].map((end) => open(`http://127.0.0.1:9/${"x".repeat(300)}${end}`)));
+  expect(long[0]?.name.length).toBeLessThanOrEqual(256);
+  expect(long[0]?.name).not.toBe(long[1]?.name);
+  const behind = (name: string) => async () =>
+    (await status())?.consumers.find(({ consumer }) => consumer === name)?.behind;
+  return { plain, run, open, behind };
+}
+
+test("addresses that differ in query or user get consumers of their own, which go on where the shared one is", async () => {
+  const { plain, open, behind } = await withPlainConsumer("tenants");
+  const urls = ["127.0.0.1/in?key=hush-a", "127.0.0.1/in?key=hush-b", "hush-c:hush@127.0.0.1/in"];
+  const names: string[] = [];
+  for (const url of urls) names.push((await open(`http://${url}`)).name);
+  expect(new Set([...names, plain.consumer]).size).toBe(4);
+  expect(names.join()).not.toContain("hush");
+  for (const name of names) await expect.poll(behind(name), { timeout: QUIET_MS }).toBe(3);
+  const again = await open("http://hush-c:another@127.0.0.1/in");
+  expect(again.name).toBe(names[2]);
+  await again.tenMinutes();
+  await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBeUndefined();
+});
+
+test("a token in the path is in no new name, and a consumer that has one keeps its position", async () => {
+  const { plain, run, open } = await withPlainConsumer("tokens");
+  const at = (end: string): string => `http://127.0.0.1/in/hush0hush1hush2hush3-${end}`;
+  await run({ take: { ...plain, consumer: `relay to ${at("old")}`, after: 0, through: 1 } });
+  await expect.poll(async () => (await open(at("old"))).name).toBe(`relay to ${at("old")}`);
+  const names = [(await open(at("a"))).name, (await open(at("b"))).name];
+  expect(names[0]).toMatch(/^relay to http:\/\/127.0.0.1\/in\/… #\w{12}$/);
+  expect(names[0]).not.toBe(names[1]);
+});
+
+test("the consumer of a relay to the plain address is never forgotten, even while that relay is stopped", async () => {
+  const { plain, open, behind } = await withPlainConsumer("owned");
+  expect((await open("http://127.0.0.1/in")).name).toBe(plain.consumer);
+  await (await open("http://127.0.0.1/in?tenant=b")).tenMinutes();
+  await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBe(3);
+});
+
+test("a shared consumer with parked messages stays, and keeps no others", async () => {
+  const { plain, run, open, behind } = await withPlainConsumer("parking");
+  await run({ fail: { ...plain, after: 2, position: 3, reason: "refused", attempts: 1 } });
+  await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBe(2);
+  await (await open("http://127.0.0.1/in?tenant=b")).tenMinutes();
+  await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBe(0);
+});
+
+const program = natsProgram();
+
+test.skipIf(program === null)(
+  "a JetStream stream has every message once, with two relays and kills of all",
+  async () => {
+    const nats = new NatsServer(program ?? "", (await freePorts(1))[0] ?? 0);
+    onTestFinished(() => nats.close());
+    await nats.start();
+    const connection = await connectNats({ servers: nats.address, maxReconnectAttempts: -1 });
+    onTestFinished(() => connection.close());
+    const manager = await jetstreamManager(connection);
+    await manager.streams.add({ name: "SHOP", subjects: ["shop.>"] });
+    const count = async () => {
+      try {
+        return (await manager.streams.info("SHOP")).state.messages;
+      } catch {
+        // The server restarts.
+        return 0;
+      }
+    };
+
+    const url = `nats://${nats.address}/shop.orders`;
+    await send("sales", 1, MESSAGES / 2);
+    const relays = await Promise.all([relay("sales", url), relay("sales", url)]);
+    await progresses("messages have arrived", count, 21, QUIET_MS);
+    await died(relays[0]);
+    await relay("sales", url);
+    await nats.kill();
+    await nats.start();
+    await died(relays[1]);
+    await send("sales", MESSAGES / 2 + 1, MESSAGES);
+    await relay("sales", url);
+    await progresses("messages have arrived", count, MESSAGES, QUIET_MS);
+
+    const consumer = await jetstream(connection).consumers.get("SHOP");
+    const numbers: number[] = [];
+    while (numbers.length < (await count()))
+      for await (const message of await consumer.fetch({ max_messages: 500, expires: 1_000 }))
+        numbers.push(message.json<Event>().data.number);
+    expect(numbers).toEqual(all);
+  },
+);
