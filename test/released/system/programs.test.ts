@@ -71,7 +71,7 @@ async function runExamples(page: string, imports: Readonly<Record<string, unknow
 
 test.for([
   ["README.md", [0, 100, 100, 200]],
-  ["docs/use/client.md", [90, 100, 100, 110]],
+  ["docs/client.md", [90, 100, 100, 110]],
 ] as const)("the program of %s commits", async ([page, after]) => {
   const { address, balances } = await openBanks();
   const client = connect(address);
@@ -82,10 +82,10 @@ test.for([
   await expect.poll(balances).toEqual(after);
 });
 
-test("the test of docs/use/testing.md passes", async () => {
+test("the test of docs/testing.md passes", async () => {
   const tests: (() => Promise<void>)[] = [];
   const collect = (_title: string, run: () => Promise<void>): number => tests.push(run);
-  await runExamples("docs/use/testing.md", { simulatedCluster, expect, test: collect });
+  await runExamples("docs/testing.md", { simulatedCluster, expect, test: collect });
   expect(tests).toHaveLength(1);
   for (const run of tests) await run();
 });
