@@ -26,7 +26,12 @@ export const declaredParts = {
 
 /** Parts that only running processes tell: `--json`, exit codes, answers over HTTP, metrics. */
 export const observedParts = {
-  "cluster-answers": touring((nemcon, checkout) => tourCluster(nemcon, existsSync(join(checkout, "http")))),
+  "cluster-answers": touring((nemcon, checkout) =>
+    tourCluster(
+      nemcon,
+      ["service/http", "http"].some((folder) => existsSync(join(checkout, folder))),
+    ),
+  ),
   "tool-answers": touring(tourTools),
   "load-answers": touring(tourLoads),
 } satisfies Record<string, ReadPart>;
