@@ -30,7 +30,7 @@ const fromCiOn = [
 
 /** Files that CI leaves to the soak: bounds on memory, power cuts, kills at random, and under protocols that are no default. */
 const fromSoakOn = [
-  "test/system/*/{kill-at-random,million,old-copies,pipeline}.test.ts",
+  "test/system/{protocols/kill-at-random,load/million,recovery/old-copies,messaging/pipeline}.test.ts",
   "test/system/kill-at-write/{2pc-*,3pc,paxos-commit-*}.test.ts",
 ];
 
