@@ -96,7 +96,9 @@ export class KeyRules implements Probe {
     if (answer.outcome !== "committed") {
       const isKnown =
         answer.outcome === "aborted" && (answer.reason === "KEY_IN_PROGRESS" || answer.reason === "KEY_USED");
-      if (before !== undefined && before.sinceMs < sentMs && !isKnown)
+      // Only a retired participant knew how an attempt ended that it was to decide alone.
+      const isLost = answer.outcome === "pending" && Object.keys(work).every((node) => this.isRetired(at, node));
+      if (before !== undefined && before.sinceMs < sentMs && !isKnown && !isLost)
         this.report(
           "equal answers",
           `${what} is told ${whyOf(answer)}, and it had committed at ${Math.round(before.sinceMs)} ms`,
@@ -149,6 +151,10 @@ export class KeyRules implements Probe {
       }
     for (const [name, ids] of effects)
       if (ids.size > 1) this.report("one effect per key", `${name} has the effects of ${[...ids].join(" and ")}`);
+  }
+
+  private isRetired(at: NodeId, node: NodeId): boolean {
+    return this.world.coordinators.some((host) => host.name === at && host.engine.services.isRetired(node));
   }
 
   private commits(request: Keyed): Committed {
