@@ -52,7 +52,7 @@ export interface PlantedInPorts {
 }
 
 /** What the storage of a node can use of its process: the node's time, and hooks for judges of the resource's reads and writes. */
-export interface StoreProcess extends Pick<ResourceHooks, "voted" | "applied"> {
+export interface StoreProcess extends Pick<ResourceHooks, "voted" | "applied" | "held"> {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }

@@ -157,6 +157,16 @@ class SqlResource implements Resource {
   constructor(resource: SqliteResource, hooks: StoreProcess) {
     this.resource = resource;
     this.hooks = hooks;
+    // The judges have to know whose messages wait behind an earlier vote. The resource ends one branch after the other.
+    const { order } = resource.tables;
+    const [end, holds] = [order.end.bind(order), order.holds.bind(order)];
+    let ending = "";
+    order.end = (transaction) => end((ending = transaction));
+    order.holds = (message, rank) => {
+      const isHeld = holds(message, rank);
+      if (isHeld) hooks.held?.(ending);
+      return isHeld;
+    };
   }
 
   get lockCount(): number {
