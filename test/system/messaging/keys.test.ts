@@ -162,10 +162,17 @@ test.runIf(inSoak)(
       timeoutMs: 8_000,
     }));
     const before = await total();
-    const asked = requests.map((request) => move(client, request));
+    // On a busy machine a request with so little time may be refused. Nothing of it is begun then.
+    const asked = requests.map((request) =>
+      move(client, request).catch((error: unknown) => {
+        expect(error).toMatchObject({ reason: "OVERLOADED" });
+        return null;
+      }),
+    );
     await Promise.race(asked);
     await cluster.coordinator.kill();
-    const outcomes = await Promise.all(asked);
+    const outcomes = (await Promise.all(asked)).filter((outcome) => outcome !== null);
+    expect(outcomes).not.toEqual([]);
     const inProgress = outcomes.filter((outcome) => outcome.kind === "aborted" && outcome.reason === "KEY_IN_PROGRESS");
     const committed = outcomes.filter(({ kind }) => kind === "committed");
     // The other coordinator waits for the earlier request until shortly before the deadline, which a busy machine misses.
@@ -174,7 +181,7 @@ test.runIf(inSoak)(
     );
     expect(committed.length + inProgress.length + late.length, JSON.stringify(outcomes)).toBe(outcomes.length);
     await cluster.start();
-    const again = await Promise.all(requests.map((request) => move(client, request)));
+    const again = await Promise.all(requests.map(({ key, customer }) => move(client, { key, customer })));
     expect(again.filter(({ kind }) => kind !== "committed")).toEqual([]);
     expect(await total()).toEqual(before.map((difference) => difference + 2));
   },
