@@ -11,6 +11,9 @@ const main = fileURLToPath(new URL("load.ts", import.meta.url));
 export const CUSTOMERS = 5_000;
 const NUMBERS = 1_000_000_000;
 
+/** So many more commits are progress. */
+const STEP = 20;
+
 export class Generators {
   private readonly processes: readonly Generator[];
 
@@ -44,13 +47,16 @@ export class Generators {
   async until(what: string, command: Command, isEnough: (seen: Saw) => boolean): Promise<Saw> {
     await this.load(command);
     let seen = together([]);
-    await eventually(
-      () => `${what}, and this was seen: ${JSON.stringify(seen)}`,
-      async () => {
-        seen = together([seen, await this.load(command)]);
-        return isEnough(seen);
-      },
-    );
+    // How long a number of commits takes depends on the machine, so the wait ends only when they stop coming.
+    const goesOn = async (before: number): Promise<boolean> => {
+      seen = together([seen, await this.load(command)]);
+      return isEnough(seen) || seen.committed >= before + STEP;
+    };
+    const failure = (): string => `${what}, and this was seen: ${JSON.stringify(seen)}`;
+    do {
+      const { committed } = seen;
+      await eventually(failure, () => goesOn(committed));
+    } while (!isEnough(seen));
     return seen;
   }
 

@@ -1,7 +1,7 @@
 /** An idempotency key: a request that is sent again changes nothing, and gets the first one's answer. */
 
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { connect, type Client, type Outcome } from "../../../client/index.ts";
+import { connect, NemconError, type Client, type Outcome } from "../../../client/index.ts";
 import { Cluster, eventually, NEVER_MS } from "../processes.ts";
 import { inSoak } from "../../support/counts.ts";
 
@@ -165,8 +165,8 @@ test.runIf(inSoak)(
     // On a busy machine a request with so little time may be refused. Nothing of it is begun then.
     const asked = requests.map((request) =>
       move(client, request).catch((error: unknown) => {
-        expect(error).toMatchObject({ reason: "OVERLOADED" });
-        return null;
+        if (NemconError.is(error) && error.reason === "OVERLOADED") return null;
+        throw error;
       }),
     );
     await Promise.race(asked);
