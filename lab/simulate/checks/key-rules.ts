@@ -39,6 +39,8 @@ export class KeyRules implements Probe {
   private readonly committed = new Map<string, Committed>();
   /** By participant and key: its branches that are prepared or have committed. */
   private readonly holders = new Map<string, Map<TransactionId, "in doubt" | "committed">>();
+  /** By participant and transaction: branches whose abort is recorded, and that stay until all sites have heard of it. */
+  private readonly decidedAborts = new Set<string>();
   /** Everything has ended: a request is carried out, unless its work or an earlier one with its key forbids that. */
   isQuiet = false;
 
@@ -72,7 +74,10 @@ export class KeyRules implements Probe {
       return;
     }
     const { record } = entry;
+    // When the journal's tail moves, the records of such a branch are written again, its prepare too.
+    if (this.decidedAborts.has(`${node} ${id}`)) return;
     if (record.kind === "decided") {
+      if (record.decision === "abort") this.decidedAborts.add(`${node} ${id}`);
       if (record.decision === "abort") holders.delete(id);
       else if (holders.has(id)) holders.set(id, "committed");
     }

@@ -7,3 +7,9 @@ test("a repeated request may stay unknown where its only participant is retired 
   expect(schedule.faults).toContainEqual(expect.objectContaining({ kind: "retired", node: "P1" }));
   expect((await runSchedule(schedule)).violations).toEqual([]);
 });
+
+test("a key stays free of an aborted branch whose records the journal carries forward", async () => {
+  const schedule = drawSchedule("3pc", 848_230_760, { workload: "messages" });
+  expect(schedule.setup.journalBytes).toBeGreaterThan(0);
+  expect((await runSchedule(schedule)).violations).toEqual([]);
+});
