@@ -261,6 +261,18 @@ export class Cluster {
     }
   }
 
+  /** Waits until each of `peers` has linked with the present life of `server`: only those can tell an older copy from it. */
+  async seen(server: Server, peers: readonly Server[]): Promise<void> {
+    const { incarnation } = describeJournal(this.databaseOf(server));
+    const hasSeen = (peer: Server): boolean =>
+      describeJournal(this.databaseOf(peer))
+        .rows.flatMap((row) => row.entries)
+        .some((entry) => entry.kind === "peer" && entry.node === server.name && entry.incarnation === incarnation);
+    await eventually(`all have seen life ${incarnation} of ${server.name}`, () =>
+      Promise.resolve(peers.every(hasSeen)),
+    );
+  }
+
   /** The file that holds a server's journal. */
   databaseOf({ name }: Server): string {
     return this.banks.find((bank) => bank.name === name)?.file ?? journalFile(join(this.directory, name));

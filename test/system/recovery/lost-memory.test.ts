@@ -3,6 +3,7 @@
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { NemconError } from "../../../runtime/errors/index.ts";
 import { acceptJournal } from "../../../runtime/journal/index.ts";
 import { Cluster, eventually, type Server } from "../processes.ts";
 
@@ -37,11 +38,14 @@ async function commit(): Promise<void> {
   await eventually(
     () => `a transaction commits, and this is what became of the last one: ${JSON.stringify(answer)}`,
     async () => {
-      const outcome = await cluster.client.submit({
-        protocol: "paxos-commit",
-        branches: [add("bank-a", -1), add("bank-b", 1)],
-        timeoutMs: 2_000,
-      });
+      const branches = [add("bank-a", -1), add("bank-b", 1)];
+      // It is refused until the coordinator has found the acceptor.
+      const outcome = await cluster.client
+        .submit({ protocol: "paxos-commit", branches, timeoutMs: 2_000 })
+        .catch((error: unknown) => {
+          if (NemconError.is(error) && error.retryable) return { kind: error.message };
+          throw error;
+        });
       answer = outcome;
       return outcome.kind === "committed";
     },
@@ -70,6 +74,8 @@ test("an older copy, with its witness: exit 70; its latest files serve on", asyn
   cpSync(directory, kept, { recursive: true });
   await cluster.start();
   await commit();
+  // A commit needs no standby, and one that has missed this life would believe the copy.
+  await cluster.seen(acceptor, [cluster.coordinator, standby, ...cluster.participants]);
   await acceptor.kill();
   swap("latest", "kept");
   expect(await endsBecauseOf("JOURNAL_RESTORED")).toBe(70);
