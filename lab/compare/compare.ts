@@ -252,7 +252,7 @@ async function runs(
   options: CompareOptions,
   signal: AbortSignal,
 ): Promise<SeenRun[]> {
-  const { perSecond, outageMs, moment } = options;
+  const { perSecond, outageMs } = options;
   const protocols = contestants.map(({ protocol }) => protocol);
   const beganMs = Date.now();
   const loads = loadsOn(cluster, contestants, perSecond);
@@ -263,7 +263,7 @@ async function runs(
     await pause(CALM_MS, undefined, { signal });
     if (fault === "none") await pause(outageMs, undefined, { signal });
     else {
-      const struck = await injectFault(fault, cluster, protocols, moment);
+      const struck = await injectFault(fault, cluster, protocols, options);
       ({ isolated, atMs: struckMs } = struck);
       await pause(outageMs, undefined, { signal });
       await struck.heal();

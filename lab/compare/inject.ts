@@ -6,14 +6,21 @@ import { protocols as machines, type ProtocolName } from "../../protocols/index.
 import { comparedFaults, type ComparedFaultName, type Moment } from "./faults.ts";
 import type { TraceEvent } from "../../trace/index.ts";
 import type { ComparedCluster } from "./cluster.ts";
+import type { CompareOptions } from "./plan.ts";
 import { TraceTail } from "../cluster/index.ts";
 
 /**
  * How long messages take on the links that a fault is to break, before it strikes, in milliseconds. Meanwhile it can be seen
  * in the trace that a message has left, and the link can be cut before it arrives. The more protocols there are, the longer it
- * takes until each has a message under way at the same time.
+ * takes until each has a message under way at the same time. And the loads have one fixed rate: if a message arrives before
+ * the next one leaves, those of two protocols can miss each other for ever.
+ *
+ * @param gapMs the time between two transactions of one protocol at one coordinator
  */
-const underwayMs = (protocols: number): number => Math.max(150, 50 * protocols);
+const underwayMs = (protocols: number, gapMs: number): number =>
+  Math.max(150, 50 * protocols, Math.min(gapMs + 2 * MARGIN_MS, LONGEST_UNDERWAY_MS));
+/** On slower links the protocols' own timeouts would begin to act before the fault. */
+const LONGEST_UNDERWAY_MS = 350;
 /** How long before the arrival of a message the fault strikes at the latest, in milliseconds. */
 const MARGIN_MS = 50;
 /** How long the right moment is waited for, under all protocols at once. */
@@ -34,14 +41,12 @@ export interface Struck {
 
 /**
  * Waits for the moment at which the fault aims, under each protocol, and strikes.
- *
- * @param moment null: that of the fault
  */
 export async function injectFault(
   fault: Exclude<ComparedFaultName, "none">,
   cluster: ComparedCluster,
   protocols: readonly ProtocolName[],
-  moment: Moment | null = null,
+  { moment, perSecond }: Pick<CompareOptions, "moment" | "perSecond">,
 ): Promise<Struck> {
   const { proxies, supervisor, servers, layout } = cluster;
   const [coordinator = "", participant = "", acceptor = ""] = [
@@ -58,7 +63,8 @@ export async function injectFault(
   const aimedAt = protocols.filter((name) => fault !== "acceptor-loss" || machines[name].acceptor !== null);
   // The participant that is killed has to be one that has voted.
   const voters = fault === "participant-crash" ? [participant] : slow;
-  if (at !== null) await untilUnderway({ cluster, struck, slow, voters, protocols: aimedAt }, at);
+  const delayMs = underwayMs(aimedAt.length, (1_000 * layout.coordinators.length) / perSecond);
+  if (at !== null) await untilUnderway({ cluster, struck, slow, voters, protocols: aimedAt, delayMs }, at);
   const atMs = Date.now();
   const cut = (from: readonly string[], to: readonly string[]): void => {
     for (const one of from) for (const other of to) proxies.set(one, other, { isCut: true });
@@ -127,14 +133,17 @@ interface Aim {
   /** Those of them whose votes count. */
   readonly voters: readonly string[];
   readonly protocols: readonly ProtocolName[];
+  readonly delayMs: number;
 }
 
 /**
  * Slows the links down, and returns as soon as under each protocol a message of the moment is certainly under way. Links
  * stay slow until the fault sets what happens on them.
  */
-async function untilUnderway({ cluster, struck, slow, voters, protocols }: Aim, moment: Moment): Promise<void> {
-  const delayMs = underwayMs(protocols.length);
+async function untilUnderway(
+  { cluster, struck, slow, voters, protocols, delayMs }: Aim,
+  moment: Moment,
+): Promise<void> {
   for (const participant of slow)
     for (const [from, to] of [[struck, participant] as const, [participant, struck] as const])
       cluster.proxies.set(from, to, { delayMs });

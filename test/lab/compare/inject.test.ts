@@ -55,7 +55,7 @@ test.each<[fault: Exclude<ComparedFaultName, "none">, struck: Struck]>([
     links
       .map(({ from, to }) => ({ from, to, ...proxies.condition(from, to) }))
       .filter((link) => Object.keys(link).length > 2);
-  const { heal, isolated } = await injectFault(fault, clusterWith(proxies), [], "voted");
+  const { heal, isolated } = await injectFault(fault, clusterWith(proxies), [], { moment: "voted", perSecond: 25 });
   expect(changed()).toEqual(links.filter(({ from, to }) => isCut(from, to)).map((link) => ({ ...link, isCut: true })));
   expect(isolated).toEqual(unreachable);
   await heal();
@@ -73,7 +73,7 @@ test.each<[moment: Moment, protocol: ProtocolName, from: string, to: string, mes
     // The clock stands still: after five seconds a fault would strike whatever is under way.
     vi.useFakeTimers({ toFake: ["Date"] });
     onTestFinished(() => void vi.useRealTimers());
-    const struck = injectFault("partition", clusterWith(new LinkProxies()), [protocol], moment);
+    const struck = injectFault("partition", clusterWith(new LinkProxies()), [protocol], { moment, perSecond: 25 });
 
     const header = { lamport: 1, node: from, host: from, incarnation: 1, atMs: Date.now() };
     const sent = { ...header, kind: "send", transaction: "c.0001.00000001", protocol, to, message };
@@ -83,6 +83,23 @@ test.each<[moment: Moment, protocol: ProtocolName, from: string, to: string, mes
     expect(await struck).toMatchObject({ atMs: header.atMs, isolated: ["bank-a"] });
   },
 );
+
+test("at a low rate a message stays under way until the next one leaves, so that those of all protocols meet", async () => {
+  vi.useFakeTimers({ toFake: ["Date"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const protocols = ["2pc", "paxos-commit"] as const;
+  const proxies = new LinkProxies();
+  const struck = injectFault("partition", clusterWith(proxies), protocols, { moment: "decided", perSecond: 8 });
+  // Each of two coordinators gets a transaction every 250 ms, and the two loads are half of that apart.
+  for (const [at, protocol] of protocols.entries()) {
+    const header = { lamport: 1, node: "coordinator-1", host: "h", incarnation: 1, atMs: Date.now() - 125 * at };
+    const sent = { ...header, kind: "send", transaction: `c.0001.0000000${at}`, protocol, to: "bank-b" };
+    for (const message of [{ kind: "prepare" }, { kind: "decision", decision: "commit" }])
+      appendFileSync(traceOf("coordinator-1"), `${JSON.stringify({ ...sent, message })}\n`);
+  }
+  expect(proxies.condition("coordinator-1", "bank-b").delayMs).toBeGreaterThan(250);
+  expect(await struck).toMatchObject({ atMs: Date.now() });
+});
 
 test("a repeated message is none that is under way: its receiver may have had it long ago", () => {
   const sends = new FirstSends();
