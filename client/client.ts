@@ -19,6 +19,7 @@ import { Coordinators } from "./connection/coordinators.ts";
 import { grpcDial, type Dial } from "./connection/connection.ts";
 import { Deadline } from "./deadline.ts";
 import { closedError } from "./connection/endpoint.ts";
+import { joinWith, type JoinedTransaction } from "./join.ts";
 import { withLock, type HeldLock, type LockOptions, type LockSurroundings } from "./messaging/lock.ts";
 import { outcomeOf, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
@@ -276,6 +277,25 @@ export class Client {
       pause: (ms) => sleptOrCancelled(deadline, ms),
       random: () => this.time.random(),
     });
+  }
+
+  /**
+   * Runs `work` as a part of the transaction of another caller, who has sent a ticket (`Branch.invite`). That transaction
+   * commits only if `work` has returned; if `work` throws, or this process dies, it aborts. `work` runs once, under this
+   * client's own name and rights. Nothing is committed yet when this returns.
+   *
+   * @returns what `work` returns
+   * @throws what `work` throws; TransactionAborted; NemconError TICKET_REFUSED if the ticket is missing, used or too late
+   */
+  async join<T>(
+    ticket: string | null | undefined,
+    work: (transaction: JoinedTransaction) => Promise<T>,
+    options: CallOptions = {},
+  ): Promise<T> {
+    checkFunction(work, "What runs in the transaction");
+    const { coordinators, time, defaultTimeoutMs, read } = this;
+    const deadline = this.deadline(options, await activeTraceparent());
+    return joinWith({ coordinators, time, defaultTimeoutMs, read }, ticket ?? "", work, deadline);
   }
 
   /**

@@ -51,10 +51,19 @@ export type { BudgetOptions } from "./connection/budget.ts";
 export type { BeginOptions, Client, ConnectOptions, SubmitOptions, TransactOptions } from "./client.ts";
 export type { SubmitOptions as SubmitRequest } from "./client.ts";
 export type { ConsumeOptions, ConsumerNotice, HandlingFailure, ReceivedMessage } from "./messaging/consume.ts";
+export type { JoinedTransaction } from "./join.ts";
 export type { HeldLock, LockOptions } from "./messaging/lock.ts";
 export { AlreadyCommitted, TransactionAborted } from "./outcome.ts";
 export type { Aborted, AbortReason, Forgotten, TransactionStatus, Unknown } from "../service/index.ts";
 export type { Committed, Outcome } from "./outcome.ts";
 export type { Transacted } from "./transact.ts";
 export type { Branch, CallOptions, Transaction } from "./transaction.ts";
-export type { Arguments, DefinedCall, Fence, MessageOptions, MessagingOperation, Operation } from "./values.ts";
+export type {
+  Arguments,
+  DefinedCall,
+  Fence,
+  MessageOptions,
+  MessagingOperation,
+  Operation,
+  TicketRequest,
+} from "./values.ts";

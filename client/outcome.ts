@@ -19,9 +19,9 @@ export class TransactionAborted extends Error {
   readonly outcome: Aborted;
 
   /** @param outcome without `retryable`, that follows from its reason */
-  constructor(outcome: Aborted | Omit<Aborted, "retryable">) {
+  constructor(outcome: Aborted | Omit<Aborted, "retryable">, options?: ErrorOptions) {
     const { transaction, reason, detail, participant } = outcome;
-    super(`${transaction} aborted: ${reason}${detail === "" ? "" : ` (${detail})`}`);
+    super(`${transaction} aborted: ${reason}${detail === "" ? "" : ` (${detail})`}`, options);
     this.outcome = "retryable" in outcome ? outcome : aborted(transaction, reason, detail, participant);
   }
 }

@@ -1,8 +1,9 @@
 /** An interactive transaction: statements at participants, then a commit. */
 
-import { checkName, NemconError, type Reason } from "../runtime/errors/index.ts";
+import { checkFunction, checkName, NemconError, type Reason } from "../runtime/errors/index.ts";
 import {
   limits,
+  ticketOperation,
   toSqlOperation,
   type BranchOperation,
   type Parameters,
@@ -13,6 +14,7 @@ import { timeForServer } from "../service/grpc/index.ts";
 import { aborted, unknown, type TransactionOutcome, type TransactionService } from "../service/index.ts";
 import type { KnownCoordinator, Coordinators } from "./connection/coordinators.ts";
 import { Deadline } from "./deadline.ts";
+import { FailedFetch, failureOf, fetchWith } from "./invite.ts";
 import { AlreadyCommitted, outcomeOf, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
 import type { ResultReader } from "./results.ts";
@@ -53,6 +55,8 @@ export interface TransactionContext {
   readonly initiator: string;
   /** Whether it has an idempotency key. */
   readonly isKeyed: boolean;
+  /** The ticket with which this client has joined it; absent: this client has begun it. */
+  readonly ticket?: string;
 }
 
 export interface Branch {
@@ -93,6 +97,21 @@ export interface Branch {
    * @throws as `sql`
    */
   fence(lock: Fence, options?: CallOptions): Promise<void>;
+  /**
+   * Lets the service that owns this participant's database do a part of the transaction with its own code. `call` gets a
+   * ticket, takes it to the service by any transport, and waits for the answer. The transaction commits only if the
+   * service has joined with the ticket and finished; if `call` throws, it aborts (docs/use/tickets.md).
+   *
+   * @returns what `call` returns
+   * @throws what `call` throws; TransactionAborted in its place if the service lost a conflict; as `sql`
+   */
+  invite<T>(call: (ticket: string) => T | PromiseLike<T>, options?: CallOptions): Promise<T>;
+  /**
+   * As `invite`, by `fetch` with the ticket in the header Nemcon-Ticket. Redirects are followed only if `init` says so.
+   *
+   * @throws TransactionAborted if there is no answer, or its status is not 2xx: its `cause` is the error or the response
+   */
+  fetch(url: string | URL, init?: RequestInit, options?: CallOptions): Promise<Response>;
   /** Executes an operation in the form in which `submit` takes it. @throws as `sql` */
   run(operation: Operation, options?: CallOptions & LastOption): Promise<Result>;
 }
@@ -110,6 +129,9 @@ const fateUnknown: ReadonlySet<Reason> = new Set<Reason>([
   "INTERNAL",
 ]);
 
+/** How long the coordinator may take to say why a call with a ticket has failed, in milliseconds. */
+const FAIL_MS = 2_000;
+
 /** State of the `last` statement. open: not called. lost: it may have begun the commit, but its answer was lost. */
 type Last = "open" | "called" | "lost";
 
@@ -119,7 +141,7 @@ export class Transaction {
   private over: Outcome | null = null;
   private ending: Promise<Outcome> | null = null;
   private last: Last = "open";
-  private readonly running = new Set<Promise<Result>>();
+  private readonly running = new Set<Promise<unknown>>();
   private waitsSinceMs = 0;
   private waitedMs = 0;
   /** The last call at each participant; the next one waits for it. */
@@ -132,7 +154,7 @@ export class Transaction {
     this.id = id;
     this.context = context;
     this.over = used;
-    if (used === null) context.coordinator.endpoint.open.add(id);
+    if (used === null && context.ticket === undefined) context.coordinator.endpoint.open.add(id);
   }
 
   /** Another transaction had committed with the same idempotency key before this one began. */
@@ -163,14 +185,25 @@ export class Transaction {
       const execute = (): Promise<Result> => this.execute(participant, converted, deadline, last);
       const before = this.tails.get(participant);
       const result = last ? this.endWith(execute) : (before ?? Promise.resolve()).then(execute);
-      if (!this.isBusy) this.waitsSinceMs = this.context.time.nowMs();
-      this.running.add(result);
-      this.tails.set(participant, this.finished(result));
+      this.tails.set(participant, this.track(result));
       return result;
     };
     const run: Branch["run"] = (operation, options) => send(() => toBranchOperation(operation), options);
+    const invite: Branch["invite"] = async (call, options = {}) => {
+      checkFunction(call, "What takes the ticket to the service");
+      const result = this.invite(participant, send(ticketOperation, options), call);
+      void this.track(result);
+      return result;
+    };
     return {
       run,
+      invite,
+      fetch: async (url, init = {}, options = {}) => {
+        // A redirect would take the ticket to another host.
+        const request = new Request(url, { redirect: "manual", ...init });
+        const deadline = this.deadline(options.timeoutMs, options.signal);
+        return invite((ticket) => fetchWith(ticket, request, deadline), options);
+      },
       sql: (sql, parameters = [], { expect, forUpdate = false, ...options } = {}) => {
         const statement = { sql, parameters, forUpdate, ...(expect && { expect }) };
         if (forUpdate || !this.context.forUpdate) return run(statement, options);
@@ -205,6 +238,38 @@ export class Transaction {
     const deadline = new Deadline(timeoutMs ?? this.context.defaultTimeoutMs, null, this.context.time);
     const outcome = await this.ask(deadline, (transactions) => transactions.abort(deadline, this.id));
     return this.ended(outcome);
+  }
+
+  /** A call that has failed may have prepared its part all the same, so nothing commits after it. */
+  private async invite<T>(
+    participant: string,
+    given: Promise<Result>,
+    call: (ticket: string) => T | PromiseLike<T>,
+  ): Promise<T> {
+    const ticket = String((await given).rows[0]?.[0]);
+    try {
+      return await call(ticket);
+    } catch (thrown) {
+      const failure = failureOf(thrown);
+      const deadline = new Deadline(FAIL_MS, null, this.context.time);
+      const told = await this.execute(participant, ticketOperation(failure), deadline, false).catch(
+        (why: unknown) => why,
+      );
+      this.giveUp(`The call with a ticket of ${participant} failed: ${failure}`);
+      const { over } = this;
+      if (told instanceof AlreadyCommitted) throw told;
+      if (over?.kind !== "aborted") throw thrown;
+      if (thrown instanceof FailedFetch) throw new TransactionAborted(over, { cause: thrown.cause });
+      const isOwnError = over.reason === "NOT_JOINED" || (over.reason === "CANCELLED" && !this.wasLost);
+      throw isOwnError ? thrown : new TransactionAborted(over, { cause: thrown });
+    }
+  }
+
+  /** Waits for the operations under way. @throws the error of one that has failed; TransactionAborted */
+  async settle(): Promise<void> {
+    const failed = await this.failedOfRunning();
+    this.checkOpen();
+    if (failed !== undefined) throw failed.reason;
   }
 
   /** Waits for all other statements first: if one of them failed, the commit could no longer be stopped. */
@@ -298,7 +363,7 @@ export class Transaction {
     deadline: Deadline,
     last: boolean,
   ): Promise<Result> {
-    const { coordinators, coordinator, read } = this.context;
+    const { coordinators, coordinator, read, ticket = "" } = this.context;
     const { endpoint } = coordinator;
     for (let failures = 1; ; failures += 1) {
       this.checkOpen();
@@ -308,7 +373,7 @@ export class Transaction {
         const transactions = await deadline.race(endpoint.connected(), endpoint.address);
         sent = true;
         const timeoutMs = timeForServer(deadline.leftMs);
-        const request = { transaction: this.id, participant, operations: [operation], timeoutMs, last };
+        const request = { transaction: this.id, participant, operations: [operation], timeoutMs, last, ticket };
         const { results, outcome } = await transactions.execute(deadline, request);
         if (outcome !== null) this.ended(outcomeOf(outcome, read));
         this.checkOpen();
@@ -374,7 +439,10 @@ export class Transaction {
     }
   }
 
-  private async finished(result: Promise<Result>): Promise<void> {
+  /** Counts an operation as under way until it has finished. */
+  private async track(result: Promise<unknown>): Promise<void> {
+    if (!this.isBusy) this.waitsSinceMs = this.context.time.nowMs();
+    this.running.add(result);
     await Promise.allSettled([result]);
     this.waitedMs = this.longestWaitMs;
     this.waitsSinceMs = this.context.time.nowMs();

@@ -3,6 +3,7 @@
 import { checkName, checkTime, NemconError } from "../runtime/errors/index.ts";
 import {
   jsonOfProgram,
+  ticketOperation,
   toSqlOperation,
   toParameterValue,
   type BranchOperation,
@@ -19,7 +20,12 @@ import {
 } from "../runtime/values/index.ts";
 
 /** What a branch does: a statement, or something with messages and locks (docs/use/messaging.md). */
-export type Operation = SqlStatement | DefinedCall | MessagingOperation;
+export type Operation = SqlStatement | DefinedCall | MessagingOperation | TicketRequest;
+
+/** Asks for a ticket, or says how the call that carried one has failed. `Branch.invite` does both. */
+export interface TicketRequest {
+  readonly ticket: { readonly failed?: string };
+}
 
 /** An operation that the participant's owner has defined, with its arguments by name (docs/use/defined-operations.md). */
 export interface DefinedCall {
@@ -74,6 +80,7 @@ export function toBranchOperation(operation: Operation): BranchOperation {
     if (key !== "") checkName(key, "The key of a message");
     return { kind: "message", topic, key, body: jsonOf(body, `a message for ${topic}`), delayMs };
   }
+  if ("ticket" in operation) return ticketOperation(operation.ticket.failed);
   if ("take" in operation) return { kind: "take", ...operation.take };
   if ("fail" in operation) return { kind: "fail", ...operation.fail };
   if ("parked" in operation) return { kind: "parked", reason: "", ...operation.parked };

@@ -32,7 +32,14 @@ export async function examineDatabase(config: ExaminedConfig): Promise<Examinati
     }
     const server = sqlServerOf({ ...common, ...times, isolation, connections });
     const connection = new ServerConnection(await server.connect("own"));
-    return { ...(await server.inspect(connection.run).finally(() => connection.close())), unreachable: null };
+    try {
+      const { findings, cannotPrepare } = await server.inspect(connection.run);
+      const isUsable = cannotPrepare === null && findings.every(({ verdict }) => verdict !== "failed");
+      const tickets = isUsable ? await server.tickets?.inspect(connection.run) : undefined;
+      return { findings: tickets === undefined ? findings : [...findings, tickets], cannotPrepare, unreachable: null };
+    } finally {
+      connection.close();
+    }
   } catch (error) {
     if (error instanceof NemconError) throw error;
     return { findings: [], cannotPrepare: null, unreachable: unavailable(error) };

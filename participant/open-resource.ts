@@ -18,7 +18,8 @@ import { readInheritance } from "./resources/external/inheritance.ts";
 import { JournalTables } from "./resources/external/journal-tables.ts";
 import { logLostCommits } from "./resources/external/lost-commits.ts";
 import { WithOwnTables } from "./resources/external/own-tables.ts";
-import { ExternalResource } from "./resources/external/resource.ts";
+import { ExternalResource, type BranchFailure } from "./resources/external/resource.ts";
+import { WithTickets } from "./resources/external/tickets.ts";
 import { SqlDatabase } from "./resources/sql-server/database.ts";
 import type { SqlServer, SqlServerOptions } from "./resources/sql-server/server.ts";
 import { namesIn } from "./resources/sql-server/text.ts";
@@ -84,7 +85,12 @@ export function openResource(
       "CONFIG_INVALID",
       "An application defines its operations itself: leave operations out (docs/reference/applications.md).",
     );
-  return openExternal(host, config, { ...hooks, resolve: (work) => defined.admit(work) ?? work });
+  return openExternal(host, config, { ...hooks, resolve: (work) => defined.admit(work) ?? withoutTickets(work) });
+}
+
+function withoutTickets(work: BranchWork): BranchWork | BranchFailure {
+  const detail = "An application takes no tickets: call its operations (docs/reference/applications.md).";
+  return work.operations.some(({ kind }) => kind === "ticket") ? { reason: "STATEMENT_REFUSED", detail } : work;
 }
 
 function hooksOf({ node, journal, log }: NodeHost, defined: DefinedOperations, messaging: Messaging) {
@@ -134,16 +140,18 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
   const journal = new JournalTables(host.journal, hooks.nowMs, config.node);
   const warn = seldom(log);
   const database = closing(externalDatabase(host, config, journal, { ...hooks, warn }));
+  const { scheduler } = host.ports;
+  const store = database instanceof SqlDatabase ? database.tickets : null;
   const external = closing(
     new ExternalResource({
-      database,
-      scheduler: host.ports.scheduler,
+      database: store === null ? database : closing(new WithTickets({ database, store, scheduler })),
+      scheduler,
       onOutsideWrite: hooks.onOutsideWrite,
       onAvailability: (why) => (why === null ? log.warn("The database is available again.") : log.error(why)),
       onRetry: warn,
     }),
   );
-  const resource = new WithOwnTables({ ...hooks, external, journal });
+  const resource = new WithOwnTables({ ...hooks, external, journal, hasTickets: store !== null });
   host.journal.setGuard({ valid: () => true, renew: () => undefined, rolledBack: () => resource.rolledBack() });
   return {
     resource,

@@ -89,6 +89,20 @@ export interface ExecuteRequest {
   readonly timeoutMs: number;
   /** Whether this is the transaction's last work, at its initiator, which begins the commit. */
   readonly last: boolean;
+  /** The ticket with which the caller has joined; empty or absent: the caller has begun the transaction. */
+  readonly ticket?: string;
+}
+
+export interface JoinedTicket {
+  readonly transaction: string;
+  /** The one for which the ticket was given. */
+  readonly participant: string;
+}
+
+export interface LeaveRequest {
+  readonly ticket: string;
+  /** How the holder's work has failed; empty: it has not. */
+  readonly failed: string;
 }
 
 export interface Executed {
@@ -141,6 +155,10 @@ export interface TransactionService {
   begin(caller: Caller, request: BeginRequest): Promise<Begun>;
   /** Executes operations in a participant's branch of an open transaction. */
   execute(caller: Caller, request: ExecuteRequest): Promise<Executed>;
+  /** Joins another caller's open transaction. A second join with the same ticket aborts it. */
+  join(caller: Caller, ticket: string): Promise<JoinedTicket>;
+  /** Ends the work of a ticket's holder. @returns the outcome if the transaction has aborted; null: it is open */
+  leave(caller: Caller, request: LeaveRequest): Promise<TransactionOutcome | null>;
   /** Commits an open transaction; for a finished one, returns its outcome. */
   commit(caller: Caller, request: CommitRequest): Promise<TransactionOutcome>;
   /** Aborts the transaction if it is not decided yet. */

@@ -14,6 +14,8 @@ import {
   type CommitRequest,
   type ExecuteRequest,
   type Executed,
+  type JoinedTicket,
+  type LeaveRequest,
   type ListRequest,
   type MessageService,
   type Page,
@@ -22,7 +24,7 @@ import {
   type TransactionService,
   type TransactionStatus,
 } from "../../service/index.ts";
-import type { OperationResult, SqlOperation } from "../../runtime/values/index.ts";
+import { checkTicket, type OperationResult, type SqlOperation } from "../../runtime/values/index.ts";
 import { defaultBudget, RetryBudget } from "./budget.ts";
 import { checkDial, environmentSecurity, type Security } from "../../runtime/net/index.ts";
 import { grpcDial } from "./connection.ts";
@@ -89,6 +91,15 @@ export class AnyCoordinator implements TransactionService {
         if (!NemconError.is(thrown, "NOT_MINE") || at === others.at(-1)) throw thrown;
       }
     throw new NemconError("NOT_MINE", `No coordinator knows ${request.transaction}.`);
+  }
+
+  async join(caller: Caller, ticket: string): Promise<JoinedTicket> {
+    return this.coordinators.about(checkTicket(ticket), (one) => one.join(caller, ticket), deadlineOf(caller));
+  }
+
+  async leave(caller: Caller, request: LeaveRequest): Promise<TransactionOutcome | null> {
+    const transaction = checkTicket(request.ticket);
+    return this.coordinators.about(transaction, (one) => one.leave(caller, request), deadlineOf(caller));
   }
 
   commit(caller: Caller, request: CommitRequest): Promise<TransactionOutcome> {

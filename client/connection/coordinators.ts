@@ -87,12 +87,21 @@ export class Coordinators {
    * @throws NemconError NOT_MINE or RECORD_LOST if all can be reached and none knows the transaction
    */
   async about<Answer>(id: string, call: Call<Answer>, deadline: Deadline): Promise<Answer> {
+    return (await this.aboutWhere(id, call, deadline)).answer;
+  }
+
+  /** As `about`, and says who has answered. */
+  async aboutWhere<Answer>(
+    id: string,
+    call: Call<Answer>,
+    deadline: Deadline,
+  ): Promise<{ readonly answer: Answer; readonly from: KnownCoordinator }> {
     this.budget.deposit();
     for (let failures = 1; ; failures += 1) {
       let trouble = new NemconError("NOT_MINE", `No coordinator of this client knows ${id}.`);
-      for (const { endpoint } of this.ownFirst(id)) {
+      for (const from of this.ownFirst(id)) {
         try {
-          return await call(await deadline.race(endpoint.connected(), endpoint.address));
+          return { answer: await call(await deadline.race(from.endpoint.connected(), from.endpoint.address)), from };
         } catch (thrown) {
           if (!NemconError.is(thrown) || !(thrown.retryable || isAnsweredElsewhere(thrown))) throw thrown;
           // An unreachable coordinator is the better error: it might have known the transaction.

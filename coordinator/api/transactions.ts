@@ -4,6 +4,7 @@ import type { NodeId, TransactionId } from "../../protocols/index.ts";
 import type { Scheduler } from "../../runtime/engine/index.ts";
 import { aborts, NemconError } from "../../runtime/errors/index.ts";
 import {
+  checkTicket,
   countOperations,
   limits,
   packWork,
@@ -27,6 +28,8 @@ import {
   type CommitRequest,
   type ExecuteRequest,
   type Executed,
+  type JoinedTicket,
+  type LeaveRequest,
   type ListRequest,
   type TransactionOutcome,
   type Page,
@@ -38,6 +41,8 @@ import { outcomeOf, resultsOf, unpacked, UNDECIDED } from "./outcome.ts";
 import type { OnOutcome } from "../transactions/enlistment.ts";
 import { KeySearch } from "../transactions/key-search.ts";
 import type { KeyedSubmission, UsedKey } from "../transactions/keyed.ts";
+import type { ExecutedWork } from "../transactions/sessions.ts";
+import type { Ticket } from "../transactions/tickets.ts";
 import { Watchers } from "./watchers.ts";
 import type { Coordinator } from "../coordinator.ts";
 
@@ -191,22 +196,15 @@ export class LocalTransactions implements TransactionService {
   }
 
   async execute(caller: Caller, request: ExecuteRequest): Promise<Executed> {
-    const { transaction, participant, timeoutMs, last } = request;
-    this.checkOwner(caller, transaction, participant);
-    const before = this.keyIn(transaction, participant);
+    const { transaction, participant } = request;
+    const ticket = this.ticketOf(caller, request);
+    if (ticket === null) this.checkOwner(caller, transaction, participant);
+    // What an earlier transaction with the key has returned is for the caller who has the key.
+    const before = ticket === null ? this.keyIn(transaction, participant) : null;
     const { promise: hurried, resolve } = Promise.withResolvers<null>();
     const answerNow = (): void => resolve(null);
     this.waiting.add(answerNow);
-    const { sessions, interactive } = this.coordinator;
-    const isRetry = sessions.get(transaction)?.isRetry === true;
-    const operations = isRetry ? request.operations.map(withOptionalLock) : request.operations;
-    const working = interactive.execute(
-      transaction,
-      participant,
-      this.workOf({ participant, operations }),
-      timeoutMs,
-      last,
-    );
+    const working = this.work(request, ticket);
     const executed = await Promise.race([working, hurried]).finally(() => this.waiting.delete(answerNow));
     if (executed === null) return { results: [], outcome: unknown(transaction, UNDECIDED) };
     switch (executed.kind) {
@@ -227,6 +225,61 @@ export class LocalTransactions implements TransactionService {
     }
   }
 
+  /** @param holder the ticket under which it is sent; null: none */
+  private async work(request: ExecuteRequest, holder: Ticket | null): Promise<ExecutedWork> {
+    const { transaction, participant, timeoutMs, last } = request;
+    const { sessions, interactive, engine } = this.coordinator;
+    const { tickets } = interactive;
+    const session = sessions.get(transaction);
+    const node = engine.services.nodeOf(participant);
+    const operations = session?.isRetry === true ? request.operations.map(withOptionalLock) : request.operations;
+    const ticket = operations.find((operation) => operation.kind === "ticket");
+    if (ticket !== undefined && (last || operations.length > 1))
+      throw new NemconError("INVALID_REQUEST", "Ask for a ticket in a call of its own, which is not the last work.");
+    const giver = holder?.holder ?? session?.caller ?? "";
+    const executed = await (ticket === undefined || session === undefined
+      ? interactive.execute(transaction, participant, this.workOf({ participant, operations }), timeoutMs, last, giver)
+      : ticket.act === "fail"
+        ? tickets.fail(session, { participant: node, giver }, ticket.failure)
+        : tickets.give(session, node, timeoutMs, giver));
+    if (holder !== null && executed.kind === "done") tickets.worked(holder, node, operations);
+    return executed;
+  }
+
+  /** The ticket under which work is sent; null: none, or the transaction is over. @throws NemconError */
+  private ticketOf(caller: Caller, { transaction, participant, ticket = "", last }: ExecuteRequest): Ticket | null {
+    const { sessions, interactive } = this.coordinator;
+    const session = ticket === "" ? undefined : sessions.get(transaction);
+    if (session === undefined) return null;
+    if (last)
+      throw new NemconError("INVALID_REQUEST", `Only the caller who began ${transaction} can begin its commit.`);
+    const held = interactive.tickets.held(session, ticket);
+    if (this.isCaller(caller, held.holder, participant)) return held;
+    throw new NemconError("CALLER_REFUSED", "Another caller has joined with this ticket: only that one can use it.");
+  }
+
+  async join({ identity }: Caller, text: string): Promise<JoinedTicket> {
+    const { checks, interactive, engine } = this.coordinator;
+    checks.mine(checkTicket(text));
+    const { session, ticket } = interactive.tickets.join(text, identity ?? "");
+    return { transaction: session.id, participant: engine.services.serviceOf(ticket.participant) };
+  }
+
+  async leave(caller: Caller, { ticket: text, failed }: LeaveRequest): Promise<TransactionOutcome | null> {
+    const { checks, interactive, sessions, queries } = this.coordinator;
+    const transaction = checkTicket(text);
+    checks.mine(transaction);
+    if (sessions.get(transaction) === undefined) {
+      const { state, reason, detail } = await queries.status(transaction);
+      if (state === "aborted" || state === "aborting") return aborted(transaction, reason || "CANCELLED", detail);
+    }
+    const { session, ticket } = interactive.tickets.find(text);
+    if (ticket.state !== "given" && !this.isCaller(caller, ticket.holder, ""))
+      throw new NemconError("CALLER_REFUSED", "Another caller has joined with this ticket: only that one can leave.");
+    const left = await interactive.tickets.leave(session, ticket, failed);
+    return left?.kind === "aborted" ? aborted(transaction, left.reason, left.detail) : null;
+  }
+
   /** What an earlier transaction has left under the key. @throws NemconError if that is not known in time, or before the server stops */
   private recall({ leftMs }: Caller, key: TransactionKey, participants: readonly NodeId[]): Promise<UsedKey | null> {
     const { promise: stopped, reject } = Promise.withResolvers<never>();
@@ -244,18 +297,22 @@ export class LocalTransactions implements TransactionService {
    *
    * @throws NemconError CALLER_REFUSED
    */
-  private checkOwner({ identity, askedBy }: Caller, transaction: TransactionId, participant = ""): void {
-    const { engine, runner } = this.coordinator;
-    const owner = runner.callerOf(transaction);
-    const asking = askedBy ?? identity ?? "";
-    if (owner === null || (owner === asking && asking === (identity ?? ""))) return;
-    const nodes = (identity && this.options.nodesOf?.(identity)) || [];
-    const isParticipant = nodes.some((node) => engine.services.nodeOf(node) === engine.services.nodeOf(participant));
-    if (isParticipant && owner === asking) return;
+  private checkOwner(caller: Caller, transaction: TransactionId, participant = ""): void {
+    const owner = this.coordinator.runner.callerOf(transaction);
+    if (owner === null || this.isCaller(caller, owner, participant)) return;
     throw new NemconError(
       "CALLER_REFUSED",
       `${transaction} was begun by another caller: only that one can go on with it.`,
     );
+  }
+
+  /** Whether the caller has this name, or is the participant and passes on what one with this name asks. */
+  private isCaller({ identity, askedBy }: Caller, name: string, participant: string): boolean {
+    const { services } = this.coordinator.engine;
+    if (name !== (askedBy ?? identity ?? "")) return false;
+    if (name === (identity ?? "")) return true;
+    const nodes = (identity && this.options.nodesOf?.(identity)) || [];
+    return nodes.some((node) => services.nodeOf(node) === services.nodeOf(participant));
   }
 
   /** The idempotency key of an open transaction, and the participants that may know it; null: it has none. */

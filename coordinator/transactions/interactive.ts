@@ -12,11 +12,13 @@ import type { ProtocolSelector } from "./protocol-selector.ts";
 import { COMMITTING, type RunnerOptions, type TransactionRunner } from "./runner.ts";
 import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
 import { READ } from "./status.ts";
+import { Tickets } from "./tickets.ts";
 
 /** All safe protocols read alike; this one needs nothing but a coordinator. */
 const READING = "2pc";
 
 export class InteractiveTransactions {
+  readonly tickets: Tickets;
   private readonly options: RunnerOptions;
   private readonly runner: TransactionRunner;
   private readonly engine: Engine;
@@ -35,6 +37,12 @@ export class InteractiveTransactions {
     this.protocolSelector = options.protocolSelector;
     this.checks = options.checks;
     this.admission = options.admission;
+    this.tickets = new Tickets({
+      sessions: options.sessions,
+      serviceOf: (node) => options.engine.services.serviceOf(node),
+      execute: ({ id }, node, work, timeoutMs, caller) => this.execute(id, node, work, timeoutMs, false, caller),
+      abandon: (session, cause) => runner.abandon(session, cause),
+    });
   }
 
   /** Opens an interactive transaction. */
@@ -95,6 +103,7 @@ export class InteractiveTransactions {
   /**
    * Executes work in a branch of an open transaction.
    *
+   * @param caller under whose name it runs; default: that of the one who began the transaction
    * @throws NemconError; OPERATION_FAILED if the statement failed and the branch can go on
    */
   async execute(
@@ -103,6 +112,7 @@ export class InteractiveTransactions {
     work: Uint8Array,
     timeoutMs: number,
     last = false,
+    caller?: string,
   ): Promise<ExecutedWork> {
     this.checks.mine(id);
     const participant = this.engine.services.nodeOf(service);
@@ -117,8 +127,9 @@ export class InteractiveTransactions {
     const members = new Set([...session.branches.keys(), participant]);
     this.checks.branches([...members]);
     this.checks.notRetired([participant]);
-    if (this.options.downNodes.isDown(participant)) {
-      const cause = unlinked([participant]);
+    const unfinished = last ? this.tickets.whyUnfinished(session) : null;
+    const cause = this.options.downNodes.isDown(participant) ? unlinked([participant]) : unfinished;
+    if (cause !== null) {
       this.runner.abandon(session, cause);
       return { kind: "aborted", reason: cause.reason, detail: cause.detail };
     }
@@ -137,7 +148,7 @@ export class InteractiveTransactions {
     let executed: ExecutedWork;
     if (last) session.isEnding = true;
     try {
-      executed = await this.sessions.execute(session, participant, work, timeMs);
+      executed = await this.sessions.execute(session, participant, work, timeMs, caller);
     } finally {
       if (last) session.isEnding = false;
       this.admission.leave(ticket);
@@ -205,6 +216,8 @@ export class InteractiveTransactions {
   }
 
   private commitSession(session: Session, timeoutMs: number, onOutcome: OnOutcome): void {
+    const unfinished = this.tickets.whyUnfinished(session);
+    if (unfinished !== null) return this.runner.abandon(session, unfinished, onOutcome);
     const timeMs = this.runner.timeOf(timeoutMs || session.timeoutMs);
     this.admission.begin(session.id, [...session.branches.keys()], 0, timeMs, session.caller);
     this.runner.startSession(session, timeMs, onOutcome);

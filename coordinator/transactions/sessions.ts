@@ -209,16 +209,24 @@ export class Sessions {
   /**
    * Sends work to a branch, in order; the first work opens the branch.
    *
+   * @param caller under whose name it runs
    * @throws NemconError OVERLOADED if too many calls wait for it already; later OPERATION_FAILED
    */
-  execute(session: Session, participant: NodeId, work: Uint8Array, timeoutMs: number): Promise<ExecutedWork> {
+  execute(
+    session: Session,
+    participant: NodeId,
+    work: Uint8Array,
+    timeoutMs: number,
+    caller = session.caller,
+  ): Promise<ExecutedWork> {
     const { promise, resolve, reject } = Promise.withResolvers<ExecutedWork>();
-    this.work(session, participant, work, timeoutMs, (worked) => {
+    const done = (worked: Worked): void => {
       if (worked.kind !== "failed") return resolve(worked);
       const { reason: abortReason, detail } = worked;
       const details = { abortReason, participant, ...sqlDetailsIn(detail) };
       reject(new NemconError("OPERATION_FAILED", `${participant}: ${detail}`, { details }));
-    });
+    };
+    this.work(session, participant, work, timeoutMs, done, caller);
     return promise;
   }
 
@@ -229,6 +237,7 @@ export class Sessions {
     work: Uint8Array,
     timeoutMs: number,
     done: (worked: Worked) => void,
+    caller = session.caller,
   ): void {
     this.touch(session);
     let branch = session.branches.get(participant);
@@ -247,7 +256,7 @@ export class Sessions {
     const number = answered + waiting.length + 1;
     waiting.push({
       number,
-      work: this.withHeadings(session, participant, work),
+      work: this.withHeadings(session, participant, work, caller),
       deadlineMs,
       timer: { cancel: () => undefined },
       done,
@@ -256,10 +265,11 @@ export class Sessions {
   }
 
   /**
-   * Puts the session's caller in front of work, and its idempotency key until the branch has done some: from then on it
+   * Puts the caller in front of work, and the session's idempotency key until the branch has done some: from then on it
    * has the key. An interactive transaction has no request that could be compared.
    */
-  withHeadings({ key, keyAt, branches, caller }: Session, participant: NodeId, work: Uint8Array): Uint8Array {
+  withHeadings(session: Session, participant: NodeId, work: Uint8Array, caller = session.caller): Uint8Array {
+    const { key, keyAt, branches } = session;
     if (hasHeading(work)) return work;
     if (key === null || (keyAt ?? participant) !== participant || branches.get(participant)?.hasWorked === true)
       return withCaller(caller, work);
@@ -313,7 +323,8 @@ export class Sessions {
     }));
   }
 
-  private touch(session: Session): void {
+  /** Starts the idle timeout anew. */
+  touch(session: Session): void {
     session.idle.cancel();
     session.idle = this.ports.scheduler.after(this.times.idleMs, () => {
       if (this.isBusy(session)) this.touch(session);

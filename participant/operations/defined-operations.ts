@@ -80,6 +80,7 @@ const groupOf: Readonly<Record<Exclude<BranchOperation["kind"], "call">, Operati
   forget: "messages",
   lease: "locks",
   fence: "locks",
+  ticket: "tickets",
 };
 
 type Values = Readonly<Record<string, ParameterValue>>;
@@ -140,7 +141,8 @@ export class DefinedOperations {
       if (known.has(name)) throw invalid("operations", `${file} has ${name}, too`);
       known.set(name, defined);
     }
-    const group = Object.values(groupOf).find((name) => known.has(name));
+    // Releases before 0.6.0 let an owner name an operation "tickets". The right of that name then covers both.
+    const group = Object.values(groupOf).find((name) => name !== "tickets" && known.has(name));
     if (group !== undefined)
       throw invalid(file || "operations", `${group}: expected another name, since rights of callers have this one`);
     this.known = known;
@@ -194,6 +196,8 @@ export class DefinedOperations {
   admit(work: BranchWork): RefusedOperation | null {
     const forbidden = this.forbidden(work);
     if (forbidden !== null) return forbidden;
+    if (work.operations.some((each) => each.kind === "ticket" && each.act === "give" && each.hash === ""))
+      return refusal("A ticket needs an interactive transaction: use transact or begin, and not submit.");
     // The home of a key may get no operation at all.
     if (work.heading.kind === "key" && !this.mayRun(work.caller, null, "submit"))
       return mayNot(work.caller, `keep idempotency keys at ${this.participant}`);

@@ -81,13 +81,15 @@ export interface TablesPorts<Obstacle> {
   readonly obstacleTo: (locks: readonly RowLock[]) => Obstacle | null;
   /** Why there is no room for what the call would store, as text for people; null: there is. */
   readonly whyFull: () => string | null;
+  /** Whether the database answers operations on tickets. Default: false. */
+  readonly hasTickets?: boolean;
 }
 
 export function workOnTables<Obstacle>(
   stored: StoredTables,
   before: TablesSoFar,
   { heading, operations }: ResolvedWork,
-  { obstacleTo, whyFull }: TablesPorts<Obstacle>,
+  { obstacleTo, whyFull, hasTickets = false }: TablesPorts<Obstacle>,
 ): TablesOutcome<Obstacle> {
   const view = new BranchView(stored, before.changes);
   const work = new TableWork(view);
@@ -106,7 +108,7 @@ export function workOnTables<Obstacle>(
     if ("isPart" in operation) continue;
     // Calls are resolved by now.
     const isOnTables = operation.kind !== "sql" && operation.kind !== "function" && operation.kind !== "call";
-    const result = isOnTables ? work.run(operation) : null;
+    const result = isOnTables && !(hasTickets && operation.kind === "ticket") ? work.run(operation) : null;
     if (result !== null && "reason" in result) {
       const by = obstacleTo(work.locks);
       return by === null ? { kind: "refused", ...result } : { kind: "locked", by, isKey: false };

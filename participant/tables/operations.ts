@@ -4,6 +4,7 @@ import type { AbortReason, TransactionId } from "../../protocols/index.ts";
 import {
   isTooDeep,
   limits,
+  ticketAnswer,
   TOO_DEEP,
   type ConsumerLane,
   type FailOperation,
@@ -42,6 +43,8 @@ export class TableWork {
   }
 
   run(operation: TableOperation): OperationResult | RefusedOperation {
+    // Its holder works through the coordinator, which alone keeps track of it.
+    if (operation.kind === "ticket") return ticketAnswer(false);
     const long = longName(operation);
     if (long !== null) return { reason: "LIMIT_EXCEEDED", detail: long };
     switch (operation.kind) {
@@ -239,7 +242,7 @@ export function recalled(used: ValuesOf<"keys"> | null): OperationResult {
 }
 
 /** What is wrong with the operation's names, for people; null: nothing. */
-function longName(operation: TableOperation): string | null {
+function longName(operation: Exclude<TableOperation, { kind: "ticket" }>): string | null {
   const names =
     operation.kind === "lease" || operation.kind === "fence"
       ? [operation.lock]

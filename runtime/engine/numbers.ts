@@ -52,4 +52,6 @@ export const reasonNumbers = numbered<AbortReason>({
   OPERATION_REFUSED: 25,
   OPERATION_FORBIDDEN: 26,
   CANNOT_PREPARE: 27,
+  // From frame version 2 and row format 4 on.
+  NOT_JOINED: 28,
 });

@@ -98,6 +98,12 @@ export const aborts: Readonly<Record<string, AbortEntry>> = {
     remedy: "Enable prepared transactions, or use `2pc` with at most one such database in a transaction.",
     retryable: false,
   },
+  NOT_JOINED: {
+    meaning:
+      "A service that was given a ticket did not join the transaction, or did not finish its part: its call failed, it rolled back, or it was still at work.",
+    remedy: "The detail names the participant and what was missing. See that service's log (docs/use/tickets.md).",
+    retryable: false,
+  },
   DISK_FULL: {
     meaning: "A participant's disk has too little space for new transactions.",
     remedy: "Free space on the disk that the detail names, then run the transaction again.",

@@ -114,6 +114,13 @@ const table = {
     exit: exit.failed,
     retryable: false,
   },
+  TICKET_REFUSED: {
+    meaning: "The ticket was never given, was used already, or its transaction has ended.",
+    remedy: "Answer the request with an error. Its caller gets a new ticket if it runs the transaction again.",
+    code: code.failedPrecondition,
+    exit: exit.failed,
+    retryable: false,
+  },
   LAST_WORK_MISSING: {
     meaning:
       "A commit was asked for, and the transaction has an initiator, whose last work alone begins the commit. That work did not arrive, or failed: a commit would do the rest without it.",

@@ -25,6 +25,8 @@ export const rightsOfMethods: Readonly<Record<string, readonly Right[]>> = {
   "/nemcon.v1.Coordinator/Begin": submit,
   "/nemcon.v1.Coordinator/Commit": submit,
   "/nemcon.v1.Coordinator/Abort": submit,
+  "/nemcon.v1.Coordinator/Join": submit,
+  "/nemcon.v1.Coordinator/Leave": submit,
   "/nemcon.v1.Coordinator/KeepOpen": submit,
   "/nemcon.v1.Coordinator/Submit": submit,
   "/nemcon.v1.Coordinator/SubmitStream": submit,

@@ -33,8 +33,8 @@ import {
 } from "../engine/index.ts";
 import { FrameReader, FrameWriter, numbered, Reader, UnreadableBytes } from "../packing/index.ts";
 
-/** The newest format. It adds one entry to the oldest, and only rows with that entry are written in it. */
-export const ROW_FORMAT = 3;
+/** The newest format. 3 adds an entry, and 4 the reason NOT_JOINED. Only rows that need one are written in it. */
+export const ROW_FORMAT = 4;
 const OLDEST_FORMAT = 2;
 const CHECKSUM_AT = 1;
 const HEADER_BYTES = 5;
@@ -104,7 +104,7 @@ export class RowWriter {
   add(entry: Entry): void {
     const { out } = this;
     if (entry.kind === "group" && entry.unnamedBelow !== undefined) {
-      this.format = ROW_FORMAT;
+      this.format = Math.max(this.format, 3);
       out.byte(GROUP_OF_UNNAMED).text(entry.unnamedBelow);
     } else out.byte(entryTags[entry.kind]);
     switch (entry.kind) {
@@ -178,7 +178,7 @@ export class RowWriter {
         return;
       case "abort":
         out.names(record.participants);
-        out.byte(reasonNumbers.code[record.reason]).text(record.detail);
+        out.byte(this.codeOf(record.reason)).text(record.detail);
         return;
       case "last-resource":
         out.nodeName(record.participant);
@@ -227,9 +227,7 @@ export class RowWriter {
       case "elected":
         return this.election(record.election);
       case "decided":
-        out
-          .byte(decisionNumbers.code[record.decision])
-          .byte(record.reason === null ? 0 : reasonNumbers.code[record.reason]);
+        out.byte(decisionNumbers.code[record.decision]).byte(this.codeOf(record.reason));
         out.text(record.detail);
         out.names(record.participants);
         return;
@@ -238,9 +236,14 @@ export class RowWriter {
     }
   }
 
+  private codeOf(reason: OutcomeRow["reason"]): number {
+    if (reason === "NOT_JOINED") this.format = 4;
+    return reason === null ? 0 : reasonNumbers.code[reason];
+  }
+
   private closed(closed: OutcomeRow): void {
     const { out } = this;
-    out.byte(outcomes.code[closed.outcome]).byte(closed.reason === null ? 0 : reasonNumbers.code[closed.reason]);
+    out.byte(outcomes.code[closed.outcome]).byte(this.codeOf(closed.reason));
     out.text(closed.detail).byte(closed.result === null ? 0 : 1);
     if (closed.result !== null) out.bytes(closed.result);
     out.names(closed.participants);

@@ -1,5 +1,5 @@
 /**
- * The packed layout of a frame's `rows`, version 1: the wire between two nodes is defined here and nowhere
+ * The packed layout of a frame's `rows`: the wire between two nodes is defined here and nowhere
  * else. A frame is a sequence of items up to its end. An item is a tag, then:
  *
  *   envelope   id, protocol, [timeout in ms where the tag says so], the body's fields
@@ -21,6 +21,7 @@
  */
 
 import {
+  type AbortReason,
   BALLOT_ZERO,
   type Ballot,
   type BranchToken,
@@ -45,8 +46,8 @@ import { FrameReader, FrameWriter, type LastRead, numbered, UnreadableBytes } fr
 import { packTraceparent, unpackTraceparent } from "../spans/index.ts";
 import type { CallMethod, ControlMessage } from "./items.ts";
 
-/** The layouts that this version reads and writes, best first. */
-export const frameVersions: readonly number[] = [1];
+/** The layouts that this version reads and writes, best first. 2 adds the reason NOT_JOINED. */
+export const frameVersions: readonly number[] = [2, 1];
 
 /** Limits of a frame: when one is reached, the next item starts a new frame, so that the receiver accepts each one. */
 export const frameBytes = 4 * 1024 * 1024;
@@ -140,6 +141,7 @@ const methods = numbered<CallMethod>({
 // One writer serves all frames of the process, since a turn is synchronous.
 const out = new FrameWriter(64 * 1024);
 let lastBegan = 0;
+let frameVersion = 1;
 
 function begin(): void {
   out.clear();
@@ -147,7 +149,8 @@ function begin(): void {
 }
 
 /** Encodes messages as one frame, or as several if they exceed its limits. */
-export function encodeEnvelopes(envelopes: readonly Envelope[]): Buffer[] {
+export function encodeEnvelopes(envelopes: readonly Envelope[], version = Math.max(...frameVersions)): Buffer[] {
+  frameVersion = version;
   const frames: Buffer[] = [];
   let items = 0;
   begin();
@@ -190,6 +193,10 @@ export function decodeFrame(bytes: Uint8Array): DecodedFrame {
 
 function isEnvelope(tag: number): boolean {
   return tag < tags.watermark || tag >= timed;
+}
+
+function codeOf(reason: AbortReason): number {
+  return reasonNumbers.code[reason === "NOT_JOINED" && frameVersion === 1 ? "VOTED_NO" : reason];
 }
 
 function writeBegan(began: number): void {
@@ -240,7 +247,7 @@ function writeBody(body: Message): void {
       return;
     case "work-failed":
       writeToken(body.token);
-      out.varint(body.item).byte(reasonNumbers.code[body.reason]).text(body.detail);
+      out.varint(body.item).byte(codeOf(body.reason)).text(body.detail);
       out.flag(body.usable);
       return;
     case "prepare":
@@ -252,7 +259,7 @@ function writeBody(body: Message): void {
       return;
     case "vote":
       out.byte(votes.code[body.vote]);
-      if (body.vote === "no") out.byte(reasonNumbers.code[body.reason]).text(body.detail);
+      if (body.vote === "no") out.byte(codeOf(body.reason)).text(body.detail);
       else out.bytes(body.result);
       return;
     case "decision":
@@ -270,7 +277,7 @@ function writeBody(body: Message): void {
       return;
     case "one-phase-result":
       out.byte(outcomes.code[body.outcome]);
-      if (body.outcome === "aborted") out.byte(reasonNumbers.code[body.reason]).text(body.detail);
+      if (body.outcome === "aborted") out.byte(codeOf(body.reason)).text(body.detail);
       else if (body.outcome === "unknown") out.text(body.report);
       else out.bytes(body.result);
       return;
@@ -383,7 +390,7 @@ function writeWord({ participant, result, reason, detail }: VoteDetail): void {
   out.nodeName(participant);
   out.bytes(result);
   out.flag(reason !== null);
-  if (reason !== null) out.byte(reasonNumbers.code[reason]);
+  if (reason !== null) out.byte(codeOf(reason));
   out.text(detail);
 }
 

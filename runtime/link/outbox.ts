@@ -97,6 +97,7 @@ class FrameQueue {
 export class Outbox {
   private readonly ports: OutboxPorts;
   private readonly bounds: OutboxBounds;
+  private readonly version: number;
   private readonly urgent = new FrameQueue();
   private readonly ordinary = new FrameQueue();
   private inFlightBytes = 0;
@@ -105,7 +106,9 @@ export class Outbox {
   /** The number of messages dropped so far. */
   shed = 0;
 
-  constructor(ports: OutboxPorts, bounds: OutboxBounds) {
+  /** @param version of frames, as agreed with the peer */
+  constructor(ports: OutboxPorts, bounds: OutboxBounds, version: number) {
+    this.version = version;
     this.ports = ports;
     this.bounds = bounds;
   }
@@ -118,14 +121,14 @@ export class Outbox {
   send(envelopes: readonly Envelope[]): void {
     if (this.closed) return;
     if (this.flows) {
-      for (const frame of encodeEnvelopes(envelopes)) this.write(frame);
+      for (const frame of encodeEnvelopes(envelopes, this.version)) this.write(frame);
       return;
     }
     const finishing = envelopes.filter(({ body }) => !mayDrop[body.kind]);
     const beginning = envelopes.filter(({ body }) => mayDrop[body.kind]);
     if (this.full) this.shed += beginning.length;
-    else for (const frame of encodeEnvelopes(beginning)) this.ordinary.push(frame);
-    for (const frame of encodeEnvelopes(finishing)) this.urgent.push(frame);
+    else for (const frame of encodeEnvelopes(beginning, this.version)) this.ordinary.push(frame);
+    for (const frame of encodeEnvelopes(finishing, this.version)) this.urgent.push(frame);
     if (this.urgent.bytes > this.bounds.urgentBytes) this.ports.overflow();
   }
 

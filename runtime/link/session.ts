@@ -56,6 +56,7 @@ export class PeerSession {
         overflow: () => this.end(refusal("OVERLOADED", `${this.peer.node} takes its messages too slowly.`)),
       },
       options.bounds,
+      version,
     );
   }
 

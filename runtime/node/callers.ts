@@ -10,7 +10,7 @@ import { rights, type Credentials, type Right } from "../grpc/index.ts";
 import type { Log } from "../logs/index.ts";
 
 /** Groups of operations that a participant has without its owner's doing. The owner's own have other names. */
-export type OperationGroup = "sql" | "messages" | "locks";
+export type OperationGroup = "sql" | "messages" | "locks" | "tickets";
 
 const rightsOfCaller = z.array(z.enum(rights, { error: `expected ${rights.join(", ")}` }), {
   error: "expected a list of rights",

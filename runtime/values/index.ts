@@ -9,6 +9,7 @@ export * from "./messages.ts";
 export { inNameOrder } from "./name-order.ts";
 export { isList } from "./notes.ts";
 export { afterTransaction, firstPage } from "./pages.ts";
+export * from "./tickets.ts";
 export { mistakeInText, wallClockOf } from "./typed.ts";
 export * from "./values.ts";
 export {

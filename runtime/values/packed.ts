@@ -1,6 +1,6 @@
 /** The binary encoding of a branch's operations and results. State machines, journals and links do not look into it. */
 
-import { Reader, UnreadableBytes, Writer } from "../packing/index.ts";
+import { numbered, Reader, UnreadableBytes, Writer } from "../packing/index.ts";
 import { withResultNotes, withWorkNotes, writeResultNotes, writeWorkNotes } from "./notes.ts";
 import { mistakeInText } from "./typed.ts";
 import {
@@ -13,12 +13,13 @@ import {
   type ParkedOperation,
   type SqlOperation,
   type SqlValue,
+  type TicketOperation,
   type WorkHeading,
 } from "./values.ts";
 
 /**
  * The version of the encoding that every node reads, as messages of the public API name it. Packing 5 adds the notes,
- * which a reader of 4 skips, and the tags of `typedTags`, for which it refuses the work (docs/internals/formats.md).
+ * which a reader of 4 skips, and the tags of `typedTags` and of tickets, for which it refuses the work (docs/internals/formats.md).
  */
 export const PACKING = 4;
 
@@ -91,7 +92,20 @@ const headings = { none: 0, key: 1, value: 2, recall: 3, convoy: 5 } as const;
 const CALLER = 4;
 
 /** The first byte of an operation. */
-const operations = { sql: 0, message: 1, take: 2, fail: 3, lease: 4, fence: 5, parked: 6, forget: 7, call: 8 } as const;
+const operations = {
+  sql: 0,
+  message: 1,
+  take: 2,
+  fail: 3,
+  lease: 4,
+  fence: 5,
+  parked: 6,
+  forget: 7,
+  call: 8,
+  ticket: 9,
+} as const;
+
+const ticketActs = numbered<TicketOperation["act"]>({ give: 1, release: 2, fail: 3 });
 
 const fates = { again: 1, done: 2, failed: 3 } as const;
 
@@ -199,6 +213,9 @@ function writeOperation(operation: BranchOperation): void {
       return;
     case "fence":
       out.text(operation.lock).text(operation.at).varint(operation.token);
+      return;
+    case "ticket":
+      out.byte(ticketActs.code[operation.act]).text(operation.hash).text(operation.failure);
       return;
     default:
       operation satisfies never;
@@ -322,6 +339,8 @@ function readOperation(from: Reader): BranchOperation {
       return { kind: "lease", lock: from.text(), holder: from.text(), keepMs: from.varint(), token: from.varint() };
     case operations.fence:
       return { kind: "fence", lock: from.text(), at: from.text(), token: from.varint() };
+    case operations.ticket:
+      return { kind: "ticket", act: ticketActs.name(from.byte()), hash: from.text(), failure: from.text() };
     default:
       throw new UnreadableBytes(`no operation has the kind ${kind}`);
   }

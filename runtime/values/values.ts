@@ -115,6 +115,20 @@ export interface FenceOperation {
   readonly token: number;
 }
 
+/** What a coordinator tells a participant of a ticket (docs/use/tickets.md). */
+export interface TicketOperation {
+  readonly kind: "ticket";
+  /**
+   * give: a service will join with it. release: its holder has worked through nemcon, so it need not join in SQL.
+   * fail: the call that carried it has failed, and the transaction aborts.
+   */
+  readonly act: "give" | "release" | "fail";
+  /** The ticket's SHA-256, in hex: participants never see a ticket. Empty in what callers send. */
+  readonly hash: string;
+  /** How the call has failed, for people. */
+  readonly failure: string;
+}
+
 /** An operation on nemcon's own tables in the participant's database (participant/tables). */
 export type TableOperation =
   | MessageOperation
@@ -123,7 +137,8 @@ export type TableOperation =
   | ParkedOperation
   | ForgetOperation
   | LeaseOperation
-  | FenceOperation;
+  | FenceOperation
+  | TicketOperation;
 
 export type BranchOperation = SqlOperation | CallOperation | TableOperation;
 
@@ -178,6 +193,7 @@ export const limits = {
   waitingRetries: 1_000,
   operationsPerBranch: 1_000,
   participantsPerTransaction: 64,
+  ticketsPerTransaction: 64,
   rowsPerResult: 10_000,
   resultBytesPerBranch: 1024 * 1024,
   /** Half of the largest message that the client library accepts. */

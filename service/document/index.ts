@@ -11,6 +11,7 @@ import {
   mistakeInText,
   parseJson,
   rawJson,
+  ticketOperation,
   type BranchOperation,
   type CallOperation,
   type ParameterValue,
@@ -213,6 +214,8 @@ function tableOperation<const K extends TableOperation["kind"], T extends z.core
     .optional();
 }
 
+const failed = text.optional().describe("How the work under a ticket has failed. The transaction aborts.");
+
 /** Operations on nemcon's own tables. */
 const tableOperations = {
   message: tableOperation("message", {
@@ -239,6 +242,9 @@ const tableOperations = {
   forget: tableOperation("forget", { topic: text, consumer: text }),
   lease: tableOperation("lease", { lock: text, holder: text, keepMs: whole(), token: whole().default(0) }),
   fence: tableOperation("fence", { lock: text, at: anyText.default(""), token: whole() }),
+  ticket: fields({ failed }, expected("{}"))
+    .transform((json) => ticketOperation(json.failed))
+    .optional(),
 };
 
 const statement = {
@@ -353,6 +359,8 @@ const commit = fields({
   value: message.optional().describe("Any JSON that is stored with the idempotency key, for those who use it again."),
 }).transform(({ timeoutMs: votes = 0, value: kept = "" }) => ({ timeoutMs: votes, value: kept }));
 
+const leave = fields({ failed }).transform(({ failed: how = "" }) => ({ failed: how }));
+
 /** How an interactive transaction is opened. */
 export type BeginDocument = z.output<typeof begin>;
 /** Work for one participant in an open transaction. */
@@ -415,6 +423,11 @@ export function readCommit(json: string, source: string): CommitDocument {
   return read(commit, json, source, "");
 }
 
+/** @throws INVALID_REQUEST */
+export function readLeave(json: string, source: string): z.output<typeof leave> {
+  return read(leave, json, source, "");
+}
+
 /**
  * Reads the parameters of a statement: a list for `?`, an object for `:name`.
  *
@@ -453,7 +466,7 @@ export function transactionSchema(): Readonly<Record<string, unknown>> {
  * @param place where a schema is, for the references of others to it
  */
 export function documentSchemas(place: (name: string) => string): Readonly<Record<string, unknown>> {
-  return schemasOf(place, { transaction, begin, work, commit, operation, parameter, value });
+  return schemasOf(place, { transaction, begin, work, commit, leave, operation, parameter, value });
 }
 
 /** JSON schemas by name, which refer to each other by their `place`. */

@@ -17,7 +17,15 @@ type Call = Pick<ServerUnaryCall<unknown, unknown>, "getDeadline"> & Parameters<
 export interface TransactionHandlers {
   readonly coordinator: Pick<
     proto.CoordinatorHandlers,
-    "Begin" | "Commit" | "Abort" | "Submit" | "GetTransaction" | "ListTransactions" | "WatchTransactions"
+    | "Begin"
+    | "Commit"
+    | "Abort"
+    | "Join"
+    | "Leave"
+    | "Submit"
+    | "GetTransaction"
+    | "ListTransactions"
+    | "WatchTransactions"
   >;
   readonly participant: Pick<proto.ParticipantHandlers, "Execute" | "Query" | "AwaitLock">;
 }
@@ -47,6 +55,11 @@ export function transactionHandlers(
       Abort: answered(async ({ transaction }, call) => ({
         outcome: outcomeMessage(await service.abort(callerOf(call), transaction)),
       })),
+      Join: answered(({ ticket }, call) => service.join(callerOf(call), ticket)),
+      Leave: answered(async (request, call) => {
+        const outcome = await service.leave(callerOf(call), request);
+        return { outcome: outcome && outcomeMessage(outcome) };
+      }),
       Submit: answered(async (message, call) => ({
         outcome: outcomeMessageIn(message.packing, await service.submit(callerOf(call), submitRequest(message))),
       })),

@@ -7,6 +7,7 @@ import {
   isList,
   limits,
   mistakeInText,
+  ticketOperation,
   type BranchOperation,
   type ConsumerLane,
   type OperationResult,
@@ -135,6 +136,8 @@ export function operationToProto(operation: BranchOperation): proto.Operation {
       const { kind: _, ...fence } = operation;
       return { fence };
     }
+    case "ticket":
+      return { ticket: { failed: operation.failure } };
     default:
       return operation satisfies never;
   }
@@ -166,13 +169,13 @@ export function operationsFromProto(
     if (known !== null) return known;
     throw new NemconError(
       "INVALID_REQUEST",
-      `Operation ${index + 1} of ${participant} is of no known kind: this version runs sql, call, message, take, fail, parked, forget, lease and fence.`,
+      `Operation ${index + 1} of ${participant} is of no known kind: this version runs sql, call, message, take, fail, parked, forget, lease, fence and ticket.`,
     );
   });
 }
 
 function operationFromProto(operation: proto.Operation__Output): BranchOperation | null {
-  const { sql, call, message, take, fail, parked, forget, lease, fence } = operation;
+  const { sql, call, message, take, fail, parked, forget, lease, fence, ticket } = operation;
   if (sql) return sqlFromProto(sql);
   if (call) return { kind: "call", name: call.name, arguments: namedFromProto(call.arguments) };
   if (message) {
@@ -188,7 +191,7 @@ function operationFromProto(operation: proto.Operation__Output): BranchOperation
   if (forget) return { kind: "forget", ...forget };
   if (lease) return { kind: "lease", ...lease, keepMs: Number(lease.keepMs), token: Number(lease.token) };
   if (fence) return { kind: "fence", ...fence, token: Number(fence.token) };
-  return null;
+  return ticket ? ticketOperation(ticket.failed) : null;
 }
 
 /** @throws NemconError INVALID_REQUEST */

@@ -11,6 +11,8 @@ import type {
   CommitRequest,
   Executed,
   ExecuteRequest,
+  JoinedTicket,
+  LeaveRequest,
   ListRequest,
   Page,
   SubmitRequest,
@@ -84,6 +86,15 @@ export class RemoteTransactions implements TransactionService {
     const answer = await this.connection.call(participant.Execute, { ...request, operations }, caller);
     const { results, outcome } = answer;
     return { results: results.map(resultFromProto), outcome: outcome && outcomeFrom(outcome) };
+  }
+
+  join(caller: Caller, ticket: string): Promise<JoinedTicket> {
+    return this.connection.call(coordinator.Join, { ticket }, caller);
+  }
+
+  async leave(caller: Caller, request: LeaveRequest): Promise<TransactionOutcome | null> {
+    const { outcome } = await this.connection.call(coordinator.Leave, request, caller);
+    return outcome && outcomeFrom(outcome);
   }
 
   async commit(caller: Caller, request: CommitRequest): Promise<TransactionOutcome> {

@@ -78,6 +78,7 @@ export function answerSchemas(place: (name: string) => string): Readonly<Record<
     result,
     outcome,
     begun: z.object({ transaction: text, protocol: text, idleTimeoutMs: count }),
+    joined: z.object({ transaction: text, participant: text }),
     status,
     list: z.object({ transactions: z.array(status), next: text.optional() }),
     waiting: z.object({ node: text, role: text, transactions: z.array(waits) }),

@@ -1,6 +1,6 @@
 /** The description of the HTTP API for tools, as OpenAPI 3.1. What requests may contain comes from the schemas that read them. */
 
-import { limits } from "../../runtime/values/index.ts";
+import { limits, TICKET_HEADER } from "../../runtime/values/index.ts";
 import { documentSchemas } from "../document/index.ts";
 import { answerSchemas, states } from "./answers.ts";
 
@@ -47,6 +47,7 @@ const id = parameter("id", "path", "The transaction's id.", {
 const name = { type: "string", minLength: 1 };
 const at = { ...parameter("at", "query", "The participant that has the topic.", name), required: true };
 const key = parameter("Idempotency-Key", "header", "The same request with the same key again changes nothing.", name);
+const ticket = parameter(TICKET_HEADER, "header", "The ticket with which a service joins the transaction.", name);
 
 function operation(summary: string, parameters: readonly Schema[], responses: Schema, body?: string): Schema {
   const requestBody =
@@ -111,7 +112,7 @@ const transactions = {
   "/v1/transactions/{id}/branches/{participant}": {
     post: operation(
       "Work at a participant in an open transaction",
-      [id, parameter("participant", "path", "The participant's name.")],
+      [id, parameter("participant", "path", "The participant's name."), ticket],
       {
         ...outcomes,
         200: json("What the operations returned, or the outcome if the transaction is over.", {
@@ -119,6 +120,25 @@ const transactions = {
         }),
       },
       "work",
+    ),
+  },
+  "/v1/transactions/join": {
+    post: operation("Join another caller's transaction, once", [{ ...ticket, required: true }], {
+      200: json("Work with the ticket is taken until it leaves.", ref("joined")),
+      default: problem,
+    }),
+  },
+  "/v1/transactions/leave": {
+    post: operation(
+      "End the work of a ticket's holder",
+      [{ ...ticket, required: true }],
+      {
+        200: json("An empty object, or the outcome if the transaction has aborted.", {
+          anyOf: [{ type: "object", maxProperties: 0 }, ref("outcome")],
+        }),
+        default: problem,
+      },
+      "leave",
     ),
   },
   "/v1/transactions/{id}/commit": { post: operation("Commit an open transaction", [id], outcomes, "commit") },

@@ -52,6 +52,8 @@ export const rightsOfRoutes: Readonly<Record<string, readonly Right[]>> = {
   "GET /v1/transactions/:id": ask,
   "POST /v1/transactions": submit,
   "POST /v1/transactions/begin": submit,
+  "POST /v1/transactions/join": submit,
+  "POST /v1/transactions/leave": submit,
   "POST /v1/transactions/:id/branches/:participant": submit,
   "POST /v1/transactions/:id/commit": submit,
   "POST /v1/transactions/:id/abort": submit,

@@ -5,7 +5,8 @@ import { Hono, type Context } from "hono";
 import { streamSSE } from "hono/streaming";
 import { parseItem } from "structured-headers";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { readBegin, readCommit, readTransaction, readWork } from "../document/index.ts";
+import { TICKET_HEADER } from "../../runtime/values/index.ts";
+import { readBegin, readCommit, readLeave, readTransaction, readWork } from "../document/index.ts";
 import {
   outcomeToJson,
   resultsToJson,
@@ -43,17 +44,26 @@ export function transactionRoutes(service: TransactionService): Hono {
     const { transactions, next } = await service.list(callerOf(context), request);
     return context.json({ transactions: transactions.map(statusToJson), ...(next === "" ? {} : { next }) });
   });
-  routes.get("/begin", (context) => context.notFound());
+  for (const path of ["/begin", "/join", "/leave"]) routes.get(path, (context) => context.notFound());
   routes.post("/begin", async (context) => {
     const request = { ...readBegin(await textOf(context), BODY), since: 0, key: keyOf(context, ""), client: "" };
     const { transaction, protocol, idleTimeoutMs, used } = await service.begin(callerOf(context), request);
     if (used !== null) return told(context, used);
     return context.json({ transaction, protocol, idleTimeoutMs }, 201, { Location: placeOf(transaction) });
   });
+  routes.post("/join", async (context) => {
+    const { transaction, participant } = await service.join(callerOf(context), ticketOf(context));
+    return context.json({ transaction, participant });
+  });
+  routes.post("/leave", async (context) => {
+    const request = { ...readLeave(await textOf(context), BODY), ticket: ticketOf(context) };
+    const outcome = await service.leave(callerOf(context), request);
+    return outcome === null ? context.json({}) : told(context, outcome);
+  });
   routes.post("/:id/branches/:participant", async (context) => {
     const { id: transaction, participant } = context.req.param();
     const work = readWork(await bodyOf(context), BODY);
-    const request = { ...work, transaction, participant };
+    const request = { ...work, transaction, participant, ticket: ticketOf(context) };
     const { results, outcome } = await service.execute(callerOf(context, work.timeoutMs), request);
     return outcome === null ? context.json({ results: resultsToJson(results) }) : told(context, outcome);
   });
@@ -93,6 +103,10 @@ export function eventRoutes(service: TransactionService, stopping: AbortSignal):
       }
     }),
   );
+}
+
+function ticketOf({ req }: Context): string {
+  return req.header(TICKET_HEADER) ?? "";
 }
 
 function placeOf(transaction: string): string {

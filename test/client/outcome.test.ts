@@ -51,6 +51,7 @@ test("the reasons are the protocols'", () => {
     OPERATION_REFUSED: true,
     OPERATION_FORBIDDEN: true,
     CANNOT_PREPARE: true,
+    NOT_JOINED: true,
   };
   expect(Object.keys(reasons).toSorted()).toEqual(abortReasons.toSorted());
 });

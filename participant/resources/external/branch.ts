@@ -4,7 +4,7 @@ import type { ResourceResult, TransactionId } from "../../../protocols/index.ts"
 import type { BeginRecord, Later, LockHolder, ResourceCall } from "../../../runtime/engine/index.ts";
 import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
 import { Reader, Writer } from "../../../runtime/packing/index.ts";
-import type { CallOperation } from "../../../runtime/values/index.ts";
+import type { CallOperation, TicketOperation } from "../../../runtime/values/index.ts";
 import {
   readTableChanges,
   writeTableChanges,
@@ -16,7 +16,7 @@ import {
   type TablesDone,
 } from "../../tables/index.ts";
 
-export type ExternalOperation = DefinedStatement | CallOperation;
+export type ExternalOperation = DefinedStatement | CallOperation | TicketOperation;
 
 /** A call with the operations that are meant for the database. */
 export interface DatabaseCall extends ResourceCall {
@@ -36,6 +36,8 @@ export interface ExternalBranch extends BeginRecord {
   /** Whether the database has a part of it. */
   isInDatabase: boolean;
   isConvoy: boolean;
+  /** Whether its database has given tickets for it. */
+  hasTickets: boolean;
   /** The call that the database is working on. */
   running: ({ readonly done: TablesDone } & Pick<DatabaseCall, "operations" | "convoy">) | null;
   /** The older transaction that has taken its locks. */
@@ -56,6 +58,7 @@ export function newBranch({ transaction, began }: BeginRecord): ExternalBranch {
     locks: new Map(),
     isInDatabase: false,
     isConvoy: false,
+    hasTickets: false,
     running: null,
     lostTo: null,
     vote: 0,
@@ -87,15 +90,18 @@ function messagesOf({ changes }: ExternalBranch): NewMessage[] {
 
 /** Version 1 begins with a length. Later ones begin with these bytes, which no length has, and then their version. */
 const VERSIONED = [0x80, 0x00] as const;
-const VERSION = 1;
+/** Version 2 has the same fields. It is written only with tickets, whose parts an earlier release would not commit. */
+const VERSION = 2;
 
 /** @param databaseRedo null: the database has no part of the branch */
 export function packBranch(
-  { began, phase, vote, isConvoy, locks, changes }: ExternalBranch,
+  { began, phase, vote, isConvoy, hasTickets, locks, changes }: ExternalBranch,
   databaseRedo: Uint8Array | null,
 ): Buffer {
-  const out = new Writer(64).bytes(databaseRedo ?? new Uint8Array(0));
+  const out = new Writer(64);
+  if (hasTickets) out.byte(VERSIONED[0]).byte(VERSIONED[1]).varint(VERSION);
   out
+    .bytes(databaseRedo ?? new Uint8Array(0))
     .varint(began)
     .byte(phase === "voted" ? 0 : 1)
     .varint(vote)
@@ -111,14 +117,15 @@ export function unpackBranch(
   transaction: TransactionId,
   redo: Uint8Array,
 ): { branch: ExternalBranch; databaseRedo: Uint8Array } {
-  if (VERSIONED.every((byte, at) => redo[at] === byte)) {
-    const version = new Reader(redo.subarray(VERSIONED.length)).varint();
+  const isVersioned = VERSIONED.every((byte, at) => redo[at] === byte);
+  const from = new Reader(isVersioned ? redo.subarray(VERSIONED.length) : redo);
+  const version = isVersioned ? from.varint() : 1;
+  if (version > VERSION)
     throw new NemconError("JOURNAL_FORMAT", newerFormatText("A prepared branch in the journal", version, VERSION));
-  }
-  const from = new Reader(redo);
   const databaseRedo = from.bytes();
   const branch = newBranch({ transaction, began: from.varint() });
   branch.isInDatabase = databaseRedo.length > 0;
+  branch.hasTickets = isVersioned;
   branch.phase = from.byte() === 0 ? "voted" : "voted-at-once";
   branch.vote = from.varint();
   branch.isConvoy = from.byte() === 1;

@@ -7,13 +7,14 @@ import type { TransactionId } from "../../../protocols/index.ts";
 import type { Log } from "../../../runtime/logs/index.ts";
 import type { ReplayedRow, SqliteJournal } from "../../../runtime/journal/index.ts";
 import { unpackBranch } from "./branch.ts";
+import { transactionOf } from "./parts.ts";
 
 /** What an older copy of the database says of itself. */
 export interface DatabaseCopy {
   /** It has all commits up to this row of the journal; null: it does not say. */
   readonly sequence: number | null;
   readonly marks: ReadonlySet<TransactionId>;
-  /** The names of its prepared branches, by transaction. */
+  /** The names of its prepared branches and parts, by their ids. */
   readonly prepared: ReadonlyMap<TransactionId, string>;
 }
 
@@ -38,14 +39,19 @@ const PER_LINE = 100;
 /** Writes the list into the log. @returns its summary, in sentences */
 export function logLostCommits({ journal, isRestored, log }: LostCommitsOptions, copy: DatabaseCopy): string {
   const { sequence, marks, prepared } = copy;
-  const unmarked = [...commitsAfter(journal.rows(), sequence ?? 0)].filter((each) => !marks.has(each.transaction));
-  const lost = unmarked.filter(({ transaction }) => !prepared.has(transaction));
+  const marked = new Set(marks.values().map(transactionOf));
+  const names = Map.groupBy(prepared, ([id]) => transactionOf(id));
+  const commits = [...commitsAfter(journal.rows(), sequence ?? 0)];
+  const unmarked = commits.filter((each) => !marked.has(each.transaction));
+  const lost = unmarked.filter(({ transaction }) => !names.has(transaction));
   for (let at = 0; at < lost.length; at += PER_LINE)
     log.error(
       { alarm: "lost-commits", lost: lost.slice(at, at + PER_LINE) },
       `The database lacks these committed transactions, ${at + 1} to ${Math.min(at + PER_LINE, lost.length)} of ${lost.length}. Their keys and messages stay, so a request with such a key is answered committed and does not run again (docs/operate/recovery.md).`,
     );
-  const toCommit = unmarked.flatMap(({ transaction }) => prepared.get(transaction) ?? []);
+  const toCommit = commits
+    .flatMap(({ transaction }) => names.get(transaction) ?? [])
+    .flatMap(([id, name]) => (marks.has(id) ? [] : name));
   if (toCommit.length > 0)
     log.error(
       { alarm: "lost-commits", prepared: toCommit },

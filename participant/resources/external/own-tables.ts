@@ -33,6 +33,7 @@ import {
   unpackBranch,
   type DatabaseCall,
   type ExternalBranch,
+  type ExternalOperation,
 } from "./branch.ts";
 import type { JournalTables } from "./journal-tables.ts";
 import { LATER, overtakenBy, refusal, type BranchFailure, type ExternalResource } from "./resource.ts";
@@ -40,6 +41,8 @@ import { LATER, overtakenBy, refusal, type BranchFailure, type ExternalResource 
 export interface WithOwnTablesOptions {
   readonly external: ExternalResource<DatabaseCall>;
   readonly journal: JournalTables;
+  /** Whether services can join in the database itself (tickets.ts). Default: false. */
+  readonly hasTickets?: boolean;
   /** Puts statements in place of calls, or says why the work can't be done. */
   readonly resolve: (work: BranchWork) => ResolvedWork | BranchFailure;
   /** Why the journal's disk has no room for more branches; null: it has. */
@@ -133,7 +136,7 @@ export class WithOwnTables implements Resource {
 
   /** Runs a call's operations on nemcon's own tables, and takes their locks. @returns an answer if it can't go on now */
   private begin(call: ResourceCall, branch: ExternalBranch): NonNullable<ExternalBranch["running"]> | ResourceAnswer {
-    const { journal, shortage, fullStore } = this.options;
+    const { journal, shortage, fullStore, hasTickets = false } = this.options;
     const { request } = call;
     const work = "work" in request && request.work !== null ? this.read(request.work) : NO_WORK;
     if ("reason" in work) return refusal(call, work, true);
@@ -146,6 +149,7 @@ export class WithOwnTables implements Resource {
     };
     const done = workOnTables(journal.own, branch, work, {
       obstacleTo,
+      hasTickets,
       whyFull: () =>
         fullStore(work, {
           before: branch.changes,
@@ -157,7 +161,11 @@ export class WithOwnTables implements Resource {
     for (const { table, key, mode } of done.locks)
       if (branch.locks.get(`${table} ${key}`) !== "own") branch.locks.set(`${table} ${key}`, mode);
     if (request.act === "prepare") branch.phase = request.work === null ? "voted" : "voted-at-once";
-    const operations = work.operations.filter((each) => each.kind === "sql" || each.kind === "call");
+    const operations = work.operations.filter(
+      (each): each is ExternalOperation =>
+        each.kind === "sql" || each.kind === "call" || (each.kind === "ticket" && hasTickets),
+    );
+    branch.hasTickets ||= operations.some(({ kind }) => kind === "ticket");
     return { done, operations, convoy: work.heading.kind === "convoy" ? work.heading.counts : undefined };
   }
 

@@ -22,8 +22,16 @@ export interface BranchFailure {
   readonly detail: string;
 }
 
-/** How a branch has ended in the database, whatever was asked for. `failure`: why its one-phase commit failed. */
-export type BranchEnding = { readonly did: "commit" } | { readonly did: "abort"; readonly failure?: BranchFailure };
+/** How a branch has ended in the database, whatever was asked for. */
+export type BranchEnding =
+  | { readonly did: "commit" }
+  | {
+      readonly did: "abort";
+      /** Why its one-phase commit failed. */
+      readonly failure?: BranchFailure;
+      /** Some of its parts (tickets.ts) have committed. */
+      readonly isPartial?: true;
+    };
 
 /** A promise is rejected if the database gave no answer. The request may have had its effect then. */
 export interface ExternalDatabase<Call extends ResourceCall = ResourceCall> {
@@ -247,7 +255,8 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     }
     branch.isUnderWay = false;
     if (ending.did === "commit") branch.result = { kind: "applied", outcome: "ok" };
-    else if (branch.isOnePhase) branch.result = { kind: "applied", outcome: "aborted", ...(ending.failure ?? LOST) };
+    else if (branch.isOnePhase && ending.isPartial !== true)
+      branch.result = { kind: "applied", outcome: "aborted", ...(ending.failure ?? LOST) };
     else branch.result = { kind: "applied", outcome: "damaged", detail: endedByHand(transaction, ending) };
     this.host?.ready(transaction);
   }
@@ -346,8 +355,10 @@ export function overtakenBy(older: TransactionId): BranchFailure {
   return { reason: "CONFLICT", detail };
 }
 
-function endedByHand(transaction: TransactionId, { did }: BranchEnding): string {
-  return did === "commit"
+function endedByHand(transaction: TransactionId, ending: BranchEnding): string {
+  if (ending.did === "abort" && ending.isPartial === true)
+    return `${transaction} was to be committed, and the database has only some of its parts: somebody rolled the others back there, or the database lost them. Make their changes manually, then run nemcon operator forget.`;
+  return ending.did === "commit"
     ? `${transaction} was to be rolled back, and the database had committed it already. If it is aborted at its other participants (nemcon tx show), undo its changes here manually.`
     : `${transaction} was to be committed, and the database no longer has it: somebody rolled it back there, or the database lost it. Make its changes manually, then run nemcon operator forget.`;
 }

@@ -18,6 +18,8 @@ import { Connector } from "./connect.ts";
 import { PostgresConnection, type TypeNames } from "./connection.ts";
 import { findingsIn, NO_PREPARE, poolerOf, rightsOf, SESSION_ID, settingsOf, TABLES, tablesOf } from "./inspect.ts";
 import { Translator } from "./statements.ts";
+import { TRIGGER } from "./ticket-schema.ts";
+import { PostgresTickets } from "./tickets.ts";
 
 const MARK = "INSERT INTO nemcon.marks VALUES ($1, $2)";
 /** Only the role that has prepared a transaction may end it; a commit has to be durable; no later branch inherits a setting. */
@@ -28,7 +30,7 @@ const FIRE_DEFERRED = reused("SET CONSTRAINTS ALL IMMEDIATE");
 const DISCARD = reused("DISCARD TEMP");
 /** In a convoy, what is deferred would be checked, or fire, after the later members. */
 const DEFERRABLE = reused(
-  "SELECT tgrelid::regclass || ' has a deferrable constraint' FROM pg_trigger WHERE tgdeferrable LIMIT 1",
+  `SELECT tgrelid::regclass || ' has a deferrable constraint' FROM pg_trigger WHERE tgdeferrable AND tgname <> '${TRIGGER}' LIMIT 1`,
 );
 /** Only the role that has logged in may signal its sessions, and not one that ALTER ROLE … SET role has given it. */
 const AS_LOGIN = statement("SELECT set_config('role', 'none', true)");
@@ -76,7 +78,9 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
   const isSerializable = (): boolean =>
     isolation === "serializable" || (server.isSerializable && isolation !== "read-committed");
   const usualLevel = isolation === "read-committed" ? "READ COMMITTED" : "REPEATABLE READ";
+  const tickets = new PostgresTickets(options);
   return {
+    tickets,
     pinsBranches: false,
     limitsStatements: true,
     lockLookMs: 30,
@@ -100,7 +104,10 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
         cannotPrepare: settings.max_prepared_transactions === "0" ? NO_PREPARE : null,
       };
     },
-    setUp: createTables,
+    setUp: async (run) => {
+      await createTables(run);
+      await tickets.setUp(run);
+    },
     lock: async (run, name) =>
       (await run(statement("SELECT pg_try_advisory_lock(hashtextextended($1, 0))", name))).rows[0]?.[0] === 1n,
     isLocked: async (run, name) =>

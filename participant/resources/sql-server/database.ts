@@ -7,6 +7,8 @@ import { Refusal } from "../../sql/refusal.ts";
 import type { DatabaseCall } from "../external/branch.ts";
 import { NoAnswer, type ServerConnection } from "./connections.ts";
 import type { EarlierBranches, ForeignBranch } from "../external/earlier-branches.ts";
+import { transactionOf } from "../external/parts.ts";
+import { SqlTickets } from "./tickets.ts";
 import { LockWatch } from "./lock-watch.ts";
 import { Ownership, type OwnershipOptions } from "./ownership.ts";
 import { ConnectionPool } from "./pool.ts";
@@ -25,6 +27,8 @@ const MARKS_AT_ONCE = 500;
 const queryVerbs: ReadonlySet<string> = new Set(["SELECT", "WITH", "VALUES", "TABLE", "SHOW"]);
 
 export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
+  /** null: services can't join in SQL. */
+  readonly tickets: SqlTickets | null;
   private readonly options: SqlDatabaseOptions;
   private readonly ownership: Ownership;
   private readonly setting: SqlBranchSetting;
@@ -50,10 +54,22 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     this.endings = poolOf("own", Math.ceil(connections / 2));
     this.queries = poolOf("queries", QUERY_CONNECTIONS);
     this.setting = { ...options, ownership, pool: poolOf("branches", connections) };
+    const tickets = (this.tickets =
+      server.tickets === undefined
+        ? null
+        : new SqlTickets({
+            server,
+            tickets: server.tickets,
+            ownership,
+            prefix: this.prefix,
+            run: (...statements) => this.useEnding(({ run }) => run(...statements)),
+            beginWatch: () => this.lockWatch.begin(),
+          }));
     this.lockWatch = new LockWatch({
-      branches: () => this.branches.values(),
-      lockWaits: () => server.lockWaits(ownership.run),
+      branches: () => [...this.branches.values(), ...(tickets?.contenders() ?? [])],
+      lockWaits: () => server.lockWaits(ownership.run).then((waits) => tickets?.named(waits) ?? waits),
       lookMs: server.lockLookMs,
+      lockWaitMs: options.lockWaitMs,
     });
   }
 
@@ -86,8 +102,12 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
       if (await this.hasMark(connection, transaction)) return { did: "commit" };
       return { did: "abort", ...(branch?.stopped && { failure: branch.stopped }) };
     };
-    // The server may have no room for a new connection until this branch has freed its locks.
-    return this.endings.isEmpty() ? finish(await this.ownership.held()) : this.endings.use(finish);
+    return this.useEnding(finish);
+  }
+
+  private async useEnding<Result>(use: (connection: ServerConnection) => Promise<Result>): Promise<Result> {
+    // The server may have no room for a new connection until a branch has freed its locks.
+    return this.endings.isEmpty() ? use(await this.ownership.held()) : this.endings.use(use);
   }
 
   /** @throws Refusal while the branch is still open or prepared in another session (protocols §A.12) */
@@ -111,10 +131,10 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   }
 
   private foreignBranch(name: string): ForeignBranch {
-    const [, owner = "", transaction = ""] = name.split(":");
+    const [, owner = "", id = ""] = name.split(":");
     const end = (decision: Decision): Promise<boolean> =>
       this.options.server.finish(this.ownership.run, name, decision);
-    return { owner, transaction, name, end };
+    return { owner, transaction: transactionOf(id), name, end };
   }
 
   /** Branches of another journal of this participant may have voted yes, so they are never rolled back from here. */
@@ -136,7 +156,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     const { run } = this.ownership;
     const { rows } = await run(statement(`SELECT id FROM ${server.tables.marks} WHERE owner = '${owner}'`));
     const kept = needed();
-    const over = rows.map(([id]) => String(id)).filter((id) => !kept.has(id));
+    const over = rows.map(([id]) => String(id)).filter((id) => !kept.has(transactionOf(id)));
     if (over.length > 0 || !this.ownership.hasAdvanced) await this.ownership.advance();
     for (let at = 0; at < over.length; at += MARKS_AT_ONCE)
       await run(server.deleteMarks(over.slice(at, at + MARKS_AT_ONCE)));
@@ -172,5 +192,6 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   close(): void {
     this.ownership.close();
     this.branches.clear();
+    this.tickets?.watch(() => []);
   }
 }

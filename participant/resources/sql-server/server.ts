@@ -5,6 +5,7 @@ import { sqlFailureText, type SqlFailure } from "../../../runtime/errors/index.t
 import type { OperationResult, ParameterValue, SqlOperation } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { ResultLimits } from "../../sql/results.ts";
+import type { PartState } from "../external/tickets.ts";
 import type { SavepointAct } from "./savepoints.ts";
 
 export interface ServerStatement {
@@ -102,15 +103,23 @@ export interface SqlServerOptions {
   readonly warn: (message: string) => void;
 }
 
-/** A session waits for a lock of another session, given by number, or of a prepared branch, given by name. */
+/** A session waits for a lock. Sessions are given by number; prepared branches, and parts with tickets, by name. */
 export interface ServerLockWait {
-  readonly waiter: number;
+  readonly waiter: number | string;
   readonly holder: number | string;
 }
 
 /** What a look at the server has shown. A participant does not start after one that has `failed`. */
 export interface Finding {
-  readonly name: "version" | "rights" | "prepared transactions" | "durability" | "pooler" | "settings" | "address";
+  readonly name:
+    | "version"
+    | "rights"
+    | "prepared transactions"
+    | "durability"
+    | "pooler"
+    | "settings"
+    | "address"
+    | "tickets";
   readonly verdict: "ok" | "warning" | "failed";
   /** With the statement that mends it. */
   readonly detail: string;
@@ -122,7 +131,26 @@ export interface Inspection {
   readonly cannotPrepare: string | null;
 }
 
+/** The statements for tickets (external/tickets.ts), where services can join in SQL. */
+export interface ServerTickets {
+  /** Changes nothing. */
+  inspect(run: RunStatements): Promise<Finding>;
+  /** @throws Refusal if no service could join */
+  give(run: RunStatements, id: string, hash: string): Promise<void>;
+  /** Deletes a ticket with which nobody has tried to join. @returns whether it did */
+  release(run: RunStatements, id: string): Promise<boolean>;
+  look(run: RunStatements, ids: readonly string[]): Promise<PartState[]>;
+  /** Deletes a ticket unless a transaction holds it. That one's wait for a lock is cancelled. */
+  withdraw(run: RunStatements, id: string): Promise<"withdrawn" | "held" | "gone">;
+  /** Of all tickets of this owner. */
+  ids(run: RunStatements): Promise<string[]>;
+  /** The ids of the parts that are not prepared yet, by their sessions. */
+  sessions(run: RunStatements): Promise<Map<number, string>>;
+}
+
 export interface SqlServer {
+  /** Absent: services can't join in SQL. */
+  readonly tickets?: ServerTickets;
   /** Whether only the session that prepared a branch can end it, for as long as that session lives. */
   readonly pinsBranches: boolean;
   /** Whether the server ends every statement after `statementMs` by itself. */

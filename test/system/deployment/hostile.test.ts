@@ -132,7 +132,7 @@ describe("frames", () => {
   test("of another version than was agreed", async () => {
     const newer = stranger();
     await newer.link();
-    newer.frame(encodeEnvelopes(votes("c.0001.00000001"))[0] ?? Buffer.alloc(0), 2);
+    newer.frame(encodeEnvelopes(votes("c.0001.00000001"))[0] ?? Buffer.alloc(0), 3);
     expect(await newer.refused()).toBe("LINK_BROKEN");
   });
 

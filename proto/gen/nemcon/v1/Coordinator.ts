@@ -11,8 +11,12 @@ import type { CommitRequest as _nemcon_v1_CommitRequest, CommitRequest__Output a
 import type { CommitResponse as _nemcon_v1_CommitResponse, CommitResponse__Output as _nemcon_v1_CommitResponse__Output } from '../../nemcon/v1/CommitResponse.ts';
 import type { GetTransactionRequest as _nemcon_v1_GetTransactionRequest, GetTransactionRequest__Output as _nemcon_v1_GetTransactionRequest__Output } from '../../nemcon/v1/GetTransactionRequest.ts';
 import type { GetTransactionResponse as _nemcon_v1_GetTransactionResponse, GetTransactionResponse__Output as _nemcon_v1_GetTransactionResponse__Output } from '../../nemcon/v1/GetTransactionResponse.ts';
+import type { JoinRequest as _nemcon_v1_JoinRequest, JoinRequest__Output as _nemcon_v1_JoinRequest__Output } from '../../nemcon/v1/JoinRequest.ts';
+import type { JoinResponse as _nemcon_v1_JoinResponse, JoinResponse__Output as _nemcon_v1_JoinResponse__Output } from '../../nemcon/v1/JoinResponse.ts';
 import type { KeepOpenRequest as _nemcon_v1_KeepOpenRequest, KeepOpenRequest__Output as _nemcon_v1_KeepOpenRequest__Output } from '../../nemcon/v1/KeepOpenRequest.ts';
 import type { KeepOpenResponse as _nemcon_v1_KeepOpenResponse, KeepOpenResponse__Output as _nemcon_v1_KeepOpenResponse__Output } from '../../nemcon/v1/KeepOpenResponse.ts';
+import type { LeaveRequest as _nemcon_v1_LeaveRequest, LeaveRequest__Output as _nemcon_v1_LeaveRequest__Output } from '../../nemcon/v1/LeaveRequest.ts';
+import type { LeaveResponse as _nemcon_v1_LeaveResponse, LeaveResponse__Output as _nemcon_v1_LeaveResponse__Output } from '../../nemcon/v1/LeaveResponse.ts';
 import type { ListTransactionsRequest as _nemcon_v1_ListTransactionsRequest, ListTransactionsRequest__Output as _nemcon_v1_ListTransactionsRequest__Output } from '../../nemcon/v1/ListTransactionsRequest.ts';
 import type { ListTransactionsResponse as _nemcon_v1_ListTransactionsResponse, ListTransactionsResponse__Output as _nemcon_v1_ListTransactionsResponse__Output } from '../../nemcon/v1/ListTransactionsResponse.ts';
 import type { SubmitRequest as _nemcon_v1_SubmitRequest, SubmitRequest__Output as _nemcon_v1_SubmitRequest__Output } from '../../nemcon/v1/SubmitRequest.ts';
@@ -59,10 +63,28 @@ export interface CoordinatorClient extends grpc.Client {
   getTransaction(argument: _nemcon_v1_GetTransactionRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_GetTransactionResponse__Output>): grpc.ClientUnaryCall;
   getTransaction(argument: _nemcon_v1_GetTransactionRequest, callback: grpc.requestCallback<_nemcon_v1_GetTransactionResponse__Output>): grpc.ClientUnaryCall;
   
+  Join(argument: _nemcon_v1_JoinRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_JoinResponse__Output>): grpc.ClientUnaryCall;
+  Join(argument: _nemcon_v1_JoinRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_nemcon_v1_JoinResponse__Output>): grpc.ClientUnaryCall;
+  Join(argument: _nemcon_v1_JoinRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_JoinResponse__Output>): grpc.ClientUnaryCall;
+  Join(argument: _nemcon_v1_JoinRequest, callback: grpc.requestCallback<_nemcon_v1_JoinResponse__Output>): grpc.ClientUnaryCall;
+  join(argument: _nemcon_v1_JoinRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_JoinResponse__Output>): grpc.ClientUnaryCall;
+  join(argument: _nemcon_v1_JoinRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_nemcon_v1_JoinResponse__Output>): grpc.ClientUnaryCall;
+  join(argument: _nemcon_v1_JoinRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_JoinResponse__Output>): grpc.ClientUnaryCall;
+  join(argument: _nemcon_v1_JoinRequest, callback: grpc.requestCallback<_nemcon_v1_JoinResponse__Output>): grpc.ClientUnaryCall;
+  
   KeepOpen(argument: _nemcon_v1_KeepOpenRequest, metadata: grpc.Metadata, options?: grpc.CallOptions): grpc.ClientReadableStream<_nemcon_v1_KeepOpenResponse__Output>;
   KeepOpen(argument: _nemcon_v1_KeepOpenRequest, options?: grpc.CallOptions): grpc.ClientReadableStream<_nemcon_v1_KeepOpenResponse__Output>;
   keepOpen(argument: _nemcon_v1_KeepOpenRequest, metadata: grpc.Metadata, options?: grpc.CallOptions): grpc.ClientReadableStream<_nemcon_v1_KeepOpenResponse__Output>;
   keepOpen(argument: _nemcon_v1_KeepOpenRequest, options?: grpc.CallOptions): grpc.ClientReadableStream<_nemcon_v1_KeepOpenResponse__Output>;
+  
+  Leave(argument: _nemcon_v1_LeaveRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_LeaveResponse__Output>): grpc.ClientUnaryCall;
+  Leave(argument: _nemcon_v1_LeaveRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_nemcon_v1_LeaveResponse__Output>): grpc.ClientUnaryCall;
+  Leave(argument: _nemcon_v1_LeaveRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_LeaveResponse__Output>): grpc.ClientUnaryCall;
+  Leave(argument: _nemcon_v1_LeaveRequest, callback: grpc.requestCallback<_nemcon_v1_LeaveResponse__Output>): grpc.ClientUnaryCall;
+  leave(argument: _nemcon_v1_LeaveRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_LeaveResponse__Output>): grpc.ClientUnaryCall;
+  leave(argument: _nemcon_v1_LeaveRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_nemcon_v1_LeaveResponse__Output>): grpc.ClientUnaryCall;
+  leave(argument: _nemcon_v1_LeaveRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_LeaveResponse__Output>): grpc.ClientUnaryCall;
+  leave(argument: _nemcon_v1_LeaveRequest, callback: grpc.requestCallback<_nemcon_v1_LeaveResponse__Output>): grpc.ClientUnaryCall;
   
   ListTransactions(argument: _nemcon_v1_ListTransactionsRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_ListTransactionsResponse__Output>): grpc.ClientUnaryCall;
   ListTransactions(argument: _nemcon_v1_ListTransactionsRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_nemcon_v1_ListTransactionsResponse__Output>): grpc.ClientUnaryCall;
@@ -103,7 +125,11 @@ export interface CoordinatorHandlers extends grpc.UntypedServiceImplementation {
   
   GetTransaction: grpc.handleUnaryCall<_nemcon_v1_GetTransactionRequest__Output, _nemcon_v1_GetTransactionResponse>;
   
+  Join: grpc.handleUnaryCall<_nemcon_v1_JoinRequest__Output, _nemcon_v1_JoinResponse>;
+  
   KeepOpen: grpc.handleServerStreamingCall<_nemcon_v1_KeepOpenRequest__Output, _nemcon_v1_KeepOpenResponse>;
+  
+  Leave: grpc.handleUnaryCall<_nemcon_v1_LeaveRequest__Output, _nemcon_v1_LeaveResponse>;
   
   ListTransactions: grpc.handleUnaryCall<_nemcon_v1_ListTransactionsRequest__Output, _nemcon_v1_ListTransactionsResponse>;
   
@@ -120,7 +146,9 @@ export interface CoordinatorDefinition extends grpc.ServiceDefinition {
   Begin: MethodDefinition<_nemcon_v1_BeginRequest, _nemcon_v1_BeginResponse, _nemcon_v1_BeginRequest__Output, _nemcon_v1_BeginResponse__Output>
   Commit: MethodDefinition<_nemcon_v1_CommitRequest, _nemcon_v1_CommitResponse, _nemcon_v1_CommitRequest__Output, _nemcon_v1_CommitResponse__Output>
   GetTransaction: MethodDefinition<_nemcon_v1_GetTransactionRequest, _nemcon_v1_GetTransactionResponse, _nemcon_v1_GetTransactionRequest__Output, _nemcon_v1_GetTransactionResponse__Output>
+  Join: MethodDefinition<_nemcon_v1_JoinRequest, _nemcon_v1_JoinResponse, _nemcon_v1_JoinRequest__Output, _nemcon_v1_JoinResponse__Output>
   KeepOpen: MethodDefinition<_nemcon_v1_KeepOpenRequest, _nemcon_v1_KeepOpenResponse, _nemcon_v1_KeepOpenRequest__Output, _nemcon_v1_KeepOpenResponse__Output>
+  Leave: MethodDefinition<_nemcon_v1_LeaveRequest, _nemcon_v1_LeaveResponse, _nemcon_v1_LeaveRequest__Output, _nemcon_v1_LeaveResponse__Output>
   ListTransactions: MethodDefinition<_nemcon_v1_ListTransactionsRequest, _nemcon_v1_ListTransactionsResponse, _nemcon_v1_ListTransactionsRequest__Output, _nemcon_v1_ListTransactionsResponse__Output>
   Submit: MethodDefinition<_nemcon_v1_SubmitRequest, _nemcon_v1_SubmitResponse, _nemcon_v1_SubmitRequest__Output, _nemcon_v1_SubmitResponse__Output>
   SubmitStream: MethodDefinition<_nemcon_v1_SubmitStreamRequest, _nemcon_v1_SubmitStreamResponse, _nemcon_v1_SubmitStreamRequest__Output, _nemcon_v1_SubmitStreamResponse__Output>

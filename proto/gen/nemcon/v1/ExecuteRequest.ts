@@ -9,6 +9,7 @@ export interface ExecuteRequest {
   'operations'?: (_nemcon_v1_Operation)[];
   'timeoutMs'?: (number);
   'last'?: (boolean);
+  'ticket'?: (string);
 }
 
 export interface ExecuteRequest__Output {
@@ -17,4 +18,5 @@ export interface ExecuteRequest__Output {
   'operations': (_nemcon_v1_Operation__Output)[];
   'timeoutMs': (number);
   'last': (boolean);
+  'ticket': (string);
 }

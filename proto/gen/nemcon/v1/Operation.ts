@@ -10,6 +10,7 @@ import type { FenceOperation as _nemcon_v1_FenceOperation, FenceOperation__Outpu
 import type { ParkedOperation as _nemcon_v1_ParkedOperation, ParkedOperation__Output as _nemcon_v1_ParkedOperation__Output } from '../../nemcon/v1/ParkedOperation.ts';
 import type { ForgetOperation as _nemcon_v1_ForgetOperation, ForgetOperation__Output as _nemcon_v1_ForgetOperation__Output } from '../../nemcon/v1/ForgetOperation.ts';
 import type { CallOperation as _nemcon_v1_CallOperation, CallOperation__Output as _nemcon_v1_CallOperation__Output } from '../../nemcon/v1/CallOperation.ts';
+import type { TicketOperation as _nemcon_v1_TicketOperation, TicketOperation__Output as _nemcon_v1_TicketOperation__Output } from '../../nemcon/v1/TicketOperation.ts';
 
 export interface Operation {
   'sql'?: (_nemcon_v1_SqlOperation | null);
@@ -21,7 +22,8 @@ export interface Operation {
   'parked'?: (_nemcon_v1_ParkedOperation | null);
   'forget'?: (_nemcon_v1_ForgetOperation | null);
   'call'?: (_nemcon_v1_CallOperation | null);
-  'kind'?: "sql"|"message"|"take"|"fail"|"lease"|"fence"|"parked"|"forget"|"call";
+  'ticket'?: (_nemcon_v1_TicketOperation | null);
+  'kind'?: "sql"|"message"|"take"|"fail"|"lease"|"fence"|"parked"|"forget"|"call"|"ticket";
 }
 
 export interface Operation__Output {
@@ -34,5 +36,6 @@ export interface Operation__Output {
   'parked'?: (_nemcon_v1_ParkedOperation__Output | null);
   'forget'?: (_nemcon_v1_ForgetOperation__Output | null);
   'call'?: (_nemcon_v1_CallOperation__Output | null);
-  'kind'?: "sql"|"message"|"take"|"fail"|"lease"|"fence"|"parked"|"forget"|"call";
+  'ticket'?: (_nemcon_v1_TicketOperation__Output | null);
+  'kind'?: "sql"|"message"|"take"|"fail"|"lease"|"fence"|"parked"|"forget"|"call"|"ticket";
 }

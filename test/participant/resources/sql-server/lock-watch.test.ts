@@ -14,7 +14,12 @@ test("an older interactive branch waits briefly behind a prepared submit, and th
   const waiter = { transaction: "a", began: 1, phase: "working", connection: { id: 1 }, running, stopped: null, stop };
   const holder = { transaction: "b", began: 2, phase: "voted-at-once", connection: null, running: null, name: "gid" };
   const branches = () => [waiter, holder] as unknown as SqlBranch[];
-  new LockWatch({ branches, lockWaits: async () => [{ waiter: 1, holder: "gid" }], lookMs: 10 }).begin();
+  new LockWatch({
+    branches,
+    lockWaits: async () => [{ waiter: 1, holder: "gid" }],
+    lookMs: 10,
+    lockWaitMs: 1_000,
+  }).begin();
   await vi.advanceTimersByTimeAsync(BRIEF_MS);
   expect(stop).not.toHaveBeenCalled();
   await vi.advanceTimersByTimeAsync(10);

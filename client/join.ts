@@ -1,0 +1,48 @@
+/** Work in another caller's transaction, with a ticket (docs/use/tickets.md). */
+
+import { checkTicket } from "../runtime/values/index.ts";
+import { Deadline } from "./deadline.ts";
+import { failureOf } from "./invite.ts";
+import { TransactionAborted } from "./outcome.ts";
+import { Transaction, type Branch, type TransactionContext } from "./transaction.ts";
+
+/** A transaction that another caller has begun, and alone commits. */
+export interface JoinedTransaction {
+  readonly id: string;
+  /** The participant for which the ticket was given. */
+  readonly participant: string;
+  on(participant: string): Branch;
+}
+
+export type JoinContext = Pick<TransactionContext, "coordinators" | "time" | "defaultTimeoutMs" | "read">;
+
+/** How long the coordinator may take to hear that the work has failed, in milliseconds. */
+const FAILED_MS = 2_000;
+
+export async function joinWith<T>(
+  context: JoinContext,
+  ticket: string,
+  work: (transaction: JoinedTransaction) => Promise<T>,
+  deadline: Deadline,
+): Promise<T> {
+  const { coordinators, time } = context;
+  const id = checkTicket(ticket);
+  const { answer, from } = await coordinators.aboutWhere(id, (one) => one.join(deadline, ticket), deadline);
+  coordinators.learn(id, from);
+  const own = { coordinator: from, deadline, forUpdate: false, initiator: "", isKeyed: false, ticket };
+  const transaction = new Transaction(id, { ...context, ...own });
+  const leave = (failed: string, within: Deadline) =>
+    coordinators.call((one) => one.leave(within, { ticket, failed }), within, from);
+  let value: T;
+  try {
+    value = await work({ id, participant: answer.participant, on: (participant) => transaction.on(participant) });
+    await transaction.settle();
+  } catch (thrown) {
+    // If this does not arrive, the transaction can't commit either: the ticket has not left.
+    await leave(failureOf(thrown), new Deadline(FAILED_MS, null, time)).catch(() => undefined);
+    throw thrown;
+  }
+  const { answer: outcome } = await leave("", deadline);
+  if (outcome?.kind === "aborted") throw new TransactionAborted(outcome);
+  return value;
+}

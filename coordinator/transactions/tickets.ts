@@ -1,0 +1,188 @@
+/**
+ * The tickets of open transactions (docs/use/tickets.md). A holder joins in its database, which its participant checks
+ * at the vote; or here, and then the commit needs it to have left. Like sessions, nothing here is durable.
+ */
+
+import type { Cause, NodeId } from "../../protocols/index.ts";
+import { NemconError } from "../../runtime/errors/index.ts";
+import {
+  checkTicket,
+  hashOfTicket,
+  limits,
+  newTicket,
+  packResults,
+  packWork,
+  unpackResults,
+  withoutTickets,
+  type BranchOperation,
+  type TicketOperation,
+} from "../../runtime/values/index.ts";
+import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
+
+export interface Ticket {
+  readonly hash: string;
+  /** Among the transaction's tickets at its participant, from 1. */
+  readonly number: number;
+  readonly participant: NodeId;
+  /** The name of the caller who asked for it. */
+  readonly giver: string;
+  state: "given" | "joined" | "left";
+  /** The name of the caller who has joined. */
+  holder: string;
+  /** Whether its participant waits for a transaction that has called `nemcon.join`. */
+  joinsInSql: boolean;
+  /** Whether its holder has used the participant's database through nemcon. */
+  hasUsedDatabase: boolean;
+}
+
+export interface TicketsOptions {
+  readonly sessions: Pick<Sessions, "get" | "touch">;
+  readonly serviceOf: (node: NodeId) => string;
+  readonly execute: (
+    session: Session,
+    participant: NodeId,
+    work: Uint8Array,
+    timeoutMs: number,
+    caller: string,
+  ) => Promise<ExecutedWork>;
+  readonly abandon: (session: Session, cause: Cause) => void;
+}
+
+/** The longest account of a failure that is stored with the outcome, in characters. */
+const FAILURE_LENGTH = 300;
+
+export class Tickets {
+  private readonly options: TicketsOptions;
+  /** By hash, so that the time of a lookup says nothing about a ticket. */
+  private readonly bySession = new WeakMap<Session, Map<string, Ticket>>();
+
+  constructor(options: TicketsOptions) {
+    this.options = options;
+  }
+
+  /** Makes a ticket. @returns it as the result of the operation @throws NemconError */
+  async give(session: Session, participant: NodeId, timeoutMs: number, giver: string): Promise<ExecutedWork> {
+    const all = this.bySession.get(session) ?? new Map<string, Ticket>();
+    this.bySession.set(session, all);
+    if (all.size >= limits.ticketsPerTransaction)
+      throw new NemconError("TOO_MANY_OPERATIONS", `${session.id} has ${all.size} tickets, and may have no more.`);
+    const text = newTicket(session.id);
+    const hash = hashOfTicket(text);
+    const number = 1 + [...all.values()].filter((other) => other.participant === participant).length;
+    const unused = { state: "given", holder: "", joinsInSql: false, hasUsedDatabase: false } as const;
+    const ticket: Ticket = { hash, number, participant, giver, ...unused };
+    all.set(hash, ticket);
+    const told = await this.tell(session, ticket, { act: "give", failure: "" }, timeoutMs).catch((thrown: unknown) => {
+      all.delete(hash);
+      throw thrown;
+    });
+    if (told.kind !== "done") return told;
+    ticket.joinsInSql = unpackResults(told.result)[0]?.rows[0]?.[0] === 1n;
+    return { kind: "done", result: packResults([{ rowsAffected: 1, columns: ["ticket"], rows: [[text]] }]) };
+  }
+
+  /** Aborts the transaction, since work under a ticket has failed. The participant is asked first: it may know why. */
+  async fail(session: Session, about: Pick<Ticket, "participant" | "giver">, how: string): Promise<ExecutedWork> {
+    const { participant } = about;
+    const failure = withoutTickets(how).slice(0, FAILURE_LENGTH).toWellFormed();
+    const told = await this.tell(session, { ...about, hash: "" }, { act: "fail", failure }, 0).catch(
+      (thrown: unknown) => (NemconError.is(thrown) ? null : Promise.reject(thrown as Error)),
+    );
+    return told?.kind === "aborted"
+      ? told
+      : this.abort(session, participant, `The call with its ticket failed: ${failure}`);
+  }
+
+  /** @throws NemconError TICKET_REFUSED */
+  join(text: string, holder: string): { readonly session: Session; readonly ticket: Ticket } {
+    const { session, ticket } = this.find(text);
+    if (session.isEnding) throw refused(`The commit of ${session.id} has started.`);
+    if (ticket.state !== "given") {
+      this.abort(session, ticket.participant, `Ticket ${ticket.number} was joined twice, as by a repeated request.`);
+      throw refused(`This ticket was joined before, so ${session.id} is aborted.`);
+    }
+    [ticket.state, ticket.holder] = ["joined", holder];
+    this.options.sessions.touch(session);
+    return { session, ticket };
+  }
+
+  /** The ticket under which a holder sends work. @throws NemconError TICKET_REFUSED */
+  held(session: Session, text: string): Ticket {
+    const found = this.find(text);
+    if (found.session !== session) throw refused(`This ticket is for ${found.session.id}, not for ${session.id}.`);
+    if (found.ticket.state === "joined") return found.ticket;
+    throw refused(
+      `This ticket takes no work: its holder has ${found.ticket.state === "left" ? "left" : "not joined"}.`,
+    );
+  }
+
+  /** Notes work of a holder that has succeeded. */
+  worked(ticket: Ticket, participant: NodeId, operations: readonly BranchOperation[]): void {
+    const isOnDatabase = ({ kind }: BranchOperation): boolean => kind === "sql" || kind === "call" || kind === "ticket";
+    ticket.hasUsedDatabase ||= participant === ticket.participant && operations.some(isOnDatabase);
+  }
+
+  /** @param failed empty: the holder has done its part @returns null: the transaction goes on @throws NemconError */
+  async leave(session: Session, ticket: Ticket, failed: string): Promise<ExecutedWork | null> {
+    if (ticket.state === "given") throw refused("Nobody has joined with this ticket.");
+    if (failed !== "") {
+      // No commit may begin while the participant is asked.
+      ticket.state = "joined";
+      return this.fail(session, ticket, failed);
+    }
+    if (ticket.state === "joined" && ticket.joinsInSql && ticket.hasUsedDatabase) {
+      const told = await this.tell(session, ticket, { act: "release", failure: "" }, 0);
+      if (told.kind !== "done") return told;
+    }
+    ticket.state = "left";
+    this.options.sessions.touch(session);
+    return null;
+  }
+
+  /** Why the transaction can't commit; null: no holder is missing, as far as the coordinator knows. */
+  whyUnfinished(session: Session): Cause | null {
+    for (const { state, joinsInSql, participant, number } of this.bySession.get(session)?.values() ?? []) {
+      if (state === "joined")
+        return this.cause(participant, `The holder of ticket ${number} has not left: it died, or is still at work.`);
+      if (state === "given" && !joinsInSql)
+        return this.cause(
+          participant,
+          `Nobody joined with ticket ${number}. Its service has to call client.join, or /v1/transactions/join.`,
+        );
+    }
+    return null;
+  }
+
+  /** @throws NemconError TICKET_REFUSED */
+  find(text: string): { readonly session: Session; readonly ticket: Ticket } {
+    const id = checkTicket(text);
+    const session = this.options.sessions.get(id);
+    if (session === undefined) throw refused(`${id} is not open: it has ended, or its commit has started.`);
+    const ticket = this.bySession.get(session)?.get(hashOfTicket(text));
+    if (ticket === undefined) throw refused(`${id} has given no such ticket.`);
+    return { session, ticket };
+  }
+
+  private tell(
+    session: Session,
+    { participant, hash, giver }: Pick<Ticket, "participant" | "hash" | "giver">,
+    what: Pick<TicketOperation, "act" | "failure">,
+    timeoutMs: number,
+  ): Promise<ExecutedWork> {
+    return this.options.execute(session, participant, packWork([{ kind: "ticket", hash, ...what }]), timeoutMs, giver);
+  }
+
+  private abort(session: Session, participant: NodeId, why: string): ExecutedWork {
+    const cause = this.cause(participant, why);
+    if (this.options.sessions.get(session.id) === session) this.options.abandon(session, cause);
+    return { kind: "aborted", reason: cause.reason, detail: cause.detail };
+  }
+
+  private cause(participant: NodeId, why: string): Cause {
+    return { reason: "NOT_JOINED", detail: `${this.options.serviceOf(participant)}: ${why}`, participant };
+  }
+}
+
+function refused(message: string): NemconError {
+  return new NemconError("TICKET_REFUSED", message);
+}

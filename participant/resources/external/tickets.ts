@@ -1,0 +1,305 @@
+/**
+ * Branches that other services join in the database itself (protocols §A.18). Each ticket becomes a part: a transaction of
+ * the service's own connection, which that service prepares. The branch votes yes only if all its parts are prepared, and
+ * ends them with its own statements, if it has any.
+ */
+
+import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
+import type { LockHolder, Scheduler } from "../../../runtime/engine/index.ts";
+import { Reader, Writer } from "../../../runtime/packing/index.ts";
+import { packResults, ticketAnswer, type TicketOperation } from "../../../runtime/values/index.ts";
+import type { DatabaseCall } from "./branch.ts";
+import { partId, transactionOf } from "./parts.ts";
+import { refusal, type BranchEnding, type BranchFailure, type ExternalDatabase } from "./resource.ts";
+
+/** What has become of a ticket in the database. */
+export type PartState =
+  | { readonly kind: "prepared" | "working" | "rolled-back" | "gone" }
+  /** `role`: the only one that may join. */
+  | { readonly kind: "unused"; readonly role: string }
+  | { readonly kind: "other-role"; readonly role: string; readonly used: string };
+
+/** A part that takes and waits for locks in the database. */
+export interface WatchedPart extends LockHolder {
+  readonly id: string;
+  readonly stopped: BranchFailure | null;
+  /** Ends the tickets of its branch, unless that has voted. */
+  stop(why: BranchFailure): void;
+}
+
+/** The tickets in a database. A promise is rejected if the database gave no answer. */
+export interface TicketStore {
+  /** @returns why no service could join with it; null: one can */
+  give(id: string, hash: string): Promise<BranchFailure | null>;
+  /** Deletes a ticket with which nobody has tried to join. @returns whether it did */
+  release(id: string): Promise<boolean>;
+  /** A part that is `prepared` is durable. */
+  look(ids: readonly string[]): Promise<PartState[]>;
+  /** Rolls a part back if it is prepared, and deletes its ticket. @returns held: its service still has it, and may prepare */
+  withdraw(id: string): Promise<"withdrawn" | "held" | "gone">;
+  /** Deletes the tickets of all transactions but those that `needed` returns afterwards. */
+  sweep(needed: () => ReadonlySet<TransactionId>): Promise<void>;
+  /** Applies the order of locks to these, for as long as one has not voted. */
+  watch(parts: () => Iterable<WatchedPart>): void;
+}
+
+export interface WithTicketsOptions {
+  /** It ends parts as it ends branches, by their ids, and lists them as prepared. */
+  readonly database: ExternalDatabase<DatabaseCall>;
+  readonly store: TicketStore;
+  readonly scheduler: Pick<Scheduler, "after">;
+}
+
+interface JoinedBranch {
+  readonly transaction: TransactionId;
+  readonly began: number;
+  phase: LockHolder["phase"];
+  stopped: BranchFailure | null;
+  /** The hashes of its tickets, by the ids of their parts; empty after a restart. */
+  readonly parts: Map<string, string>;
+  given: number;
+  /** Whether the participant has run statements for it. */
+  hasOwn: boolean;
+}
+
+/** How often a part is looked for that its service may still prepare after the abort, in milliseconds. */
+const LATE_MS = 100;
+const ANSWER = packResults([ticketAnswer(true)]);
+
+export class WithTickets implements ExternalDatabase<DatabaseCall> {
+  private readonly options: WithTicketsOptions;
+  private readonly branches = new Map<TransactionId, JoinedBranch>();
+  /** Transactions that the database works on without tickets so far. */
+  private readonly plain = new Set<TransactionId>();
+  /** What the last scan has listed, by transaction. */
+  private listed = new Map<TransactionId, readonly string[]>();
+  /** Parts that are to be rolled back, and that their services still hold. */
+  private readonly late = new Set<string>();
+  private lateTimer: { cancel(): void } | null = null;
+  private isClosed = false;
+
+  constructor(options: WithTicketsOptions) {
+    this.options = options;
+  }
+
+  execute(call: DatabaseCall): Promise<ResourceResult> {
+    const { transaction, operations } = call;
+    const branch = this.branches.get(transaction);
+    const ticket = operations.find((operation) => operation.kind === "ticket");
+    if (branch === undefined && ticket === undefined) {
+      this.plain.add(transaction);
+      return this.options.database.execute(call);
+    }
+    return this.executeJoined(call, branch ?? this.open(call), ticket);
+  }
+
+  private open({ transaction, began }: Pick<DatabaseCall, "transaction" | "began">): JoinedBranch {
+    const hasOwn = this.plain.delete(transaction);
+    const branch: JoinedBranch = {
+      transaction,
+      began,
+      phase: "working",
+      stopped: null,
+      parts: new Map(),
+      given: 0,
+      hasOwn,
+    };
+    this.branches.set(transaction, branch);
+    return branch;
+  }
+
+  private async executeJoined(
+    call: DatabaseCall,
+    branch: JoinedBranch,
+    ticket: TicketOperation | undefined,
+  ): Promise<ResourceResult> {
+    const { request, operations } = call;
+    if (branch.stopped !== null) return refusal(call, branch.stopped);
+    if (ticket === undefined) {
+      branch.hasOwn ||= operations.length > 0;
+      return request.act === "prepare" ? this.vote({ ...call, request }, branch) : this.options.database.execute(call);
+    }
+    if (request.act !== "work" || operations.length > 1)
+      return refusal(call, { reason: "STATEMENT_REFUSED", detail: "A ticket needs a call of its own." });
+    const failure = await this.handle(branch, ticket);
+    if (failure === null) return { kind: "worked", item: request.item, ok: true, result: ANSWER };
+    return refusal(call, branch.stopped ?? failure);
+  }
+
+  private async handle(branch: JoinedBranch, { act, hash, failure }: TicketOperation): Promise<BranchFailure | null> {
+    const { store } = this.options;
+    if (act === "fail") {
+      const known = await this.whyUnprepared(branch);
+      return { reason: "NOT_JOINED", detail: `The call with its ticket failed: ${failure} ${known ?? ""}`.trim() };
+    }
+    if (act === "release") {
+      for (const [id, own] of branch.parts) if (own === hash && (await store.release(id))) branch.parts.delete(id);
+      return null;
+    }
+    branch.given += 1;
+    const id = partId(branch.transaction, branch.given);
+    branch.parts.set(id, hash);
+    const refused = await store.give(id, hash);
+    store.watch(() => this.watched());
+    return refused ?? branch.stopped;
+  }
+
+  /** Its own statements prepare first, also in one phase: they may wait for locks, and its parts give way meanwhile. */
+  private async vote(
+    call: DatabaseCall & { readonly request: { readonly act: "prepare" } },
+    branch: JoinedBranch,
+  ): Promise<ResourceResult> {
+    const { isOnePhase: _, mayBeLast: __, ...request } = call.request;
+    const own: ResourceResult = branch.hasOwn
+      ? await this.options.database.execute({ ...call, request })
+      : { kind: "prepared", vote: "yes", redo: new Uint8Array(0), result: packResults([]) };
+    if (own.kind !== "prepared" || own.vote !== "yes") return own;
+    if (branch.stopped !== null) return refusal(call, branch.stopped);
+    // From here on no other transaction has its parts rolled back.
+    branch.phase = request.work === null ? "voted" : "voted-at-once";
+    const why = await this.whyUnprepared(branch);
+    if (why !== null) return refusal(call, { reason: "NOT_JOINED", detail: why });
+    return { ...own, redo: packParts(branch) };
+  }
+
+  private async whyUnprepared({ parts }: JoinedBranch): Promise<string | null> {
+    const ids = [...parts.keys()];
+    const states = ids.length === 0 ? [] : await this.options.store.look(ids);
+    const texts = states.flatMap((state, at) => explain(state, `ticket ${ids[at]?.split("/")[1]}`) ?? []);
+    return texts.length === 0 ? null : texts.join(" ");
+  }
+
+  private *watched(): Generator<WatchedPart> {
+    for (const branch of this.branches.values())
+      for (const id of branch.parts.keys())
+        yield {
+          id,
+          transaction: branch.transaction,
+          began: branch.began,
+          get phase() {
+            return branch.phase;
+          },
+          get stopped() {
+            return branch.stopped;
+          },
+          stop: (why) => this.stop(branch, why),
+        };
+  }
+
+  private stop(branch: JoinedBranch, why: BranchFailure): void {
+    if (branch.phase !== "working" || branch.stopped !== null) return;
+    branch.stopped = why;
+    for (const id of branch.parts.keys()) this.late.add(id);
+    this.withdrawLate(0);
+  }
+
+  adopt(transaction: TransactionId, redo: Uint8Array): void {
+    if (redo.length === 0) return;
+    const branch = this.open({ transaction, began: 0 });
+    const from = new Reader(redo);
+    [branch.phase, branch.hasOwn] = ["voted", from.byte() === 1];
+    for (const number of from.list(() => from.varint())) branch.parts.set(partId(transaction, number), "");
+  }
+
+  cancel(transaction: TransactionId): void {
+    this.options.database.cancel(transaction);
+  }
+
+  async end(transaction: TransactionId, decision: Decision): Promise<BranchEnding> {
+    const { database } = this.options;
+    const branch = this.branches.get(transaction) ?? this.orphan(transaction);
+    this.plain.delete(transaction);
+    if (branch === null) return database.end(transaction, decision);
+    // No part may be rolled back for another transaction while the others commit.
+    if (branch.phase === "working") branch.phase = "voted";
+    const ids = [...(branch.hasOwn ? [transaction] : []), ...branch.parts.keys()];
+    const endings: BranchEnding[] = [];
+    for (const id of ids)
+      endings.push(await (decision === "abort" && id !== transaction ? this.rollBack(id) : database.end(id, decision)));
+    this.branches.delete(transaction);
+    this.listed.delete(transaction);
+    const others = endings.filter(({ did }) => did !== decision);
+    if (decision === "commit" && others.length > 0 && others.length < ids.length)
+      return { did: "abort", isPartial: true };
+    return others[0] ?? { did: decision };
+  }
+
+  /** A branch with parts that the journal does not know; null: the last scan has listed none of this transaction. */
+  private orphan(transaction: TransactionId): JoinedBranch | null {
+    const ids = this.listed.get(transaction) ?? [];
+    if (ids.every((id) => id === transaction)) return null;
+    const branch = this.open({ transaction, began: 0 });
+    branch.hasOwn ||= ids.includes(transaction);
+    for (const id of ids) if (id !== transaction) branch.parts.set(id, "");
+    return branch;
+  }
+
+  /** Does not wait for a service that still works: whatever it prepares is never committed. */
+  private async rollBack(id: string): Promise<BranchEnding> {
+    const { store, database } = this.options;
+    const state = await store.withdraw(id);
+    // The ticket is deleted by the part's commit, too.
+    if (state === "gone") return database.end(id, "abort");
+    if (state === "held") this.late.add(id);
+    this.withdrawLate(LATE_MS);
+    return { did: "abort" };
+  }
+
+  private withdrawLate(delayMs: number): void {
+    if (this.late.size === 0 || this.lateTimer !== null || this.isClosed) return;
+    const { scheduler, store } = this.options;
+    const withdraw = async (): Promise<void> => {
+      for (const id of [...this.late]) if ((await store.withdraw(id)) !== "held") this.late.delete(id);
+    };
+    this.lateTimer = scheduler.after(delayMs, () => {
+      void withdraw()
+        // The scan reports a database that gives no answer.
+        .catch(() => undefined)
+        .finally(() => {
+          this.lateTimer = null;
+          this.withdrawLate(LATE_MS);
+        });
+    });
+  }
+
+  async prepared(): Promise<TransactionId[]> {
+    this.listed = Map.groupBy(await this.options.database.prepared(), transactionOf);
+    return [...this.listed.keys()];
+  }
+
+  async forget(needed: () => ReadonlySet<TransactionId>): Promise<void> {
+    await this.options.database.forget(needed);
+    await this.options.store.sweep(needed);
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.lateTimer?.cancel();
+  }
+}
+
+function packParts({ hasOwn, parts }: JoinedBranch): Uint8Array {
+  const out = new Writer(16).byte(hasOwn ? 1 : 0).varint(parts.size);
+  for (const id of parts.keys()) out.varint(Number(id.split("/")[1]));
+  return out.take();
+}
+
+/** null: the part is prepared. */
+function explain(state: PartState, ticket: string): string | null {
+  switch (state.kind) {
+    case "prepared":
+      return null;
+    case "unused":
+      return `Nobody joined with ${ticket}: its service has to get it, and to run SELECT nemcon.join(ticket) in this database, as the role ${state.role}.`;
+    case "other-role":
+      return `The service joined with ${ticket} as the role ${state.used}. It has to use the participant's role, ${state.role}, which alone can commit what it prepares.`;
+    case "working":
+      return `The service that joined with ${ticket} had not prepared yet. It has to run the statement that nemcon.join returned before it answers.`;
+    case "rolled-back":
+      return `The service that joined with ${ticket} rolled back: it failed, died, or committed without the statement that nemcon.join returned.`;
+    case "gone":
+      return `The database no longer has ${ticket}, as after a crash.`;
+    default:
+      return state satisfies never;
+  }
+}

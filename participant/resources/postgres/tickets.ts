@@ -1,0 +1,149 @@
+/** Tickets in PostgreSQL (protocols §A.18). A row of nemcon.tickets has as its xmax the transaction that joined last. */
+
+import type { ParameterValue, SqlValue } from "../../../runtime/values/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
+import type { PartState } from "../external/tickets.ts";
+import { statement, type RunStatements, type ServerTickets, type SqlServerOptions } from "../sql-server/server.ts";
+import { hashBits, REFUSALS, ticketSchemaOf } from "./ticket-schema.ts";
+
+/** A ticket that a crash loses only aborts its transaction, and the part's PREPARE forces this row, too. */
+const GIVE = `INSERT INTO nemcon.tickets (owner, id, hash, lock_ms)
+  SELECT $1, $2, $3, $4 FROM set_config('synchronous_commit', 'off', true) ON CONFLICT DO NOTHING`;
+const FREE = "SELECT hash FROM nemcon.tickets WHERE owner = $1 AND id = $2";
+/** Returns whether it has deleted the row, and whether the row was there. */
+const deleteIf = (condition: string): string => `
+  WITH deleted AS (DELETE FROM nemcon.tickets WHERE hash = (${FREE} ${condition} FOR UPDATE SKIP LOCKED) RETURNING 1)
+  SELECT EXISTS (TABLE deleted), EXISTS (${FREE})`;
+const [RELEASE, WITHDRAW] = [deleteIf("AND xmax = 0"), deleteIf("")];
+const SESSIONS = "FROM nemcon.tickets own JOIN pg_stat_activity ON backend_xid = own.xmax WHERE owner = $1";
+const CANCEL = `SELECT pg_cancel_backend(pid) FROM (SELECT pid ${SESSIONS} AND id = $2 OFFSET 0) holder
+  WHERE pid IN (SELECT pid FROM pg_locks WHERE NOT granted)`;
+/**
+ * The name alone proves nothing: a service may run its last statement in another transaction than the one that joined.
+ * A join within a savepoint has a later number than its transaction.
+ */
+const LOOK = `
+  SELECT id, own.role::text, own.xmax = 0, prepared.transaction = own.xmax, 
+    CASE WHEN age(own.xmax) < age(prepared.transaction)
+      THEN NOT EXISTS (SELECT FROM pg_locks WHERE transactionid = own.xmax AND pid IS NOT NULL) END,
+    current_setting('synchronous_standby_names') <> ''
+  FROM nemcon.tickets own LEFT JOIN pg_prepared_xacts prepared
+    ON gid = 'nc1:' || own.owner || ':' || id AND prepared.owner = current_user AND database = current_database()
+  WHERE own.owner = $1 AND id = ANY ($2)`;
+/** No row: a transaction holds the ticket. Otherwise the role that was refused it, if that is known. */
+const PROBE = `
+  SELECT (SELECT rolname::text FROM ${REFUSALS} JOIN pg_roles ON oid::bigint = last_value & 4294967295
+    WHERE last_value >> 32 = ${hashBits("hash")})
+  FROM nemcon.tickets WHERE owner = $1 AND id = $2 FOR UPDATE SKIP LOCKED`;
+/** The lock watch ends a part's wait after lockWaitMs, and can say why. The server's limit is this much later. */
+const BACKSTOP_MS = 1_000;
+const UNDEFINED_TABLE = "42P01";
+
+export class PostgresTickets implements ServerTickets {
+  private readonly options: SqlServerOptions;
+  /** Whether the function and its table are known to be there. */
+  private isSetUp = false;
+
+  constructor(options: SqlServerOptions) {
+    this.options = options;
+  }
+
+  async inspect(run: RunStatements): ReturnType<ServerTickets["inspect"]> {
+    return (await ticketSchemaOf(run)).finding;
+  }
+
+  /** Creates what is missing. @returns why no service can join; null: they can. The participant serves all the same */
+  async setUp(run: RunStatements): Promise<string | null> {
+    this.isSetUp = false;
+    try {
+      const { finding, missing } = await ticketSchemaOf(run);
+      if (finding.verdict !== "ok") return finding.detail;
+      if (missing.length > 0) await run(...missing.map((text) => statement(text)));
+      this.isSetUp = true;
+      return null;
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      return `No service can join with a ticket, since nemcon.join could not be created: ${error.message}`;
+    }
+  }
+
+  async give(run: RunStatements, id: string, hash: string): Promise<void> {
+    const why = this.isSetUp ? null : await this.setUp(run);
+    if (why !== null) throw new Refusal("STATEMENT_REFUSED", why);
+    await this.ask(run, GIVE, id, hash, BigInt(this.options.lockWaitMs + BACKSTOP_MS));
+  }
+
+  async release(run: RunStatements, id: string): Promise<boolean> {
+    return (await this.ask(run, RELEASE, id))[0]?.[0] === 1n;
+  }
+
+  async look(run: RunStatements, ids: readonly string[]): Promise<PartState[]> {
+    const rows = await this.ask(run, LOOK, { type: "array", items: ids });
+    const states: PartState[] = [];
+    for (const id of ids)
+      states.push(
+        await this.stateOf(
+          run,
+          id,
+          rows.find(([each]) => each === id),
+        ),
+      );
+    if (rows[0]?.[5] === 1n && states.every(({ kind }) => kind === "prepared")) await this.awaitStandby(run, ids);
+    return states;
+  }
+
+  private async stateOf(run: RunStatements, id: string, row: readonly SqlValue[] | undefined): Promise<PartState> {
+    if (row === undefined) return { kind: "gone" };
+    const [, role, isUnused, isPrepared, isOfSavepoint] = row;
+    if (isUnused === 1n) return { kind: "unused", role: String(role) };
+    if (isPrepared === 1n) return { kind: "prepared" };
+    const [free] = await this.ask(run, PROBE, id);
+    if (free === undefined) return { kind: isOfSavepoint === 1n ? "prepared" : "working" };
+    const [used] = free;
+    return typeof used === "string" ? { kind: "other-role", role: String(role), used } : { kind: "rolled-back" };
+  }
+
+  /** A PREPARE is listed before a synchronous standby has it. This write returns when the standby has all earlier ones. */
+  private async awaitStandby(run: RunStatements, [first]: readonly string[]): Promise<void> {
+    const values = [this.options.owner, `${first} standby`];
+    await run(
+      statement("INSERT INTO nemcon.marks VALUES ($1, $2)", ...values),
+      statement("DELETE FROM nemcon.marks WHERE owner = $1 AND id = $2", ...values),
+    );
+  }
+
+  async withdraw(run: RunStatements, id: string): Promise<"withdrawn" | "held" | "gone"> {
+    const [[isDeleted, wasThere] = []] = await this.ask(run, WITHDRAW, id);
+    if (isDeleted === 1n) return "withdrawn";
+    if (wasThere !== 1n) return "gone";
+    // If it may not be cancelled, its lock_timeout ends the wait.
+    await run(statement(CANCEL, this.options.owner, id)).catch(unlessRefusal);
+    return "held";
+  }
+
+  async ids(run: RunStatements): Promise<string[]> {
+    const rows = this.isSetUp ? await this.ask(run, "SELECT id FROM nemcon.tickets WHERE owner = $1") : [];
+    return rows.map(([id]) => String(id));
+  }
+
+  async sessions(run: RunStatements): Promise<Map<number, string>> {
+    const rows = await this.ask(run, `SELECT pid, id ${SESSIONS}`);
+    return new Map(rows.map(([pid, id]) => [Number(pid), String(id)]));
+  }
+
+  /** Runs a statement whose first parameter is the owner. A table that is missing has no rows. */
+  private async ask(run: RunStatements, text: string, ...values: readonly ParameterValue[]) {
+    try {
+      return (await run({ text, values: [this.options.owner, ...values], isReused: text === GIVE })).rows;
+    } catch (error) {
+      const isMissing = error instanceof Refusal && error.code === UNDEFINED_TABLE;
+      if (isMissing) this.isSetUp = false;
+      if (isMissing && text !== GIVE) return [];
+      throw error;
+    }
+  }
+}
+
+function unlessRefusal(error: unknown): void {
+  if (!(error instanceof Refusal)) throw error;
+}

@@ -1,0 +1,95 @@
+/** The tickets on an SQL server, on the connections of its participant. */
+
+import type { TransactionId } from "../../../protocols/index.ts";
+import { Refusal } from "../../sql/refusal.ts";
+import { transactionOf } from "../external/parts.ts";
+import type { BranchFailure } from "../external/resource.ts";
+import type { PartState, TicketStore, WatchedPart } from "../external/tickets.ts";
+import type { Contender } from "./lock-watch.ts";
+import type { Ownership } from "./ownership.ts";
+import type { RunStatements, ServerLockWait, ServerTickets, SqlServer } from "./server.ts";
+
+export interface SqlTicketsOptions {
+  readonly server: Pick<SqlServer, "finish">;
+  readonly tickets: ServerTickets;
+  readonly ownership: Pick<Ownership, "run" | "cannotPrepare">;
+  /** On a connection that no branch can hold up. */
+  readonly run: RunStatements;
+  /** What the names of this participant's prepared transactions begin with. */
+  readonly prefix: string;
+  readonly beginWatch: () => void;
+}
+
+export class SqlTickets implements TicketStore {
+  private readonly options: SqlTicketsOptions;
+  private parts: () => Iterable<WatchedPart> = () => [];
+
+  constructor(options: SqlTicketsOptions) {
+    this.options = options;
+  }
+
+  async give(id: string, hash: string): Promise<BranchFailure | null> {
+    const { tickets, run, ownership } = this.options;
+    if (ownership.cannotPrepare !== null) return { reason: "CANNOT_PREPARE", detail: NO_PREPARE };
+    try {
+      await tickets.give(run, id, hash);
+      return null;
+    } catch (error) {
+      if (error instanceof Refusal) return { reason: error.reason, detail: error.message };
+      throw error;
+    }
+  }
+
+  release(id: string): Promise<boolean> {
+    return this.options.tickets.release(this.options.run, id);
+  }
+
+  look(ids: readonly string[]): Promise<PartState[]> {
+    return this.options.tickets.look(this.options.run, ids);
+  }
+
+  async withdraw(id: string): Promise<"withdrawn" | "held" | "gone"> {
+    const { server, tickets, run, prefix } = this.options;
+    await server.finish(run, prefix + id, "abort");
+    return tickets.withdraw(run, id);
+  }
+
+  async sweep(needed: () => ReadonlySet<TransactionId>): Promise<void> {
+    const { tickets, ownership } = this.options;
+    const ids = await tickets.ids(ownership.run);
+    const kept = ids.length === 0 ? null : needed();
+    for (const id of ids) if (kept?.has(transactionOf(id)) === false) await tickets.withdraw(ownership.run, id);
+  }
+
+  watch(parts: () => Iterable<WatchedPart>): void {
+    this.parts = parts;
+    this.options.beginWatch();
+  }
+
+  /** The parts, for the lock watch. */
+  *contenders(): Generator<Contender> {
+    for (const part of this.parts()) {
+      const name = this.options.prefix + part.id;
+      const running = part.phase === "working" && part.stopped === null ? AT_WORK : null;
+      yield Object.assign(part, { name, running, connection: null, isPart: true });
+    }
+  }
+
+  /** Puts the names of parts in place of their sessions. */
+  async named(waits: readonly ServerLockWait[]): Promise<readonly ServerLockWait[]> {
+    const { tickets, ownership, prefix } = this.options;
+    if (waits.length === 0 || this.contenders().next().done === true) return waits;
+    const ids = await tickets.sessions(ownership.run);
+    const nameOf = (session: number | string): number | string => {
+      const id = typeof session === "number" ? ids.get(session) : undefined;
+      return id === undefined ? session : prefix + id;
+    };
+    return waits.map(({ waiter, holder }) => ({ waiter: nameOf(waiter), holder: nameOf(holder) }));
+  }
+}
+
+/** Nobody sees when a service sends a statement, so a part counts as slow from its start. */
+const AT_WORK = { sinceMs: Number.NEGATIVE_INFINITY, isAtOnce: false };
+
+const NO_PREPARE =
+  "Tickets need prepared transactions, and PostgreSQL has max_prepared_transactions = 0. Run ALTER SYSTEM SET max_prepared_transactions = 1024, and restart the server (docs/use/tickets.md).";

@@ -1,0 +1,42 @@
+/** Tickets, by which other services join a transaction (docs/use/tickets.md). One is `ID~SECRET`. */
+
+import { hash, randomBytes } from "node:crypto";
+import { NemconError } from "../errors/index.ts";
+import type { OperationResult, TicketOperation } from "./values.ts";
+
+export const TICKET_HEADER = "Nemcon-Ticket";
+
+const TICKET = /^([\w.-]+)~[\w-]{22}$/;
+const SECRETS = /(?<=\.[0-9a-z]{8}(?:-[0-9a-z]{8})?)(?:~|%7[Ee])[\w-]{22}/g;
+
+export function newTicket(transaction: string): string {
+  return `${transaction}~${randomBytes(16).toString("base64url")}`;
+}
+
+/** @returns the id of its transaction @throws NemconError TICKET_REFUSED if it does not have the form of a ticket */
+export function checkTicket(ticket: unknown): string {
+  const transaction = typeof ticket === "string" ? TICKET.exec(ticket)?.[1] : undefined;
+  if (transaction !== undefined) return transaction;
+  const what = typeof ticket === "string" && ticket !== "" ? "This is no ticket" : "There is no ticket";
+  throw new NemconError("TICKET_REFUSED", `${what}. A caller sends one in the header ${TICKET_HEADER}.`);
+}
+
+/** `nemcon.join` computes the same in SQL. */
+export function hashOfTicket(ticket: string): string {
+  return hash("sha256", ticket);
+}
+
+/** For text that is stored or logged. */
+export function withoutTickets(text: string): string {
+  return text.replaceAll(SECRETS, "~…");
+}
+
+/** The operation as callers send it. @param failure absent or empty: it asks for a ticket */
+export function ticketOperation(failure = ""): TicketOperation {
+  return { kind: "ticket", act: failure === "" ? "give" : "fail", hash: "", failure };
+}
+
+/** A participant's answer to a `TicketOperation`. @param joinsInSql whether its database has `nemcon.join` */
+export function ticketAnswer(joinsInSql: boolean): OperationResult {
+  return { rowsAffected: 1, columns: ["joinsInSql"], rows: [[BigInt(joinsInSql)]] };
+}

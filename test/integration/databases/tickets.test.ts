@@ -1,0 +1,383 @@
+/** Services that join in PostgreSQL itself: each race of protocols §A.18. */
+
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { once } from "node:events";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import type { Transaction } from "../../../client/index.ts";
+import { nemcon } from "../../cli/nemcon.ts";
+import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
+import { callee } from "./callee.ts";
+import { add, ADD, ExternalCluster, until } from "./cluster.ts";
+
+const ticketAt = async (tx: Transaction, name = "a") => String((await tx.on(name).run({ ticket: {} })).rows[0]?.[0]);
+const notJoined = (text: string) => ({ kind: "aborted", reason: "NOT_JOINED", detail: expect.stringContaining(text) });
+
+for (const kind of ["postgres", "newest-postgres"] as const)
+  describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
+    let server: DatabaseServer;
+    beforeAll(async () => void (server = await startServer(kind)));
+    afterAll(() => server.close());
+
+    async function oneBank(flags = {}) {
+      const cluster = await ExternalCluster.start();
+      const bank = await cluster.bank(server, "a", flags);
+      const isClean = async () =>
+        (await server.prepared()).length === 0 && (await bank.sql("TABLE nemcon.tickets")).length === 0;
+      const balances = async () => (await until("nothing is left", isClean), bank.balances());
+      return { cluster, client: cluster.client, bank, service: await callee(bank.url), balances };
+    }
+
+    test.for(["2pc", "2pc-presumed-nothing", "3pc"])(
+      "parts commit with statements and messages under %s",
+      async (protocol) => {
+        const { cluster, client, service, balances } = await oneBank();
+        const b = await cluster.bank(server, "b");
+        const other = await callee(b.url);
+        let runs = 0;
+        const order = async (tx: Transaction) => {
+          runs += 1;
+          await tx.on("a").invite(service.adds(-10));
+          await tx.on("a").sql(ADD, [-1, 2]);
+          await tx.on("b").invite(other.adds(10));
+          await tx.on("b").invite(other.adds(1, 2));
+          await tx.on("b").send("paid", 11);
+          return "paid";
+        };
+        for (const _ of [1, 2])
+          expect(await client.transact(order, { protocol, key: "k" })).toMatchObject({
+            kind: "committed",
+            value: "paid",
+          });
+        expect([await balances(), await b.balances(), runs]).toEqual([[90, 99], [110, 101], 1]);
+        expect(await cluster.messages("b", "paid")).toEqual([11]);
+        expect(cluster.said).not.toContain("alarm");
+      },
+    );
+
+    test("in one phase, with a part that only reads, and with one that joins within a savepoint", async () => {
+      const { client, service, balances } = await oneBank();
+      const outcome = await client.transact(async (tx) => {
+        await tx.on("a").sql(ADD, [-5, 2]);
+        await tx.on("a").invite(async (ticket) => service.db.query(`${await service.join(ticket)}; COMMIT`));
+        await tx.on("a").invite(async (ticket) => {
+          const last = await service.join(ticket, "BEGIN ISOLATION LEVEL SERIALIZABLE; SAVEPOINT inner_block");
+          await service.add(5);
+          await service.db.query(`RELEASE inner_block; ${last}; COMMIT`);
+        });
+      });
+      expect([outcome.kind, await balances()]).toEqual(["committed", [105, 95]]);
+    });
+
+    test("without a ticket the same handler commits by itself", async () => {
+      const { service, balances } = await oneBank();
+      await service.adds(3)(null);
+      expect(await balances()).toEqual([103, 100]);
+    });
+
+    test("the vote says what a part lacks, and nothing of the transaction stays", async () => {
+      const { client, service, bank, balances } = await oneBank();
+      const { db, join } = service;
+      await server.sql("", `CREATE ROLE other_${bank.database} SUPERUSER LOGIN`);
+      const stranger = await callee(server.urlOf(bank.database, `other_${bank.database}`));
+      const cases: [string, (ticket: string) => Promise<unknown>][] = [
+        ["Nobody joined with ticket 1", async () => undefined],
+        ["rolled back", async (ticket) => (await join(ticket), db.query("ROLLBACK"))],
+        [
+          "rolled back",
+          async (ticket) => {
+            const last = await join(ticket);
+            await expect(service.add(-1_000)).rejects.toThrow("check constraint");
+            await expect(db.query(last)).resolves.toMatchObject([{ command: "ROLLBACK" }, { command: "BEGIN" }]);
+            await db.query("COMMIT");
+          },
+        ],
+        [
+          "rolled back",
+          async (ticket) => {
+            await join(ticket, "BEGIN; SET LOCAL session_replication_role = replica");
+            await service.add(1);
+            await expect(db.query("COMMIT")).rejects.toMatchObject({ code: "NC003" });
+          },
+        ],
+        // The name is prepared, by a transaction that does not have the ticket.
+        [
+          "rolled back",
+          async (ticket) => {
+            const last = await join(ticket);
+            await db.query("ROLLBACK; BEGIN");
+            await service.add(1);
+            await db.query(`${last}; COMMIT`);
+          },
+        ],
+        [
+          "rolled back",
+          async (ticket) => {
+            const last = await join(ticket, "BEGIN; SAVEPOINT inner_block");
+            await db.query(`ROLLBACK TO inner_block; ${last}; COMMIT`);
+          },
+        ],
+        [
+          `as the role other_${bank.database}`,
+          (ticket) => expect(stranger.adds(1)(ticket)).rejects.toMatchObject({ code: "NC002" }),
+        ],
+      ];
+      for (const [detail, handler] of cases) {
+        const outcome = await client.transact(async (tx) => {
+          await tx.on("a").sql(ADD, [1, 2]);
+          await tx.on("a").invite(handler);
+        });
+        expect(outcome).toMatchObject({ ...notJoined(detail), participant: "a" });
+        expect(await balances()).toEqual([100, 100]);
+      }
+    });
+
+    test("a PREPARE after the abort is rolled back, and the service keeps its connection", async () => {
+      const { client, service, balances } = await oneBank();
+      const tx = await client.begin();
+      const last = await service.join(await ticketAt(tx));
+      await service.add(7);
+      expect(await tx.commit()).toMatchObject(notJoined("had not prepared yet"));
+      await service.db.query(`${last}; COMMIT`);
+      expect(await balances()).toEqual([100, 100]);
+      await service.adds(1)(null);
+    });
+
+    test("a ticket serves once, in its database, while its transaction is open; no write follows the last statement", async () => {
+      const { cluster, client, service, bank, balances } = await oneBank();
+      const [copy, foreign] = [await callee(bank.url), await callee((await cluster.bank(server, "b")).url)];
+      const refuses = (ticket: string, who = copy) =>
+        expect(who.adds(1, 2)(ticket)).rejects.toMatchObject({ code: "NC001" });
+      const tx = await client.begin();
+      const ticket = await ticketAt(tx);
+      expect(JSON.stringify(await bank.sql("TABLE nemcon.tickets"))).not.toContain(ticket.split("~")[1]);
+      await refuses(`${tx.id}~${"A".repeat(22)}`);
+      await refuses("");
+      await refuses(ticket, foreign);
+      const last = await service.join(ticket);
+      await refuses(ticket);
+      await service.add(1);
+      await service.db.query(last);
+      await expect(service.add(1, 2)).rejects.toThrow("read-only");
+      await service.db.query("ROLLBACK");
+      await refuses(ticket);
+      expect((await tx.commit()).kind).toBe("committed");
+      await refuses(ticket);
+      const aborted = await client.begin();
+      const late = await ticketAt(aborted);
+      await aborted.abort();
+      expect(await balances()).toEqual([101, 100]);
+      await refuses(late);
+    });
+
+    test("a call that fails after its PREPARE aborts, even if the caller goes on", async () => {
+      const { client, service, balances } = await oneBank();
+      const lost = new Error("the answer is lost");
+      const call = async (ticket: string) => (await service.adds(1)(ticket), Promise.reject(lost));
+      await expect(client.transact((tx) => tx.on("a").invite(call))).rejects.toBe(lost);
+      const swallowed = await client.transact((tx) =>
+        tx
+          .on("a")
+          .invite(call)
+          .catch(() => "fine"),
+      );
+      expect(swallowed).toMatchObject(notJoined("it threw Error"));
+      expect(await balances()).toEqual([100, 100]);
+    });
+
+    test("fetch sends the header, and aborts on any status but 2xx", async () => {
+      const { client, service, balances } = await oneBank();
+      const http = createServer((request, response) => {
+        const status = Number(request.url?.slice(1, 4));
+        void service
+          .adds(1)(String(request.headers["nemcon-ticket"]))
+          .then(() =>
+            status === 0 ? response.destroy() : response.writeHead(status, { location: "/200" }).end("body"),
+          );
+      }).listen(0, "127.0.0.1");
+      onTestFinished(() => void http.close());
+      await once(http, "listening");
+      const url = `http://127.0.0.1:${(http.address() as AddressInfo).port}`;
+      const call = (path: string) =>
+        client.transact(async (tx) => (await tx.on("a").fetch(url + path, { method: "POST" })).text());
+      expect(await call("/500?card=4111")).toMatchObject(notJoined(`POST ${url}/500 answered 500.`));
+      expect(await call("/307")).toMatchObject(notJoined("answered 307"));
+      expect(await call("/000")).toMatchObject(notJoined("gave no answer"));
+      expect(await call("/201")).toMatchObject({ kind: "committed", value: "body" });
+      expect(await balances()).toEqual([101, 100]);
+    });
+
+    test("a wait for the transaction's own earlier call is ended and explained, whichever came first", async () => {
+      const { client, service, balances } = await oneBank({ "times.lockWaitMs": "15000" });
+      const steps = {
+        part: (tx: Transaction) => tx.on("a").invite(service.adds(1)),
+        own: (tx: Transaction) => tx.on("a").sql(ADD, [1, 1]),
+      };
+      for (const [first, second] of [
+        ["part", "part"],
+        ["part", "own"],
+        ["own", "part"],
+      ] as const) {
+        const outcome = await client.transact(async (tx) => (await steps[first](tx), steps[second](tx)));
+        expect(outcome).toMatchObject({
+          reason: "STATEMENT_REFUSED",
+          detail: expect.stringContaining("its own earlier call"),
+        });
+      }
+      expect(await balances()).toEqual([100, 100]);
+    });
+
+    test("of a deadlock over two databases the younger transaction runs again", async () => {
+      const flags = { "times.lockWaitMs": "15000" };
+      const { cluster, client, bank, balances } = await oneBank(flags);
+      const banks = { a: bank, b: await cluster.bank(server, "b", flags) };
+      const [runs, holds] = [
+        { a: 0, b: 0 },
+        { a: Promise.withResolvers<void>(), b: Promise.withResolvers<void>() },
+      ];
+      const move = (from: "a" | "b", to: "a" | "b", amount: number) =>
+        client.transact(async (tx) => {
+          runs[from] += 1;
+          await tx.on(from).invite((await callee(banks[from].url)).adds(-amount));
+          holds[from].resolve();
+          await holds[to].promise;
+          await tx.on(to).invite((await callee(banks[to].url)).adds(amount));
+        });
+      const older = move("a", "b", 10);
+      await holds.a.promise;
+      expect(await Promise.all([older, move("b", "a", 1)])).toMatchObject([
+        { kind: "committed" },
+        { kind: "committed" },
+      ]);
+      expect([runs.a, runs.b > 1, await balances(), await banks.b.balances()]).toEqual([
+        1,
+        true,
+        [91, 100],
+        [109, 100],
+      ]);
+    });
+
+    test("a part that waits too long for an outside lock is a conflict", async () => {
+      const { client, service, bank, balances } = await oneBank({ "times.lockWaitMs": "100" });
+      const outsider = await callee(bank.url);
+      await outsider.db.query("BEGIN; SELECT FROM account FOR UPDATE");
+      const patient = async (ticket: string) => (
+        await service.db.query("SET lock_timeout = '1h'"),
+        service.adds(1)(ticket)
+      );
+      expect(await client.transact((tx) => tx.on("a").invite(patient), { attempts: 1 })).toMatchObject({
+        reason: "CONFLICT",
+      });
+      expect(await balances()).toEqual([100, 100]);
+    });
+
+    test("after a restart parts that have voted commit, and others are rolled back", async () => {
+      const { cluster, client, service, bank, balances } = await oneBank();
+      const vote = Promise.withResolvers<{ vote: string }>();
+      (await cluster.application("slow")).vote = () => vote.promise;
+      const [voted, open] = [await client.begin(), await client.begin()];
+      await voted.on("a").invite(service.adds(1));
+      await voted.on("a").invite(async (ticket) => service.db.query(`${await service.join(ticket)}; COMMIT`));
+      await voted.on("a").sql("INSERT INTO account VALUES (3, 3)");
+      await voted.on("slow").call("wait");
+      await open.on("a").invite(service.adds(1, 2));
+      const unused = await ticketAt(open);
+      const outcome = voted.commit();
+      await until("it has voted", () => cluster.stateOf("a", voted.id) === "in-doubt");
+      await cluster.stop("a");
+      await cluster.serve("a");
+      await until("only its parts are left", async () => (await bank.sql("TABLE nemcon.tickets")).length === 2);
+      expect(await server.prepared()).toHaveLength(3);
+      await expect(service.adds(1, 2)(unused)).rejects.toMatchObject({ code: "NC001" });
+      vote.resolve({ vote: "yes" });
+      expect([(await outcome).kind, (await open.commit()).kind]).toEqual(["committed", "aborted"]);
+      expect(await balances()).toEqual([101, 100, 3]);
+    });
+
+    test("the vote waits until the synchronous standby has the PREPARE", async () => {
+      const { cluster, client, service, bank, balances } = await oneBank();
+      const standbys = (names: string) =>
+        bank.sql(`ALTER SYSTEM SET synchronous_standby_names = '${names}'`, "SELECT pg_reload_conf()", "CHECKPOINT");
+      const tx = await client.begin();
+      await tx.on("a").invite(service.adds(1));
+      await standbys("gone");
+      onTestFinished(async () => void (await standbys("")));
+      const outcome = tx.commit();
+      const waiting =
+        "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query LIKE 'DELETE FROM nemcon.marks WHERE owner = $1 AND id = $2'";
+      await until("the vote waits", async () => (await bank.sql(waiting)).length === 1);
+      expect(cluster.stateOf("a", tx.id)).not.toMatch(/in-doubt|committing/);
+      await standbys("");
+      expect([(await outcome).kind, await balances()]).toEqual(["committed", [101, 100]]);
+    });
+
+    test("a holder that works through nemcon need not prepare, unless it has tried to join in SQL", async () => {
+      const { client, service, balances } = await oneBank();
+      const through = (before: (ticket: string) => Promise<unknown>) =>
+        client.transact((tx) =>
+          tx
+            .on("a")
+            .invite((ticket) =>
+              client.join(ticket, async (own) => (await before(ticket), own.on("a").sql(ADD, [1, 2]))),
+            ),
+        );
+      expect((await through(async () => undefined)).kind).toBe("committed");
+      expect((await through(service.adds(1))).kind).toBe("committed");
+      expect(
+        await through((ticket) =>
+          service
+            .adds(-1_000)(ticket)
+            .catch(() => undefined),
+        ),
+      ).toMatchObject(notJoined("rolled back"));
+      const idle = await client.transact((tx) =>
+        tx.on("a").invite((ticket) => client.join(ticket, async () => undefined)),
+      );
+      expect(idle).toMatchObject(notJoined("Nobody joined"));
+      expect(await balances()).toEqual([101, 102]);
+    });
+
+    test("tickets need no SQL from outside, and no submit gets one", async () => {
+      const { cluster, client, service } = await oneBank();
+      await cluster.stop("a");
+      await cluster.serve("a", { sql: "refused" });
+      expect((await client.transact((tx) => tx.on("a").invite(service.adds(1)))).kind).toBe("committed");
+      const outcome = await client.submit({ branches: [{ participant: "a", operations: [{ ticket: {} }] }] });
+      expect(outcome).toMatchObject({ reason: "STATEMENT_REFUSED", detail: expect.stringContaining("interactive") });
+    });
+
+    test("a role that may create nothing serves as before, and is told what tickets need", async () => {
+      const { cluster, client, bank } = await oneBank();
+      const role = `plain_${bank.database}`;
+      await cluster.stop("a");
+      await bank.sql(
+        "DROP TABLE nemcon.tickets CASCADE",
+        `CREATE ROLE ${role} LOGIN`,
+        `GRANT USAGE ON SCHEMA nemcon TO ${role}`,
+        `GRANT ALL ON account, nemcon.marks, nemcon.nodes, nemcon.ticket_refusals TO ${role}`,
+      );
+      const database = server.urlOf(bank.database, role);
+      await cluster.serve("a", { database });
+      expect((await client.submit({ branches: [add("a", 1)] })).kind).toBe("committed");
+      const service = await callee(database);
+      const order = () => client.transact((tx) => tx.on("a").invite(service.adds(1)));
+      const doctor = async () => (await nemcon(["doctor", "--database", database, "--json"])).stdout;
+      const grant = `GRANT CREATE ON SCHEMA nemcon TO ${role};`;
+      expect(await order()).toMatchObject({ reason: "STATEMENT_REFUSED", detail: expect.stringContaining(grant) });
+      expect(await doctor()).toContain(grant);
+      await bank.sql(grant);
+      expect((await order()).kind).toBe("committed");
+      expect(await doctor()).toContain(`services join by nemcon.join, as the role ${role}`);
+      await bank.sql("ALTER TABLE nemcon.tickets DISABLE TRIGGER ALL");
+      expect(await doctor()).toContain("ENABLE ALWAYS TRIGGER");
+    });
+  });
+
+test.skipIf(isMissing("postgres"))("without prepared transactions a ticket is refused", async () => {
+  const server = await startServer("postgres", { max_prepared_transactions: 0 });
+  onTestFinished(() => server.close());
+  const cluster = await ExternalCluster.start();
+  await cluster.bank(server, "a");
+  const outcome = await cluster.client.transact((tx) => tx.on("a").invite(() => expect.unreachable()));
+  expect(outcome).toMatchObject({ reason: "CANNOT_PREPARE", detail: expect.stringContaining("ALTER SYSTEM") });
+});
