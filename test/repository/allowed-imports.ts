@@ -63,6 +63,8 @@ const allowed: Readonly<Record<string, Row>> = {
     packages: any,
     entries: ["client.ts", "time.ts", "transaction.ts", "connection/*"],
   },
+  // It knows ORMs by their shape, so that a service loads only its own.
+  orm: { folders: ["leaf"], packages: none },
   relay: { folders: ["leaf", "client"], packages: /^(node:|@nats-io\/)/, entries: ["marks.ts"] },
   recovery: { folders: [...server, "participant", "client"], packages: grpc },
   lab: { folders: [...base, "runtime/engine", "client", "relay", ...roles], packages: /^(node:|better-sqlite3$)/ },
@@ -74,7 +76,7 @@ const allowed: Readonly<Record<string, Row>> = {
   "lab/compare": { folders: [...processes, "lab/cluster", "lab/testing"], packages: any, entries: ["faults.ts"] },
   cli: { folders: [...processes, ...roles, ...labs, "service/document", "relay", "recovery"], packages: any },
   // What an application may import.
-  examples: { folders: [], packages: /^(node:|nemcon$|pg$|mariadb$)/ },
+  examples: { folders: [], packages: /^(node:|nemcon(\/orm)?$|express$|pg$|mariadb$)/ },
   tools: { folders: [], packages: any },
   test: { folders: "any", packages: any },
 };
@@ -93,6 +95,7 @@ const unreachable: readonly { readonly from: RegExp; readonly packages: RegExp }
   },
   // To load zod would add a sixth to the client's start.
   { from: /^client\//, packages: /^(better-sqlite3|zod)/ },
+  { from: /^orm\//, packages: /^(?!node:)/ },
   { from: /^lab\/simulate\//, packages: /^(@grpc|better-sqlite3|pino|@opentelemetry\/)/ },
 ];
 

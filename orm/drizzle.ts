@@ -1,0 +1,63 @@
+/** Drizzle: on a service's own PostgreSQL, and through a SQLite participant. */
+
+import type { Parameters, Value } from "../runtime/values/index.ts";
+import { checkBranch, noOwnTransaction, withBuffers, type SqlBranch } from "./branch.ts";
+import {
+  joinThrough,
+  type Orm,
+  type OrmWork,
+  type RowsResult,
+  type TicketHeader,
+  type WithTicketOptions,
+} from "./join.ts";
+
+interface DrizzleTransaction {
+  execute(query: string): PromiseLike<unknown>;
+}
+
+interface Drizzle<Db, Options> {
+  transaction(body: (db: Db) => Promise<unknown>, options?: Options): PromiseLike<unknown>;
+}
+
+/**
+ * Runs `work` in `drizzle.transaction`, as a part of the transaction that gave the ticket.
+ *
+ * @param options also those of `transaction`
+ * @returns what `work` returns @throws what `work` or Drizzle throws; NemconError TICKET_REFUSED
+ */
+export function joinDrizzle<Db extends DrizzleTransaction, Options, T>(
+  drizzle: Drizzle<Db, Options>,
+  ticket: TicketHeader,
+  work: OrmWork<Db, T>,
+  options?: WithTicketOptions<Options>,
+): Promise<T> {
+  const orm: Orm<Db, Options> = {
+    transaction: (body, own) => drizzle.transaction(body, own),
+    rows: async (db, sql, value) => {
+      // What `execute` asks of the tag `sql`, which only an import of Drizzle would give.
+      const query = { getSQL: () => ({ toQuery: () => ({ sql, params: [value] }) }) };
+      const result = await db.execute(query as never);
+      // Postgres.js returns the rows themselves.
+      return Array.isArray(result) ? result : (result as RowsResult).rows;
+    },
+    execute: (db, sql) => db.execute(sql),
+  };
+  return joinThrough(orm, ticket, work, options);
+}
+
+type ProxyQuery = (sql: string, parameters: unknown[], method: string) => Promise<{ rows: unknown[] }>;
+
+/**
+ * The first two arguments of `drizzle` from `drizzle-orm/sqlite-proxy`, for a SQLite participant:
+ * `drizzle(...drizzleDriver(tx.on("pets")), { schema })`. They refuse `transaction` and `batch` with INVALID_REQUEST.
+ */
+export function drizzleDriver(branch: SqlBranch): [query: ProxyQuery, batch: () => Promise<never>] {
+  checkBranch(branch);
+  const query: ProxyQuery = async (sql, parameters, method) => {
+    if (/^begin\b/.test(sql)) throw noOwnTransaction("Drizzle's transaction()");
+    const rows = (await branch.sql(sql, parameters as Parameters)).rows.map(withBuffers);
+    // Against its own types, Drizzle takes only undefined for "no row".
+    return { rows: method === "get" ? (rows[0] as Value[]) : rows };
+  };
+  return [query, () => Promise.reject(noOwnTransaction("Drizzle's batch()"))];
+}

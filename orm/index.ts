@@ -1,0 +1,11 @@
+/** Public API, `nemcon/orm`: ORMs in nemcon's transactions (docs/use/orms.md). It imports no ORM and no gRPC. */
+
+export { NemconError } from "../runtime/errors/index.ts";
+export { drizzleDriver, joinDrizzle } from "./drizzle.ts";
+export type { TicketHeader, TicketOptions } from "./join.ts";
+export { joinKnex } from "./knex.ts";
+export { joinKysely, kyselyDialect } from "./kysely.ts";
+export { joinPg } from "./pg.ts";
+export { joinPrisma } from "./prisma.ts";
+export { joinSequelize } from "./sequelize.ts";
+export { joinTypeOrm } from "./typeorm.ts";

@@ -1,0 +1,88 @@
+/** The two statements around a service's work, by which its transaction in PostgreSQL joins the caller's. */
+
+import { checkFunction, NemconError } from "../runtime/errors/index.ts";
+import { checkTicket } from "../runtime/values/index.ts";
+
+/** The header Nemcon-Ticket, as Node, `Headers` or a framework gives it. null, undefined and [] are no ticket. */
+export type TicketHeader = string | readonly string[] | null | undefined;
+
+export interface TicketOptions {
+  /** true: a missing ticket is refused with TICKET_REFUSED. Default: without one the work commits by itself. */
+  readonly required?: boolean | undefined;
+}
+
+/** Ours, beside those of the ORM's transaction. */
+export type WithTicketOptions<Options> = TicketOptions & NoInfer<Options>;
+
+export type OrmWork<Db, T> = (db: NoInfer<Db>) => T | PromiseLike<T>;
+
+/** What differs between ORMs. `Db` is what one gives to the function of a transaction. */
+export interface Orm<Db, Options> {
+  /** Commits when `body` returns, and rolls back when it throws. @param options undefined: there are none */
+  transaction(body: (db: Db) => Promise<unknown>, options: Options | undefined): PromiseLike<unknown>;
+  /** Runs a query with the ticket as `$1`. A parameter keeps it out of `pg_stat_activity`. */
+  rows(db: Db, sql: string, ticket: string): PromiseLike<unknown>;
+  /** Runs several statements in one text. */
+  execute(db: Db, sql: string): PromiseLike<unknown>;
+}
+
+export interface RowsResult {
+  readonly rows: unknown;
+}
+
+const JOIN = "SELECT nemcon.join($1) AS last";
+/** After an error that the work has caught, PostgreSQL answers PREPARE with a silent rollback. A query fails instead. */
+const UNLESS_FAILED = "SELECT 1; ";
+/** The SQLSTATEs with which `nemcon.join` refuses a ticket or a role. */
+const REFUSED = /^NC00[12]$/;
+
+export async function joinThrough<Db, Options, T>(
+  orm: Orm<Db, Options>,
+  header: TicketHeader,
+  work: OrmWork<Db, T>,
+  { required = false, ...rest }: TicketOptions = {},
+): Promise<T> {
+  checkFunction(work, "The work of a transaction");
+  const ticket = ticketIn(header, required);
+  // Knex resolves its transaction if the work rolls it back, so the value and the error are taken from the work itself.
+  let running: Promise<T> | undefined;
+  const body = async (db: Db): Promise<T> => {
+    if (ticket === null) return work(db);
+    const last = await lastStatement(orm, db, ticket);
+    const value = await work(db);
+    await orm.execute(db, UNLESS_FAILED + last);
+    return value;
+  };
+  await orm.transaction((db) => (running = body(db)), Object.keys(rest).length === 0 ? undefined : (rest as Options));
+  return running as Promise<T>;
+}
+
+/** @throws NemconError TICKET_REFUSED */
+function ticketIn(header: TicketHeader, required: boolean): string | null {
+  const given: readonly unknown[] = [header ?? []].flat();
+  if (given.length === 0 && !required) return null;
+  if (given.length > 1)
+    throw new NemconError("TICKET_REFUSED", `A request has one ticket, and this has ${given.length}.`);
+  checkTicket(given[0]);
+  return given[0] as string;
+}
+
+async function lastStatement<Db>(orm: Pick<Orm<Db, never>, "rows">, db: Db, ticket: string): Promise<string> {
+  try {
+    const [{ last }] = (await orm.rows(db, JOIN, ticket)) as [{ readonly last: string }];
+    return last;
+  } catch (thrown) {
+    const refusal = refusalIn(thrown);
+    // Without a cause: some ORMs put the parameters into their errors, and so the ticket into logs.
+    throw refusal === null ? thrown : new NemconError("TICKET_REFUSED", refusal);
+  }
+}
+
+/** Each ORM keeps the server's error in another place. @returns its message, if `nemcon.join` has raised it */
+function refusalIn(error: unknown, depth = 0): string | null {
+  if (typeof error !== "object" || error === null || depth > 4) return null;
+  const { code, message, cause, parent, meta, driverAdapterError } = error as Readonly<Record<string, unknown>>;
+  if (typeof code === "string" && REFUSED.test(code)) return String(message).replace(/^[^]*?(?=nemcon: )/, "");
+  const inner = [cause, parent, meta, driverAdapterError].map((each) => refusalIn(each, depth + 1));
+  return inner.find((each) => each !== null) ?? null;
+}

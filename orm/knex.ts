@@ -1,0 +1,39 @@
+/** Knex, with the client `pg`. */
+
+import {
+  joinThrough,
+  type Orm,
+  type OrmWork,
+  type RowsResult,
+  type TicketHeader,
+  type WithTicketOptions,
+} from "./join.ts";
+
+interface KnexTransaction {
+  raw(sql: string, bindings: string[]): PromiseLike<unknown>;
+  raw(sql: string): PromiseLike<unknown>;
+}
+
+interface Knex<Db, Options> {
+  transaction(body: (db: Db) => Promise<unknown>, options?: Options): PromiseLike<unknown>;
+}
+
+/**
+ * Runs `work` in `knex.transaction`, as a part of the transaction that gave the ticket.
+ *
+ * @param options also those of `transaction`
+ * @returns what `work` returns @throws what `work` or Knex throws; NemconError TICKET_REFUSED
+ */
+export function joinKnex<Db extends KnexTransaction, Options, T>(
+  knex: Knex<Db, Options>,
+  ticket: TicketHeader,
+  work: OrmWork<Db, T>,
+  options?: WithTicketOptions<Options>,
+): Promise<T> {
+  const orm: Orm<Db, Options> = {
+    transaction: (body, own) => knex.transaction(body, own),
+    rows: async (db, sql, value) => ((await db.raw(sql.replace("$1", "?"), [value])) as RowsResult).rows,
+    execute: (db, sql) => db.raw(sql),
+  };
+  return joinThrough(orm, ticket, work, options);
+}

@@ -1,0 +1,151 @@
+/** Kysely: on a service's own PostgreSQL, and through a SQLite participant. */
+
+import { checkFunction, NemconError } from "../runtime/errors/index.ts";
+import type { Parameters } from "../runtime/values/index.ts";
+import { checkBranch, noOwnTransaction, withBuffers, type SqlBranch } from "./branch.ts";
+import {
+  joinThrough,
+  type Orm,
+  type OrmWork,
+  type RowsResult,
+  type TicketHeader,
+  type WithTicketOptions,
+} from "./join.ts";
+
+interface KyselyTransaction {
+  executeQuery(query: never): PromiseLike<RowsResult>;
+}
+
+interface TransactionBuilder<Db> {
+  execute(body: (db: Db) => Promise<unknown>): PromiseLike<unknown>;
+}
+
+interface Kysely<Db, Level> {
+  transaction(): TransactionBuilder<Db> & { setIsolationLevel(level: Level): TransactionBuilder<Db> };
+}
+
+interface KyselyOptions<Level> {
+  readonly isolationLevel?: Level | undefined;
+}
+
+/**
+ * Runs `work` in `kysely.transaction()`, as a part of the transaction that gave the ticket.
+ *
+ * @returns what `work` returns @throws what `work` or Kysely throws; NemconError TICKET_REFUSED
+ */
+export function joinKysely<Db extends KyselyTransaction, Level, T>(
+  kysely: Kysely<Db, Level>,
+  ticket: TicketHeader,
+  work: OrmWork<Db, T>,
+  options?: WithTicketOptions<KyselyOptions<Level>>,
+): Promise<T> {
+  const orm: Orm<Db, KyselyOptions<Level>> = {
+    transaction: (body, { isolationLevel } = {}) => {
+      const builder = kysely.transaction();
+      return (isolationLevel === undefined ? builder : builder.setIsolationLevel(isolationLevel)).execute(body);
+    },
+    rows: async (db, sql, value) => (await db.executeQuery(raw(sql, [value]))).rows,
+    execute: (db, sql) => db.executeQuery(raw(sql, [])),
+  };
+  return joinThrough(orm, ticket, work, options);
+}
+
+/** What Kysely's `CompiledQuery.raw` returns. */
+function raw(sql: string, parameters: readonly string[]): never {
+  const query = { kind: "RawNode", sqlFragments: [sql], parameters: [] };
+  return { sql, parameters, query, queryId: { queryId: "nemcon" } } as never;
+}
+
+/** The module `kysely`, or these three of its exports. */
+interface SqliteClasses<Adapter, Compiler, Introspector, Db> {
+  readonly SqliteAdapter: new () => Adapter;
+  readonly SqliteQueryCompiler: new () => Compiler;
+  readonly SqliteIntrospector: new (db: Db) => Introspector;
+}
+
+interface CompiledQuery {
+  readonly sql: string;
+  readonly parameters: readonly unknown[];
+  readonly query: { readonly kind: string; readonly returning?: unknown };
+}
+
+interface QueryResult<Row> {
+  readonly rows: Row[];
+  readonly numAffectedRows?: bigint;
+  readonly insertId?: bigint;
+}
+
+interface KyselyConnection {
+  executeQuery<Row>(query: CompiledQuery): Promise<QueryResult<Row>>;
+  streamQuery(): never;
+}
+
+interface KyselyDriver {
+  init(): Promise<void>;
+  acquireConnection(): Promise<KyselyConnection>;
+  beginTransaction(): Promise<void>;
+  commitTransaction(): Promise<void>;
+  rollbackTransaction(): Promise<void>;
+  releaseConnection(): Promise<void>;
+  destroy(): Promise<void>;
+}
+
+interface KyselyDialect<Adapter, Compiler, Introspector, Db> {
+  createDriver(): KyselyDriver;
+  createAdapter(): Adapter;
+  createQueryCompiler(): Compiler;
+  createIntrospector(db: Db): Introspector;
+}
+
+/**
+ * A dialect for a SQLite participant: `new Kysely({ dialect: kyselyDialect(tx.on("pets"), kysely) })`. It refuses
+ * `transaction` and `stream` with INVALID_REQUEST.
+ */
+export function kyselyDialect<Adapter, Compiler, Introspector, Db>(
+  branch: SqlBranch,
+  kysely: SqliteClasses<Adapter, Compiler, Introspector, Db>,
+): KyselyDialect<Adapter, Compiler, Introspector, Db> {
+  checkBranch(branch);
+  checkFunction((kysely as Partial<typeof kysely> | undefined)?.SqliteAdapter, "SqliteAdapter, of the module kysely,");
+  return {
+    createDriver: () => driverOver(branch),
+    createAdapter: () => new kysely.SqliteAdapter(),
+    createQueryCompiler: () => new kysely.SqliteQueryCompiler(),
+    createIntrospector: (db) => new kysely.SqliteIntrospector(db),
+  };
+}
+
+function driverOver(branch: SqlBranch): KyselyDriver {
+  const nothing = (): Promise<void> => Promise.resolve();
+  const refuse = (): Promise<void> => Promise.reject(noOwnTransaction("Kysely's transaction()"));
+  const connection: KyselyConnection = {
+    executeQuery: (query) => execute(branch, query),
+    streamQuery: () => {
+      throw new NemconError("INVALID_REQUEST", "Kysely's stream() is refused: results come whole. Read with LIMIT.");
+    },
+  };
+  return {
+    init: nothing,
+    acquireConnection: () => Promise.resolve(connection),
+    beginTransaction: refuse,
+    commitTransaction: refuse,
+    rollbackTransaction: refuse,
+    releaseConnection: nothing,
+    destroy: nothing,
+  };
+}
+
+async function execute<Row>(branch: SqlBranch, { sql, parameters, query }: CompiledQuery): Promise<QueryResult<Row>> {
+  const needsId = query.kind === "InsertQueryNode" && query.returning === undefined;
+  // A branch keeps the order of calls, so no other statement comes between these two.
+  const [{ columns, rows, rowsAffected }, id] = await Promise.all([
+    branch.sql(sql, parameters as Parameters),
+    needsId ? branch.sql("SELECT last_insert_rowid()") : null,
+  ]);
+  const objects = rows.map((row) => Object.fromEntries(withBuffers(row).map((value, at) => [columns[at], value])));
+  return {
+    rows: objects as Row[],
+    ...(columns.length === 0 && { numAffectedRows: BigInt(rowsAffected) }),
+    ...(id !== null && { insertId: BigInt(id.rows[0]?.[0] as number | bigint) }),
+  };
+}
