@@ -1,0 +1,108 @@
+/**
+ * ORMs for tests, in four languages. They are no dependencies of nemcon: test/orm/packages/ names their versions, and
+ * the first test that needs them installs them beside the servers.
+ */
+
+import { execFile } from "node:child_process";
+import { hash } from "node:crypto";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { delimiter, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { serversFolder } from "./conda.ts";
+
+const root = fileURLToPath(new URL("../../", import.meta.url));
+const packages = join(root, "test", "orm", "packages");
+
+/** A program and its first arguments. */
+export type CommandLine = readonly [program: string, ...rest: string[]];
+
+/** @throws with all that the program printed */
+export async function runIn(cwd: string, [program, ...rest]: CommandLine, env = {}): Promise<void> {
+  await promisify(execFile)(program, rest, { cwd, env: { ...process.env, ...env } }).catch((error: unknown) => {
+    throw new Error(`${String(error)}\n${(error as { readonly stdout?: string }).stdout}`);
+  });
+}
+
+/** The folder's name follows from the files, and it appears whole, so that runs can share it. */
+async function installed(name: string, files: readonly string[], command: CommandLine): Promise<string> {
+  const content = files.map((file) => readFileSync(join(packages, file), "utf8")).join();
+  const kept = join(serversFolder, `orms-${name}-${hash("sha256", content).slice(0, 12)}`);
+  if (existsSync(kept)) return kept;
+  mkdirSync(serversFolder, { recursive: true });
+  const own = mkdtempSync(`${kept}-`);
+  try {
+    for (const file of files) cpSync(join(packages, file), join(own, file));
+    await runIn(own, command);
+    renameSync(own, kept);
+  } catch (error) {
+    rmSync(own, { recursive: true, force: true });
+    if (!existsSync(kept)) throw error;
+  }
+  return kept;
+}
+
+/**
+ * Makes an empty folder a project whose modules can import Node's ORMs, `nemcon` and `nemcon/orm`.
+ *
+ * @param prismaModels with them, `./generated/client.ts` is Prisma's client
+ * @returns what runs a module of that folder
+ */
+export async function nodeOrms(folder: string, prismaModels?: string): Promise<CommandLine> {
+  const install = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"] as const;
+  const modules = join(await installed("node", ["package.json", "package-lock.json"], install), "node_modules");
+  const { dependencies } = JSON.parse(readFileSync(join(packages, "package.json"), "utf8")) as { dependencies: object };
+  for (const scope of ["@prisma", "@types"]) mkdirSync(join(folder, "node_modules", scope), { recursive: true });
+  for (const name of Object.keys(dependencies)) symlinkSync(join(modules, name), join(folder, "node_modules", name));
+  symlinkSync(root, join(folder, "node_modules", "nemcon"));
+  writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
+  if (prismaModels !== undefined) {
+    writeFileSync(join(folder, "schema.prisma"), PRISMA + prismaModels);
+    // Prisma would download an engine that `generate` does not use, and ask for news.
+    const offline = { PRISMA_SCHEMA_ENGINE_BINARY: process.execPath, CHECKPOINT_DISABLE: "1" };
+    await runIn(folder, [process.execPath, join(modules, "prisma", "build", "index.js"), "generate"], offline);
+  }
+  return [process.execPath, "--conditions=nemcon-source"];
+}
+
+const PRISMA = `
+generator client {
+  provider            = "prisma-client"
+  output              = "generated"
+  importFileExtension = "ts"
+}
+datasource db {
+  provider = "postgresql"
+}
+`;
+
+/** @returns a Python that has SQLAlchemy, Django and psycopg */
+export async function pythonOrms(): Promise<CommandLine> {
+  const install = "python3 -m venv venv && venv/bin/python -m pip install --quiet --requirement requirements.txt";
+  return [join(await installed("python", ["requirements.txt"], ["sh", "-c", install]), "venv", "bin", "python")];
+}
+
+/** Builds the folder's Go files, which may import GORM and its driver for PostgreSQL. @returns the program */
+export async function goOrms(folder: string): Promise<CommandLine> {
+  for (const file of ["go.mod", "go.sum"]) cpSync(join(packages, file), join(folder, file));
+  await runIn(folder, ["go", "build", "-buildvcs=false", "-o", "service", "."]);
+  return [join(folder, "service")];
+}
+
+/** Compiles Java files of the folder with Spring, Hibernate and pgJDBC. @returns what runs one of their classes */
+export async function javaOrms(folder: string, files: readonly string[]): Promise<CommandLine> {
+  const install = ["mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies"] as const;
+  const path = [folder, join(await installed("java", ["pom.xml"], install), "target", "dependency", "*")];
+  await runIn(folder, ["javac", "-proc:none", "-cp", path.join(delimiter), ...files]);
+  return ["java", "-XX:TieredStopAtLevel=1", "-cp", path.join(delimiter)];
+}
