@@ -42,7 +42,7 @@ import type { OnOutcome } from "../transactions/enlistment.ts";
 import { KeySearch } from "../transactions/key-search.ts";
 import type { KeyedSubmission, UsedKey } from "../transactions/keyed.ts";
 import type { ExecutedWork } from "../transactions/sessions.ts";
-import type { Ticket } from "../transactions/tickets.ts";
+import type { GivenTicket } from "../transactions/tickets.ts";
 import { Watchers } from "./watchers.ts";
 import type { Coordinator } from "../coordinator.ts";
 
@@ -226,7 +226,7 @@ export class LocalTransactions implements TransactionService {
   }
 
   /** @param holder the ticket under which it is sent; null: none */
-  private async work(request: ExecuteRequest, holder: Ticket | null): Promise<ExecutedWork> {
+  private async work(request: ExecuteRequest, holder: GivenTicket | null): Promise<ExecutedWork> {
     const { transaction, participant, timeoutMs, last } = request;
     const { sessions, interactive, engine } = this.coordinator;
     const { tickets } = interactive;
@@ -247,7 +247,10 @@ export class LocalTransactions implements TransactionService {
   }
 
   /** The ticket under which work is sent; null: none, or the transaction is over. @throws NemconError */
-  private ticketOf(caller: Caller, { transaction, participant, ticket = "", last }: ExecuteRequest): Ticket | null {
+  private ticketOf(
+    caller: Caller,
+    { transaction, participant, ticket = "", last }: ExecuteRequest,
+  ): GivenTicket | null {
     const { sessions, interactive } = this.coordinator;
     const session = ticket === "" ? undefined : sessions.get(transaction);
     if (session === undefined) return null;

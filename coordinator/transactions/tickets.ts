@@ -19,7 +19,7 @@ import {
 } from "../../runtime/values/index.ts";
 import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
 
-export interface Ticket {
+export interface GivenTicket {
   readonly hash: string;
   /** Among the transaction's tickets at its participant, from 1. */
   readonly number: number;
@@ -54,7 +54,7 @@ const FAILURE_LENGTH = 300;
 export class Tickets {
   private readonly options: TicketsOptions;
   /** By hash, so that the time of a lookup says nothing about a ticket. */
-  private readonly bySession = new WeakMap<Session, Map<string, Ticket>>();
+  private readonly bySession = new WeakMap<Session, Map<string, GivenTicket>>();
 
   constructor(options: TicketsOptions) {
     this.options = options;
@@ -62,7 +62,7 @@ export class Tickets {
 
   /** Makes a ticket. @returns it as the result of the operation @throws NemconError */
   async give(session: Session, participant: NodeId, timeoutMs: number, giver: string): Promise<ExecutedWork> {
-    const all = this.bySession.get(session) ?? new Map<string, Ticket>();
+    const all = this.bySession.get(session) ?? new Map<string, GivenTicket>();
     this.bySession.set(session, all);
     if (all.size >= limits.ticketsPerTransaction)
       throw new NemconError("TOO_MANY_OPERATIONS", `${session.id} has ${all.size} tickets, and may have no more.`);
@@ -70,7 +70,7 @@ export class Tickets {
     const hash = hashOfTicket(text);
     const number = 1 + [...all.values()].filter((other) => other.participant === participant).length;
     const unused = { state: "given", holder: "", joinsInSql: false, hasUsedDatabase: false } as const;
-    const ticket: Ticket = { hash, number, participant, giver, ...unused };
+    const ticket: GivenTicket = { hash, number, participant, giver, ...unused };
     all.set(hash, ticket);
     const told = await this.tell(session, ticket, { act: "give", failure: "" }, timeoutMs).catch((thrown: unknown) => {
       all.delete(hash);
@@ -82,7 +82,7 @@ export class Tickets {
   }
 
   /** Aborts the transaction, since work under a ticket has failed. The participant is asked first: it may know why. */
-  async fail(session: Session, about: Pick<Ticket, "participant" | "giver">, how: string): Promise<ExecutedWork> {
+  async fail(session: Session, about: Pick<GivenTicket, "participant" | "giver">, how: string): Promise<ExecutedWork> {
     const { participant } = about;
     const failure = withoutTickets(how).slice(0, FAILURE_LENGTH).toWellFormed();
     const told = await this.tell(session, { ...about, hash: "" }, { act: "fail", failure }, 0).catch(
@@ -94,7 +94,7 @@ export class Tickets {
   }
 
   /** @throws NemconError TICKET_REFUSED */
-  join(text: string, holder: string): { readonly session: Session; readonly ticket: Ticket } {
+  join(text: string, holder: string): { readonly session: Session; readonly ticket: GivenTicket } {
     const { session, ticket } = this.find(text);
     if (session.isEnding) throw refused(`The commit of ${session.id} has started.`);
     if (ticket.state !== "given") {
@@ -107,7 +107,7 @@ export class Tickets {
   }
 
   /** The ticket under which a holder sends work. @throws NemconError TICKET_REFUSED */
-  held(session: Session, text: string): Ticket {
+  held(session: Session, text: string): GivenTicket {
     const found = this.find(text);
     if (found.session !== session) throw refused(`This ticket is for ${found.session.id}, not for ${session.id}.`);
     if (found.ticket.state === "joined") return found.ticket;
@@ -117,13 +117,13 @@ export class Tickets {
   }
 
   /** Notes work of a holder that has succeeded. */
-  worked(ticket: Ticket, participant: NodeId, operations: readonly BranchOperation[]): void {
+  worked(ticket: GivenTicket, participant: NodeId, operations: readonly BranchOperation[]): void {
     const isOnDatabase = ({ kind }: BranchOperation): boolean => kind === "sql" || kind === "call" || kind === "ticket";
     ticket.hasUsedDatabase ||= participant === ticket.participant && operations.some(isOnDatabase);
   }
 
   /** @param failed empty: the holder has done its part @returns null: the transaction goes on @throws NemconError */
-  async leave(session: Session, ticket: Ticket, failed: string): Promise<ExecutedWork | null> {
+  async leave(session: Session, ticket: GivenTicket, failed: string): Promise<ExecutedWork | null> {
     if (ticket.state === "given") throw refused("Nobody has joined with this ticket.");
     if (failed !== "") {
       // No commit may begin while the participant is asked.
@@ -154,7 +154,7 @@ export class Tickets {
   }
 
   /** @throws NemconError TICKET_REFUSED */
-  find(text: string): { readonly session: Session; readonly ticket: Ticket } {
+  find(text: string): { readonly session: Session; readonly ticket: GivenTicket } {
     const id = checkTicket(text);
     const session = this.options.sessions.get(id);
     if (session === undefined) throw refused(`${id} is not open: it has ended, or its commit has started.`);
@@ -165,7 +165,7 @@ export class Tickets {
 
   private tell(
     session: Session,
-    { participant, hash, giver }: Pick<Ticket, "participant" | "hash" | "giver">,
+    { participant, hash, giver }: Pick<GivenTicket, "participant" | "hash" | "giver">,
     what: Pick<TicketOperation, "act" | "failure">,
     timeoutMs: number,
   ): Promise<ExecutedWork> {

@@ -195,6 +195,17 @@ async function routes(nemcon: Recorder, { coordinator }: Cluster): Promise<void>
   await nemcon.http("GET /v1/transactions", `${url}/transactions?limit=5`);
   await nemcon.http("GET /v1/messages", `${url}/messages?at=bank-a`);
   await nemcon.http("GET /v1/messages/{topic}", `${url}/messages/orders?at=bank-a&consumer=audit`);
+  if ((await (await fetch(`http://${coordinator.address}/openapi.json`)).text()).includes("/v1/transactions/join"))
+    await tickets(nemcon, url, await open());
+}
+
+async function tickets(nemcon: Recorder, url: string, transaction: string): Promise<void> {
+  const title = "POST /v1/transactions/{id}/branches/{participant}, for a ticket";
+  const given = await nemcon.http(title, `${transaction}/branches/bank-a`, { operations: [{ ticket: {} }] });
+  const header = { "Nemcon-Ticket": /[\w.-]+~[\w-]+/.exec(JSON.stringify(given))?.[0] ?? "" };
+  await nemcon.http("POST /v1/transactions/join", `${url}/transactions/join`, {}, header);
+  await nemcon.http("POST /v1/transactions/leave", `${url}/transactions/leave`, {}, header);
+  await nemcon.http("POST /v1/transactions/leave, failed", `${url}/transactions/leave`, { failed: "no stock" }, header);
 }
 
 /** Leaves a branch in doubt at bank-a: bank-b never votes, and the coordinator dies. */

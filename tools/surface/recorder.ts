@@ -110,9 +110,14 @@ export class Recorder {
   }
 
   /** @param title the method and the route, and after a comma what is special about this call */
-  async http(title: string, url: string, body?: object): Promise<Document> {
+  async http(
+    title: string,
+    url: string,
+    body?: object,
+    headers: Readonly<Record<string, string>> = {},
+  ): Promise<Document> {
     const method = title.startsWith("POST") ? "POST" : "GET";
-    const sent = body && { body: JSON.stringify(body), headers: { "Content-Type": "application/json" } };
+    const sent = body && { body: JSON.stringify(body), headers: { "Content-Type": "application/json", ...headers } };
     const response = await fetch(url, { method, ...sent });
     const document = (await response.json()) as Document;
     this.answers.set(title, { status: withDefault("number", response.status), body: shapeOfValues([document]) });

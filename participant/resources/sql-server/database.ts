@@ -66,7 +66,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
             beginWatch: () => this.lockWatch.begin(),
           }));
     this.lockWatch = new LockWatch({
-      branches: () => [...this.branches.values(), ...(tickets?.contenders() ?? [])],
+      branches: () => [...this.branches.values(), ...(tickets?.lockUsers() ?? [])],
       lockWaits: () => server.lockWaits(ownership.run).then((waits) => tickets?.named(waits) ?? waits),
       lookMs: server.lockLookMs,
       lockWaitMs: options.lockWaitMs,

@@ -8,7 +8,7 @@ import { overtakenBy, type BranchFailure } from "../external/resource.ts";
 import type { ServerLockWait } from "./server.ts";
 
 /** A branch's own transaction on the server, or a part that has joined it with a ticket. */
-export interface Contender extends LockHolder {
+export interface LockUser extends LockHolder {
   /** Its name on the server. */
   readonly name: string;
   /** It runs on a service's connection, and may wait at any time until it votes. */
@@ -21,7 +21,7 @@ export interface Contender extends LockHolder {
 }
 
 export interface LockWatchOptions {
-  readonly branches: () => Iterable<Contender>;
+  readonly branches: () => Iterable<LockUser>;
   readonly lockWaits: () => Promise<readonly ServerLockWait[]>;
   readonly lookMs: number;
   /** How long a part may wait for a lock. The server itself ends the waits of branches. */
@@ -89,7 +89,7 @@ const OWN_LOCK: BranchFailure = {
     "The transaction waits for its own earlier call, which has locked the same row. Each ticket is a database transaction of its own, beside the participant's statements: change a row in one call only (docs/use/tickets.md).",
 };
 
-function decide(waiter: Contender, { isAtOnce, sinceMs }: NonNullable<Contender["running"]>, holder: Contender): void {
+function decide(waiter: LockUser, { isAtOnce, sinceMs }: NonNullable<LockUser["running"]>, holder: LockUser): void {
   if (waiter.stopped !== null) return;
   if (waiter.transaction === holder.transaction) return waiter.stop(OWN_LOCK);
   const decision = decideLockConflict(waiter, isAtOnce, [holder]);

@@ -5,7 +5,7 @@ import { Refusal } from "../../sql/refusal.ts";
 import { transactionOf } from "../external/parts.ts";
 import type { BranchFailure } from "../external/resource.ts";
 import type { PartState, TicketStore, WatchedPart } from "../external/tickets.ts";
-import type { Contender } from "./lock-watch.ts";
+import type { LockUser } from "./lock-watch.ts";
 import type { Ownership } from "./ownership.ts";
 import type { RunStatements, ServerLockWait, ServerTickets, SqlServer } from "./server.ts";
 
@@ -67,7 +67,7 @@ export class SqlTickets implements TicketStore {
   }
 
   /** The parts, for the lock watch. */
-  *contenders(): Generator<Contender> {
+  *lockUsers(): Generator<LockUser> {
     for (const part of this.parts()) {
       const name = this.options.prefix + part.id;
       const running = part.phase === "working" && part.stopped === null ? AT_WORK : null;
@@ -78,7 +78,7 @@ export class SqlTickets implements TicketStore {
   /** Puts the names of parts in place of their sessions. */
   async named(waits: readonly ServerLockWait[]): Promise<readonly ServerLockWait[]> {
     const { tickets, ownership, prefix } = this.options;
-    if (waits.length === 0 || this.contenders().next().done === true) return waits;
+    if (waits.length === 0 || this.lockUsers().next().done === true) return waits;
     const ids = await tickets.sessions(ownership.run);
     const nameOf = (session: number | string): number | string => {
       const id = typeof session === "number" ? ids.get(session) : undefined;

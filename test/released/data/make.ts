@@ -14,6 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import Database from "better-sqlite3";
+import { Client as PgClient } from "pg";
 import type { Client, Outcome } from "../../../client/index.ts";
 import { describeJournal } from "../../../runtime/journal/index.ts";
 import { Application } from "../../integration/databases/application.ts";
@@ -31,6 +32,7 @@ const isFirst = name === "55c67ae";
 /** From 0.2.0 on, the library of the first release works again, and its ids leave rows of format 3. */
 const earliest = isFirst || name === "c4ef35d" ? null : await releaseOf("55c67ae");
 const keyEnding = earliest === null || name === "0.2.0" ? "" : READING;
+const hasTickets = !/^(55c67ae|c4ef35d|0\.[2-5]\.)/.test(name);
 const PROTOCOLS = ["2pc", "2pc-presumed-nothing", "2pc-presumed-commit", "3pc", "paxos-commit", "paxos-commit-fast"];
 const LONG_MS = 600_000;
 const DAY_MS = 86_400_000;
@@ -83,13 +85,24 @@ function submit(protocol: string, participants: readonly string[], key?: string,
   return { plan: { protocol, account, participants, ...keyed }, send };
 }
 
+async function addWith(ticket: string, account: number): Promise<void> {
+  const db = new PgClient(databases["postgres"]!);
+  await db.connect();
+  await db.query("BEGIN");
+  const { rows } = await db.query<{ last: string }>("SELECT nemcon.join($1) AS last", [ticket]);
+  await db.query(`UPDATE account SET balance = balance + 1 WHERE id = ${account}; ${rows[0]!.last}; COMMIT`);
+  await db.end();
+}
+
 /** Runs the statements now, and leaves the commit to `send`. */
 async function interactive(protocol: string, participants: readonly string[]): Promise<ReturnType<typeof submit>> {
   const account = (accounts += 1);
   const transaction = await client.begin({ protocol });
   for (const participant of participants)
     for (const each of work(participant, account)) {
-      if ("sql" in each) await transaction.on(participant).sql(each.sql, each.parameters);
+      if (hasTickets && participant === "postgres" && /^(2pc|3pc|paxos-commit)$/.test(protocol))
+        await transaction.on(participant).invite((ticket) => addWith(ticket, account));
+      else if ("sql" in each) await transaction.on(participant).sql(each.sql, each.parameters);
       if ("call" in each) await transaction.on(participant).call(each.call, each.arguments);
     }
   return { plan: { protocol, account, participants }, send: () => transaction.commit() };
@@ -111,6 +124,24 @@ async function outcomes(): Promise<void> {
   const id = (await aborted()).transaction!;
   transactions.push({ id, protocol: "2pc", account: 0, participants: [], was: "ended", state: "aborted" });
   for (const protocol of PROTOCOLS) await end(submit(protocol, [...subjectsOf(protocol), "early"]));
+  for (const protocol of hasTickets ? ["2pc", "paxos-commit"] : []) {
+    const unjoined = await client.transact(
+      async (tx) => {
+        for (const participant of ["postgres", "early"]) await tx.on(participant).sql("SELECT 1");
+        await tx.on("postgres").invite(() => undefined);
+      },
+      { protocol },
+    );
+    assert(unjoined.kind === "aborted" && unjoined.reason === "NOT_JOINED");
+    transactions.push({
+      id: unjoined.transaction,
+      protocol,
+      account: 0,
+      participants: [],
+      was: "ended",
+      state: "aborted",
+    });
+  }
   if (!isFirst) await Promise.all(Array.from({ length: 6 }, () => end(submit("2pc", serverKinds))));
 }
 

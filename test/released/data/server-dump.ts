@@ -34,9 +34,12 @@ export async function dumpDatabase(kind: ServerKind, server: DatabaseServer, dat
   for (const name of await server.prepared()) {
     await server.endByHand(database, name, "COMMIT");
     const after = await inserts();
-    // Only accounts are changed, and their first column is their key.
+    // Only accounts and tickets are changed, and their first column is their key.
     const gone = [...before].filter(([row]) => !after.has(row));
-    const deletes = gone.map(([, { table, key }]) => `DELETE FROM ${table} WHERE id = ${key}`);
+    const deletes = gone.map(
+      ([, { table, key }]) =>
+        `DELETE FROM ${table} WHERE ${table === "nemcon.tickets" ? `hash = '${key}'` : `id = ${key}`}`,
+    );
     prepared.push({ name, statements: [...deletes, ...[...after.keys()].filter((row) => !before.has(row))] });
     before = after;
   }

@@ -44,8 +44,8 @@ const reasonOf = (error: ServiceError | null): string =>
 test.each([
   [
     "submit",
-    `Coordinator/Begin Coordinator/Commit Coordinator/Abort Coordinator/KeepOpen Coordinator/Submit
-     Coordinator/SubmitStream Coordinator/GetTransaction Messages/ReadMessages Messages/StreamMessages
+    `Coordinator/Begin Coordinator/Commit Coordinator/Abort Coordinator/Join Coordinator/Leave
+     Coordinator/KeepOpen Coordinator/Submit Coordinator/SubmitStream Coordinator/GetTransaction Messages/ReadMessages Messages/StreamMessages
      Messages/FreeMessages Participant/Execute Participant/Query Participant/AwaitLock`,
   ],
   [

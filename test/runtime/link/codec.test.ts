@@ -178,3 +178,14 @@ describe("a turn larger than a frame may be makes several", () => {
 test("no envelopes make no frame", () => {
   expect(encodeEnvelopes([])).toEqual([]);
 });
+
+test("a peer of frame version 1 is told NOT_JOINED as a reason that it knows", () => {
+  const vote = (reason: "NOT_JOINED" | "VOTED_NO") =>
+    ({
+      transaction: "c.0001.00000001",
+      protocol: "2pc",
+      body: { kind: "vote", vote: "no", reason, detail: "why" },
+    }) as const;
+  expect(decodeAll(encodeEnvelopes([vote("NOT_JOINED")], 1))).toEqual([vote("VOTED_NO")]);
+  expect(decodeAll(encodeEnvelopes([vote("NOT_JOINED")], 2))).toEqual([vote("NOT_JOINED")]);
+});

@@ -45,7 +45,7 @@ const start = (incarnation: number, sequence: number): proto.Hello__Output["star
 test("a hello is read with all that it says", () => {
   expect(checkHello(self, ["participant"], { ...hello, versions: [3, 2, 1] })).toEqual({
     ok: true,
-    version: 1,
+    version: 2,
     peer: {
       cluster: "test",
       node: "p1",
@@ -63,8 +63,8 @@ test("a hello is read with all that it says", () => {
 });
 
 test.each<[what: string, changed: Partial<proto.Hello__Output>, reason: string]>([
-  ["no version in common", { versions: [2, 3] }, "VERSION_MISMATCH"],
-  ["a newer version with a role that is none yet", { versions: [2], role: "king" }, "VERSION_MISMATCH"],
+  ["no version in common", { versions: [3, 4] }, "VERSION_MISMATCH"],
+  ["a newer version with a role that is none yet", { versions: [3], role: "king" }, "VERSION_MISMATCH"],
   ["no version at all", { versions: [] }, "VERSION_MISMATCH"],
   ["another cluster", { cluster: "" }, "CLUSTER_MISMATCH"],
   ["our own name", { node: "c1" }, "NODE_NAME_TAKEN"],

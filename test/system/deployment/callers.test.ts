@@ -4,7 +4,7 @@ import { hash, randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Metadata, type ServiceError } from "@grpc/grpc-js";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { makeCertificates } from "../../../cli/certificates/make.ts";
 import { connect, type NemconError } from "../../../client/index.ts";
 import {
@@ -154,6 +154,36 @@ test("a participant keeps the keys only of callers who may submit there", async 
     reason: "OPERATION_FORBIDDEN",
     detail: expect.stringContaining("stranger may not keep idempotency keys at payments"),
   });
+});
+
+test("the holder of a ticket works under its own name and rights, and commits nothing", async () => {
+  const ask = async (name: string, path: string, body: object = {}) =>
+    JSON.parse(
+      (await nodes.ask(coordinator, `/v1/transactions/${path}`, callers[name] ?? {}, JSON.stringify(body)))?.text ??
+        "{}",
+    );
+  const refused = `${(await ask("shop", "begin")).transaction}/branches/payments`;
+  expect(await ask("shop", refused, { operations: [{ ticket: {} }] })).toMatchObject({
+    abortReason: "OPERATION_FORBIDDEN",
+  });
+
+  const [caller, holder] = [{ token }, nodes.tlsOf("shop")].map((shown) =>
+    connect(
+      coordinator,
+      "token" in shown ? { ...shown, tls: { authority: nodes.tlsOf("shop").authority } } : { tls: shown },
+    ),
+  );
+  onTestFinished(() => [caller, holder].forEach((each) => each?.close()));
+  const outcome = await caller!.transact((tx) =>
+    tx.on("payments").invite((ticket) =>
+      holder!.join(ticket, async (own) => {
+        await expect(own.on("payments").sql("SELECT 1")).rejects.toThrow("shop may not use SQL");
+        expect(await ask("shop", `${own.id}/commit`)).toMatchObject({ reason: "CALLER_REFUSED" });
+        await own.on("payments").call("charge", { by: 0 });
+      }),
+    ),
+  );
+  expect(outcome.kind).toBe("committed");
 });
 
 test("two callers can use the same idempotency key", async () => {
