@@ -1,13 +1,17 @@
 /**
- * Customers order while payments is killed. Then the three databases are compared: the exit code is 0 if each order is
- * everywhere, and once. With --keep the shop goes on serving until Ctrl-C.
+ * People sign up for one name at once, and customers order while payments is killed. Then the databases are compared: the
+ * exit code is 0 if one has the name, and each order is everywhere, and once. With --keep the shop serves until Ctrl-C.
  */
 
 import { rmSync } from "node:fs";
+import type { DatabaseSync } from "node:sqlite";
 import { setTimeout } from "node:timers/promises";
 import { directory, startShop, stopShop } from "./services.mts";
 
 const CUSTOMERS = 40;
+/** Orders for one item wait for each other, each for as long as its calls take. */
+const AT_ONCE = 5;
+const RIVALS = 8;
 const ITEMS = ["book", "lamp", "chair"];
 
 /** Sends a request again until the answer is yes or no. */
@@ -20,10 +24,32 @@ async function post<Answer>(url: string, body: object, key = ""): Promise<Answer
   }
 }
 
+/** @returns whether exactly one got the name, and both databases have only that one */
+async function signUp(url: string, databases: Record<"orders" | "users", DatabaseSync>): Promise<boolean> {
+  console.log(`${RIVALS} people sign up as "kim" at once.`);
+  const emails = Array.from({ length: RIVALS }, (_, rival) => `kim${rival}@example.com`);
+  const answers = await Promise.all(
+    emails.map((email) => post<{ email?: string }>(url, { name: "kim", email }, email)),
+  );
+  const read = (database: DatabaseSync, table: string) =>
+    database
+      .prepare(`SELECT email FROM ${table} WHERE name = 'kim'`)
+      .all()
+      .map((row) => String(row.email));
+  const told = answers.flatMap(({ email }) => email ?? []);
+  const stored = () => [read(databases.orders, "customers"), read(databases.users, "users")];
+  // A reader outside nemcon may see the commit a moment after the answer.
+  for (let tries = 0; tries < 100 && stored().flat().length < 2; tries += 1) await setTimeout(100);
+  const [customers, users] = stored();
+  console.log(`Welcomed: ${told.join()}. In orders: ${customers.join()}. In users: ${users.join()}.`);
+  return [told, customers, users].every((winners) => winners.length === 1 && winners[0] === told[0]);
+}
+
 async function run(): Promise<boolean> {
   const { orders, stock, databases, killPayments } = await startShop();
   const deliver = () => Promise.all(ITEMS.map((item) => post(stock, { item, quantity: CUSTOMERS })));
   await deliver();
+  const isClaimedOnce = await signUp(`${orders}/customers`, databases);
 
   console.log(`${CUSTOMERS} customers order, and each of them clicks twice.`);
   let answered = 0;
@@ -39,7 +65,12 @@ async function run(): Promise<boolean> {
     }
     return answer;
   };
-  const answers = await Promise.all(Array.from({ length: CUSTOMERS }, (_, customer) => order(customer)));
+  const answers: Awaited<ReturnType<typeof order>>[] = [];
+  const queue = Array.from({ length: CUSTOMERS }).keys();
+  const serve = async () => {
+    for (const customer of queue) answers.push(await order(customer));
+  };
+  await Promise.all(Array.from({ length: AT_ONCE }, serve));
 
   const read = (team: keyof typeof databases, sql: string) => databases[team].prepare(sql).get();
   const books = () => ({
@@ -65,8 +96,9 @@ async function run(): Promise<boolean> {
   if (process.argv.includes("--keep"))
     console.log(`The shop is open until Ctrl-C, with its databases in ${directory}:
   curl ${orders} --header 'Idempotency-Key: mine' --json '{"customer": "ada", "item": "book", "quantity": 1}'
-  curl ${stock}`);
-  return addsUp();
+  curl ${stock}
+  curl ${orders}/customers --header 'Idempotency-Key: me' --json '{"name": "lee", "email": "lee@example.com"}'`);
+  return isClaimedOnce && addsUp();
 }
 
 const interrupted = new Promise<void>((resolve) => {

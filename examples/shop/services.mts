@@ -1,4 +1,4 @@
-/** Starts the coordinator and the three services, each with a database of its own and a sidecar. */
+/** Starts the coordinator and the four services, each with a database of its own and a sidecar. */
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -17,10 +17,11 @@ const running = new Set<ChildProcess>();
 
 const here = (file: string) => join(import.meta.dirname, file);
 
-function start(name: string, ...options: string[]): ChildProcess {
+function start(name: string, options: string[], variables = {}): ChildProcess {
   const log = openSync(join(directory, `${name}.log`), "a");
   const child = spawn(process.execPath, [nemcon, ...options], {
     cwd: directory,
+    env: { ...process.env, ...variables },
     // Ctrl-C is to reach only this process, which then stops the others.
     detached: true,
     stdio: ["ignore", "pipe", log],
@@ -50,22 +51,24 @@ export async function startShop() {
     database.exec(readFileSync(here(`${team}/schema.sql`), "utf8"));
     return database;
   };
-  const databases = { orders: open("orders"), stock: open("stock"), payments: open("payments") };
+  const databases = { orders: open("orders"), stock: open("stock"), payments: open("payments"), users: open("users") };
 
   const options = ["--node", "coordinator", "--directory", "coordinator", "--listen", "127.0.0.1:0", "--json"];
-  const { address } = JSON.parse(await firstLine(start("coordinator", "coordinator", ...options)));
+  const { address } = JSON.parse(await firstLine(start("coordinator", ["coordinator", ...options])));
 
-  const sidecar = (team: string, ...more: string[]) =>
-    start(team, "sidecar", "--database", `${team}.db`, "--coordinators", address, ...more);
-  const withOperations = (team: string) => ["--operations", here(`${team}/operations.yaml`), "--sql", "refused"];
-  const startPayments = () =>
-    sidecar("payments", ...withOperations("payments"), "--", "sh", here("payments/service.sh"));
+  const sidecar = (team: string, more: string[], variables = {}) =>
+    start(team, ["sidecar", "--database", `${team}.db`, "--coordinators", address, ...more], variables);
+  const operations = ["--operations", here("payments/operations.yaml"), "--sql", "refused"];
+  const startPayments = () => sidecar("payments", [...operations, "--", "sh", here("payments/service.sh")]);
 
   let payments = startPayments();
-  const [orders, stock] = await Promise.all([
-    firstLine(sidecar("orders", "--", process.execPath, here("orders/service.mts"))),
-    firstLine(sidecar("stock", ...withOperations("stock"), "--", "python3", here("stock/service.py"))),
+  const [stock, users] = await Promise.all([
+    firstLine(sidecar("stock", ["--", "python3", here("stock/service.py")])),
+    firstLine(sidecar("users", ["--", process.execPath, here("users/service.mts")])),
   ]);
+  const orders = await firstLine(
+    sidecar("orders", ["--", process.execPath, here("orders/service.mts")], { STOCK_URL: stock, USERS_URL: users }),
+  );
   const killPayments = async () => {
     await end(payments, "SIGKILL");
     payments = startPayments();

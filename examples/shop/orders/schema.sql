@@ -5,3 +5,6 @@ CREATE TABLE orders (
   quantity INTEGER NOT NULL,
   amount INTEGER NOT NULL
 );
+
+-- Without a unique name, so that a sign-up which lost the name and stayed here would show.
+CREATE TABLE customers (name TEXT NOT NULL, email TEXT NOT NULL);

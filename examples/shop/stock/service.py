@@ -1,16 +1,45 @@
-"""The stock team's service: shows the stock, and takes deliveries. It uses its database as if there were no nemcon."""
+"""The stock team's service: shows the stock, takes deliveries, and reserves items in its callers' transactions."""
 
 import json
 import os
 import sqlite3
-from contextlib import closing
+from contextlib import closing, contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.request import Request, urlopen
 
 SHOW = "SELECT item, price, delivered - sold AS left FROM stock"
 DELIVER = "UPDATE stock SET delivered = delivered + :quantity WHERE item = :item RETURNING item, delivered - sold AS left"
+RESERVE = "UPDATE stock SET sold = sold + ? WHERE item = ? AND sold + ? <= delivered RETURNING price"
+
+
+@contextmanager
+def joined(ticket):
+    """Gives a function that runs SQL in the caller's transaction, which can commit only if the block ends normally."""
+
+    def post(path, body):
+        headers = {"Content-Type": "application/json", "Nemcon-Ticket": ticket}
+        url = f"{os.environ['NEMCON_URL']}/v1/transactions/{path}"
+        with urlopen(Request(url, json.dumps(body).encode(), headers)) as response:
+            answer = json.load(response)
+        if "outcome" in answer:
+            raise OSError(f"The transaction is {answer['outcome']}.")
+        return answer
+
+    branch = "{transaction}/branches/{participant}".format(**post("join", {}))
+    yield lambda sql, *values: post(branch, {"operations": [{"sql": sql, "parameters": values}]})["results"][0]["rows"]
+    post("leave", {})
+
+
+def reserve(ticket, item, quantity):
+    if not isinstance(quantity, int) or quantity < 1:
+        return 409, {"error": "A quantity is a whole number from 1."}
+    with joined(ticket) as sql:
+        rows = sql(RESERVE, quantity, item, quantity)
+    return (200, {"price": rows[0][0]}) if rows else (409, {"error": "There is not enough in stock."})
 
 
 def run(sql, parameters=()):
+    """Uses the database as if there were no nemcon."""
     with closing(sqlite3.connect("stock.db")) as database, database:
         database.row_factory = sqlite3.Row
         return [dict(row) for row in database.execute(sql, parameters)]
@@ -21,11 +50,16 @@ class Stock(BaseHTTPRequestHandler):
         self.answer(200, run(SHOW))
 
     def do_POST(self):
-        delivery = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         try:
-            self.answer(200, run(DELIVER, delivery))
-        except (sqlite3.IntegrityError, sqlite3.OperationalError) as error:
-            # An order that is being committed holds the item for a moment: nothing was changed.
+            if self.path != "/reservations":
+                self.answer(200, run(DELIVER, body))
+            elif "Nemcon-Ticket" in self.headers:
+                self.answer(*reserve(self.headers["Nemcon-Ticket"], body.get("item"), body.get("quantity")))
+            else:
+                self.answer(400, {"error": "A reservation needs a Nemcon-Ticket."})
+        except (sqlite3.IntegrityError, sqlite3.OperationalError, OSError) as error:
+            # Another order holds the item for a moment, or the caller's transaction is over: nothing was changed.
             self.answer(503, {"error": str(error)})
 
     def answer(self, status, body):
@@ -35,6 +69,7 @@ class Stock(BaseHTTPRequestHandler):
         self.wfile.write(json.dumps(body).encode() + b"\n")
 
 
+ThreadingHTTPServer.request_queue_size = 128
 server = ThreadingHTTPServer(("127.0.0.1", int(os.environ.get("PORT", 0))), Stock)
 print(f"http://127.0.0.1:{server.server_port}", flush=True)
 server.serve_forever()
