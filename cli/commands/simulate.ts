@@ -28,7 +28,7 @@ interface Options {
   readonly seed: number;
   readonly schedules: number;
   readonly faults?: FaultClass;
-  readonly workload?: "operations" | "money" | "messages";
+  readonly workload?: "operations" | "money" | "messages" | "tickets";
   readonly storage?: StorageKind;
   readonly workers?: number;
   readonly bug?: string;
@@ -71,9 +71,10 @@ export function define(command: Command, shell: Shell): void {
       new Option(
         "--workload <name>",
         "operations: operations that can conflict; money: transfers between accounts, whose sum never changes; " +
-          "messages: idempotency keys, messages and locks too, which only some of the others have " +
+          "messages: idempotency keys, messages and locks too, which only some of the others have; " +
+          "tickets: services that join, and are late, die or get a request twice; implies --storage external-databases " +
           "(default: operations; mixed: either)",
-      ).choices(["operations", "money", "messages"]),
+      ).choices(["operations", "money", "messages", "tickets"]),
     )
     .addOption(
       new Option(
@@ -115,13 +116,16 @@ function protocolsOf({ protocol }: Options, bug: Bug | null): readonly Protocols
 
 async function run(options: Options, shell: Shell): Promise<void> {
   const { output, signal } = shell;
-  const { seed, schedules, workers, bug = null, trace, storage = "local" } = options;
+  const { seed, schedules, workers, bug = null, trace } = options;
   const planted = bug === null ? null : (await loadBugs()).bugNamed(bug);
   const faults = options.faults ?? planted?.faults ?? "all";
+  const workload = options.workload ?? planted?.workload;
+  const storage = options.storage ?? (workload === "tickets" ? "external-databases" : "local");
+  if (workload === "tickets" && (storage !== "external-databases" || faults === "power-cut"))
+    throw usage("--workload tickets runs over external databases: leave out --storage, and --faults power-cut.");
   if (storage !== "local" && faults === "power-cut") throw usage("--faults power-cut needs --storage local.");
   if (storage === "external-databases" && options.protocol === "2pc-presumed-commit")
     throw usage("Participants with an external database refuse 2pc-presumed-commit: name another protocol.");
-  const workload = options.workload ?? planted?.workload;
   const started = performance.now();
   const seconds = (): number => (performance.now() - started) / 1000;
   const protocols = protocolsOf(options, planted).filter(

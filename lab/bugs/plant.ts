@@ -10,6 +10,7 @@ import { withMachines, wrapped } from "./machines.ts";
 import { paxosBugs } from "./paxos-commit.ts";
 import { tableBugs } from "./tables.ts";
 import { threePhaseBugs } from "./three-phase.ts";
+import { ticketBugs } from "./tickets.ts";
 import { twoPhaseBugs } from "./two-phase.ts";
 import { withinBudgets, type Budgets } from "../explore/machines/budgets.ts";
 import type { Model } from "../explore/machines/model.ts";
@@ -21,6 +22,7 @@ export const bugs: readonly Bug[] = [
   ...byHandBugs,
   ...bugsBeside,
   ...tableBugs,
+  ...ticketBugs,
 ];
 
 /** @throws NemconError USAGE where no bug has this name */

@@ -28,6 +28,7 @@ import { ResultsRules } from "./checks/results-rules.ts";
 import { CHAOS_MS, nodesOf, replacedIn } from "./schedule/schedule.ts";
 import type { KeyedRequest, Schedule } from "./schedule/scheduled.ts";
 import { defaultTimes, type PlantedInPorts, type Store } from "./setting.ts";
+import { judgeTickets } from "./checks/ticket-rules.ts";
 import { tornIn } from "./checks/torn.ts";
 import { loseAcceptor, moveAcceptor, replaceParticipant, retireParticipant } from "./actors/upkeep.ts";
 import { WorkerRules } from "./checks/worker-rules.ts";
@@ -135,6 +136,8 @@ class Run {
       {
         storage: setup.storage ?? "local",
         withoutPrepare: setup.withoutPrepare ?? [],
+        hasTickets: setup.hasTickets ?? false,
+        withoutJoin: setup.withoutJoin ?? [],
         protocol: setup.defaultProtocol,
         participants,
         coordinators,
@@ -240,6 +243,7 @@ class Run {
       if (this.before === null) {
         const report = (what: string): void => judges.violated("at rest", what);
         await judgeRest(world, report);
+        await judgeTickets(world, report);
         const known = judges.violations.length;
         await judgeService(world, report);
         // Only the answers count here. A violation of another rule can't be reproduced from the schedule, and so can't
@@ -272,7 +276,10 @@ class Run {
     const id = this.begun[of] ?? null;
     if (this.over || world.timeline.nowMs > untilMs) return;
     // A database that has committed can't follow an operator's abort: the participant raises an alarm instead.
-    if (id !== null && world.participants.some((host) => host.name === node && host.database?.marks.has(id) === true))
+    if (
+      id !== null &&
+      world.participants.some((host) => host.name === node && host.database?.hasCommitted(id) === true)
+    )
       return;
     if (id === null || !endByHand(world, world.host(node), id, did))
       world.timeline.after(LOOKS_MS, () => this.act(node, of, did, untilMs));

@@ -13,6 +13,7 @@ import type {
   IncarnationStart,
   Scheduler,
 } from "../../runtime/engine/index.ts";
+import type { Tickets } from "../../coordinator/transactions/tickets.ts";
 import type { Deliveries } from "../../participant/messaging/deliveries.ts";
 import type { isInStream } from "../../relay/marks.ts";
 import type { DiskImage } from "./world/disk.ts";
@@ -21,6 +22,7 @@ import type { Receiver } from "./world/network.ts";
 import type { Probe } from "./world/probe.ts";
 import type { FakeResource, ResourceHooks } from "./world/resource.ts";
 import type { SimulatedTables } from "./world/tables.ts";
+import type { SimulatedTickets } from "./world/tickets.ts";
 import type { Timeline } from "./world/timeline.ts";
 
 /**
@@ -38,6 +40,10 @@ export interface PlantedInPorts {
   readonly staleReads?: boolean;
   /** The resource of participants, with a mistake in how it keeps nemcon's own tables. */
   readonly resource?: typeof FakeResource;
+  /** The tickets in external databases, with a mistake. */
+  readonly tickets?: typeof SimulatedTickets;
+  /** Changes the tickets of each coordinator that starts. */
+  readonly changeTickets?: (tickets: Tickets) => void;
   /** Changes the branches of a request with a key, knowing to whom its coordinator has a link. */
   readonly keyedBranches?: <B extends { readonly participant: NodeId; readonly work: () => Uint8Array }>(
     branches: readonly B[],
@@ -90,6 +96,10 @@ export interface WorldOptions {
   readonly storage: StorageKind;
   /** Participants whose external database has no prepared transactions. */
   readonly withoutPrepare?: readonly NodeId[];
+  /** Whether services can join in external databases. Default: false. */
+  readonly hasTickets?: boolean;
+  /** Participants where they can join only through the coordinator, as with MariaDB. */
+  readonly withoutJoin?: readonly NodeId[];
   /** The nodes' names by role; absent: C, C2 …, P1 …, A1 …. */
   readonly names?: Readonly<Record<"coordinators" | "participants" | "acceptors", readonly NodeId[]>>;
   /** The storage of a node; null or absent: the simulated disk and resource. */

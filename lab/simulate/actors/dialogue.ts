@@ -4,6 +4,7 @@
  */
 
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
+import type { ExecutedWork } from "../../../coordinator/transactions/sessions.ts";
 import type { Answer, NodeId, TransactionId } from "../../../protocols/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import type { SimulatedClients } from "./clients.ts";
@@ -12,7 +13,7 @@ import { Crash } from "../world/journal.ts";
 import type { Probe } from "../world/probe.ts";
 import type { WorldOptions } from "../setting.ts";
 import type { Timeline } from "../world/timeline.ts";
-import { bytes } from "../world/work.ts";
+import { bytes, invitationIn, type Invitation } from "../world/work.ts";
 
 /** How a client works on an interactive transaction. */
 export interface Manner {
@@ -60,8 +61,12 @@ export interface DialogueWorld {
   readonly timeline: Timeline;
   readonly clients: SimulatedClients;
   readonly probes: readonly Probe[];
+  readonly services: { invite(dialogue: Dialogue, participant: NodeId, invitation: Invitation): Promise<boolean> };
   answered(id: TransactionId, answer: Answer, to: "begin"): void;
 }
+
+/** Sends a request about a ticket. */
+export type SendRequest = (coordinator: Coordinator) => Promise<ExecutedWork>;
 
 /** What the client does after an answer. */
 type Next = "go on" | "give up";
@@ -69,8 +74,8 @@ type Next = "go on" | "give up";
 export class Dialogue {
   readonly at: CoordinatorHost;
   readonly id: TransactionId;
+  readonly manner: Manner;
   private readonly world: DialogueWorld;
-  private readonly manner: Manner;
   private coordinator: Coordinator;
   /** Whether this client's promises must run before virtual time goes on. */
   private isAwaited = false;
@@ -102,19 +107,34 @@ export class Dialogue {
           world.timeline.after(IMPATIENT_MS, () => {
             if (this.underway === others.length && others.length > 0 && this.isServed) commit();
           });
-        const next = await Promise.all(others.map((each) => this.execute(each, false)));
+        const next = await Promise.all(others.map((each) => this.run(each, false)));
         if (next.includes("give up")) return;
       } else {
         for (const each of others) {
-          if ((await this.execute(each, false)) === "give up") return;
+          if ((await this.run(each, false)) === "give up") return;
           await this.think(this.manner.thinkMs);
         }
       }
-      const isToCommit = last === undefined ? this.isServed : (await this.execute(last, true)) === "go on";
+      const isToCommit = last === undefined ? this.isServed : (await this.run(last, true)) === "go on";
       if (isToCommit) commit();
     } finally {
       this.await(false);
     }
+  }
+
+  /**
+   * Sends a request of the client, or of a service that holds one of its tickets.
+   *
+   * @returns its result; null: it was refused, or the transaction has aborted
+   */
+  async request(participant: NodeId, what: string, send: SendRequest): Promise<Uint8Array | null> {
+    let result: Uint8Array | null = null;
+    await this.execute({ participant, item: what }, false, async (coordinator) => {
+      const done = await send(coordinator);
+      if (done.kind === "done") ({ result } = done);
+      return done;
+    });
+    return result;
   }
 
   /** Called when the coordinator's process has ended: no answer to the client's requests will come. */
@@ -127,7 +147,15 @@ export class Dialogue {
     return at.isAlive && (manner !== plain || at.coordinator === coordinator);
   }
 
-  private async execute(statement: DialogueStatement, isLast: boolean): Promise<Next> {
+  private run(statement: DialogueStatement, isLast: boolean): Promise<Next> {
+    const invitation = invitationIn(statement.item);
+    if (invitation === null) return this.execute(statement, isLast);
+    const invited = this.world.services.invite(this, statement.participant, invitation);
+    return invited.then((goesOn) => (goesOn ? "go on" : "give up"));
+  }
+
+  /** @param send replaces the statement by a request about a ticket */
+  private async execute(statement: DialogueStatement, isLast: boolean, send?: SendRequest): Promise<Next> {
     const { world, at, id, manner } = this;
     const { participant, item } = statement;
     const { coordinator } = at;
@@ -141,14 +169,15 @@ export class Dialogue {
     this.tell((probe) => probe.asked?.(id));
     this.underway += 1;
     try {
-      const done = await coordinator.interactive.execute(id, participant, bytes(item), manner.statementMs, isLast);
+      const done = await (send?.(coordinator) ??
+        coordinator.interactive.execute(id, participant, bytes(item), manner.statementMs, isLast));
       this.underway -= 1;
       isAnswered();
       this.tell((probe) => probe.heard?.(id, true));
-      if (isOpen && !isLast) this.judgeTime(askedMs, statement);
+      if (isOpen && !isLast && send === undefined) this.judgeTime(askedMs, statement);
       // Work that was sent with the commit gives no result if the commit failed.
-      if (done.kind === "done" || (done.kind === "ended" && done.result.length > 0))
-        this.tell((probe) => probe.worked?.(id, participant, done.result, item));
+      const hasResult = done.kind === "done" || (done.kind === "ended" && done.result.length > 0);
+      if (hasResult && send === undefined) this.tell((probe) => probe.worked?.(id, participant, done.result, item));
       if (done.kind === "done") return "go on";
       if (done.kind === "ended") {
         world.answered(id, done.answer, "begin");
@@ -175,7 +204,7 @@ export class Dialogue {
         return "go on";
       } else if (error.reason === "OVERLOADED" && manner !== plain) {
         await this.think(error.retryAfterMs ?? 0);
-        return this.execute(statement, isLast);
+        return this.execute(statement, isLast, send);
       } else this.tell((probe) => probe.refused?.(id));
       return "give up";
     }

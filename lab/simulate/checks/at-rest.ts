@@ -109,7 +109,7 @@ const expected: Readonly<Record<string, number>> = {
 };
 
 /** @returns what is left in a node's memory, as texts; empty: the node is at rest */
-function leftIn(core: object): string[] {
+export function leftIn(core: object): string[] {
   const left: string[] = [];
   const seen = new Set<object>();
   const count = (path: string, number: number): void => {

@@ -3,6 +3,7 @@
  * The checks don't depend on a protocol's name: a protocol with new messages adds them to `mustHave`.
  */
 
+import { transactionOf } from "../../../participant/resources/external/parts.ts";
 import {
   decisionOfRow,
   isForced,
@@ -26,7 +27,7 @@ import { unattended } from "../actors/operator.ts";
 import { PaxosRules } from "./paxos-rules.ts";
 import type { Host } from "../world/host.ts";
 import { RecoveryRules } from "./recovery-rules.ts";
-import { mayChange } from "../world/work.ts";
+import { invitationIn, mayChange, withServicesWork } from "../world/work.ts";
 import type { World } from "../world/world.ts";
 
 export const rules = [
@@ -391,12 +392,13 @@ export class Judges implements Probe {
       if (lockCount > 0) this.violated("termination", `${name} still holds ${lockCount} locks`);
     for (const facts of this.facts.values()) this.finalOf(world, facts);
     for (const what of world.clients.unanswered()) this.violated("client answered", `nobody has answered the ${what}`);
-    const cycle = cycleIn(this.histories.of((id, node) => this.nameOf(id, node)));
+    const cycle = cycleIn(this.histories.of((id, node) => this.nameOf(transactionOf(id), node)));
     if (cycle !== null) this.violated("serializability", cycle);
     for (const { name, image } of participants) {
       const expected = new Map<string, number>();
       for (const [id, works] of image.applied) {
-        if (!this.facts.has(id)) this.violated("whole work", `${name} applied ${id}, which was never begun`);
+        if (!this.facts.has(transactionOf(id)))
+          this.violated("whole work", `${name} applied ${id}, which was never begun`);
         for (const work of works)
           for (const [, key, by] of work.matchAll(/add (\S+) (-?\d+)/gu))
             expected.set(key ?? "", (expected.get(key ?? "") ?? 0) + Number(by));
@@ -417,14 +419,20 @@ export class Judges implements Probe {
 
   private finalOf(world: World, { plan, decided, excused, isLost, firstVotes, byHand }: Facts): void {
     const { id } = plan;
-    for (const [node, items] of plan.work) {
+    for (const [node, planned] of plan.work) {
       if (node === this.retired) continue;
-      const applied = world.participant(node).image.applied.get(id) ?? [];
+      const { image } = world.participant(node);
+      const items = withServicesWork(planned).filter((item) => !item.startsWith("fail"));
       const due =
         (byHand.get(node) ?? decided?.decision) === "commit" && firstVotes.get(node) !== "read-only" && writes(items);
-      const expected = due ? [items.filter((item) => !item.startsWith("fail")).join("; ")] : [];
-      if (applied.join(" | ") !== expected.join(" | "))
-        this.violated("whole work", `${node} ${id}: applied "${applied.join(" | ")}", not "${expected.join(" | ")}"`);
+      const expected = due ? [items.join("; ")] : [];
+      const [is, was] = planned.some((item) => invitationIn(item) !== null)
+        ? [
+            changesIn([...image.applied].flatMap(([part, works]) => (transactionOf(part) === id ? works : []))),
+            changesIn(expected),
+          ]
+        : [(image.applied.get(id) ?? []).join(" | "), expected.join(" | ")];
+      if (is !== was) this.violated("whole work", `${node} ${id}: applied "${is}", not "${was}"`);
     }
     const no = !isLost && [...firstVotes.values()].includes("no");
     if (decided?.decision === "abort" && !excused && !no && ![...plan.work.values()].flat().some(isRefusal))
@@ -533,6 +541,15 @@ function saidBy(entry: Entry): string | null {
   if (entry.kind === "record") return `${entry.transaction} ${entry.record.kind}`;
   if (entry.kind === "closed") return `${entry.transaction} ${entry.outcome.outcome}`;
   return null;
+}
+
+/** The changes of a branch and its parts, which commit in any order. */
+function changesIn(works: readonly string[]): string {
+  return works
+    .flatMap((work) => work.split("; "))
+    .filter(mayChange)
+    .toSorted()
+    .join("; ");
 }
 
 function isRefusal(item: string): boolean {

@@ -6,7 +6,7 @@
 import type { Answer, NodeId, TransactionId } from "../../../protocols/index.ts";
 import type { SchedulePlan } from "../schedule/plan.ts";
 import type { AnswerTo, Probe } from "../world/probe.ts";
-import { isResultOf, text } from "../world/work.ts";
+import { isResultOf, text, withServicesWork } from "../world/work.ts";
 import type { World } from "../world/world.ts";
 
 const NOTHING = new Uint8Array(0);
@@ -41,7 +41,8 @@ export class ResultsRules implements Probe {
     // With acceptors, a later ballot may decide at any time, and acceptors don't store results.
     const isKept = plan.acceptors.length === 0 && !this.isExcused(id) && this.isInTime(plan);
     const isWhole = plan.isSubmitted && to === "begin" && isKept;
-    for (const [node, items] of plan.work) {
+    for (const [node, planned] of plan.work) {
+      const items = withServicesWork(planned);
       const result = results.get(node) ?? NOTHING;
       const all = items.join("; ");
       // For work that was sent item by item, only the last item's result comes with the outcome.

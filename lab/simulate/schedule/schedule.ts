@@ -9,6 +9,7 @@ import { capabilitiesOf, namesIn, needsAcceptors, type Capabilities, type Protoc
 import type { ByHandAct } from "../actors/operator.ts";
 import { hashOf } from "../world/digest.ts";
 import type { Fault } from "../world/faults.ts";
+import { withInvitations } from "./invitations.ts";
 import { withKeyedRequests } from "./keyed-requests.ts";
 import { withClientBehaviour } from "./client-behaviour.ts";
 import { randomFor, type SeededRandom } from "../../random.ts";
@@ -60,7 +61,10 @@ export function drawSchedule(
 ): Schedule {
   if (faults === "power-cut") return new Draw(protocol, seed, true).powerCut();
   const holds = namesIn(protocol).every((name) => capabilitiesOf(name).asynchronous) ? "all" : "crashes";
-  return withStorage(new Draw(protocol, seed, (faults ?? holds) === "all").schedule(workload), storage);
+  const drawn = new Draw(protocol, seed, (faults ?? holds) === "all").schedule(workload);
+  return workload === "tickets"
+    ? withInvitations(withStorage(drawn, "external-databases"))
+    : withStorage(drawn, storage);
 }
 
 class Draw {

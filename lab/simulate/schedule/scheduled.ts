@@ -16,6 +16,10 @@ export interface Setup {
   readonly storage?: StorageKind;
   /** Participants whose external database has no prepared transactions. */
   readonly withoutPrepare?: readonly NodeId[];
+  /** Whether services can join in external databases. Default: false. */
+  readonly hasTickets?: boolean;
+  /** Participants where they can join only through the coordinator, as with MariaDB. */
+  readonly withoutJoin?: readonly NodeId[];
   readonly participants: number;
   readonly coordinators: number;
   readonly acceptors: number;
@@ -172,9 +176,10 @@ export interface Schedule {
 /**
  * What the transactions do. "operations": anything that may conflict. "money": they move money between accounts, and
  * some read all of them (transfers.ts). "messages": as "operations", with requests that have idempotency keys, and workers
- * (keyed-requests.ts, planned-workers.ts), which only a share of the other schedules have.
+ * (keyed-requests.ts, planned-workers.ts), which only a share of the other schedules have. "tickets": as "operations", with
+ * calls to services that join (invitations.ts), and always over external databases.
  */
-export type WorkloadKind = "operations" | "money" | "messages";
+export type WorkloadKind = "operations" | "money" | "messages" | "tickets";
 
 /**
  * Which faults may happen. "all": all except a power cut. "crashes": only crashes and lost tails of journals, and every

@@ -3,14 +3,21 @@
  * loses requests and answers, and keeps its prepared branches when the participant crashes.
  */
 
+import type { DatabaseCall } from "../../../participant/resources/external/branch.ts";
+import { transactionOf } from "../../../participant/resources/external/parts.ts";
 import type { BranchEnding, ExternalDatabase } from "../../../participant/resources/external/resource.ts";
+import type { TicketStore, WithTicketsOptions } from "../../../participant/resources/external/tickets.ts";
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
 import type { Random, ResourceCall, Scheduler } from "../../../runtime/engine/index.ts";
+import { packResults, ticketAnswer } from "../../../runtime/values/index.ts";
 import type { FakeResource } from "./resource.ts";
+import type { SimulatedTickets } from "./tickets.ts";
+import { databaseOperations } from "./work.ts";
 
 export interface DatabaseSetting {
   /** Holds the data and the locks. */
   readonly store: FakeResource;
+  readonly tickets: SimulatedTickets;
   readonly random: Random;
   readonly lockWaitMs: number;
   readonly canPrepare: boolean;
@@ -21,6 +28,8 @@ export interface DatabaseSetting {
 /** The longest time that a request or an answer takes, in milliseconds. */
 const LATENCY_MS = 6;
 const LOCK_RETRY_MS = 10;
+/** How long the participant takes to see that a statement waits for a part, in milliseconds. */
+const LOOK_MS = 5;
 const CANNOT_PREPARE: ResourceResult = { kind: "prepared", vote: "no", reason: "CANNOT_PREPARE", detail: "" };
 
 export class SimulatedDatabase {
@@ -29,11 +38,20 @@ export class SimulatedDatabase {
   private readonly open = new Set<TransactionId>();
   private readonly prepared = new Set<TransactionId>();
   private readonly cancelled = new Set<TransactionId>();
-  /** Committed branches, until the participant lets the database forget them. */
-  readonly marks = new Set<TransactionId>();
+  /** Committed branches and parts, until the participant lets the database forget them. */
+  private readonly marks = new Set<TransactionId>();
 
   constructor(setting: DatabaseSetting) {
     this.setting = setting;
+  }
+
+  get tickets(): SimulatedTickets {
+    return this.setting.tickets;
+  }
+
+  /** Whether the branch or one of its parts is marked as committed. */
+  hasCommitted(transaction: TransactionId): boolean {
+    return this.marks.values().some((id) => transactionOf(id) === transaction);
   }
 
   /** A new process of the participant connects, and the connections of the earlier one end. */
@@ -45,12 +63,38 @@ export class SimulatedDatabase {
       cancel: (transaction) => void this.cancelled.add(transaction),
       end: (transaction, decision) =>
         this.request(scheduler, transaction, (answer) => answer(this.end(transaction, decision))),
-      prepared: () => this.request(scheduler, "", (answer) => answer([...this.prepared])),
+      prepared: () => this.request(scheduler, "", (answer) => answer([...this.prepared, ...this.tickets.prepared()])),
       forget: (needed) => {
         const kept = needed();
-        for (const transaction of this.marks) if (!kept.has(transaction)) this.marks.delete(transaction);
+        for (const id of this.marks) if (!kept.has(transactionOf(id))) this.marks.delete(id);
         return Promise.resolve();
       },
+    };
+  }
+
+  /** As `connect`, for `WithTickets`. An SQL server's vote has no redo, and tickets put theirs in its place. */
+  connectWithTickets(scheduler: Pick<Scheduler, "after">): WithTicketsOptions {
+    const database = this.connect(scheduler);
+    const execute = async (call: ResourceCall): Promise<ResourceResult> => {
+      const result = await database.execute(call);
+      return result.kind === "prepared" && result.vote === "yes" ? { ...result, redo: new Uint8Array(0) } : result;
+    };
+    return { database: { ...database, execute }, store: this.ticketStore(scheduler), scheduler };
+  }
+
+  private ticketStore(scheduler: Pick<Scheduler, "after">): TicketStore {
+    const { tickets } = this;
+    const ask = <Answer>(run: () => Answer): Promise<Answer> => this.request(scheduler, "", (answer) => answer(run()));
+    tickets.watched = () => [];
+    tickets.onWait = (waiter, holders) => void scheduler.after(LOOK_MS, () => tickets.giveWay(waiter, holders));
+    return {
+      give: (id, hash) => ask(() => tickets.give(id, hash)),
+      release: (id) => ask(() => tickets.release(id)),
+      look: (ids) => ask(() => ids.map((id) => tickets.look(id))),
+      // Two requests, as on a real server: the service may prepare between them.
+      withdraw: (id) => ask(() => tickets.finish(id, "abort")).then(() => ask(() => tickets.delete(id))),
+      sweep: (needed) => Promise.resolve(tickets.sweep(needed())),
+      watch: (parts) => void (tickets.watched = parts),
     };
   }
 
@@ -83,6 +127,7 @@ export class SimulatedDatabase {
     this.open.add(transaction);
     const [result] = store.execute([{ ...call, mayWait: waitedMs < lockWaitMs && !this.cancelled.has(transaction) }]);
     if (result?.kind !== "worked" && result?.kind !== "prepared") {
+      if (result?.kind === "blocked") this.tickets.onWait(call, result.by);
       scheduler.after(LOCK_RETRY_MS, () => this.execute(scheduler, call, waitedMs + LOCK_RETRY_MS, answer));
       return;
     }
@@ -104,6 +149,37 @@ export class SimulatedDatabase {
       store.applied();
       if (decision === "commit") this.marks.add(transaction);
     }
+    if (this.tickets.finish(transaction, decision) && decision === "commit") this.marks.add(transaction);
     return { did: this.marks.has(transaction) ? "commit" : "abort" };
   }
+}
+
+/**
+ * Unpacks the work of each call, as `WithOwnTables` does. Like an SQL server, the database never votes read-only.
+ *
+ * @param joinsInSql false: a ticket never reaches the database
+ */
+export function withOperations(
+  database: Required<ExternalDatabase<DatabaseCall>>,
+  joinsInSql: boolean,
+): ExternalDatabase {
+  return {
+    execute: (call) => {
+      const request = call.request.act === "prepare" ? { ...call.request, holds: true as const } : call.request;
+      const operations = databaseOperations("work" in request ? request.work : null);
+      if (joinsInSql || request.act !== "work" || operations[0]?.kind !== "ticket")
+        return database.execute({ ...call, request, operations });
+      return Promise.resolve({
+        kind: "worked",
+        item: request.item,
+        ok: true,
+        result: packResults([ticketAnswer(false)]),
+      });
+    },
+    adopt: (transaction, redo) => database.adopt(transaction, redo),
+    cancel: (transaction) => database.cancel(transaction),
+    end: (transaction, decision) => database.end(transaction, decision),
+    prepared: () => database.prepared(),
+    forget: (needed) => database.forget(needed),
+  };
 }

@@ -5,6 +5,7 @@ import { Coordinator } from "../../../coordinator/coordinator.ts";
 import { Deliveries } from "../../../participant/messaging/deliveries.ts";
 import { Participant } from "../../../participant/participant.ts";
 import { ExternalResource } from "../../../participant/resources/external/resource.ts";
+import { WithTickets } from "../../../participant/resources/external/tickets.ts";
 import type { NodeId, ProtocolName, TransactionId } from "../../../protocols/index.ts";
 import type {
   BranchesReport,
@@ -18,12 +19,13 @@ import type {
   NodeHello,
 } from "../../../runtime/engine/index.ts";
 import { needsAcceptors } from "../capabilities.ts";
-import { SimulatedDatabase } from "./database.ts";
+import { SimulatedDatabase, withOperations } from "./database.ts";
 import type { DiskImage } from "./disk.ts";
 import { Host, type Ports } from "./host.ts";
 import type { SentWatermark } from "./network.ts";
 import { FakeResource, type ResourceHooks } from "./resource.ts";
 import { consumersIn, noTables, type SimulatedTables, storedTopics } from "./tables.ts";
+import { SimulatedTickets } from "./tickets.ts";
 import { WatchedResource } from "./waits.ts";
 
 /** The limit of known nodes keeps out strangers, and a simulated cluster has none. */
@@ -77,6 +79,7 @@ export class CoordinatorHost extends Host {
         acceptorsChanged: () => undefined,
       },
     });
+    world.planted.changeTickets?.(this.running.interactive.tickets);
     this.running.open(this.rows);
   }
 
@@ -181,6 +184,8 @@ export class ParticipantHost extends FollowerHost<Participant> {
   resource: FakeResource = this.makeResource();
   /** Its database server, which outlives its processes; null: its resource is embedded. */
   database: SimulatedDatabase | null = null;
+  /** In front of its database; null: no service joins in this run. */
+  withTickets: WithTickets | null = null;
   private external: ExternalResource | null = null;
   private watched: WatchedResource | null = null;
   private reading: Deliveries | null = null;
@@ -259,14 +264,19 @@ export class ParticipantHost extends FollowerHost<Participant> {
     const canPrepare = options.withoutPrepare?.includes(this.name) !== true;
     this.database ??= new SimulatedDatabase({
       store: this.resource,
+      tickets: new (this.world.planted.tickets ?? SimulatedTickets)(this.resource, canPrepare),
       random,
       lockWaitMs: options.lockWaitMs,
       loses,
       canPrepare,
     });
     const scheduler = this.schedulerWith(new Set());
+    if (options.hasTickets === true) this.withTickets = new WithTickets(this.database.connectWithTickets(scheduler));
     this.external = new ExternalResource({
-      database: this.database.connect(scheduler),
+      database:
+        this.withTickets === null
+          ? this.database.connect(scheduler)
+          : withOperations(this.withTickets, options.withoutJoin?.includes(this.name) !== true),
       scheduler,
       onOutsideWrite: (id, detail) => this.tell((probe) => probe.alarm?.(this.name, id, "outside-write", detail)),
     });

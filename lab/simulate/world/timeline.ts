@@ -6,16 +6,15 @@ interface Event {
   fire: (() => void) | null;
 }
 
-/** How many microtasks are run between two events. No chain of promises in the tested code is longer. */
-const TICKS = 8;
-
 export class Timeline {
   nowMs = 0;
   /** How many callers wait for promises. */
   promises = 0;
+  /** How many microtasks are run between two events. No chain of promises in the tested code is longer. */
+  ticks = 8;
   /** Runs pending promises before time goes on. */
   settle: () => Promise<void> = async () => {
-    for (let tick = 0; tick < TICKS; tick += 1) await Promise.resolve();
+    for (let tick = 0; tick < this.ticks; tick += 1) await Promise.resolve();
   };
   private readonly heap: Event[] = [];
   private order = 0;

@@ -7,12 +7,16 @@
  * - `take t c lane lanes after through` moves the consumer c of the topic t.
  * - `park t c lane lanes after position` sets a message aside that the consumer can't handle.
  * - `lease l h ms` takes the lock l for the holder h; `fence l p token` checks its token: the participant p keeps the lock.
+ *
+ * `invite k n database late 40 noticed` never reaches a resource: the client calls a service, which adds n to k.
  */
 
 import {
   type BranchOperation,
   packWork,
+  type SqlOperation,
   type TableOperation,
+  type TicketOperation,
   unpackResults,
   unpackWork,
   type WorkHeading,
@@ -47,7 +51,63 @@ export function text(packed: Uint8Array): string {
 
 /** Work in the encoding of real clients, whose heading a coordinator can change. The text is its only statement. */
 export function packedWork(work: string): Uint8Array {
-  return packWork([{ kind: "sql", statement: work, parameters: [], expectRows: null }]);
+  return packWork([asStatement(work)]);
+}
+
+export function asStatement(work: string): SqlOperation {
+  return { kind: "sql", statement: work, parameters: [], expectRows: null };
+}
+
+/** A call to a service, which joins with a ticket (actors/services.ts). */
+export interface Invitation {
+  readonly key: string;
+  readonly by: number;
+  readonly joinsAt: "database" | "coordinator";
+  readonly fault: "none" | "late" | "dies" | "repeated";
+  /** How long the service stalls, its connection outlives it, or the copy of its request takes. */
+  readonly delayMs: number;
+  /** Whether the caller learns that the service is late or dead. */
+  readonly isNoticed: boolean;
+}
+
+export function invitationText({ key, by, joinsAt, fault, delayMs, isNoticed }: Invitation): string {
+  const call = `invite ${key} ${by} ${joinsAt}`;
+  if (fault === "none") return call;
+  return `${call} ${fault} ${delayMs}${fault === "repeated" ? "" : isNoticed ? " noticed" : " unnoticed"}`;
+}
+
+/** null: the item is other work. */
+export function invitationIn(item: string): Invitation | null {
+  if (!item.startsWith("invite ")) return null;
+  const [, key = "", by, joinsAt, fault = "none", delayMs = 0, noticed] = item.split(" ");
+  return {
+    key,
+    by: Number(by),
+    joinsAt: joinsAt as Invitation["joinsAt"],
+    fault: fault as Invitation["fault"],
+    delayMs: Number(delayMs),
+    isNoticed: noticed === "noticed",
+  };
+}
+
+/** What the service runs. There are two statements, so that half of its work can be told from all of it. */
+export function statementsOf({ key, by }: Invitation): readonly [string, string] {
+  return [`add ${key} ${by}`, `add ${key}-calls 1`];
+}
+
+/** The items, with the statements of services in place of their invitations. */
+export function withServicesWork(items: readonly string[]): string[] {
+  return items.flatMap((item) => {
+    const invitation = invitationIn(item);
+    return invitation === null ? item : statementsOf(invitation);
+  });
+}
+
+/** The operations of work as an external database gets them. */
+export function databaseOperations(work: Uint8Array | null): (SqlOperation | TicketOperation)[] {
+  if (work === null) return [];
+  if ((work[0] ?? FIRST_LETTER) >= FIRST_LETTER) return [asStatement(text(work))];
+  return unpackWork(work).operations.filter((each) => each.kind === "sql" || each.kind === "ticket");
 }
 
 const NO_HEADING: WorkHeading = { kind: "none" };
@@ -61,7 +121,7 @@ export function unpacked(work: Uint8Array): { readonly heading: WorkHeading; rea
 }
 
 export function operations(work: string): SimulatedOperation[] {
-  return work === "" ? [] : work.split(";").map((part) => operation(part.trim()));
+  return work === "" ? [] : withServicesWork(work.split(";").map((part) => part.trim())).map(operation);
 }
 
 function operation(part: string): SimulatedOperation {

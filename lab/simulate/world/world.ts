@@ -17,6 +17,7 @@ import { limits } from "../../../runtime/values/index.ts";
 import { capabilitiesOf } from "../capabilities.ts";
 import { SimulatedClients } from "../actors/clients.ts";
 import { Dialogue, type Manner, type DialogueStatement } from "../actors/dialogue.ts";
+import { Services } from "../actors/services.ts";
 import type { Host } from "./host.ts";
 import { AcceptorHost, CoordinatorHost, ParticipantHost } from "./hosts.ts";
 import { FakeNetwork, pair } from "./network.ts";
@@ -51,6 +52,9 @@ interface Link {
 /** @param transaction whose outcome it is, if that is not known from the request */
 type TellAnswer = (answer: Answer, transaction?: TransactionId) => void;
 
+/** The chains of promises through a service, its caller and the tickets are longer than all others. */
+const TICKS_WITH_TICKETS = 24;
+
 /** Callers wait without a time limit. */
 const patienceMs = Number.POSITIVE_INFINITY;
 
@@ -68,6 +72,7 @@ export class World implements SimulatedSurroundings {
   readonly acceptors: readonly AcceptorHost[];
   readonly groups: readonly AcceptorGroup[];
   readonly clients = new SimulatedClients((rule, what) => this.violated(rule, what));
+  readonly services = new Services(this);
   /** How long a turn collects messages before it runs, in milliseconds. */
   turnMs: () => number = () => 0;
   /** How long a node takes to notice that a link has ended, in milliseconds. Called for each end of the link. */
@@ -106,6 +111,7 @@ export class World implements SimulatedSurroundings {
     this.random = this.options.random;
     // External databases answer by promises.
     if (this.options.storage === "external-databases") this.timeline.promises += 1;
+    if (this.options.hasTickets === true) this.timeline.ticks = TICKS_WITH_TICKETS;
     this.probes = [...probes, { crashed: (node) => this.hungUp(node) }];
     this.planted = planted;
     this.network = new FakeNetwork(this.timeline, this.hosts, this.probes, this.options.latencyMs);
@@ -407,7 +413,7 @@ export class World implements SimulatedSurroundings {
 
   /** Whether no transaction is running anywhere. */
   get isQuiet(): boolean {
-    return [...this.hosts.values()].every((host) => host.isGone || host.isQuiet);
+    return this.services.isIdle && [...this.hosts.values()].every((host) => host.isGone || host.isQuiet);
   }
 
   note(text: string): void {

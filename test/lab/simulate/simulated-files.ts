@@ -19,6 +19,7 @@ for (const protocol of [...protocolNames, "mixed"] as const)
   }
 for (let seed = 1; seed <= 25; seed += 1)
   await runSchedule(drawSchedule("2pc", seed, { storage: "external-databases" }));
+for (let seed = 1; seed <= 25; seed += 1) await runSchedule(drawSchedule("2pc", seed, { workload: "tickets" }));
 const { result } = await session.post("Profiler.takePreciseCoverage");
 const files = result.filter(
   ({ url, functions }) =>

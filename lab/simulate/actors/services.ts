@@ -1,0 +1,173 @@
+/**
+ * Services that join a transaction with a ticket, and the caller's side of each call. A service joins in its database
+ * and prepares there, or it joins at the coordinator and sends its statements through nemcon. Its faults:
+ *
+ * - late: it stalls half way, and goes on later, often after the abort.
+ * - dies: it ends half way.
+ * - repeated: a proxy sends the request once more, at any time up to long after the commit.
+ *
+ * A caller that notices the first two reports the call as failed. One that does not, as after an answer that was sent too
+ * early, asks for the commit.
+ */
+
+import type { Coordinator } from "../../../coordinator/coordinator.ts";
+import type { Session } from "../../../coordinator/transactions/sessions.ts";
+import type { NodeId } from "../../../protocols/index.ts";
+import { NemconError } from "../../../runtime/errors/index.ts";
+import { hashOfTicket, unpackResults } from "../../../runtime/values/index.ts";
+import { asStatement, bytes, statementsOf, type Invitation } from "../world/work.ts";
+import type { World } from "../world/world.ts";
+import type { Dialogue, SendRequest } from "./dialogue.ts";
+
+interface Call {
+  readonly dialogue: Dialogue;
+  readonly participant: NodeId;
+  readonly invitation: Invitation;
+  readonly ticket: string;
+}
+
+/** Called between a handler's two statements. @returns whether it goes on */
+type HalfWay = () => Promise<boolean>;
+
+/** The longest time that a request or a statement of a service takes, in milliseconds. */
+const LATENCY_MS = 4;
+const LOCK_RETRY_MS = 10;
+const DONE = { kind: "done", result: new Uint8Array(0) } as const;
+const goOn: HalfWay = () => Promise.resolve(true);
+
+export class Services {
+  private readonly world: World;
+  /** How many handlers and requests wait for their time. */
+  private paused = 0;
+
+  constructor(world: World) {
+    this.world = world;
+  }
+
+  get isIdle(): boolean {
+    return this.paused === 0;
+  }
+
+  /** Asks for a ticket, and calls a service with it. @returns whether the caller goes on */
+  async invite(dialogue: Dialogue, participant: NodeId, invitation: Invitation): Promise<boolean> {
+    const ask = (what: string, send: SendRequest) => dialogue.request(participant, what, send);
+    const given = await ask("a ticket", (at) =>
+      at.interactive.tickets.give(sessionOf(at, dialogue), participant, dialogue.manner.statementMs, ""),
+    );
+    if (given === null) return false;
+    const ticket = String(unpackResults(given)[0]?.rows[0]?.[0]);
+    if (await this.call({ dialogue, participant, invitation, ticket })) return true;
+    this.excuse(dialogue);
+    await ask("a failed call", (at) =>
+      at.interactive.tickets.fail(sessionOf(at, dialogue), { participant, giver: "" }, "it failed."),
+    );
+    return false;
+  }
+
+  /** @returns whether the caller takes the call for a success */
+  private call(call: Call): Promise<boolean> {
+    const { fault, delayMs, isNoticed } = call.invitation;
+    if (fault !== "none") this.excuse(call.dialogue);
+    if (fault === "repeated") void this.pause(delayMs).then(() => this.handle(call, goOn));
+    if (fault === "none" || fault === "repeated") return this.handle(call, goOn);
+    return new Promise((answer) => {
+      const halfWay: HalfWay = async () => {
+        answer(!isNoticed);
+        // The database keeps the locks of a dead service until it notices that the connection has ended.
+        await this.pause(delayMs);
+        return fault === "late";
+      };
+      void this.handle(call, halfWay).then(answer);
+    });
+  }
+
+  /** @returns whether the handler has done its part */
+  private async handle(call: Call, halfWay: HalfWay): Promise<boolean> {
+    await this.travel();
+    const isInDatabase = call.invitation.joinsAt === "database";
+    const isDone = await (isInDatabase ? this.joinInDatabase(call, halfWay) : this.joinAtCoordinator(call, halfWay));
+    await this.travel();
+    return isDone;
+  }
+
+  private async joinInDatabase({ participant, invitation, ticket }: Call, halfWay: HalfWay): Promise<boolean> {
+    const tickets = this.world.participant(participant).database?.tickets;
+    const id = tickets?.join(hashOfTicket(ticket)) ?? null;
+    if (tickets === undefined || id === null) return false;
+    const run = async (statement: string): Promise<boolean> => {
+      await this.travel();
+      for (let waitedMs = 0; ; waitedMs += LOCK_RETRY_MS) {
+        const result = tickets.work(id, statement, waitedMs < this.world.options.lockWaitMs);
+        if (result !== "waits") return result === "done";
+        await this.pause(LOCK_RETRY_MS);
+      }
+    };
+    const [first, second] = statementsOf(invitation);
+    const hasWorked = (await run(first)) && (await halfWay()) && (await run(second));
+    await this.travel();
+    if (!hasWorked) tickets.rollBack(id);
+    return hasWorked && tickets.prepare(id);
+  }
+
+  private async joinAtCoordinator(call: Call, halfWay: HalfWay): Promise<boolean> {
+    const { dialogue, participant, invitation, ticket } = call;
+    const ask = async (what: string, send: SendRequest): Promise<boolean> =>
+      (await dialogue.request(participant, what, send)) !== null;
+    const run = (statement: string): Promise<boolean> =>
+      ask(statement, async (at) => {
+        const { interactive } = at;
+        const held = interactive.tickets.held(sessionOf(at, dialogue), ticket);
+        const executed = await interactive.execute(
+          dialogue.id,
+          participant,
+          bytes(statement),
+          dialogue.manner.statementMs,
+        );
+        if (executed.kind === "done") interactive.tickets.worked(held, participant, [asStatement(statement)]);
+        return executed;
+      });
+    const leave = (failed: string): Promise<boolean> =>
+      ask("a leave", async ({ interactive: { tickets } }) => {
+        const found = tickets.find(ticket);
+        return (await tickets.leave(found.session, found.ticket, failed)) ?? DONE;
+      });
+    const hasJoined = await ask("a join", ({ interactive }) => {
+      interactive.tickets.join(ticket, "");
+      return Promise.resolve(DONE);
+    });
+    if (!hasJoined) return false;
+    const [first, second] = statementsOf(invitation);
+    if (await run(first)) {
+      if (!(await halfWay())) return false;
+      if (await run(second)) return leave("");
+    }
+    await leave("it failed.");
+    return false;
+  }
+
+  /** Tells the judges that the transaction may abort. */
+  private excuse({ id }: Dialogue): void {
+    for (const probe of this.world.probes) probe.refused?.(id);
+  }
+
+  private travel(): Promise<void> {
+    return this.pause(this.world.random.next() * LATENCY_MS);
+  }
+
+  private pause(forMs: number): Promise<void> {
+    this.paused += 1;
+    return new Promise((resolve) => {
+      this.world.timeline.after(forMs, () => {
+        this.paused -= 1;
+        resolve();
+      });
+    });
+  }
+}
+
+/** @throws NemconError */
+function sessionOf({ sessions }: Coordinator, { id }: Dialogue): Session {
+  const session = sessions.get(id);
+  if (session === undefined) throw new NemconError("TICKET_REFUSED", `${id} is not open.`);
+  return session;
+}

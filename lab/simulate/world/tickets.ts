@@ -1,0 +1,140 @@
+/**
+ * The tickets in a simulated database server, behind the shipped `WithTickets`: what `nemcon.join` and its table do in
+ * PostgreSQL. Parts run on the connections of services, so they go on when the participant crashes.
+ */
+
+import { transactionOf } from "../../../participant/resources/external/parts.ts";
+import { overtakenBy, type BranchFailure } from "../../../participant/resources/external/resource.ts";
+import type { PartState, WatchedPart } from "../../../participant/resources/external/tickets.ts";
+import type { Decision, ResourceRequest, TransactionId } from "../../../protocols/index.ts";
+import { decideLockConflict, type BeginRecord, type ResourceAnswer } from "../../../runtime/engine/index.ts";
+import type { FakeResource } from "./resource.ts";
+import { bytes } from "./work.ts";
+
+export interface TicketRow {
+  readonly hash: string;
+  state: "unused" | "working" | "prepared" | "rolled-back";
+}
+
+/** The start time of a part that its participant has forgotten: it is younger than any other. */
+const YOUNGEST = Number.MAX_SAFE_INTEGER;
+
+export class SimulatedTickets {
+  /** By the id of the part. */
+  readonly rows = new Map<string, TicketRow>();
+  /** The parts that the participant's process knows. */
+  watched: () => Iterable<WatchedPart> = () => [];
+  /** Called when a statement waits for the locks of these holders. */
+  onWait: (waiter: BeginRecord, holders: readonly string[]) => void = () => undefined;
+  private readonly store: FakeResource;
+  private readonly canPrepare: boolean;
+
+  constructor(store: FakeResource, canPrepare: boolean) {
+    this.store = store;
+    this.canPrepare = canPrepare;
+  }
+
+  /** @returns the id of the part; null: the ticket is in use, used, or over */
+  join(hash: string): string | null {
+    const [id, row] = this.rows.entries().find(([, each]) => each.hash === hash) ?? [];
+    if (id === undefined || row === undefined || isHeld(row)) return null;
+    row.state = "working";
+    return id;
+  }
+
+  /** Runs a statement of a service. */
+  work(id: string, statement: string, mayWait: boolean): "done" | "waits" | "failed" {
+    const result = this.execute(id, { act: "work", item: 0, work: bytes(statement) }, mayWait);
+    if (result?.kind === "blocked") return "waits";
+    return result?.kind === "worked" && result.ok ? "done" : "failed";
+  }
+
+  /** Runs the statement that `nemcon.join` has returned. @returns false: the part is rolled back */
+  prepare(id: string): boolean {
+    const result = this.execute(id, { act: "prepare", work: null }, false);
+    const isPrepared = result?.kind === "prepared" && result.vote === "yes";
+    if (isPrepared) this.row(id).state = "prepared";
+    else this.rollBack(id);
+    return isPrepared;
+  }
+
+  /** The ticket is free again afterwards, since its row was deleted within the part. */
+  rollBack(id: string): void {
+    this.apply(id, "abort");
+    this.row(id).state = "rolled-back";
+  }
+
+  give(id: string, hash: string): BranchFailure | null {
+    if (!this.canPrepare) return { reason: "CANNOT_PREPARE", detail: "" };
+    if (!this.rows.has(id)) this.rows.set(id, { hash, state: "unused" });
+    return null;
+  }
+
+  release(id: string): boolean {
+    return this.rows.get(id)?.state === "unused" && this.rows.delete(id);
+  }
+
+  look(id: string): PartState {
+    const kind = this.rows.get(id)?.state ?? "gone";
+    return kind === "unused" ? { kind, role: "participant" } : { kind };
+  }
+
+  prepared(): string[] {
+    return [...this.rows].filter(([, { state }]) => state === "prepared").map(([id]) => id);
+  }
+
+  /** @returns whether the part was prepared, and so has ended */
+  finish(id: string, decision: Decision): boolean {
+    if (this.rows.get(id)?.state !== "prepared") return false;
+    if (decision === "abort") this.rollBack(id);
+    else {
+      this.apply(id, "commit");
+      this.rows.delete(id);
+    }
+    return true;
+  }
+
+  /** Deletes a ticket, unless a part holds its row. */
+  delete(id: string): "withdrawn" | "held" | "gone" {
+    const row = this.rows.get(id);
+    if (row === undefined) return "gone";
+    if (isHeld(row)) return "held";
+    this.rows.delete(id);
+    return "withdrawn";
+  }
+
+  sweep(needed: ReadonlySet<TransactionId>): void {
+    for (const id of this.rows.keys()) if (!needed.has(transactionOf(id))) this.delete(id);
+  }
+
+  /** Stands for the participant's lock watch: the parts of a younger branch give way, unless that has voted. */
+  giveWay({ transaction: id, began }: BeginRecord, holders: readonly string[]): void {
+    const transaction = transactionOf(id);
+    for (const part of this.watched())
+      if (holders.includes(part.id) && part.transaction !== transaction)
+        if (decideLockConflict({ transaction, began }, false, [part]) === "holders-give-way")
+          part.stop(overtakenBy(transaction));
+  }
+
+  private execute(id: string, request: ResourceRequest, mayWait: boolean): ResourceAnswer | null {
+    const began = [...this.watched()].find((part) => part.id === id)?.began ?? YOUNGEST;
+    const [result = null] = this.store.execute([{ transaction: id, request, began, mayWait }]);
+    if (result?.kind === "blocked") this.onWait({ transaction: id, began }, result.by);
+    return result;
+  }
+
+  private apply(id: string, decision: Decision): void {
+    this.store.apply([{ transaction: id, request: { act: decision }, began: 0, mayWait: false }]);
+    this.store.applied();
+  }
+
+  private row(id: string): TicketRow {
+    const row = this.rows.get(id);
+    if (row === undefined) throw new Error(`the ticket of ${id} was deleted while its part held it`);
+    return row;
+  }
+}
+
+function isHeld({ state }: TicketRow): boolean {
+  return state === "working" || state === "prepared";
+}
