@@ -74,7 +74,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --quick", "see that it works on this machine"],
     ["nemcon bench --only streamed,random --rounds 2", "what a transaction costs, in a minute"],
     ["nemcon bench --only streamed,paxos,tls --rounds 3", "what Paxos Commit and TLS add to two-phase commit"],
-    ["nemcon bench --databases postgres", "over two PostgreSQL servers, with and without nemcon; four minutes"],
+    ["nemcon bench --databases postgres", "over two PostgreSQL servers, with and without nemcon; seven minutes"],
     ["nemcon bench --json --directory /data > bench.json", "on another disk, as JSON"],
     ["nemcon bench --only streamed --rounds 1 --profile", "where the time goes"],
     ["nemcon bench --profile --write report.md", "all tables, also in a file"],

@@ -7,10 +7,14 @@ import { machineCpuMs } from "../cpu.ts";
 import { drive, type Driven, type Loop } from "../drive.ts";
 import { libraryWay, untilCommitted } from "../ways/library.ts";
 import type { Way } from "../ways/way.ts";
+import { serviceWay } from "./service-ways.ts";
+import { CONNECTIONS } from "./service.ts";
 
 export interface Accounts {
   /** By participant: the address of its database. */
   readonly urls: Readonly<Record<string, string>>;
+  /** By participant: the address of the service that has its database. */
+  readonly services: Readonly<Record<string, string>>;
   readonly rows: number;
   readonly seed: number;
 }
@@ -18,6 +22,8 @@ export interface Accounts {
 export interface TransferRequest extends Loop {
   /** `local`: a commit on each server. `raw`: manual two-phase commit. Otherwise a coordinator's address. */
   readonly way: string;
+  /** Whether services run the statements. */
+  readonly byServices: boolean;
 }
 
 export interface TransferResult extends Driven {
@@ -28,8 +34,6 @@ export interface TransferResult extends Driven {
 }
 
 const ADD = "UPDATE account SET balance = balance + $1 WHERE id = $2";
-/** For the ways without nemcon, at each server: a little more than a participant may open. */
-const CONNECTIONS = 32;
 
 let accounts: Accounts & { readonly random: SeededRandom };
 const pools = new Map<string, Pool>();
@@ -68,7 +72,8 @@ async function commitByHand({ number, branches }: OneShot): Promise<void> {
   for (const { participant } of branches) await poolOf(participant).query(`COMMIT PREPARED 'bench-${number}'`);
 }
 
-function wayOf(name: string): Way {
+function wayOf({ way: name, byServices }: TransferRequest): Way {
+  if (byServices) return serviceWay(name, accounts.services);
   const commit = name === "local" ? commitLocally : name === "raw" ? commitByHand : null;
   if (commit === null) return libraryWay(name, {});
   return {
@@ -105,6 +110,7 @@ export const methods = {
       // Room in each page, as for any table that is updated often.
       await pool.query("CREATE TABLE account (id int PRIMARY KEY, balance bigint NOT NULL) WITH (fillfactor = 80)");
       await pool.query("INSERT INTO account SELECT generate_series(1, $1::int), 0", [given.rows]);
+      await pool.query("CREATE TABLE entry (transfer int PRIMARY KEY, account int NOT NULL, cents int NOT NULL)");
       await pool.query("VACUUM ANALYZE account");
     }
   },
@@ -119,8 +125,9 @@ export const methods = {
   },
 
   run: async (request: TransferRequest): Promise<TransferResult> => {
-    const way = ways.get(request.way) ?? wayOf(request.way);
-    ways.set(request.way, way);
+    const name = `${request.way} ${request.byServices}`;
+    const way = ways.get(name) ?? wayOf(request);
+    ways.set(name, way);
     const before = await sums();
     const edges: number[] = [];
     const told = { committed: 0, aborted: 0, unknown: 0 };

@@ -24,7 +24,7 @@ export function postgresPageOf(report: PostgresReport & { readonly nemcon: strin
   const compared = measurements.reduce((sum, each) => sum + each.compared, 0);
   return `${[
     "# Benchmarks with PostgreSQL",
-    `Each transaction updates a random row on each of two PostgreSQL servers, which force their writes. Medians of ${rounds} rounds of ${seconds} s.`,
+    `Each transaction updates a random row on each of two PostgreSQL servers, which force their writes. With services it is one HTTP call to each, which runs three statements. Medians of ${rounds} rounds of ${seconds} s.`,
     ...postgresTables(report).map(aligned),
     bullets([
       ...figures.map(({ name, meaning }) => `**${name}**: ${meaning}.`),

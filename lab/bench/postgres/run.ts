@@ -17,6 +17,9 @@ export const transferWays = {
   raw: "manual two-phase commit, no log",
   single: "nemcon, convoys off",
   convoys: "nemcon",
+  "services-local": "two services, not atomic",
+  "services-raw": "two services, manual two-phase commit, no log",
+  tickets: "two services, nemcon's tickets",
 } as const;
 export type TransferWay = keyof typeof transferWays;
 
@@ -44,6 +47,10 @@ const CONCURRENCIES = [1, 8, 32, 128];
 const WARM_UP_PART = 0.25;
 /** How many transactions compile the code of each way. */
 const WARM = 10_000;
+/** Fewer for services, since each has several calls and statements. */
+const WARM_SERVICES = 2_500;
+
+type Target = Pick<TransferRequest, "way" | "byServices">;
 
 /** @throws the signal's reason; NemconError if PostgreSQL is not installed, or a process ends too early */
 export async function benchPostgres(options: PostgresBenchOptions): Promise<PostgresReport> {
@@ -65,13 +72,24 @@ export async function benchPostgres(options: PostgresBenchOptions): Promise<Post
     const measurements = await within(options, new Processes(directory), async (processes) => {
       const urls = Object.fromEntries(servers.map(({ url }, at) => [`bank-${at + 1}`, url]));
       const load = processes.worker("load", "postgres");
-      await load.call("create", { urls, rows: options.workload.records, seed: options.workload.seed });
+      const services: Record<string, string> = {};
+      for (const [name, url] of Object.entries(urls))
+        services[name] = await processes.worker(`${name}-service`, "service").call("serve", url);
+      await load.call("create", { urls, services, rows: options.workload.records, seed: options.workload.seed });
       const [single, convoys] = await Promise.all([
         startCluster(processes, join(directory, "single"), urls, ["--convoy-after", "0"]),
         startCluster(processes, join(directory, "convoys"), urls, []),
       ]);
       for (const address of [single, convoys]) await load.call("reach", address);
-      return allRounds(options, load, { local: "local", raw: "raw", single, convoys });
+      return allRounds(options, load, {
+        local: { way: "local", byServices: false },
+        raw: { way: "raw", byServices: false },
+        single: { way: single, byServices: false },
+        convoys: { way: convoys, byServices: false },
+        "services-local": { way: "local", byServices: true },
+        "services-raw": { way: "raw", byServices: true },
+        tickets: { way: convoys, byServices: true },
+      });
     });
     return {
       verdict: measurements.every(({ violations }) => violations.length === 0) ? "valid" : "invalid",
@@ -118,7 +136,7 @@ async function startCluster(
 async function allRounds(
   { rounds, seconds, warmUpSeconds, progress }: PostgresBenchOptions,
   load: StartedWorker,
-  targets: Readonly<Record<TransferWay, string>>,
+  targets: Readonly<Record<TransferWay, Target>>,
 ): Promise<TransferMeasurement[]> {
   const ways = Object.keys(transferWays) as TransferWay[];
   const warmed = warmUpSeconds > 0 ? ways : [];
@@ -127,10 +145,12 @@ async function allRounds(
   const run = (way: TransferWay, what: string, loop: Pick<TransferRequest, "concurrency" | "first">) => {
     progress((step += 1), steps, `${what}: ${transferWays[way]}, ${loop.concurrency}`);
     const times = { warmUpMs: seconds * 1_000 * WARM_UP_PART, measureMs: seconds * 1_000 };
-    return load.call<TransferResult>("run", { way: targets[way], ...times, ...loop } satisfies TransferRequest);
+    return load.call<TransferResult>("run", { ...targets[way], ...times, ...loop } satisfies TransferRequest);
   };
-  for (const way of warmed)
-    await run(way, "warm-up", { concurrency: 32, first: Math.ceil(WARM * Math.min(1, warmUpSeconds)) });
+  for (const way of warmed) {
+    const count = targets[way].byServices ? WARM_SERVICES : WARM;
+    await run(way, "warm-up", { concurrency: 32, first: Math.ceil(count * Math.min(1, warmUpSeconds)) });
+  }
   const measurements: TransferMeasurement[] = [];
   for (let round = 1; round <= rounds; round += 1)
     for (const concurrency of CONCURRENCIES)

@@ -160,14 +160,20 @@ test.runIf(inSoak)("Ctrl-C ends every process and leaves nothing behind", async 
   expect(readdirSync(directory).filter((name) => name.startsWith("nemcon-bench-"))).toEqual([]);
 });
 
-test.runIf(inSoak)("with PostgreSQL it measures four ways, and compares their answers with the databases", async () => {
-  // Not in the test's own folder, which PostgreSQL's user can't enter.
-  const { code, stdout, stderr } = await nemconAlone(["bench", "--databases", "postgres", "--quick", "--json"]);
-  expect({ code, stderr }, stdout).toEqual({ code: 0, stderr: "" });
-  const { verdict, figures, measurements } = JSON.parse(stdout) as Report;
-  expect(verdict).toBe("valid");
-  expect(figures.map(({ name }) => name)).toEqual(["raw-32", "raw-128", "local-128"]);
-  expect(measurements).toHaveLength(16);
-  for (const { committed, compared } of measurements)
-    expect([committed > 0, compared >= committed]).toEqual([true, true]);
-});
+test.runIf(inSoak)(
+  "with PostgreSQL it measures seven ways, and compares their answers with the databases",
+  async () => {
+    // Not in the test's own folder, which PostgreSQL's user can't enter.
+    const { code, stdout, stderr } = await nemconAlone(["bench", "--databases", "postgres", "--quick", "--json"]);
+    expect({ code, stderr }, stdout).toEqual({ code: 0, stderr: "" });
+    const { verdict, figures, measurements } = JSON.parse(stdout) as Report;
+    expect(verdict).toBe("valid");
+    expect(figures.map(({ name }) => name)).toEqual(["raw-32", "raw-128", "local-128"]);
+    expect(measurements).toHaveLength(28);
+    expect(measurements.slice(0, 7)).toMatchObject(
+      ["local", "raw", "single", "convoys", "services-local", "services-raw", "tickets"].map((way) => ({ way })),
+    );
+    for (const { committed, compared } of measurements)
+      expect([committed > 0, compared >= committed]).toEqual([true, true]);
+  },
+);
