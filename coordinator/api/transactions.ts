@@ -242,7 +242,7 @@ export class LocalTransactions implements TransactionService {
       : ticket.act === "fail"
         ? tickets.fail(session, { participant: node, giver }, ticket.failure)
         : tickets.give(session, node, timeoutMs, giver));
-    if (holder !== null && executed.kind === "done") tickets.worked(holder, node, operations);
+    if (holder !== null && executed.kind === "done") holder.hasWorked = true;
     return executed;
   }
 

@@ -14,7 +14,6 @@ import {
   packWork,
   unpackResults,
   withoutTickets,
-  type BranchOperation,
   type TicketOperation,
 } from "../../runtime/values/index.ts";
 import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
@@ -31,8 +30,8 @@ export interface GivenTicket {
   holder: string;
   /** Whether its participant waits for a transaction that has called `nemcon.join`. */
   joinsInSql: boolean;
-  /** Whether its holder has used the participant's database through nemcon. */
-  hasUsedDatabase: boolean;
+  /** Whether its holder has done any work through the coordinator. */
+  hasWorked: boolean;
 }
 
 export interface TicketsOptions {
@@ -55,6 +54,8 @@ export class Tickets {
   private readonly options: TicketsOptions;
   /** By hash, so that the time of a lookup says nothing about a ticket. */
   private readonly bySession = new WeakMap<Session, Map<string, GivenTicket>>();
+  /** No commit may begin while the participant is asked about a failure. */
+  private readonly failures = new WeakMap<Session, Cause>();
 
   constructor(options: TicketsOptions) {
     this.options = options;
@@ -69,7 +70,7 @@ export class Tickets {
     const text = newTicket(session.id);
     const hash = hashOfTicket(text);
     const number = 1 + [...all.values()].filter((other) => other.participant === participant).length;
-    const unused = { state: "given", holder: "", joinsInSql: false, hasUsedDatabase: false } as const;
+    const unused = { state: "given", holder: "", joinsInSql: false, hasWorked: false } as const;
     const ticket: GivenTicket = { hash, number, participant, giver, ...unused };
     all.set(hash, ticket);
     const told = await this.tell(session, ticket, { act: "give", failure: "" }, timeoutMs).catch((thrown: unknown) => {
@@ -85,12 +86,12 @@ export class Tickets {
   async fail(session: Session, about: Pick<GivenTicket, "participant" | "giver">, how: string): Promise<ExecutedWork> {
     const { participant } = about;
     const failure = withoutTickets(how).slice(0, FAILURE_LENGTH).toWellFormed();
+    const cause = this.cause(participant, `The call with its ticket failed: ${failure}`);
+    this.failures.set(session, cause);
     const told = await this.tell(session, { ...about, hash: "" }, { act: "fail", failure }, 0).catch(
       (thrown: unknown) => (NemconError.is(thrown) ? null : Promise.reject(thrown as Error)),
     );
-    return told?.kind === "aborted"
-      ? told
-      : this.abort(session, participant, `The call with its ticket failed: ${failure}`);
+    return told?.kind === "aborted" ? told : this.abort(session, cause);
   }
 
   /** @throws NemconError TICKET_REFUSED */
@@ -98,7 +99,10 @@ export class Tickets {
     const { session, ticket } = this.find(text);
     if (session.isEnding) throw refused(`The commit of ${session.id} has started.`);
     if (ticket.state !== "given") {
-      this.abort(session, ticket.participant, `Ticket ${ticket.number} was joined twice, as by a repeated request.`);
+      this.abort(
+        session,
+        this.cause(ticket.participant, `Ticket ${ticket.number} was joined twice, as by a repeated request.`),
+      );
       throw refused(`This ticket was joined before, so ${session.id} is aborted.`);
     }
     [ticket.state, ticket.holder] = ["joined", holder];
@@ -116,21 +120,11 @@ export class Tickets {
     );
   }
 
-  /** Notes work of a holder that has succeeded. */
-  worked(ticket: GivenTicket, participant: NodeId, operations: readonly BranchOperation[]): void {
-    const isOnDatabase = ({ kind }: BranchOperation): boolean => kind === "sql" || kind === "call" || kind === "ticket";
-    ticket.hasUsedDatabase ||= participant === ticket.participant && operations.some(isOnDatabase);
-  }
-
   /** @param failed empty: the holder has done its part @returns null: the transaction goes on @throws NemconError */
   async leave(session: Session, ticket: GivenTicket, failed: string): Promise<ExecutedWork | null> {
     if (ticket.state === "given") throw refused("Nobody has joined with this ticket.");
-    if (failed !== "") {
-      // No commit may begin while the participant is asked.
-      ticket.state = "joined";
-      return this.fail(session, ticket, failed);
-    }
-    if (ticket.state === "joined" && ticket.joinsInSql && ticket.hasUsedDatabase) {
+    if (failed !== "") return this.fail(session, ticket, failed);
+    if (ticket.state === "joined" && ticket.joinsInSql && ticket.hasWorked) {
       const told = await this.tell(session, ticket, { act: "release", failure: "" }, 0);
       if (told.kind !== "done") return told;
     }
@@ -150,7 +144,7 @@ export class Tickets {
           `Nobody joined with ticket ${number}. Its service has to call client.join, or /v1/transactions/join.`,
         );
     }
-    return null;
+    return this.failures.get(session) ?? null;
   }
 
   /** @throws NemconError TICKET_REFUSED */
@@ -172,8 +166,7 @@ export class Tickets {
     return this.options.execute(session, participant, packWork([{ kind: "ticket", hash, ...what }]), timeoutMs, giver);
   }
 
-  private abort(session: Session, participant: NodeId, why: string): ExecutedWork {
-    const cause = this.cause(participant, why);
+  private abort(session: Session, cause: Cause): ExecutedWork {
     if (this.options.sessions.get(session.id) === session) this.options.abandon(session, cause);
     return { kind: "aborted", reason: cause.reason, detail: cause.detail };
   }

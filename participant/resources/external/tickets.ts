@@ -249,7 +249,7 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
     if (this.late.size === 0 || this.lateTimer !== null || this.isClosed) return;
     const { scheduler, store } = this.options;
     const withdraw = async (): Promise<void> => {
-      for (const id of [...this.late]) if ((await store.withdraw(id)) !== "held") this.late.delete(id);
+      for (const id of this.late) if ((await store.withdraw(id)) !== "held") this.late.delete(id);
     };
     this.lateTimer = scheduler.after(delayMs, () => {
       void withdraw()

@@ -330,6 +330,8 @@ for (const kind of ["postgres", "newest-postgres"] as const)
             .catch(() => undefined),
         ),
       ).toMatchObject(notJoined("rolled back"));
+      const sends = (ticket: string) => client.join(ticket, (own) => own.on("a").send("paid", 1));
+      expect((await client.transact((tx) => tx.on("a").invite(sends))).kind).toBe("committed");
       const idle = await client.transact((tx) =>
         tx.on("a").invite((ticket) => client.join(ticket, async () => undefined)),
       );
