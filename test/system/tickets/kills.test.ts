@@ -1,0 +1,129 @@
+/**
+ * A → B → C, in three languages over three PostgreSQL servers, under load. Each process is killed in turn, and proxies
+ * drop and repeat requests. Every order is in all databases once or in none, as its caller was told.
+ */
+
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, onTestFinished, test } from "vitest";
+import { freePorts } from "../../../runtime/process/ports.ts";
+import { ReleaseCluster } from "../../released/data/cluster.ts";
+import { byTier } from "../../support/counts.ts";
+import { isMissing, startServer } from "../../support/database-servers.ts";
+import { goOrms, nodeOrms, pythonOrms } from "../../support/orms.ts";
+import { eventually, main } from "../processes.ts";
+import { MISTREATMENTS, proxy, service } from "./services.ts";
+
+const NAMES = ["orders", "stock", "ledger"];
+const PROTOCOLS = ["2pc", "3pc", "paxos-commit"];
+const SAMPLE = { runs: [PROTOCOLS], commits: 0, between: 6 };
+/** Each run takes its protocols in turn, until so many orders have committed and each process was killed. */
+const { runs, commits, between } = byTier({
+  quick: SAMPLE,
+  ci: SAMPLE,
+  soak: { runs: PROTOCOLS.map((protocol) => [protocol]), commits: 2_000, between: 60 },
+});
+/** Without a key, so that an order which took effect twice shows. */
+const SCHEMA = [
+  "CREATE TABLE entry (id integer)",
+  "CREATE TABLE item AS SELECT id, 0 AS sold FROM generate_series(0, 4) id",
+];
+
+async function startAll(count: (what: string) => void) {
+  const directory = mkdtempSync(join(tmpdir(), "nemcon-tickets-"));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const own = (name: string, file: string): string => {
+    cpSync(new URL(`services/${file}`, import.meta.url), join(directory, name, file));
+    return join(directory, name, file);
+  };
+  const [a, b] = [own("a", "orders.mts"), own("b", "stock.py"), own("c", "ledger.go")];
+  const [node, python, go] = await Promise.all([
+    nodeOrms(join(directory, "a")),
+    pythonOrms(),
+    goOrms(join(directory, "c")),
+  ]);
+  const servers = await Promise.all(NAMES.map(() => startServer("postgres")));
+  onTestFinished(async () => void (await Promise.all(servers.map((server) => server.close()))));
+  for (const server of servers) await server.create("shop", ...SCHEMA);
+  const databases = Object.fromEntries(NAMES.map((name, at) => [name, servers[at]!.urlOf("shop")]));
+  const cluster = await ReleaseCluster.open({ directory, coordinators: ["coordinator"], databases });
+  onTestFinished(() => cluster.kill());
+  await cluster.start(cluster.servers, main);
+  const ports = await freePorts(3);
+  const next = [await proxy(ports[1]!, 9, count), await proxy(ports[2]!, 7, count), ""];
+  const services = ([[...node, a], [...python, b], go] as const).map((command, at) =>
+    service(command, {
+      PORT: String(ports[at]),
+      DATABASE: databases[NAMES[at]!]!,
+      COORDINATOR: cluster.addresses[0]!,
+      NEXT: next[at]!,
+    }),
+  );
+  await Promise.all(services.map(({ start }) => start()));
+  const victims = [...services, ...servers, ...cluster.participants, ...cluster.coordinators, cluster.acceptors[0]!];
+  return { cluster, servers, victims, url: `http://127.0.0.1:${ports[0]}` };
+}
+
+test.skipIf(isMissing("postgres")).for(runs.map((protocols) => ({ protocols })))(
+  "orders under $protocols",
+  async ({ protocols }) => {
+    const counts = new Map<string, number>();
+    const count = (what: string): void => void counts.set(what, (counts.get(what) ?? 0) + 1);
+    const committed = (): number => counts.get("committed") ?? 0;
+    const { cluster, servers, victims, url } = await startAll(count);
+
+    const told: string[] = [];
+    const stop = new AbortController();
+    onTestFinished(() => stop.abort());
+    const load = Array.from({ length: 4 }, async () => {
+      while (!stop.signal.aborted) {
+        const id = told.push("unknown") - 1;
+        const answer = fetch(`${url}/${id}/${protocols[id % protocols.length]}`, { method: "POST" });
+        count((told[id] = await answer.then((response) => response.text()).catch(() => "unknown")));
+        if (told[id] !== "committed") await sleep(50);
+      }
+    });
+    const furtherCommits = async (): Promise<void> => {
+      const goal = committed() + between;
+      await eventually(
+        () => `orders commit again: ${JSON.stringify([...counts])}\n${cluster.said()}`,
+        async () => committed() >= goal,
+      );
+    };
+    for (let kills = 0; kills < victims.length || committed() < commits; kills += 1) {
+      await furtherCommits();
+      const victim = victims[kills % victims.length]!;
+      await victim.kill();
+      count("kills");
+      await victim.start();
+    }
+    await furtherCommits();
+    stop.abort();
+    await Promise.all(load);
+
+    await cluster.settled();
+    for (const server of servers)
+      await eventually("nothing is prepared, and no ticket is left", async () => {
+        return [...(await server.prepared()), ...(await server.sql("shop", "TABLE nemcon.tickets"))].length === 0;
+      });
+    const [orders = [], ...others] = await Promise.all(
+      servers.map(async (server) => (await server.sql("shop", "SELECT id FROM entry ORDER BY id")).flat().map(Number)),
+    );
+    expect(others).toEqual([orders, orders]);
+    expect(orders).toEqual(
+      told.flatMap((answer, id) => (answer === "committed" || (answer === "unknown" && orders.includes(id)) ? id : [])),
+    );
+    expect(await servers[1]!.sql("shop", "SELECT sum(sold) FROM item")).toEqual([[String(orders.length)]]);
+    const topics = await fetch(`http://${cluster.addresses[0]}/v1/messages?at=orders`);
+    expect(await topics.json()).toMatchObject({ topics: [{ topic: "placed", last: orders.length }] });
+    expect([...counts.keys()]).toEqual(expect.arrayContaining([...MISTREATMENTS, "aborted NOT_JOINED"]));
+    expect(cluster.servers.filter(({ stderr }) => /alarm|~[\w-]{22}/.test(stderr)).map(({ stderr }) => stderr)).toEqual(
+      [],
+    );
+    process.stdout.write(
+      `${protocols.join()}: ${orders.length} of ${told.length} orders are in all databases. ${JSON.stringify(Object.fromEntries(counts))}\n`,
+    );
+  },
+);

@@ -1,0 +1,71 @@
+/** A service's process over all its lives, and a proxy that mistreats the requests to it. Both end with the test. */
+
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { onTestFinished } from "vitest";
+import type { CommandLine } from "../../support/orms.ts";
+
+export function service([program, ...args]: CommandLine, env: Readonly<Record<string, string>>) {
+  let child: ChildProcess | null = null;
+  const kill = async (): Promise<void> => {
+    if (child?.kill("SIGKILL") === true) await once(child, "close");
+  };
+  onTestFinished(kill);
+  const start = (): Promise<void> =>
+    new Promise((resolve, reject) => {
+      let said = "";
+      child = spawn(program, args, { env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "pipe"] });
+      child.stderr?.setEncoding("utf8").on("data", (text: string) => (said = said.slice(-2_000) + text));
+      child.stdout?.on("data", () => resolve());
+      child.once("close", () => reject(new Error(`${program} ${args.join(" ")} has ended: ${said}`)));
+    });
+  return { start, kill };
+}
+
+export const MISTREATMENTS = [
+  "drop request",
+  "drop answer",
+  "repeat at once",
+  "repeat after",
+  "repeat late",
+  "send late",
+] as const;
+
+/** Mistreats each `every`th request, in each way in turn. @param done gets what it has done */
+export async function proxy(port: number, every: number, done: (what: string) => void): Promise<string> {
+  let count = 0;
+  const late: Promise<unknown>[] = [];
+  const server = createServer((request, response) => {
+    const headers = { "Nemcon-Ticket": String(request.headers["nemcon-ticket"]) };
+    const send = (): Promise<number> =>
+      fetch(`http://127.0.0.1:${port}${request.url}`, { method: "POST", headers }).then(
+        async (answer) => (await answer.text(), answer.status),
+        () => 502,
+      );
+    const ways: Record<(typeof MISTREATMENTS)[number], () => Promise<number | null>> = {
+      "drop request": async () => null,
+      "drop answer": () => send().then(() => null),
+      // The caller hears of the copy that succeeded.
+      "repeat at once": async () => Math.min(...(await Promise.all([send(), send()]))),
+      "repeat after": async () => Math.min(await send(), await send()),
+      "repeat late": () => send().finally(() => late.push(sleep(count % 200).then(send))),
+      // It answers for a service that has not even begun.
+      "send late": async () => (late.push(sleep(count % 20).then(send)), 200),
+    };
+    count += 1;
+    const way = count % every === 0 ? MISTREATMENTS[(count / every) % MISTREATMENTS.length] : undefined;
+    if (way !== undefined) done(way);
+    void (way === undefined ? send() : ways[way]()).then((status) =>
+      status === null ? response.destroy() : response.writeHead(status).end(),
+    );
+  }).listen(0, "127.0.0.1");
+  onTestFinished(async () => {
+    server.close().closeAllConnections();
+    await Promise.all(late);
+  });
+  await once(server, "listening");
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
