@@ -44,8 +44,9 @@ export async function runOnce<T>(
   try {
     value = await work(transaction);
   } catch (thrown) {
-    if (thrown instanceof TransactionAborted && thrown.outcome.transaction === transaction.id) return thrown.outcome;
-    if (thrown instanceof AlreadyCommitted) return returnedBefore(thrown.outcome);
+    const error = withoutQueryError(thrown);
+    if (error instanceof TransactionAborted && error.outcome.transaction === transaction.id) return error.outcome;
+    if (error instanceof AlreadyCommitted) return returnedBefore(error.outcome);
     // The function's error is what the caller gets. If the abort fails, the idle timeout ends the transaction.
     const { isLastLost } = transaction;
     const ended = await transaction.abort({ timeoutMs: ABORT_MS }).catch(() => null);
@@ -56,6 +57,14 @@ export async function runOnce<T>(
   const outcome = await transaction.commit({ value });
   if (outcome.kind !== "committed") return outcome;
   return outcome.transaction === transaction.id ? { ...outcome, value } : returnedBefore(outcome);
+}
+
+/**
+ * Drizzle wraps whatever its driver throws, also a conflict that must be retried. Other wrappers are the application's
+ * own errors, which its caller gets.
+ */
+function withoutQueryError(thrown: unknown): unknown {
+  return thrown instanceof Error && "query" in thrown && "params" in thrown ? thrown.cause : thrown;
 }
 
 /** If the key was used before, the function counts as if it had returned what its first run returned. */
