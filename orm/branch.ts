@@ -4,13 +4,13 @@ import { NemconError } from "../runtime/errors/index.ts";
 import type { Parameters, Result, Value } from "../runtime/values/index.ts";
 
 /** `tx.on(name)`. */
-export interface SqlBranch {
+export interface OrmBranch {
   sql(statement: string, parameters?: Parameters): Promise<Result>;
 }
 
 /** @throws NemconError INVALID_REQUEST */
-export function checkBranch(branch: SqlBranch): void {
-  if (typeof (branch as Partial<SqlBranch> | undefined)?.sql !== "function")
+export function checkBranch(branch: OrmBranch): void {
+  if (typeof (branch as Partial<OrmBranch> | undefined)?.sql !== "function")
     throw new NemconError("INVALID_REQUEST", "An ORM runs at one participant of a transaction: pass tx.on(name).");
 }
 

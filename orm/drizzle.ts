@@ -1,7 +1,7 @@
 /** Drizzle: on a service's own PostgreSQL, and through a SQLite participant. */
 
 import type { Parameters, Value } from "../runtime/values/index.ts";
-import { checkBranch, noOwnTransaction, withBuffers, type SqlBranch } from "./branch.ts";
+import { checkBranch, noOwnTransaction, withBuffers, type OrmBranch } from "./branch.ts";
 import {
   joinThrough,
   type Orm,
@@ -51,7 +51,7 @@ type ProxyQuery = (sql: string, parameters: unknown[], method: string) => Promis
  * The first two arguments of `drizzle` from `drizzle-orm/sqlite-proxy`, for a SQLite participant:
  * `drizzle(...drizzleDriver(tx.on("pets")), { schema })`. They refuse `transaction` and `batch` with INVALID_REQUEST.
  */
-export function drizzleDriver(branch: SqlBranch): [query: ProxyQuery, batch: () => Promise<never>] {
+export function drizzleDriver(branch: OrmBranch): [query: ProxyQuery, batch: () => Promise<never>] {
   checkBranch(branch);
   const query: ProxyQuery = async (sql, parameters, method) => {
     if (/^begin\b/.test(sql)) throw noOwnTransaction("Drizzle's transaction()");

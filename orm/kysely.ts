@@ -2,7 +2,7 @@
 
 import { checkFunction, NemconError } from "../runtime/errors/index.ts";
 import type { Parameters } from "../runtime/values/index.ts";
-import { checkBranch, noOwnTransaction, withBuffers, type SqlBranch } from "./branch.ts";
+import { checkBranch, noOwnTransaction, withBuffers, type OrmBranch } from "./branch.ts";
 import {
   joinThrough,
   type Orm,
@@ -102,7 +102,7 @@ interface KyselyDialect<Adapter, Compiler, Introspector, Db> {
  * `transaction` and `stream` with INVALID_REQUEST.
  */
 export function kyselyDialect<Adapter, Compiler, Introspector, Db>(
-  branch: SqlBranch,
+  branch: OrmBranch,
   kysely: SqliteClasses<Adapter, Compiler, Introspector, Db>,
 ): KyselyDialect<Adapter, Compiler, Introspector, Db> {
   checkBranch(branch);
@@ -115,7 +115,7 @@ export function kyselyDialect<Adapter, Compiler, Introspector, Db>(
   };
 }
 
-function driverOver(branch: SqlBranch): KyselyDriver {
+function driverOver(branch: OrmBranch): KyselyDriver {
   const nothing = (): Promise<void> => Promise.resolve();
   const refuse = (): Promise<void> => Promise.reject(noOwnTransaction("Kysely's transaction()"));
   const connection: KyselyConnection = {
@@ -135,7 +135,7 @@ function driverOver(branch: SqlBranch): KyselyDriver {
   };
 }
 
-async function execute<Row>(branch: SqlBranch, { sql, parameters, query }: CompiledQuery): Promise<QueryResult<Row>> {
+async function execute<Row>(branch: OrmBranch, { sql, parameters, query }: CompiledQuery): Promise<QueryResult<Row>> {
   const needsId = query.kind === "InsertQueryNode" && query.returning === undefined;
   // A branch keeps the order of calls, so no other statement comes between these two.
   const [{ columns, rows, rowsAffected }, id] = await Promise.all([

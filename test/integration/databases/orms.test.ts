@@ -1,0 +1,173 @@
+/** Each ORM of the manual, with the page's own examples: Node's in CI, and those of other languages in the soak. */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { fileURLToPath } from "node:url";
+import { Pool } from "pg";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { joinPg } from "../../../orm/index.ts";
+import { ownFolder, programOf, startService, type Sell } from "../../orm/service.ts";
+import { inSoak } from "../../support/counts.ts";
+import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
+import { goOrms, javaOrms, nodeOrms, pythonOrms, runIn, type CommandLine } from "../../support/orms.ts";
+import { pageOf } from "../../system/manual/page.ts";
+import { ExternalCluster, until } from "./cluster.ts";
+
+const root = fileURLToPath(new URL("../../../", import.meta.url));
+const PROGRAMS = ["node.mts", "sqlite.mts", "with_sqlalchemy.py", "with_django.py", "gorm.go", "Spring.java"];
+const NODE_ORMS = [
+  "Prisma",
+  "Drizzle",
+  "Drizzle with Postgres.js",
+  "Kysely",
+  "Knex",
+  "TypeORM",
+  "Sequelize",
+  "node-postgres",
+];
+
+/** A folder with all programs. The test fails if they leave out an example of the page. */
+function project(): string {
+  const [folder, take] = [ownFolder(), pageOf("docs/use/orms.md")];
+  for (const file of PROGRAMS) writeFileSync(join(folder, file), programOf(file, take));
+  return folder;
+}
+
+/** Compiles a program against the ORMs' own types. */
+async function expectTypes(folder: string, file: string): Promise<void> {
+  const paths = { nemcon: [join(root, "client/index.ts")], "nemcon/orm": [join(root, "orm/index.ts")] };
+  const compilerOptions = { module: "nodenext", types: ["node"], paths };
+  const flags = { strict: true, noEmit: true, skipLibCheck: true, allowImportingTsExtensions: true };
+  writeFileSync(
+    join(folder, "tsconfig.json"),
+    JSON.stringify({ compilerOptions: { ...compilerOptions, ...flags }, files: [file] }),
+  );
+  await expect(
+    runIn(folder, [process.execPath, join(root, "node_modules/typescript/bin/tsc")]),
+  ).resolves.toBeUndefined();
+}
+
+describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
+  let server: DatabaseServer;
+  beforeAll(async () => void (server = await startServer("postgres")));
+  afterAll(() => server.close());
+
+  async function stock() {
+    const cluster = await ExternalCluster.start();
+    const { url, sql } = await cluster.bank(server, "stock");
+    await sql("CREATE TABLE sale (id text PRIMARY KEY, level text DEFAULT current_setting('transaction_isolation'))");
+    /** Takes the sales out, once nothing is open. */
+    const sold = async (column = "id"): Promise<string[]> => {
+      await cluster.settled();
+      await until("nothing is prepared", async () => (await server.prepared()).length === 0);
+      return (await sql(`DELETE FROM sale RETURNING ${column}`)).flat();
+    };
+    /** A careless caller, who ends the transaction as planned whatever the service answers. */
+    const order = async (call: (ticket: string) => Promise<string>, end: "commit" | "abort" = "commit") => {
+      const tx = await cluster.client.begin({ timeoutMs: 200_000 });
+      const answer = await tx.on("stock").invite(call);
+      expect(await sql("TABLE sale"), "sales before the decision").toEqual([]);
+      return [answer, (await tx[end]()).kind];
+    };
+    return { cluster, url, sql, sold, order };
+  }
+  type Stock = Awaited<ReturnType<typeof stock>>;
+
+  async function expectRules({ order, sold }: Stock, sell: Sell, orm: string): Promise<void> {
+    const saying = (text: string): unknown => expect.stringContaining(text);
+    const cases = [
+      ["commits", "", "commit", "ok", "committed", ["a"]],
+      ["rolls back with its caller", "", "abort", "ok", "aborted", []],
+      ["rolls back after an exception", "throw", "commit", saying("sold out"), "aborted", []],
+      ["fails after a caught SQL error", "swallow", "commit", saying("transaction is aborted"), "aborted", []],
+      ["is refused a write after the last statement", "late", "abort", saying("read-only transaction"), "aborted", []],
+      ["commits on the connection of these failures", "", "commit", "ok", "committed", ["a"]],
+    ] as const;
+    let used = "";
+    for (const [rule, fault, end, ...expected] of cases) {
+      const ended = await order((ticket) => sell(orm, (used = ticket), "a", fault), end);
+      expect.soft([...ended, await sold()], `${orm} ${rule}`).toEqual(expected);
+    }
+    expect
+      .soft([await sell(orm, used, "a"), await sold()], `${orm} is refused a used ticket`)
+      .toEqual([saying("in use, used"), []]);
+    expect.soft([await sell(orm, "", "a"), await sold()], `${orm} commits without a ticket`).toEqual(["ok", ["a"]]);
+    expect
+      .soft([await sell(orm, "", "a", "throw"), await sold()], `${orm} rolls back without a ticket`)
+      .toEqual([saying("sold out"), []]);
+  }
+
+  test("Node's ORMs commit and roll back with their caller, with their own types and options", async () => {
+    const folder = project();
+    const node = await nodeOrms(folder, "model sale {\n  id String @id\n}");
+    const shop = await stock();
+    const sell = startService(folder, [...node, "node.mts", shop.url]);
+    for (const orm of NODE_ORMS) {
+      await expectRules(shop, sell, orm);
+      let used = "";
+      await shop.order((ticket) => sell(orm, (used = ticket), "a", "serializable"));
+      expect.soft(await shop.sold("level"), `${orm} passes the isolation level on`).toEqual(["serializable"]);
+      const refused = [await sell(orm, used, "a"), await sell(orm, "", "a", "required")];
+      for (const answer of refused)
+        expect.soft(answer, orm).toMatch(/^\["TICKET_REFUSED","(nemcon: this|There is no) ticket/);
+      expect.soft(refused.join(), `${orm} keeps the ticket out of its error`).not.toContain(used);
+    }
+    expect(await shop.order((ticket) => sell("options", ticket, ""))).toEqual(["ok", "committed"]);
+    await expectTypes(folder, "node.mts");
+  });
+
+  test("joinPg survives the loss of its connection, and commits nothing in silence without a ticket", async () => {
+    const { url, sql, sold } = await stock();
+    const pool = new Pool({ connectionString: url, max: 1 });
+    onTestFinished(() => pool.end());
+    const losing = joinPg(pool, null, async (db) => {
+      const ended = new Promise((resolve) => db.once("end", resolve));
+      const { rows } = await db.query<{ pid: number }>("SELECT pg_backend_pid() AS pid");
+      await sql(`SELECT pg_terminate_backend(${rows[0]?.pid})`);
+      await ended;
+    });
+    await expect(losing).rejects.toThrow("not queryable");
+    const swallowing = joinPg(pool, null, (db) => db.query("SELECT 1 / 0").catch(() => null));
+    await expect(swallowing).rejects.toMatchObject({ reason: "OPERATION_FAILED" });
+    await joinPg(pool, null, (db) => db.query("INSERT INTO sale VALUES ('a')"));
+    expect(await sold()).toEqual(["a"]);
+  });
+
+  const others: Readonly<Record<string, (folder: string) => Promise<CommandLine>>> = {
+    SQLAlchemy: async () => [...(await pythonOrms()), "with_sqlalchemy.py"],
+    Django: async () => [...(await pythonOrms()), "with_django.py"],
+    GORM: goOrms,
+    Spring: async (folder) => [...(await javaOrms(folder, ["Spring.java"])), "Spring"],
+  };
+
+  test.runIf(inSoak).for(Object.entries(others))("%s commits and rolls back with its caller", async ([orm, build]) => {
+    const folder = project();
+    const command = await build(folder);
+    const shop = await stock();
+    const sell = startService(folder, [...command, shop.url]);
+    await expectRules(shop, sell, orm);
+    if (orm !== "Spring") return;
+    const ended = await shop.order((ticket) => sell(orm, ticket, "a", "rollback-only"));
+    expect([...ended, await shop.sold()]).toEqual([expect.stringContaining("asked for a rollback"), "aborted", []]);
+  });
+});
+
+test("Kysely and Drizzle run through SQLite participants, and differ only as the page says", async () => {
+  const folder = project();
+  const node = await nodeOrms(folder);
+  const cluster = await ExternalCluster.start();
+  const tables = {
+    shop: "sale (id INTEGER PRIMARY KEY, item TEXT, photo BLOB)",
+    post: "parcel (sale INTEGER PRIMARY KEY, isSent INTEGER, label BLOB)",
+  };
+  for (const [name, table] of Object.entries(tables)) {
+    const database = join(cluster.directory, `${name}.db`);
+    const db = new DatabaseSync(database);
+    db.exec(`CREATE TABLE ${table}`);
+    db.close();
+    await cluster.serve(name, { database });
+  }
+  await runIn(folder, [...node, "sqlite.mts", cluster.coordinator.address]);
+  await expectTypes(folder, "sqlite.mts");
+});
