@@ -54,7 +54,7 @@ const allowed: Readonly<Record<string, Row>> = {
   participant: {
     folders: server,
     packages: any,
-    entries: ["participant.ts", "tables/index.ts", "messaging/*", "resources/external/resource.ts"],
+    entries: ["participant.ts", "tables/index.ts", "messaging/*", "resources/external/{resource,tickets,parts}.ts"],
   },
   acceptor: { folders: server, packages: any, entries: ["acceptor.ts"] },
   // Its index.ts is what applications get. The command and the lab also use what lies below that.
