@@ -13,7 +13,7 @@ import type {
   IncarnationStart,
   Scheduler,
 } from "../../runtime/engine/index.ts";
-import type { Tickets } from "../../coordinator/transactions/tickets.ts";
+import type { Coordinator } from "../../coordinator/coordinator.ts";
 import type { Deliveries } from "../../participant/messaging/deliveries.ts";
 import type { isInStream } from "../../relay/marks.ts";
 import type { DiskImage } from "./world/disk.ts";
@@ -43,7 +43,7 @@ export interface PlantedInPorts {
   /** The tickets in external databases, with a mistake. */
   readonly tickets?: typeof SimulatedTickets;
   /** Changes the tickets of each coordinator that starts. */
-  readonly changeTickets?: (tickets: Tickets) => void;
+  readonly changeTickets?: (tickets: Coordinator["interactive"]["tickets"]) => void;
   /** Changes the branches of a request with a key, knowing to whom its coordinator has a link. */
   readonly keyedBranches?: <B extends { readonly participant: NodeId; readonly work: () => Uint8Array }>(
     branches: readonly B[],

@@ -4,7 +4,6 @@
  */
 
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
-import type { ExecutedWork } from "../../../coordinator/transactions/sessions.ts";
 import type { Answer, NodeId, TransactionId } from "../../../protocols/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import type { SimulatedClients } from "./clients.ts";
@@ -66,7 +65,7 @@ export interface DialogueWorld {
 }
 
 /** Sends a request about a ticket. */
-export type SendRequest = (coordinator: Coordinator) => Promise<ExecutedWork>;
+export type SendRequest = (coordinator: Coordinator) => ReturnType<Coordinator["interactive"]["execute"]>;
 
 /** What the client does after an answer. */
 type Next = "go on" | "give up";

@@ -11,13 +11,18 @@
  */
 
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
-import type { Session } from "../../../coordinator/transactions/sessions.ts";
 import type { NodeId } from "../../../protocols/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { hashOfTicket, unpackResults } from "../../../runtime/values/index.ts";
-import { asStatement, bytes, statementsOf, type Invitation } from "../world/work.ts";
-import type { World } from "../world/world.ts";
+import { bytes, statementsOf, type Invitation } from "../world/work.ts";
+import type { ParticipantHost } from "../world/hosts.ts";
+import type { SimulatedSurroundings } from "../setting.ts";
 import type { Dialogue, SendRequest } from "./dialogue.ts";
+
+/** What services use of the simulated cluster. */
+interface ServicesWorld extends Pick<SimulatedSurroundings, "options" | "timeline" | "random" | "probes"> {
+  participant(name: NodeId): ParticipantHost;
+}
 
 interface Call {
   readonly dialogue: Dialogue;
@@ -36,11 +41,11 @@ const DONE = { kind: "done", result: new Uint8Array(0) } as const;
 const goOn: HalfWay = () => Promise.resolve(true);
 
 export class Services {
-  private readonly world: World;
+  private readonly world: ServicesWorld;
   /** How many handlers and requests wait for their time. */
   private paused = 0;
 
-  constructor(world: World) {
+  constructor(world: ServicesWorld) {
     this.world = world;
   }
 
@@ -123,7 +128,7 @@ export class Services {
           bytes(statement),
           dialogue.manner.statementMs,
         );
-        if (executed.kind === "done") interactive.tickets.worked(held, participant, [asStatement(statement)]);
+        if (executed.kind === "done") held.hasWorked = true;
         return executed;
       });
     const leave = (failed: string): Promise<boolean> =>
@@ -166,7 +171,7 @@ export class Services {
 }
 
 /** @throws NemconError */
-function sessionOf({ sessions }: Coordinator, { id }: Dialogue): Session {
+function sessionOf({ sessions }: Coordinator, { id }: Dialogue): NonNullable<ReturnType<typeof sessions.get>> {
   const session = sessions.get(id);
   if (session === undefined) throw new NemconError("TICKET_REFUSED", `${id} is not open.`);
   return session;

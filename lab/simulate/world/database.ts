@@ -3,10 +3,9 @@
  * loses requests and answers, and keeps its prepared branches when the participant crashes.
  */
 
-import type { DatabaseCall } from "../../../participant/resources/external/branch.ts";
 import { transactionOf } from "../../../participant/resources/external/parts.ts";
 import type { BranchEnding, ExternalDatabase } from "../../../participant/resources/external/resource.ts";
-import type { TicketStore, WithTicketsOptions } from "../../../participant/resources/external/tickets.ts";
+import type { TicketStore, WithTickets, WithTicketsOptions } from "../../../participant/resources/external/tickets.ts";
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
 import type { Random, ResourceCall, Scheduler } from "../../../runtime/engine/index.ts";
 import { packResults, ticketAnswer } from "../../../runtime/values/index.ts";
@@ -52,6 +51,11 @@ export class SimulatedDatabase {
   /** Whether the branch or one of its parts is marked as committed. */
   hasCommitted(transaction: TransactionId): boolean {
     return this.marks.values().some((id) => transactionOf(id) === transaction);
+  }
+
+  /** Whether the database has nothing of the branch: neither its locks, nor its commit. */
+  lacks(transaction: TransactionId): boolean {
+    return !this.open.has(transaction) && !this.prepared.has(transaction) && !this.marks.has(transaction);
   }
 
   /** A new process of the participant connects, and the connections of the earlier one end. */
@@ -159,10 +163,7 @@ export class SimulatedDatabase {
  *
  * @param joinsInSql false: a ticket never reaches the database
  */
-export function withOperations(
-  database: Required<ExternalDatabase<DatabaseCall>>,
-  joinsInSql: boolean,
-): ExternalDatabase {
+export function withOperations(database: WithTickets, joinsInSql: boolean): ExternalDatabase {
   return {
     execute: (call) => {
       const request = call.request.act === "prepare" ? { ...call.request, holds: true as const } : call.request;
