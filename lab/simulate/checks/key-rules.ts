@@ -83,8 +83,10 @@ export class KeyRules implements Probe {
     }
     // A branch that only reads leaves its key free.
     if ((record.kind !== "prepare" && record.kind !== "paxos-prepare") || !record.redo?.length) return;
+    // A database rolls a one-phase branch back when its connection ends, and the participant learns that later.
+    const { database } = this.world.participant(node);
     for (const [other, state] of holders)
-      if (other !== id)
+      if (other !== id && (state === "committed" || database?.lacks(other) !== true))
         this.report(
           "taken keys",
           `${node} prepares ${id}, and ${other} with the same key ${known.key} is ${state} there`,
