@@ -55,7 +55,7 @@ async function installed(name: string, files: readonly string[], command: Comman
 /**
  * Makes an empty folder a project whose modules can import Node's ORMs, `nemcon` and `nemcon/orm`.
  *
- * @param prismaModels with them, `./generated/client.ts` is Prisma's client
+ * @param prismaModels with them, the folder `generated` has the client of Prisma
  * @returns what runs a module of that folder
  */
 export async function nodeOrms(folder: string, prismaModels?: string): Promise<CommandLine> {
