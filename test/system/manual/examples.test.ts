@@ -1,16 +1,14 @@
-/** What README and `--help` show runs unchanged against `nemcon dev`. */
+/** What `--help` shows runs unchanged against `nemcon dev`. */
 
 import { execFile } from "node:child_process";
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { dev, type Dev, type Ready } from "../dev.ts";
 import { main } from "../../support/command.ts";
 
-const root = fileURLToPath(new URL("../../..", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "nemcon-examples-"));
 const run = promisify(execFile);
 
@@ -65,16 +63,4 @@ test("the examples of nemcon lock", async () => {
   const examples = await examplesOf("lock");
   expect(examples.length).toBeGreaterThan(3);
   for (const example of examples) expect((await shell(example)).stderr, example).toBe("");
-});
-
-test("README's transfer", async () => {
-  const blocks = readFileSync(join(root, "README.md"), "utf8").matchAll(/```ts\n([^]*?)```/g);
-  const code = [...blocks].map(([, block = ""]) => block).join("\n");
-  expect(code).toContain("bank.submit");
-  const script = code
-    .replace('"nemcon"', JSON.stringify(join(root, "client/index.ts")))
-    .replace("127.0.0.1:7410", environment["NEMCON_COORDINATOR"] ?? "");
-  writeFileSync(join(directory, "readme.ts"), script);
-  const { stdout } = await run(process.execPath, [join(directory, "readme.ts")]);
-  expect(stdout).toBe("committed\n");
 });

@@ -1,31 +1,70 @@
 /** The examples of the pages on database servers run as they stand. */
 
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
+import { freePorts } from "../../../runtime/process/ports.ts";
 import { startServer } from "../../support/database-servers.ts";
+import { nodeOrms } from "../../support/orms.ts";
 import { examplesOf, pageOf } from "./page.ts";
 import { Terminal } from "./terminal.ts";
 
 const asInstalled = { max_prepared_transactions: null };
+const pg = fileURLToPath(new URL("../../../node_modules/pg", import.meta.url));
 
-test("the tutorial, from a PostgreSQL as it is installed", async () => {
+/** What surrounds README's lines for the stock service. */
+const stockService = (example: string): string => {
+  const [imports, lines] = example.split("\n\n");
+  return `${imports}
+    import { createServer } from "node:http";
+    import { PrismaPg } from "@prisma/adapter-pg";
+    import { PrismaClient } from "./generated/client.ts";
+    const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: process.env.PG + "/stock" }) });
+    const handle = async (request, item) => { ${lines} };
+    createServer((request, response) =>
+      handle(request, request.url.split("/")[2]).then(() => response.end(), () => response.writeHead(409).end()),
+    ).listen(3000, "127.0.0.1");`;
+};
+
+test("the tutorial and README's services, from a PostgreSQL as it is installed", async () => {
   const postgres = await startServer("postgres", asInstalled);
   onTestFinished(() => postgres.close());
   const terminal = new Terminal();
+  const [port] = await freePorts(1);
+  terminal.replaced.set("127.0.0.1:3000", `127.0.0.1:${port}`).set("listen(3000", `listen(${port}`);
+  await terminal.run(`ln -sfn ${pg} node_modules/pg`);
   terminal.replaced.set("postgres://postgres@127.0.0.1:5432", postgres.urlOf("").replace(/\/\w*$/, ""));
   const page = pageOf("docs/use/tutorial.md");
   await terminal.run(page("ALTER SYSTEM"));
   await postgres.kill();
   await postgres.start();
   await terminal.run(page("CREATE DATABASE"));
-  await terminal.save(page("reserve:"));
   await terminal.run(page("nemcon participant"));
-  await terminal.save(page("connect("));
+  await terminal.save(page("// stock.mts"));
+  await terminal.run(page("node stock.mts"));
+  await terminal.save(page("// order.mts"));
+  const serves = () => terminal.until("curl http://127.0.0.1:3000/reserve/nothing/1", "error: 409");
+  await serves();
   const linked = (): Promise<void> =>
     terminal.until("curl http://127.0.0.1:7410/metrics | grep -c '^nemcon_peer_up.* 1$'", "2");
   await linked();
-  expect(await terminal.run(page("order-2"))).toMatch(/^committed\naborted: .*Too few are left/);
+  expect(await terminal.run(page("order-2"))).toMatch(/^committed\naborted: stock: .* answered 409/);
   await terminal.run(page("kill -9"));
+  await linked();
   expect(await terminal.run(page("SELECT"))).toBe("committed\norder-1|lamp|2\nlamp|3\n");
+
+  const readme = (words: string): string => examplesOf("README.md").find((each) => each.includes(words)) ?? "";
+  mkdirSync(join(terminal.directory, "prisma"));
+  const node = await nodeOrms(join(terminal.directory, "prisma"), "model stock {\n item String @id\n free Int\n}");
+  await terminal.save(stockService(readme("joinPrisma(")), "prisma/stock.mts");
+  await terminal.save(`const id = process.argv[2];\n${readme("transact(")}client.close();`, "readme.mts");
+  await terminal.run(`kill %?stock.mts; wait %?stock.mts || true; ${node.join(" ")} prisma/stock.mts &`);
+  await serves();
+  const books = `psql $PG/orders -At -c "SELECT count(*) FROM orders"; psql $PG/stock -At -c "TABLE stock"`;
+  expect(await terminal.run(`node readme.mts order-3; ${books}`)).toBe("committed\n2\nlamp|2\n");
+  await terminal.run(`psql $PG/stock -c "UPDATE stock SET free = 0"`);
+  expect(await terminal.run(`node readme.mts order-4; ${books}`)).toBe("aborted\n2\nlamp|0\n");
 
   // The example of the page on recovery that needs a database server.
   const lostJournal = examplesOf("docs/operate/recovery.md").find((each) => each.includes("--node orders"));

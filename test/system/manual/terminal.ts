@@ -27,7 +27,11 @@ export class Terminal {
 
   constructor() {
     const library = new URL("../../../client/index.ts", import.meta.url).href;
-    this.write("node_modules/nemcon/package.json", '{ "type": "module", "exports": "./index.js" }');
+    this.write(
+      "node_modules/nemcon/package.json",
+      '{ "type": "module", "exports": { ".": "./index.js", "./orm": "./orm.js" } }',
+    );
+    this.write("node_modules/nemcon/orm.js", `export * from "${new URL("../orm/index.ts", library).href}";`);
     this.write("node_modules/nemcon/index.js", `export * from "${library}";`);
     // With --json a server says in a known form that it is ready.
     const more = `case $1 in coordinator|participant|acceptor|serve) set -- "$@" --json;; dev) set -- "$@" --json --port 0;; esac`;
