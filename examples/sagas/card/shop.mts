@@ -16,7 +16,7 @@ async function card(action: "charge" | "refund", key: string): Promise<void> {
 export async function order(client: Client, key: string, item: string) {
   const reminder = { message: { topic: "charges", body: key, delayMs: PATIENCE_MS } };
   const noted = await client.submit({ branches: [{ participant: "shop", operations: [reminder] }] });
-  if (noted.kind !== "committed") throw new Error("Nothing was charged: order again.");
+  if (noted.kind !== "committed") throw new Error("Send the order again, with the same key.");
   return client.transact(
     async (tx) => {
       // The charge comes first, so that no row is locked while the provider works.

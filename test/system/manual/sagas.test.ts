@@ -64,9 +64,9 @@ test.concurrent("a try, confirm or cancel that is repeated or late takes effect 
 });
 
 test("the page on sagas quotes the programs that run", () => {
-  const unindented = (text: string): string => text.replaceAll(/^ +/gm, "");
-  const programs = globSync(join(folder, "*/*.mts")).map((file) => unindented(readFileSync(file, "utf8")));
-  const examples = examplesOf("docs/use/sagas.md").map(unindented);
+  const oneLine = (text: string): string => text.replaceAll(/\s+/g, " ");
+  const programs = globSync(join(folder, "*/*.mts")).map((file) => oneLine(readFileSync(file, "utf8")));
+  const examples = examplesOf("docs/use/sagas.md").map(oneLine);
   expect(examples).not.toEqual([]);
   expect(examples.filter((example) => !programs.some((program) => program.includes(example)))).toEqual([]);
 });
