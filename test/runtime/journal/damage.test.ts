@@ -61,10 +61,10 @@ function spoilSlots(file: string, slots: readonly number[]): void {
 }
 
 /** A row as a newer version would write it: whole, and of a format that is not known here. */
-function asFormat4(body: Buffer): Buffer {
+function asFormat5(body: Buffer): Buffer {
   const newer = Buffer.from(body);
-  newer[0] = 4;
-  newer.writeUInt32LE(crc32(newer.subarray(5), 4), 1);
+  newer[0] = 5;
+  newer.writeUInt32LE(crc32(newer.subarray(5), 5), 1);
   return newer;
 }
 
@@ -184,9 +184,9 @@ const damages: readonly {
   },
   {
     name: "a row of a newer format",
-    damage: (file) => replaceBody(file, ROWS, asFormat4(bodyOf(file, ROWS))),
+    damage: (file) => replaceBody(file, ROWS, asFormat5(bodyOf(file, ROWS))),
     reason: "JOURNAL_FORMAT",
-    says: /row 5 has format 4/,
+    says: /row 5 has format 5/,
   },
   {
     name: "a table dropped",

@@ -10,7 +10,10 @@ test("each route says which right it needs", () => {
   const app = appOf(options as unknown as Parameters<typeof appOf>[0]);
   const routes = app.routes.filter(({ method }) => method !== "ALL").map(({ method, path }) => `${method} ${path}`);
   // It only says that there is nothing: an id is no word.
-  const known = [...Object.keys(rightsOfRoutes), "GET /v1/transactions/begin"];
+  const known = [
+    ...Object.keys(rightsOfRoutes),
+    ...["begin", "join", "leave"].map((word) => `GET /v1/transactions/${word}`),
+  ];
   expect([...new Set(routes)].toSorted()).toEqual(known.toSorted());
 });
 

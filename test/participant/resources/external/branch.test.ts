@@ -48,7 +48,7 @@ test.each([
 });
 
 test("a branch of a newer format is refused, and one whose length begins like it is not", () => {
-  expect(() => unpackBranch("t", Uint8Array.of(0x80, 0, 2))).toThrow(
+  expect(() => unpackBranch("t", Uint8Array.of(0x80, 0, 3))).toThrow(
     expect.objectContaining({ reason: "JOURNAL_FORMAT" }),
   );
   expect(unpackBranch("t", packBranch(branchOf("t"), new Uint8Array(128))).databaseRedo).toHaveLength(128);
