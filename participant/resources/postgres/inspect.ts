@@ -115,7 +115,8 @@ export async function rightsOf(run: RunStatements): Promise<Finding> {
   const mends = [
     ...(hasSchema === 1n ? [] : ["CREATE SCHEMA nemcon"]),
     ...(hasTables === 1n ? [] : TABLES),
-    `GRANT USAGE ON SCHEMA nemcon TO ${role}`,
+    // CREATE is for what tickets need.
+    `GRANT USAGE, CREATE ON SCHEMA nemcon TO ${role}`,
     `GRANT SELECT, INSERT, UPDATE, DELETE ON nemcon.marks, nemcon.nodes TO ${role}`,
   ];
   const detail = `The role ${role} may not ${hasTables === 1n ? "use" : "create"} the tables nemcon.marks and nemcon.nodes. Let the database's owner run: ${mends.join("; ")};`;
