@@ -1,6 +1,6 @@
 /** Sagas run while their processes are killed. The exit code is 0 if each is done, or has left everything as it was. */
 
-import { Program, proxy, report, runExample, startCluster, type Fault } from "../harness.mts";
+import { Program, proxy, report, runExample, startCluster, until, type Fault } from "../harness.mts";
 
 /** Each order has an item and a wallet of its own, with 10 pieces and 100 coins. */
 const SCHEMAS = {
@@ -10,7 +10,7 @@ const SCHEMAS = {
 };
 
 await runExample(async () => {
-  const { client, drained } = await startCluster(SCHEMAS);
+  const { client } = await startCluster(SCHEMAS);
   const services = new Program("saga/services.mts");
   const network = await proxy(services);
   process.env.SERVICES_URL = network.url;
@@ -34,7 +34,8 @@ await runExample(async () => {
       ],
     });
     if (begun.kind !== "committed") throw new Error(`The saga "${id}" is ${begun.kind} at its start.`);
-    await drained("shop", "checkout");
+    const ended = "SELECT 1 FROM orders WHERE id = ? AND state <> 'open'";
+    await until(async () => (await client.query("shop", ended, [id])).rows.length > 0);
     const read = await client.transact(async (tx) => {
       const one = async (at: string, sql: string) => (await tx.on(at).sql(`${sql} WHERE id = ?`, [id])).rows[0][0];
       return {
