@@ -72,7 +72,9 @@ export function kindsIn(root: string): Kind[] {
     },
     {
       name: "simulations",
-      jobs: ["operations", "money", "messages"].map((workload) => (seed: number) => simulation(workload, seed)),
+      jobs: ["operations", "money", "messages", "tickets"].map(
+        (workload) => (seed: number) => simulation(workload, seed),
+      ),
     },
     { name: "specifications", jobs: configurations.map((entry) => () => configuration(entry.config)) },
   ];
