@@ -7,7 +7,8 @@ import type { TransactionId } from "../../../protocols/index.ts";
 import type { Log } from "../../../runtime/logs/index.ts";
 import type { ReplayedRow, SqliteJournal } from "../../../runtime/journal/index.ts";
 import { unpackBranch } from "./branch.ts";
-import { transactionOf } from "./parts.ts";
+import { redoOfDatabase } from "./resource.ts";
+import { partsIn } from "./tickets.ts";
 
 /** What an older copy of the database says of itself. */
 export interface DatabaseCopy {
@@ -31,6 +32,8 @@ interface Commit {
   readonly key?: string;
   readonly caller?: string;
   readonly convoy?: true;
+  /** The ids under which it was prepared. The log has them only where the copy has some: then those that it lacks. */
+  readonly parts?: readonly string[];
 }
 
 /** How many transactions one line of the log names. */
@@ -39,19 +42,20 @@ const PER_LINE = 100;
 /** Writes the list into the log. @returns its summary, in sentences */
 export function logLostCommits({ journal, isRestored, log }: LostCommitsOptions, copy: DatabaseCopy): string {
   const { sequence, marks, prepared } = copy;
-  const marked = new Set(marks.values().map(transactionOf));
-  const names = Map.groupBy(prepared, ([id]) => transactionOf(id));
   const commits = [...commitsAfter(journal.rows(), sequence ?? 0)];
-  const unmarked = commits.filter((each) => !marked.has(each.transaction));
-  const lost = unmarked.filter(({ transaction }) => !names.has(transaction));
+  const lost = commits.flatMap(({ parts = [], ...commit }): Commit[] => {
+    const missing = parts.filter((id) => !marks.has(id) && !prepared.has(id));
+    if (missing.length === 0) return [];
+    return [missing.length === parts.length ? commit : { ...commit, parts: missing }];
+  });
   for (let at = 0; at < lost.length; at += PER_LINE)
     log.error(
       { alarm: "lost-commits", lost: lost.slice(at, at + PER_LINE) },
       `The database lacks these committed transactions, ${at + 1} to ${Math.min(at + PER_LINE, lost.length)} of ${lost.length}. Their keys and messages stay, so a request with such a key is answered committed and does not run again (docs/operate/recovery.md).`,
     );
   const toCommit = commits
-    .flatMap(({ transaction }) => names.get(transaction) ?? [])
-    .flatMap(([id, name]) => (marks.has(id) ? [] : name));
+    .flatMap(({ parts = [] }) => parts)
+    .flatMap((id) => (marks.has(id) ? [] : (prepared.get(id) ?? [])));
   if (toCommit.length > 0)
     log.error(
       { alarm: "lost-commits", prepared: toCommit },
@@ -87,9 +91,12 @@ function* commitsAfter(rows: Iterable<ReplayedRow>, after: number): Generator<Co
 }
 
 function commitOf(transaction: TransactionId, redo: Uint8Array): Commit[] {
-  const { isInDatabase, isConvoy, changes } = unpackBranch(transaction, redo).branch;
+  const { branch, databaseRedo } = unpackBranch(transaction, redo);
+  const { isInDatabase, isConvoy, changes } = branch;
   if (!isInDatabase) return [];
+  const ofParts = redoOfDatabase(databaseRedo);
+  const parts = ofParts.length === 0 ? [transaction] : partsIn(transaction, ofParts);
   const [used] = changes.flatMap((change) => (change.table === "keys" ? change.key : []));
   const key = used && { key: used.key, ...(used.caller !== "" && { caller: used.caller }) };
-  return [{ transaction, ...key, ...(isConvoy && { convoy: true }) }];
+  return [{ transaction, ...key, ...(isConvoy && { convoy: true }), parts }];
 }

@@ -129,7 +129,8 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
   private async handle(branch: JoinedBranch, { act, hash, failure }: TicketOperation): Promise<BranchFailure | null> {
     const { store } = this.options;
     if (act === "fail") {
-      const known = await this.whyUnprepared(branch);
+      // With a hash, the holder has joined at the coordinator, and need not have used the database.
+      const known = hash === "" ? await this.whyUnprepared(branch, "briefly") : null;
       return { reason: "NOT_JOINED", detail: `The call with its ticket failed: ${failure} ${known ?? ""}`.trim() };
     }
     if (act === "release") {
@@ -157,16 +158,18 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
     if (branch.stopped !== null) return refusal(call, branch.stopped);
     // From here on no other transaction has its parts rolled back.
     branch.phase = request.work === null ? "voted" : "voted-at-once";
-    const why = await this.whyUnprepared(branch);
+    const why = await this.whyUnprepared(branch, "with advice");
     if (why !== null) return refusal(call, { reason: "NOT_JOINED", detail: why });
     return { ...own, redo: packParts(branch) };
   }
 
-  private async whyUnprepared({ parts }: JoinedBranch): Promise<string | null> {
+  private async whyUnprepared({ parts }: JoinedBranch, how: "briefly" | "with advice"): Promise<string | null> {
     const ids = [...parts.keys()];
     const states = ids.length === 0 ? [] : await this.options.store.look(ids);
     const texts = states.flatMap((state, at) => explain(state, `ticket ${ids[at]?.split("/")[1]}`) ?? []);
-    return texts.length === 0 ? null : texts.join(" ");
+    return texts.length === 0
+      ? null
+      : texts.map(({ what, advice }) => (how === "briefly" ? what : `${what} ${advice}`.trim())).join(" ");
   }
 
   private *watched(): Generator<WatchedPart> {
@@ -196,9 +199,9 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
   adopt(transaction: TransactionId, redo: Uint8Array): void {
     if (redo.length === 0) return;
     const branch = this.open({ transaction, began: 0 });
-    const from = new Reader(redo);
-    [branch.phase, branch.hasOwn] = ["voted", from.byte() === 1];
-    for (const number of from.list(() => from.varint())) branch.parts.set(partId(transaction, number), "");
+    const ids = partsIn(transaction, redo);
+    [branch.phase, branch.hasOwn] = ["voted", ids.includes(transaction)];
+    for (const id of ids) if (id !== transaction) branch.parts.set(id, "");
   }
 
   cancel(transaction: TransactionId): void {
@@ -284,21 +287,41 @@ function packParts({ hasOwn, parts }: JoinedBranch): Uint8Array {
   return out.take();
 }
 
+/** The ids under which a branch is prepared: its own, if it has statements, and those of its parts. @param redo of its vote */
+export function partsIn(transaction: TransactionId, redo: Uint8Array): string[] {
+  const from = new Reader(redo);
+  const own = from.byte() === 1 ? [transaction] : [];
+  return [...own, ...from.list(() => partId(transaction, from.varint()))];
+}
+
 /** null: the part is prepared. */
-function explain(state: PartState, ticket: string): string | null {
+function explain(state: PartState, ticket: string): { readonly what: string; readonly advice: string } | null {
   switch (state.kind) {
     case "prepared":
       return null;
     case "unused":
-      return `Nobody joined with ${ticket}: its service has to get it, and to run SELECT nemcon.join(ticket) in this database, as the role ${state.role}.`;
+      return {
+        what: `Nobody joined with ${ticket} in this database, as the role ${state.role}.`,
+        advice:
+          "Its service has to get the ticket, and to run SELECT nemcon.join(ticket), or an operation within client.join that succeeds.",
+      };
     case "other-role":
-      return `The service joined with ${ticket} as the role ${state.used}. It has to use the participant's role, ${state.role}, which alone can commit what it prepares.`;
+      return {
+        what: `The service joined with ${ticket} as the role ${state.used}, and the participant has the role ${state.role}.`,
+        advice: "Give both the same role: only the one that prepares a transaction can commit it.",
+      };
     case "working":
-      return `The service that joined with ${ticket} had not prepared yet. It has to run the statement that nemcon.join returned before it answers.`;
+      return {
+        what: `The service that joined with ${ticket} had not prepared yet.`,
+        advice: "It has to run the statement that nemcon.join returned before it answers.",
+      };
     case "rolled-back":
-      return `The service that joined with ${ticket} rolled back: it failed, died, or committed without the statement that nemcon.join returned.`;
+      return {
+        what: `The service that joined with ${ticket} rolled back.`,
+        advice: "It failed, died, or committed without the statement that nemcon.join returned.",
+      };
     case "gone":
-      return `The database no longer has ${ticket}, as after a crash.`;
+      return { what: `The database no longer has ${ticket}, as after a crash.`, advice: "" };
     default:
       return state satisfies never;
   }

@@ -102,3 +102,13 @@ test.each([
     sequence === null,
   ]);
 });
+
+test("a commit of which the copy has only some parts is listed with the others", () => {
+  // It has statements of its own, and the tickets 1, 2 and 3.
+  const redo = packBranch(branchOf("t", { hasTickets: true }), Uint8Array.of(0, 1, 3, 1, 2, 3));
+  const copy = { marks: new Set(["t/2"]), prepared: new Map([["t/1", "nc1:t/1"]]) };
+  expect(listed([record("t", { kind: "prepare", redo }), closed("t")], copy)).toMatchObject({
+    commits: [{ transaction: "t", parts: ["t", "t/3"] }],
+    toCommit: ["nc1:t/1"],
+  });
+});
