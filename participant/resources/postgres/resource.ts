@@ -36,10 +36,16 @@ const DEFERRABLE = reused(
 const AS_LOGIN = statement("SELECT set_config('role', 'none', true)");
 const OWN_ISOLATION = `SELECT set_config('nemcon.isolation', current_setting('default_transaction_isolation'), false),
   set_config('default_transaction_isolation', 'read committed', false)`;
-/** A prepared holder has no session: it is found by its transaction's number. */
+/**
+ * A prepared holder has no session, and counts as the session 0. It is found by its lock on the same object, and by the
+ * lock on its own number.
+ */
 const LOCK_WAITS = `
-  SELECT locks.pid, unnest(pg_blocking_pids(locks.pid)), prepared.gid FROM pg_locks locks
-  LEFT JOIN pg_prepared_xacts prepared ON prepared.transaction = locks.transactionid WHERE NOT locks.granted`;
+  WITH locks AS (SELECT *, (locktype, database, relation, page, tuple, transactionid, classid, objid, objsubid)::text AS object FROM pg_locks)
+  SELECT waiting.pid, holder, prepared.gid FROM locks waiting CROSS JOIN unnest(pg_blocking_pids(waiting.pid)) holder
+  LEFT JOIN (SELECT held.object, gid FROM locks held JOIN locks own USING (virtualtransaction)
+    JOIN pg_prepared_xacts ON transaction = own.transactionid WHERE held.pid IS NULL) prepared
+  ON holder = 0 AND prepared.object = waiting.object WHERE NOT waiting.granted`;
 
 /** @throws NemconError CONFIG_INVALID */
 export function postgresServer(options: SqlServerOptions): SqlServer {
