@@ -31,10 +31,14 @@ export interface RowsResult {
 }
 
 const JOIN = "SELECT nemcon.join($1) AS last";
-/** After an error that the work has caught, PostgreSQL answers PREPARE with a silent rollback. A query fails instead. */
-const UNLESS_FAILED = "SELECT 1; ";
-/** The SQLSTATEs with which `nemcon.join` refuses a ticket or a role. */
-const REFUSED = /^NC00[12]$/;
+/** The SQLSTATEs with which `nemcon.join` refuses a ticket, a role or a savepoint. */
+const REFUSED = /^NC00[123]$/;
+/** Those with which PostgreSQL refuses to run it. */
+const UNAVAILABLE: Readonly<Record<string, string>> = {
+  "3F000": "nemcon: this database has no participant. Start one, which creates nemcon.join (docs/use/tickets.md).",
+  42883: "nemcon: this database has no nemcon.join. See what its participant lacks: nemcon doctor --database ADDRESS.",
+  42501: "nemcon: this role may not run nemcon.join. Use the role of the database's participant (docs/use/tickets.md).",
+};
 
 export async function joinThrough<Db, Options, T>(
   orm: Orm<Db, Options>,
@@ -50,7 +54,7 @@ export async function joinThrough<Db, Options, T>(
     if (ticket === null) return work(db);
     const last = await lastStatement(orm, db, ticket);
     const value = await work(db);
-    await orm.execute(db, UNLESS_FAILED + last);
+    await orm.execute(db, last);
     return value;
   };
   await orm.transaction((db) => (running = body(db)), Object.keys(rest).length === 0 ? undefined : (rest as Options));
@@ -78,11 +82,12 @@ async function lastStatement<Db>(orm: Pick<Orm<Db, never>, "rows">, db: Db, tick
   }
 }
 
-/** Each ORM keeps the server's error in another place. @returns its message, if `nemcon.join` has raised it */
+/** Each ORM keeps the server's error in another place. @returns why the ticket was refused; null: it is another error */
 function refusalIn(error: unknown, depth = 0): string | null {
   if (typeof error !== "object" || error === null || depth > 4) return null;
   const { code, message, cause, parent, meta, driverAdapterError } = error as Readonly<Record<string, unknown>>;
   if (typeof code === "string" && REFUSED.test(code)) return String(message).replace(/^[^]*?(?=nemcon: )/, "");
+  if (typeof code === "string" && Object.hasOwn(UNAVAILABLE, code)) return UNAVAILABLE[code] ?? null;
   const inner = [cause, parent, meta, driverAdapterError].map((each) => refusalIn(each, depth + 1));
   return inner.find((each) => each !== null) ?? null;
 }

@@ -7,7 +7,7 @@ import { DefinedOperations } from "./operations/defined-operations.ts";
 import { parameterNamesFor, sqlServerOf } from "./open-resource.ts";
 import { ServerConnection } from "./resources/sql-server/connections.ts";
 import { unavailable } from "./resources/external/resource.ts";
-import type { Inspection } from "./resources/sql-server/server.ts";
+import type { Finding, Inspection, RunStatements, SqlServer } from "./resources/sql-server/server.ts";
 import { HttpApplication } from "./resources/http/index.ts";
 
 /** Without the keys that programs of earlier releases do not give. */
@@ -35,8 +35,8 @@ export async function examineDatabase(config: ExaminedConfig): Promise<Examinati
     try {
       const { findings, cannotPrepare } = await server.inspect(connection.run);
       const isUsable = cannotPrepare === null && findings.every(({ verdict }) => verdict !== "failed");
-      const tickets = isUsable ? await server.tickets?.inspect(connection.run) : undefined;
-      return { findings: tickets === undefined ? findings : [...findings, tickets], cannotPrepare, unreachable: null };
+      const tickets = await ticketFindings(server, connection.run, isUsable);
+      return { findings: [...findings, ...tickets], cannotPrepare, unreachable: null };
     } finally {
       connection.close();
     }
@@ -44,6 +44,14 @@ export async function examineDatabase(config: ExaminedConfig): Promise<Examinati
     if (error instanceof NemconError) throw error;
     return { findings: [], cannotPrepare: null, unreachable: unavailable(error) };
   }
+}
+
+async function ticketFindings({ tickets }: SqlServer, run: RunStatements, isUsable: boolean): Promise<Finding[]> {
+  if (tickets === undefined) return [];
+  const role = await tickets.otherRole(run);
+  if (role === null) return isUsable ? [await tickets.inspect(run)] : [];
+  const detail = `No service can join with a ticket under this address, whatever rights it gets: the database's participant runs as the role ${role}. Give the service and the participant the same role.`;
+  return [{ name: "tickets", verdict: "warning", detail }];
 }
 
 /** @throws NemconError if a participant would not start with its file of operations */

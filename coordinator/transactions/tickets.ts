@@ -88,10 +88,15 @@ export class Tickets {
     const failure = withoutTickets(how).slice(0, FAILURE_LENGTH).toWellFormed();
     const cause = this.cause(participant, `The call with its ticket failed: ${failure}`);
     this.failures.set(session, cause);
-    const told = await this.tell(session, { ...about, hash: "" }, { act: "fail", failure }, 0).catch(
-      (thrown: unknown) => (NemconError.is(thrown) ? null : Promise.reject(thrown as Error)),
+    const all = [...(this.bySession.get(session)?.values() ?? [])];
+    const last = all.findLast((each) => each.participant === participant);
+    const hash = last === undefined || last.state === "given" ? "" : last.hash;
+    const told = await this.tell(session, { ...about, hash }, { act: "fail", failure }, 0).catch((thrown: unknown) =>
+      NemconError.is(thrown) ? null : Promise.reject(thrown as Error),
     );
-    return told?.kind === "aborted" ? told : this.abort(session, cause);
+    if (told?.kind !== "aborted") return this.abort(session, cause);
+    const service = this.options.serviceOf(participant);
+    return { ...told, detail: told.detail.startsWith(`${service}: `) ? told.detail : `${service}: ${told.detail}` };
   }
 
   /** @throws NemconError TICKET_REFUSED */

@@ -25,7 +25,7 @@ async function sent(header: TicketHeader, options?: TicketOptions): Promise<unkn
 
 test.for([[ticket], [[ticket]]] as const)("the header %j is a ticket, and goes as a parameter", async ([header]) => {
   const join = "SELECT nemcon.join($1) AS last";
-  expect(await sent(header, { required: true })).toEqual([join, ticket, "WORK", "SELECT 1; LAST"]);
+  expect(await sent(header, { required: true })).toEqual([join, ticket, "WORK", "LAST"]);
 });
 
 test.for([[null], [undefined], [[]]] as const)("%j is no ticket, and needs nothing of nemcon", async ([header]) => {

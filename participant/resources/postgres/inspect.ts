@@ -7,7 +7,7 @@ export const TABLES = [
   "CREATE TABLE IF NOT EXISTS nemcon.nodes (owner text PRIMARY KEY, participant text NOT NULL, generation bigint NOT NULL)",
 ];
 export const NO_PREPARE =
-  "PostgreSQL has max_prepared_transactions = 0: a transaction can include one such database under 2pc, and none under 3pc or paxos-commit, the default where there are acceptors. Name the protocol 2pc. To lift the limit, run ALTER SYSTEM SET max_prepared_transactions = 1024, and restart the server (docs/use/databases.md).";
+  "PostgreSQL has max_prepared_transactions = 0: no service can join with a ticket, and a transaction can include one such database under 2pc, and none under 3pc or paxos-commit, the default where there are acceptors. Name the protocol 2pc. To lift the limit, run ALTER SYSTEM SET max_prepared_transactions = 1024, and restart the server (docs/use/databases.md).";
 /** It has hashtextextended. */
 const OLDEST = 110_000;
 

@@ -8,13 +8,14 @@ export const hashBits = (hash: string): string => `(('x' || left(${hash}, 8))::b
 
 /**
  * Deleting the row shows who has the ticket: the row stays visible, locked, with the holder as its xmax, until the part
- * commits. Without a sequential scan, serializable transactions do not conflict over this table.
+ * commits. The number of a savepoint could not be traced to its transaction, so none may join. Without a sequential scan, serializable transactions do not conflict over this table.
  */
 const JOIN = `
 CREATE OR REPLACE FUNCTION nemcon.join(ticket text) RETURNS text LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
   wanted text := encode(sha256(convert_to(ticket, 'UTF8')), 'hex');
   taken nemcon.tickets;
+  own_number xid;
 BEGIN
   IF ticket IS NULL THEN RETURN 'SELECT 1'; END IF;
   IF current_setting('nemcon.joined', true) = 'on' THEN
@@ -30,13 +31,17 @@ BEGIN
     IF has_sequence_privilege('${REFUSALS}', 'UPDATE') THEN
       PERFORM setval('${REFUSALS}', (${hashBits("wanted")} << 32) + oid::bigint) FROM pg_roles WHERE rolname = current_user;
     END IF;
-    RAISE 'nemcon: join as the participant''s role %, which can''t commit what % prepares', taken.role, current_user
+    RAISE 'nemcon: join as the participant''s role %, and not as %: only the role that prepares can commit', taken.role, current_user
       USING ERRCODE = 'NC002';
   END IF;
-  INSERT INTO nemcon.marks VALUES (taken.owner, taken.id);
+  INSERT INTO nemcon.marks VALUES (taken.owner, taken.id) RETURNING xmin INTO own_number;
+  IF own_number::text::bigint <> txid_current() % 4294967296 THEN
+    RAISE 'nemcon: join in the outermost transaction, and not within a savepoint' USING ERRCODE = 'NC003';
+  END IF;
   IF current_setting('lock_timeout') = '0' THEN PERFORM set_config('lock_timeout', taken.lock_ms::text, true); END IF;
-  -- The second statement makes later writes fail, and gives the ORM's COMMIT a transaction to end.
-  RETURN format('PREPARE TRANSACTION %L; BEGIN READ ONLY', 'nc1:' || taken.owner || ':' || taken.id);
+  -- SET undoes another role, and fails after a caught error, where PREPARE would roll back in silence.
+  -- BEGIN makes later writes fail, and gives the ORM's COMMIT a transaction to end.
+  RETURN format('SET LOCAL ROLE %I; PREPARE TRANSACTION %L; BEGIN READ ONLY', taken.role, 'nc1:' || taken.owner || ':' || taken.id);
 END $$`;
 
 const REFUSE_COMMIT = `

@@ -18,15 +18,9 @@ const [RELEASE, WITHDRAW] = [deleteIf("AND xmax = 0"), deleteIf("")];
 const SESSIONS = "FROM nemcon.tickets own JOIN pg_stat_activity ON backend_xid = own.xmax WHERE owner = $1";
 const CANCEL = `SELECT pg_cancel_backend(pid) FROM (SELECT pid ${SESSIONS} AND id = $2 OFFSET 0) holder
   WHERE pid IN (SELECT pid FROM pg_locks WHERE NOT granted)`;
-/**
- * The name alone proves nothing: a service may run its last statement in another transaction than the one that joined.
- * A join within a savepoint has a later number than its transaction.
- */
+/** The name alone proves nothing: a service may run its last statement in another transaction than the one that joined. */
 const LOOK = `
-  SELECT id, own.role::text, own.xmax = 0, prepared.transaction = own.xmax, 
-    CASE WHEN age(own.xmax) < age(prepared.transaction)
-      THEN NOT EXISTS (SELECT FROM pg_locks WHERE transactionid = own.xmax AND pid IS NOT NULL) END,
-    current_setting('synchronous_standby_names') <> ''
+  SELECT id, own.role::text, own.xmax = 0, prepared.transaction = own.xmax, current_setting('synchronous_standby_names') <> ''
   FROM nemcon.tickets own LEFT JOIN pg_prepared_xacts prepared
     ON gid = 'nc1:' || own.owner || ':' || id AND prepared.owner = current_user AND database = current_database()
   WHERE own.owner = $1 AND id = ANY ($2)`;
@@ -35,6 +29,9 @@ const PROBE = `
   SELECT (SELECT rolname::text FROM ${REFUSALS} JOIN pg_roles ON oid::bigint = last_value & 4294967295
     WHERE last_value >> 32 = ${hashBits("hash")})
   FROM nemcon.tickets WHERE owner = $1 AND id = $2 FOR UPDATE SKIP LOCKED`;
+/** A participant's sessions are named after its owner, which has 22 characters. */
+const OTHER_ROLE = `SELECT min(usename::text) FROM pg_stat_activity
+  WHERE datname = current_database() AND application_name ~ '^nemcon [0-9a-f]{22}$' HAVING NOT bool_or(usename = session_user)`;
 /** The lock watch ends a part's wait after lockWaitMs, and can say why. The server's limit is this much later. */
 const BACKSTOP_MS = 1_000;
 const UNDEFINED_TABLE = "42P01";
@@ -50,6 +47,11 @@ export class PostgresTickets implements ServerTickets {
 
   async inspect(run: RunStatements): ReturnType<ServerTickets["inspect"]> {
     return (await ticketSchemaOf(run)).finding;
+  }
+
+  async otherRole(run: RunStatements): Promise<string | null> {
+    const [[role = null] = []] = (await run(statement(OTHER_ROLE))).rows;
+    return role === null ? null : String(role);
   }
 
   /** Creates what is missing. @returns why no service can join; null: they can. The participant serves all the same */
@@ -88,17 +90,17 @@ export class PostgresTickets implements ServerTickets {
           rows.find(([each]) => each === id),
         ),
       );
-    if (rows[0]?.[5] === 1n && states.every(({ kind }) => kind === "prepared")) await this.awaitStandby(run, ids);
+    if (rows[0]?.[4] === 1n && states.every(({ kind }) => kind === "prepared")) await this.awaitStandby(run, ids);
     return states;
   }
 
   private async stateOf(run: RunStatements, id: string, row: readonly SqlValue[] | undefined): Promise<PartState> {
     if (row === undefined) return { kind: "gone" };
-    const [, role, isUnused, isPrepared, isOfSavepoint] = row;
+    const [, role, isUnused, isPrepared] = row;
     if (isUnused === 1n) return { kind: "unused", role: String(role) };
     if (isPrepared === 1n) return { kind: "prepared" };
     const [free] = await this.ask(run, PROBE, id);
-    if (free === undefined) return { kind: isOfSavepoint === 1n ? "prepared" : "working" };
+    if (free === undefined) return { kind: "working" };
     const [used] = free;
     return typeof used === "string" ? { kind: "other-role", role: String(role), used } : { kind: "rolled-back" };
   }

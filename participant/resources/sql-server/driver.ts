@@ -11,7 +11,7 @@ export async function loadDriver<Driver>(name: string, load: () => Promise<Drive
     return await load();
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code !== "ERR_MODULE_NOT_FOUND") throw cause;
-    const message = `This database needs the driver ${name}, which is not installed. Run npm install ${name} where nemcon is installed.`;
+    const message = `This database needs the driver ${name}, which is not installed. Run npm install ${name} where nemcon is installed, with --global if nemcon is global.`;
     throw new NemconError("DATABASE_UNUSABLE", message, { cause });
   }
 }

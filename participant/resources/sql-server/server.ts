@@ -133,6 +133,8 @@ export interface Inspection {
 
 /** The statements for tickets (external/tickets.ts), where services can join in SQL. */
 export interface ServerTickets {
+  /** The role of the participants that serve the database now; null: none does, or one has this session's role. */
+  otherRole(run: RunStatements): Promise<string | null>;
   /** Changes nothing. */
   inspect(run: RunStatements): Promise<Finding>;
   /** @throws Refusal if no service could join */

@@ -3,8 +3,10 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { once } from "node:events";
+import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { Transaction } from "../../../client/index.ts";
+import { joinPg } from "../../../orm/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { callee } from "./callee.ts";
@@ -55,18 +57,78 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       },
     );
 
-    test("in one phase, with a part that only reads, and with one that joins within a savepoint", async () => {
+    test("in one phase, with a part that only reads, and with one that works within a savepoint", async () => {
       const { client, service, balances } = await oneBank();
       const outcome = await client.transact(async (tx) => {
         await tx.on("a").sql(ADD, [-5, 2]);
         await tx.on("a").invite(async (ticket) => service.db.query(`${await service.join(ticket)}; COMMIT`));
         await tx.on("a").invite(async (ticket) => {
-          const last = await service.join(ticket, "BEGIN ISOLATION LEVEL SERIALIZABLE; SAVEPOINT inner_block");
+          const last = await service.join(ticket, "BEGIN ISOLATION LEVEL SERIALIZABLE");
+          await service.db.query("SAVEPOINT inner_block");
           await service.add(5);
           await service.db.query(`RELEASE inner_block; ${last}; COMMIT`);
         });
       });
       expect([outcome.kind, await balances()]).toEqual(["committed", [105, 95]]);
+    });
+
+    test("work under another role, as for row security, commits", async () => {
+      const { client, service, bank, balances } = await oneBank();
+      const tenant = `tenant_${bank.database}`;
+      await bank.sql(`CREATE ROLE ${tenant}`);
+      await bank.sql(`GRANT ALL ON account TO ${tenant}`);
+      const outcome = await client.transact((tx) =>
+        tx.on("a").invite(async (ticket) => {
+          const last = await service.join(ticket);
+          await service.db.query(`SET LOCAL ROLE ${tenant}`);
+          await service.add(5);
+          await service.db.query(`${last}; COMMIT`);
+        }),
+      );
+      expect([outcome.kind, await balances()]).toEqual(["committed", [105, 100]]);
+    });
+
+    test.for(["SELECT pg_advisory_xact_lock(7)", "LOCK TABLE account"])(
+      "a wait for an earlier call's %s is explained",
+      async (lock) => {
+        const { client, service } = await oneBank();
+        const locks = async (ticket: string) => {
+          const last = await service.join(ticket);
+          await service.db.query(`${lock}; ${last}; COMMIT`).finally(() => service.db.query("ROLLBACK"));
+        };
+        const outcome = await client.transact(async (tx) => {
+          for (const _ of [1, 2]) await tx.on("a").invite(locks);
+        });
+        expect(outcome).toMatchObject({ kind: "aborted", detail: expect.stringContaining("its own earlier call") });
+      },
+    );
+
+    test("a holder that fails within client.join is not said to have never joined", async () => {
+      const { client } = await oneBank();
+      const outcome = await client.transact((tx) =>
+        tx
+          .on("a")
+          .invite((ticket) => client.join(ticket, () => Promise.reject(new RangeError("no"))))
+          .catch(() => undefined),
+      );
+      expect(outcome).toMatchObject({ reason: "NOT_JOINED", detail: expect.stringMatching(/^a: The call .* failed/) });
+      expect(JSON.stringify(outcome)).not.toContain("Nobody joined");
+    });
+
+    test("a service under another role than the participant's is told so, by doctor and by its join", async () => {
+      const { client, bank, balances } = await oneBank();
+      await balances();
+      await server.sql("", `CREATE ROLE app_${bank.database} LOGIN`);
+      const url = server.urlOf(bank.database, `app_${bank.database}`);
+      expect((await nemcon(["doctor", "--database", url])).stdout).toContain("participant runs as the role postgres");
+      const pool = new Pool({ connectionString: url });
+      onTestFinished(() => pool.end());
+      await client.transact(async (tx) => {
+        await expect(joinPg(pool, await ticketAt(tx), () => 0)).rejects.toMatchObject({
+          reason: "TICKET_REFUSED",
+          message: expect.stringContaining("Use the role of the database's participant"),
+        });
+      });
     });
 
     test("without a ticket the same handler commits by itself", async () => {
@@ -88,7 +150,7 @@ for (const kind of ["postgres", "newest-postgres"] as const)
           async (ticket) => {
             const last = await join(ticket);
             await expect(service.add(-1_000)).rejects.toThrow("check constraint");
-            await expect(db.query(last)).resolves.toMatchObject([{ command: "ROLLBACK" }, { command: "BEGIN" }]);
+            await expect(db.query(last)).rejects.toThrow("current transaction is aborted");
             await db.query("COMMIT");
           },
         ],
@@ -113,8 +175,8 @@ for (const kind of ["postgres", "newest-postgres"] as const)
         [
           "rolled back",
           async (ticket) => {
-            const last = await join(ticket, "BEGIN; SAVEPOINT inner_block");
-            await db.query(`ROLLBACK TO inner_block; ${last}; COMMIT`);
+            await expect(join(ticket, "BEGIN; SAVEPOINT inner_block")).rejects.toMatchObject({ code: "NC003" });
+            await db.query("ROLLBACK");
           },
         ],
         [
