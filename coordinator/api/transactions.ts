@@ -217,7 +217,9 @@ export class LocalTransactions implements TransactionService {
         return { results: resultsOf(participant, executed.result), outcome };
       }
       case "aborted": {
-        const outcome = aborted(transaction, executed.reason, executed.detail);
+        const hasFailed = request.operations.some((each) => each.kind === "ticket" && each.act === "fail");
+        const blamed = hasFailed && executed.reason === "NOT_JOINED" ? participant : null;
+        const outcome = aborted(transaction, executed.reason, executed.detail, blamed);
         return { results: [], outcome: await this.earlierCommitOr(caller, before, outcome) };
       }
       default:

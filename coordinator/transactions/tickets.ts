@@ -94,9 +94,7 @@ export class Tickets {
     const told = await this.tell(session, { ...about, hash }, { act: "fail", failure }, 0).catch((thrown: unknown) =>
       NemconError.is(thrown) ? null : Promise.reject(thrown as Error),
     );
-    if (told?.kind !== "aborted") return this.abort(session, cause);
-    const service = this.options.serviceOf(participant);
-    return { ...told, detail: told.detail.startsWith(`${service}: `) ? told.detail : `${service}: ${told.detail}` };
+    return told?.kind === "aborted" ? told : this.abort(session, cause);
   }
 
   /** @throws NemconError TICKET_REFUSED */

@@ -111,7 +111,7 @@ for (const kind of ["postgres", "newest-postgres"] as const)
           .invite((ticket) => client.join(ticket, () => Promise.reject(new RangeError("no"))))
           .catch(() => undefined),
       );
-      expect(outcome).toMatchObject({ reason: "NOT_JOINED", detail: expect.stringMatching(/^a: The call .* failed/) });
+      expect(outcome).toMatchObject({ ...notJoined("it threw RangeError"), participant: "a" });
       expect(JSON.stringify(outcome)).not.toContain("Nobody joined");
     });
 
