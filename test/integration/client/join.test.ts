@@ -130,6 +130,18 @@ test("over HTTP a ticket takes work only between join and leave, and is in no ou
   expect(await balances()).toEqual([101, 100]);
 });
 
+test("a holder is not told what an earlier transaction has left under its caller's key", async () => {
+  const { client, balances, post } = await twoBanks();
+  const [first, second] = [await client.begin({ key: "k" }), await client.begin({ key: "k" })];
+  await first.on("a").sql(ADD, [1, 1]);
+  expect((await first.commit()).kind).toBe("committed");
+  const ticket = await ticketAt(second, "b");
+  await post("join", ticket);
+  const told = await post(`${second.id}/branches/a`, ticket, { operations: [{ sql: ADD, parameters: [1, 1] }] });
+  expect(told).toMatchObject({ outcome: "aborted", reason: "KEY_USED" });
+  expect(await balances()).toEqual([101, 100]);
+});
+
 test("a holder that loses a conflict makes the caller run again", async () => {
   const { client, service, balances } = await twoBanks();
   const older = await client.begin();
