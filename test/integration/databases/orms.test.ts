@@ -55,7 +55,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
 
   async function stock() {
     const cluster = await ExternalCluster.start();
-    const { url, sql } = await cluster.bank(server, "stock");
+    const { database, url, sql } = await cluster.bank(server, "stock");
     await sql("CREATE TABLE sale (id text PRIMARY KEY, level text DEFAULT current_setting('transaction_isolation'))");
     /** Takes the sales out, once nothing is open. */
     const sold = async (column = "id"): Promise<string[]> => {
@@ -70,7 +70,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       expect(await sql("TABLE sale"), "sales before the decision").toEqual([]);
       return [answer, (await tx[end]()).kind];
     };
-    return { cluster, url, sql, sold, order };
+    return { cluster, database, url, sql, sold, order };
   }
   type Stock = Awaited<ReturnType<typeof stock>>;
 
@@ -132,6 +132,20 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     await expect(swallowing).rejects.toMatchObject({ reason: "OPERATION_FAILED" });
     await joinPg(pool, null, (db) => db.query("INSERT INTO sale VALUES ('a')"));
     expect(await sold()).toEqual(["a"]);
+  });
+
+  test("a service with another role than its participant's gets TICKET_REFUSED, and its work does not run", async () => {
+    const { cluster, database, sql } = await stock();
+    await sql("CREATE ROLE stranger SUPERUSER LOGIN");
+    const pool = new Pool({ connectionString: server.urlOf(database, "stranger"), max: 1 });
+    onTestFinished(() => pool.end());
+    const ordering = cluster.client.transact((tx) =>
+      tx.on("stock").invite((ticket) => joinPg(pool, ticket, () => expect.unreachable())),
+    );
+    await expect(ordering).rejects.toMatchObject({
+      reason: "TICKET_REFUSED",
+      message: expect.stringContaining("join as the participant's role"),
+    });
   });
 
   const others: Readonly<Record<string, (folder: string) => Promise<CommandLine>>> = {
