@@ -194,6 +194,24 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       }
     });
 
+    test("a service that changes its role after the join can't prepare", async ({ skip }) => {
+      skip(
+        kind === "newest-postgres",
+        "PostgreSQL 18 runs the trigger as the role that joined, so the guard misses it",
+      );
+      const { client, service, bank, balances } = await oneBank();
+      const role = `tenant_${bank.database}`;
+      await server.sql("", `CREATE ROLE ${role} SUPERUSER`);
+      const tx = await client.begin();
+      const last = await service.join(await ticketAt(tx));
+      await service.db.query(`SET LOCAL ROLE ${role}`);
+      await service.add(1);
+      await expect(service.db.query(last)).rejects.toMatchObject({ code: "NC002" });
+      expect(await server.prepared()).toEqual([]);
+      expect(await tx.commit()).toMatchObject(notJoined("rolled back"));
+      expect(await balances()).toEqual([100, 100]);
+    });
+
     test("a PREPARE after the abort is rolled back, and the service keeps its connection", async () => {
       const { client, service, balances } = await oneBank();
       const tx = await client.begin();
@@ -230,6 +248,22 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       await aborted.abort();
       expect(await balances()).toEqual([101, 100]);
       await refuses(late);
+    });
+
+    test("the ticket of an open transaction outlasts the sweeps of those that are over", async () => {
+      const { client, service, bank, balances } = await oneBank();
+      const tx = await client.begin();
+      const ticket = await ticketAt(tx);
+      const over = "SELECT id FROM nemcon.tickets WHERE hash = 'over'";
+      // When the second sweep has begun, the first one has seen every ticket.
+      for (const _ of [1, 2]) {
+        await bank.sql(
+          "INSERT INTO nemcon.tickets SELECT 'over', owner, 'c.0000.00000001/1', role, lock_ms FROM nemcon.tickets",
+        );
+        await until("it is swept", async () => (await bank.sql(over)).length === 0);
+      }
+      await service.adds(1)(ticket);
+      expect([(await tx.commit()).kind, await balances()]).toEqual(["committed", [101, 100]]);
     });
 
     test("a call that fails after its PREPARE aborts, even if the caller goes on", async () => {
