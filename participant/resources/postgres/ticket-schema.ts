@@ -46,12 +46,15 @@ END $$`;
 
 const REFUSE_COMMIT = `
 CREATE OR REPLACE FUNCTION nemcon.refuse_commit() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+  -- From PostgreSQL 18 on, current_user is the role that queued the trigger.
+  preparing name := coalesce(nullif(current_setting('role'), 'none'), session_user);
 BEGIN
   IF strpos(current_query(), format('PREPARE TRANSACTION %L', 'nc1:' || OLD.owner || ':' || OLD.id)) = 0 THEN
     RAISE 'nemcon: a transaction that has joined must end with the statement that nemcon.join returned' USING ERRCODE = 'NC003';
   END IF;
-  IF OLD.role <> current_user THEN
-    RAISE 'nemcon: prepare as the participant''s role %, not as %', OLD.role, current_user USING ERRCODE = 'NC002';
+  IF OLD.role <> preparing THEN
+    RAISE 'nemcon: prepare as the participant''s role %, not as %', OLD.role, preparing USING ERRCODE = 'NC002';
   END IF;
   RETURN NULL;
 END $$`;
