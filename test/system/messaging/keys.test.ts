@@ -46,7 +46,9 @@ function move(client: Client, { key, customer, by = 1, protocol = "2pc", timeout
 
 async function balances(customer: number): Promise<number[]> {
   const read = "SELECT balance FROM checking WHERE customer = ?";
-  const results = await Promise.all(["bank-a", "bank-b"].map((bank) => clients[1].query(bank, read, [customer])));
+  const results = await Promise.all(
+    ["bank-a", "bank-b"].map((bank) => clients[1].query(bank, read, [customer], { timeoutMs: NEVER_MS })),
+  );
   return results.map(({ rows }) => Number(rows[0]?.[0]));
 }
 
