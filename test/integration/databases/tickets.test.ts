@@ -94,7 +94,7 @@ for (const kind of ["postgres", "newest-postgres"] as const)
         const { client, service } = await oneBank();
         const locks = async (ticket: string) => {
           const last = await service.join(ticket);
-          await service.db.query(`${lock}; ${last}; COMMIT`).finally(() => service.db.query("ROLLBACK"));
+          await service.db.query(`${lock}; ${last}; COMMIT`);
         };
         const outcome = await client.transact(async (tx) => {
           for (const _ of [1, 2]) await tx.on("a").invite(locks);
