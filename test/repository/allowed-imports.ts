@@ -18,7 +18,10 @@ const grpc = /^(node:|@grpc\/|grpc-)/;
 const runtime = (...names: string[]): string[] => names.map((name) => `runtime/${name}`);
 const base = ["protocols", "trace", "leaf", "proto"];
 const calls = [...base, ...runtime("net", "grpc")];
-const node = [...calls, ...runtime("engine", "journal", "link", "port", "config", "logs", "operator")];
+const node = [
+  ...calls,
+  ...runtime("engine", "journal", "link", "port", "config", "logs", "operator", "drivers", "shared"),
+];
 const server = [...node, "runtime/node", "service", "service/grpc", "service/http"];
 const roles = ["coordinator", "participant", "acceptor"];
 const processes = [...server, "runtime/process", "client", "lab"];
@@ -32,8 +35,13 @@ const allowed: Readonly<Record<string, Row>> = {
   leaf: { folders: ["protocols", "leaf"], packages: /^(node:|@opentelemetry\/api$)/ },
   "runtime/engine": { folders: ["protocols", "trace", "leaf"], packages: none },
   "runtime/journal": { folders: ["protocols", "leaf", "runtime/engine"], packages: /^(node:|better-sqlite3$)/ },
+  "runtime/drivers": { folders: ["leaf"], packages: /^(node:|pg$)/ },
   "runtime/config": { folders: ["protocols", "leaf"], packages: /^(node:|yaml$|zod$)/ },
   "runtime/logs": { folders: ["leaf"], packages: /^(node:|pino$)/ },
+  "runtime/shared": {
+    folders: ["protocols", "leaf", ...runtime("engine", "journal", "drivers", "logs")],
+    packages: /^(node:|better-sqlite3$|pg$)/,
+  },
   "runtime/process": { folders: ["leaf", "runtime/config"], packages: /^node:/ },
   "runtime/net": { folders: ["leaf"], packages: grpc },
   "runtime/grpc": { folders: [...base, "runtime/net"], packages: grpc },

@@ -1,6 +1,13 @@
 /** The address of a MariaDB or MySQL database, as their clients, the drivers of Node, Python, Go and Java, and Prisma write it. */
 
-import { AddressReader, badAddress, portOf, tlsModes, type TlsChoice, type TlsMode } from "../sql-server/address.ts";
+import {
+  AddressReader,
+  badAddress,
+  portOf,
+  tlsModes,
+  type TlsChoice,
+  type TlsMode,
+} from "../../../runtime/drivers/index.ts";
 
 export interface MariadbAddress {
   readonly host: string;

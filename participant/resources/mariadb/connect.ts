@@ -4,8 +4,15 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
 import type { Connection, ConnectionConfig, SqlError } from "mariadb";
 import { assert } from "../../../protocols/index.ts";
-import { isUntrusted, tlsOptionsOf } from "../sql-server/address.ts";
-import { CONNECT_MS, loadDriver, noTls, refusedByServer, untrusted } from "../sql-server/driver.ts";
+import {
+  CONNECT_MS,
+  isUntrusted,
+  loadDriver,
+  noTls,
+  refusedByServer,
+  tlsOptionsOf,
+  untrusted,
+} from "../../../runtime/drivers/index.ts";
 import type { MariadbAddress } from "./address.ts";
 
 export interface MariadbSession {

@@ -13,7 +13,7 @@ import {
 } from "../sql-server/server.ts";
 import { countRow, resultsTooLarge, type ResultLimits } from "../../sql/results.ts";
 import { Refusal } from "../../sql/refusal.ts";
-import type { PostgresSession } from "./connect.ts";
+import type { PostgresSession } from "../../../runtime/drivers/index.ts";
 import { parameterOf, valueOf } from "./values.ts";
 import { reasonOf } from "./failures.ts";
 

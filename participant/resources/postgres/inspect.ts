@@ -1,5 +1,6 @@
 /** What a participant needs of PostgreSQL, each with the statement that mends it. */
 
+import { sharesSessions } from "../../../runtime/drivers/index.ts";
 import { statement, type Finding, type RunStatements, type SqlServerOptions } from "../sql-server/server.ts";
 
 export const TABLES = [
@@ -124,19 +125,11 @@ export async function rightsOf(run: RunStatements): Promise<Finding> {
 }
 
 export const SESSION_ID = statement("SELECT pg_backend_pid()");
-/** A busy pooler may hide its sharing for a round. */
-const ROUNDS = 3;
 
-/**
- * Whether each of two connections through a pooler keeps a session of its own. A pooler that shares sessions gives out
- * the one that was freed last, and then both get the same; or each in turn, and then one of them gets two.
- */
 export async function poolerOf(one: RunStatements, other: RunStatements): Promise<Finding> {
-  const seen = new Map([one, other].map((run) => [run, new Set<unknown>()]));
-  for (let round = 0; round < ROUNDS; round += 1)
-    for (const run of [one, other, other, one]) seen.get(run)?.add((await run(SESSION_ID)).rows[0]?.[0]);
-  const all = [...seen.values()].flatMap((ids) => [...ids]);
-  if (all.length === 2 && all[0] !== all[1]) return { name: "pooler", verdict: "ok", detail: "in session mode" };
+  const idOver = (run: RunStatements) => async () => (await run(SESSION_ID)).rows[0]?.[0];
+  if (!(await sharesSessions(idOver(one), idOver(other))))
+    return { name: "pooler", verdict: "ok", detail: "in session mode" };
   const detail =
     "The address leads to a pooler that shares sessions between connections, such as PgBouncer with pool_mode = transaction. A participant needs sessions of its own: name the server itself, or a pool with pool_mode = session.";
   return { name: "pooler", verdict: "failed", detail };

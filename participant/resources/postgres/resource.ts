@@ -11,10 +11,8 @@ import {
   type SqlServer,
   type SqlServerOptions,
 } from "../sql-server/server.ts";
-import { refusedByServer } from "../sql-server/driver.ts";
+import { Connector, readPostgresAddress, refusedByServer } from "../../../runtime/drivers/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
-import { readAddress } from "./address.ts";
-import { Connector } from "./connect.ts";
 import { PostgresConnection, type TypeNames } from "./connection.ts";
 import { findingsIn, NO_PREPARE, poolerOf, rightsOf, SESSION_ID, settingsOf, TABLES, tablesOf } from "./inspect.ts";
 import { Translator } from "./statements.ts";
@@ -50,7 +48,7 @@ const LOCK_WAITS = `
 /** @throws NemconError CONFIG_INVALID */
 export function postgresServer(options: SqlServerOptions): SqlServer {
   const { owner, isolation, warn } = options;
-  const address = readAddress(options.url);
+  const address = readPostgresAddress(options.url);
   const [connector, translator] = [new Connector(address), new Translator()];
   const typeNames: TypeNames = new Map();
   const server = { isSerializable: false, isProxied: false };

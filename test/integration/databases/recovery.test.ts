@@ -174,7 +174,7 @@ for (const kind of allServerKinds.filter((each) => inSoak || each !== "newest-po
     test("a wrong database ends the participant with the server's reason", async () => {
       const cluster = await ExternalCluster.start();
       await cluster.serve("a", { database: server.urlOf("missing") });
-      await cluster.logs("fatal: The database server refuses this participant");
+      await cluster.logs("fatal: The database server refuses nemcon");
       expect(cluster.said).toContain("missing");
     });
   });

@@ -3,7 +3,7 @@
 import { fileURLToPath } from "node:url";
 import { afterEach, expect, test, vi } from "vitest";
 import { readAddress as mariadb } from "../../../../participant/resources/mariadb/address.ts";
-import { readAddress as postgres } from "../../../../participant/resources/postgres/address.ts";
+import { readAddress as postgres } from "../../../../runtime/drivers/postgres-address.ts";
 import { databaseKindOf, isUrl, withoutPassword } from "../../../../runtime/values/index.ts";
 
 const FILE = fileURLToPath(import.meta.url);

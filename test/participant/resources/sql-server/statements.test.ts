@@ -1,7 +1,7 @@
 /** Callers' SQL as it goes to PostgreSQL and MariaDB. */
 
 import { expect, test, vi } from "vitest";
-import { loadDriver } from "../../../../participant/resources/sql-server/driver.ts";
+import { loadDriver } from "../../../../runtime/drivers/driver.ts";
 import { translatorFor } from "../../../../participant/resources/mariadb/statements.ts";
 import { Translator } from "../../../../participant/resources/postgres/statements.ts";
 import type { SqlOperation } from "../../../../runtime/values/index.ts";

@@ -1,7 +1,7 @@
 /** The address of a PostgreSQL database, as libpq, node-postgres, JDBC, Prisma and SQLAlchemy write it. */
 
-import { AddressReader, badAddress, portOf, type TlsChoice, type TlsMode } from "../sql-server/address.ts";
-import { CONNECT_MS } from "../sql-server/driver.ts";
+import { AddressReader, badAddress, portOf, type TlsChoice, type TlsMode } from "./address.ts";
+import { CONNECT_MS } from "./driver.ts";
 
 export interface PostgresHost {
   /** A name, an IP address, or the folder of a socket. */

@@ -1,6 +1,6 @@
 /** Drivers are optional dependencies: only users of a database install its driver. */
 
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../errors/index.ts";
 
 /** How long the server may take to accept a connection, in milliseconds. */
 export const CONNECT_MS = 5_000;
@@ -38,13 +38,13 @@ export function untrusted(why: string, authority: string, trusting: string): Nem
   );
 }
 
-/** The server is there, and does not let the participant in. */
+/** The server is there, and does not let the node in. */
 export function refusedByServer(
   why: string,
   advice = "Correct user, password and database in the address, or the user's rights",
 ): NemconError {
   return new NemconError(
     "DATABASE_UNUSABLE",
-    `The database server refuses this participant: ${why}. ${advice} (docs/use/databases.md).`,
+    `The database server refuses nemcon: ${why}. ${advice} (docs/use/databases.md).`,
   );
 }

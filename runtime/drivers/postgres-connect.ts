@@ -1,10 +1,10 @@
 /** Opens a session of PostgreSQL: at the host that takes writes, with the security and the settings that were asked for. */
 
 import type { Client, ClientConfig, DatabaseError } from "pg";
-import { NemconError } from "../../../runtime/errors/index.ts";
-import { isUntrusted, tlsOptionsOf } from "../sql-server/address.ts";
-import { driverTooOld, loadDriver, noTls, refusedByServer, untrusted } from "../sql-server/driver.ts";
-import type { PostgresAddress, PostgresHost } from "./address.ts";
+import { NemconError } from "../errors/index.ts";
+import { isUntrusted, tlsOptionsOf } from "./address.ts";
+import { driverTooOld, loadDriver, noTls, refusedByServer, untrusted } from "./driver.ts";
+import type { PostgresAddress, PostgresHost } from "./postgres-address.ts";
 
 export interface PostgresSession {
   readonly client: Client;
@@ -133,6 +133,22 @@ export class Connector {
     connectionParameters.options = tries.options ? [...switches, ...flags].join(" ") : "";
     return client;
   }
+}
+
+/** A busy pooler may hide its sharing for a round. */
+const ROUNDS = 3;
+type SessionId = () => Promise<unknown>;
+
+/**
+ * Whether two connections through a pooler lack sessions of their own. A pooler that shares sessions gives out the one
+ * that was freed last, and then both get the same; or each in turn, and then one of them gets two.
+ */
+export async function sharesSessions(one: SessionId, other: SessionId): Promise<boolean> {
+  const seen = new Map([one, other].map((ask) => [ask, new Set<unknown>()]));
+  for (let round = 0; round < ROUNDS; round += 1)
+    for (const ask of [one, other, other, one]) seen.get(ask)?.add(await ask());
+  const all = [...seen.values()].flatMap((ids) => [...ids]);
+  return all.length !== 2 || all[0] === all[1];
 }
 
 /** The driver binds the channel only if it can. This ends any other way to log in, before a password is sent. */

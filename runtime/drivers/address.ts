@@ -2,9 +2,9 @@
 
 import { isIP } from "node:net";
 import { checkServerIdentity, type ConnectionOptions } from "node:tls";
-import { NemconError } from "../../../runtime/errors/index.ts";
-import { readPemFile } from "../../../runtime/text/index.ts";
-import { splitAddress, type AddressParts } from "../../../runtime/values/index.ts";
+import { NemconError } from "../errors/index.ts";
+import { readPemFile } from "../text/index.ts";
+import { splitAddress, type AddressParts } from "../values/index.ts";
 
 /** A parameter with such a name is about security, or about which data is meant. */
 const WEIGHTY =

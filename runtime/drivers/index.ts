@@ -1,0 +1,15 @@
+/** Public API: the addresses of database servers, their drivers, and sessions of PostgreSQL. */
+
+export {
+  AddressReader,
+  badAddress,
+  isUntrusted,
+  portOf,
+  tlsModes,
+  tlsOptionsOf,
+  type TlsChoice,
+  type TlsMode,
+} from "./address.ts";
+export { CONNECT_MS, loadDriver, noTls, refusedByServer, untrusted } from "./driver.ts";
+export { readAddress as readPostgresAddress } from "./postgres-address.ts";
+export { Connector, sharesSessions, type PostgresSession } from "./postgres-connect.ts";
