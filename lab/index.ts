@@ -19,7 +19,13 @@ export { names as protocolNames, safeRuns, type Protocols } from "./simulate/cap
 export { simulate } from "./simulate/pool.ts";
 export { replay, writeTrace, type Replayed } from "./simulate/replay.ts";
 export type { FaultClass } from "./simulate/schedule/scheduled.ts";
-export { defaultTimes as simulatedTimes, storageKinds, type StorageKind, type Store } from "./simulate/setting.ts";
+export {
+  defaultTimes as simulatedTimes,
+  hasExternalDatabases,
+  storageKinds,
+  type StorageKind,
+  type Store,
+} from "./simulate/setting.ts";
 export type { Host } from "./simulate/world/host.ts";
 export type { CoordinatorHost } from "./simulate/world/hosts.ts";
 export { World } from "./simulate/world/world.ts";

@@ -7,6 +7,7 @@ import {
   replay,
   safeRuns,
   simulate,
+  hasExternalDatabases,
   storageKinds,
   type BrokenSchedule,
   type Bug,
@@ -80,7 +81,8 @@ export function define(command: Command, shell: Shell): void {
       new Option(
         "--storage <kind>",
         "local: one disk for each node (default); external-databases: participants use database servers that answer late " +
-          "and lose connections; later-journals: rows of coordinators become durable some time after they were written",
+          "and lose connections; later-journals: rows of coordinators become durable some time after they were written; " +
+          "shared-journals: both, and so do the rows of participants",
       ).choices(storageKinds),
     )
     .option("--workers <number>", "threads (default: one for each processor)", positive)
@@ -124,12 +126,12 @@ async function run(options: Options, shell: Shell): Promise<void> {
   if (workload === "tickets" && (storage !== "external-databases" || faults === "power-cut"))
     throw usage("--workload tickets runs over external databases: leave out --storage, and --faults power-cut.");
   if (storage !== "local" && faults === "power-cut") throw usage("--faults power-cut needs --storage local.");
-  if (storage === "external-databases" && options.protocol === "2pc-presumed-commit")
+  if (hasExternalDatabases(storage) && options.protocol === "2pc-presumed-commit")
     throw usage("Participants with an external database refuse 2pc-presumed-commit: name another protocol.");
   const started = performance.now();
   const seconds = (): number => (performance.now() - started) / 1000;
   const protocols = protocolsOf(options, planted).filter(
-    (name) => storage !== "external-databases" || name !== "2pc-presumed-commit",
+    (name) => !hasExternalDatabases(storage) || name !== "2pc-presumed-commit",
   );
   const total = protocols.length * schedules;
   const counts = await simulate(

@@ -88,9 +88,14 @@ export interface Store {
 /**
  * local: each node has one disk for journal and data. external-databases: participants keep their data in a database
  * server (database.ts). later-journals: the journals of coordinators answer later (later-journal.ts).
+ * shared-journals: both of these, and the journals of participants answer later, too.
  */
-export const storageKinds = ["local", "external-databases", "later-journals"] as const;
+export const storageKinds = ["local", "external-databases", "later-journals", "shared-journals"] as const;
 export type StorageKind = (typeof storageKinds)[number];
+
+export function hasExternalDatabases(storage: StorageKind): boolean {
+  return storage === "external-databases" || storage === "shared-journals";
+}
 
 export interface WorldOptions {
   readonly storage: StorageKind;

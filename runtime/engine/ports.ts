@@ -107,15 +107,20 @@ export interface Journal {
 }
 
 /**
- * A coordinator's journal on other machines. `transact` and `flush` return at once, and rows become durable in the order
- * in which they were written. The engine goes on with the next turn, and holds back what each turn sends and answers.
- * The journal never gives up a row: it repeats the write, or ends the process.
+ * A journal on other machines. `transact` and `flush` return at once, and writes become durable in their order. The
+ * engine goes on with the next turn, and holds back what each turn sends and answers. The journal never gives up a
+ * write: it repeats it, or the node ends.
  */
 export interface LaterJournal {
-  readonly writtenSequence: number;
+  /** Writes so far. One that changes only a participant's own tables has no row. */
+  readonly writtenCount: number;
+  readonly durableCount: number;
+  /** The last durable row. */
   readonly durableSequence: number;
-  /** `listener` is called outside of any turn, each time that `durableSequence` has grown. */
+  /** `listener` is called outside of any turn, each time that `durableCount` has grown. */
   onDurable(listener: () => void): void;
+  /** Counts a write of nothing. It becomes durable only if no other process has taken the journal over. */
+  confirm(): void;
 }
 
 /** A message between two nodes, with what the receiver's engine needs to handle it. */
@@ -172,6 +177,10 @@ export interface ResourceHost {
   isJournalConfirmed(): boolean;
   /** The branches that a restart may ask for again. */
   openIds(): readonly TransactionId[];
+  /** Runs a function when all that was written so far is durable. Not to be called within a turn, except by `send`. */
+  afterDurable(run: () => void): void;
+  /** What this turn sends relies on nobody else having written the journal, though the turn may write nothing. */
+  confirm(): void;
 }
 
 /**
@@ -195,7 +204,7 @@ export interface Resource {
   confirm?(transactions: readonly TransactionId[]): ReadonlyMap<TransactionId, ResourceResult>;
   /** Runs `commit` and `abort` inside the journal transaction. A commit returns `applied`, an abort null. */
   apply(calls: readonly ResourceCall[]): readonly (ResourceResult | Later | null)[];
-  /** Called when the transaction that `apply` ran in is durable: locks of the applied branches are released. */
+  /** Called when the transaction that `apply` ran in has committed: locks of the applied branches are released. */
   applied(): void;
   /** Whether locks were released since the last call. If so, requests that wait for locks are tried again. */
   hasReleased(): boolean;
@@ -203,7 +212,7 @@ export interface Resource {
   restored(): void;
   /** Called once, before all other calls. */
   attach?(host: ResourceHost): void;
-  /** Called at the end of each turn, when its records are durable: requests may leave the process, like messages. */
+  /** Called at the end of each turn: its requests may leave the process `afterDurable`, like messages. */
   send?(): void;
 }
 

@@ -6,7 +6,7 @@
 import type * as proto from "../../proto/gen/index.ts";
 import type { NodeId } from "../../protocols/index.ts";
 import { readGroup, type NodeAddress } from "../config/index.ts";
-import type { PeerRole } from "../engine/index.ts";
+import type { Engine, PeerRole } from "../engine/index.ts";
 import { NemconError } from "../errors/index.ts";
 import type { Log } from "../logs/index.ts";
 import { checkReason } from "./reason.ts";
@@ -37,6 +37,7 @@ interface Operated {
   readonly node: NodeId;
   readonly role: PeerRole;
   readonly log: Log;
+  readonly engine: Pick<Engine, "durability">;
   readonly isConnected: (node: NodeId) => boolean;
   /** null: this node is not a coordinator. */
   readonly groups: OperatedGroups | null;
@@ -54,6 +55,7 @@ export async function reconfigure(
   const groups = groupsOf(operated);
   checkReason(reason);
   const changed = await groups.reconfigure(readGroup(acceptors), reason);
+  await operated.engine.durability.reached();
   if (changed)
     log.warn(
       { acceptors, reason },

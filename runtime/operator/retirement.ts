@@ -45,6 +45,7 @@ export async function retire(
       const open = [...engine.liveIds()].filter((id) => engine.live(id)?.view.participants.includes(server));
       operated.retire(participant, reason);
       await settled(engine, open);
+      await engine.durability.reached();
       log.warn({ participant, reason }, `An operator retired ${participant} for good at ${node}`);
     }
   }

@@ -34,7 +34,9 @@ test.each(names)(
 const later = Math.ceil(count / 20);
 test.each(
   (["2pc", "3pc", "paxos-commit", "mixed"] as const).flatMap((protocol) =>
-    (["external-databases", "later-journals"] as const).map((storage) => [protocol, storage] as const),
+    (["external-databases", "later-journals", "shared-journals"] as const).map(
+      (storage) => [protocol, storage] as const,
+    ),
   ),
 )(
   `%s, %s: the rules hold on seeds ${first} to ${first + later - 1}`,

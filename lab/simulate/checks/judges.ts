@@ -11,6 +11,8 @@ import {
   protocols,
   type Answer,
   type Decision,
+  type LogRecord,
+  type Step,
   type Message,
   type NodeId,
   type TransactionId,
@@ -92,6 +94,8 @@ interface Facts {
   told: Decision | null;
   /** By node that was told abort before it had voted: when it was able to process that message. */
   readonly toldAbort: Map<NodeId, number>;
+  /** By node: when it has made its prepare record last. */
+  readonly preparedAtMs: Map<NodeId, number>;
   excused: boolean;
   isLost: boolean;
   /** By node: how an operator ended its branch, as its journal says. */
@@ -162,6 +166,7 @@ export class Judges implements Probe {
       collectedIn: 0,
       told: null,
       toldAbort: new Map(),
+      preparedAtMs: new Map(),
       excused: false,
       isLost: false,
       byHand: new Map(),
@@ -253,6 +258,12 @@ export class Judges implements Probe {
 
   appended(node: NodeId, entries: readonly Entry[]): void {
     for (const entry of entries) this.paxos.appended(node, entry);
+  }
+
+  stepped(node: NodeId, id: TransactionId, { records }: Step<unknown, LogRecord>): void {
+    const facts = this.facts.get(id);
+    if (facts === undefined || records?.some(({ record }) => record.kind.endsWith("prepare")) !== true) return;
+    facts.preparedAtMs.set(node, this.nowMs());
   }
 
   crashed(node: NodeId): void {
@@ -444,7 +455,9 @@ export class Judges implements Probe {
     if (first === "no" && vote === "yes")
       this.violated("refinement", `${node} ${facts.plan.id} voted no, and now votes yes`);
     const toldAtMs = facts.toldAbort.get(node);
-    if (vote === "yes" && toldAtMs !== undefined && toldAtMs < this.nowMs() - TURN_MS)
+    // With a journal that answers later, a vote leaves some time after it was made.
+    const madeAtMs = facts.preparedAtMs.get(node) ?? this.nowMs();
+    if (vote === "yes" && toldAtMs !== undefined && toldAtMs < madeAtMs - TURN_MS)
       this.violated("refinement", `${node} ${facts.plan.id} was told abort, and now prepares`);
     if (first === undefined) facts.firstVotes.set(node, vote);
   }

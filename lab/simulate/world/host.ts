@@ -171,7 +171,12 @@ export abstract class Host implements Receiver {
     this.pausedUntilMs = 0;
     this.busyUntilMs = 0;
     this.timers = new Set();
-    if (this.role === "coordinator" && this.world.options.storage === "later-journals") {
+    const { storage } = this.world.options;
+    if (
+      storage === "shared-journals"
+        ? this.role !== "acceptor"
+        : storage === "later-journals" && this.role === "coordinator"
+    ) {
       const scheduler = this.schedulerWith(new Set());
       const soon = (run: () => void): void => void scheduler.after(this.world.random.next() * LATER_MS, run);
       this.laterJournal = new FakeLaterJournal(this.disk, this.journal, soon);

@@ -1,5 +1,6 @@
 /** The nodes of the simulated cluster by role: the shipped code, connected to simulated ports. */
 
+import { hasExternalDatabases } from "../setting.ts";
 import { Acceptor } from "../../../acceptor/acceptor.ts";
 import { Coordinator } from "../../../coordinator/coordinator.ts";
 import { Deliveries } from "../../../participant/messaging/deliveries.ts";
@@ -250,7 +251,7 @@ export class ParticipantHost extends FollowerHost<Participant> {
       topics: storedTopics(tables),
     });
     const { lockWaitMs, storage } = this.world.options;
-    const resource = storage === "external-databases" ? this.connect() : (this.opened?.resource ?? this.resource);
+    const resource = hasExternalDatabases(storage) ? this.connect() : (this.opened?.resource ?? this.resource);
     const times = { clock: options.clock, lockWaitMs, heldUpUntilMs: () => this.heldUpUntilMs };
     this.watched = new WatchedResource(resource, times, (what) =>
       this.tell((probe) => probe.violated?.("progress", `${this.name}: ${what}`)),

@@ -57,8 +57,15 @@ export class FakeLaterJournal implements Journal, LaterJournal {
     this.listeners.push(listener);
   }
 
-  get writtenSequence(): number {
+  /** A simulated journal has no other writer. */
+  confirm(): void {}
+
+  get writtenCount(): number {
     return this.written.size.nextSequence - 1;
+  }
+
+  get durableCount(): number {
+    return this.durableSequence;
   }
 
   get durableSequence(): number {

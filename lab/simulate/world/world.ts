@@ -26,6 +26,7 @@ import { steady } from "../../random.ts";
 import type { SchedulePlan } from "../schedule/plan.ts";
 import { introduce } from "./refusal.ts";
 import {
+  hasExternalDatabases,
   C,
   defaultTimes,
   lettered,
@@ -110,7 +111,7 @@ export class World implements SimulatedSurroundings {
     };
     this.random = this.options.random;
     // External databases answer by promises.
-    if (this.options.storage === "external-databases") this.timeline.promises += 1;
+    if (hasExternalDatabases(this.options.storage)) this.timeline.promises += 1;
     if (this.options.hasTickets === true) this.timeline.ticks = TICKS_WITH_TICKETS;
     this.probes = [...probes, { crashed: (node) => this.hungUp(node) }];
     this.planted = planted;

@@ -125,8 +125,11 @@ export class WithOwnTables implements Resource {
     branch.isInDatabase = databaseRedo !== null;
     if (branch.key !== null) branch.changes = [...branch.changes, usedKey(call.transaction, branch.key, 0)];
     const holds = request.act === "prepare" && request.holds === true && branch.locks.size > 0;
-    if (!branch.isInDatabase && branch.changes.length === 0 && !holds)
+    if (!branch.isInDatabase && branch.changes.length === 0 && !holds) {
+      // A replica that has lost its name would vouch for a lock's token that is no longer the latest.
+      if (branch.locks.size > 0) this.host?.confirm();
       return { kind: "prepared", vote: "read-only", result };
+    }
     this.lastVote = Math.max(this.lastVote + 1, this.tables.order.nextRank(branch.changes));
     branch.vote = this.lastVote;
     this.tables.order.voted(call.transaction, branch.changes, branch.vote);

@@ -1,7 +1,7 @@
 /**
  * A resource in another process, such as a database server (protocols §A.15). It is the same for every kind of database,
  * and for the simulated one:
- * - Requests leave at the end of a turn, one at a time for each branch.
+ * - Requests leave when their turn is durable, one at a time for each branch.
  * - A commit or an abort is repeated until the database has confirmed it.
  * - A branch that the database lists as prepared and the journal does not know has never voted, or was aborted: it is
  *   rolled back.
@@ -63,6 +63,8 @@ export interface ExternalResourceOptions<Call extends ResourceCall> {
 interface Branch<Call> {
   /** What is sent next, once no request is under way. */
   next: Call | Decision | null;
+  /** Whether the turn that has asked for `next` is durable. */
+  mayLeave: boolean;
   isUnderWay: boolean;
   /** The answer to the engine's last call, until the engine has taken it. */
   result: ResourceResult | null;
@@ -85,7 +87,8 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
   private readonly options: ExternalResourceOptions<Call>;
   private host: ResourceHost | null = null;
   private readonly branches = new Map<TransactionId, Branch<Call>>();
-  private unsent: TransactionId[] = [];
+  /** What the current turn has asked for. */
+  private unsent: (readonly [TransactionId, Call | Decision])[] = [];
   /** Branches whose commit the current turn has heard of. */
   private committed: TransactionId[] = [];
   /** Branches that have ended since the current scan began, which may still list them. */
@@ -179,15 +182,23 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
   }
 
   restored(): void {
-    void this.scan();
+    // The database learns the new incarnation with the first request.
+    this.host?.afterDurable(() => void this.scan());
   }
 
   send(): void {
-    for (const transaction of this.unsent.splice(0)) {
-      const branch = this.branches.get(transaction);
-      if (branch?.isUnderWay === true) this.options.database.cancel(transaction);
-      else if (branch !== undefined) void this.sendNext(transaction, branch);
-    }
+    if (this.unsent.length === 0) return;
+    const requests = this.unsent.splice(0);
+    this.host?.afterDurable(() => {
+      for (const [transaction, next] of requests) {
+        const branch = this.branches.get(transaction);
+        // An abort has taken its place, and leaves with its own turn.
+        if (branch?.next !== next) continue;
+        branch.mayLeave = true;
+        if (branch.isUnderWay) this.options.database.cancel(transaction);
+        else void this.sendNext(transaction, branch);
+      }
+    });
   }
 
   /** Sends no more requests. Prepared branches stay in the database for the next process. */
@@ -197,23 +208,24 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
   }
 
   private queue(transaction: TransactionId, branch: Branch<Call>, next: Call | "commit"): Later {
-    if (branch.next === null && !branch.isUnderWay) {
-      branch.next = next;
-      this.unsent.push(transaction);
-    }
+    if (branch.next === null && !branch.isUnderWay) this.plan(transaction, branch, next);
     return LATER;
+  }
+
+  private plan(transaction: TransactionId, branch: Branch<Call>, next: Call | Decision): void {
+    [branch.next, branch.mayLeave] = [next, false];
+    this.unsent.push([transaction, next]);
   }
 
   private detach(transaction: TransactionId, decision: Decision): void {
     const branch = this.branchOf(transaction);
-    if (branch.next === null) this.unsent.push(transaction);
     branch.isDetached = true;
-    branch.next = decision;
+    if (branch.next !== decision) this.plan(transaction, branch, decision);
   }
 
   private async sendNext(transaction: TransactionId, branch: Branch<Call>): Promise<void> {
     const { next } = branch;
-    if (next === null || this.isClosed) return;
+    if (next === null || !branch.mayLeave || this.isClosed) return;
     branch.next = null;
     branch.isUnderWay = true;
     if (typeof next === "string") return this.end(transaction, branch, next);
@@ -312,7 +324,7 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
   private branchOf(transaction: TransactionId): Branch<Call> {
     let branch = this.branches.get(transaction);
     if (branch === undefined) {
-      branch = { next: null, isUnderWay: false, result: null, isOnePhase: false, isDetached: false };
+      branch = { next: null, mayLeave: false, isUnderWay: false, result: null, isOnePhase: false, isDetached: false };
       this.branches.set(transaction, branch);
     }
     return branch;

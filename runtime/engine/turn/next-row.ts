@@ -7,9 +7,11 @@ import type { Peers } from "../cluster/peers.ts";
 import type { Entry } from "../entry.ts";
 import type { Instance } from "../instance.ts";
 import type { Journal } from "../ports.ts";
+import type { Durability } from "./durability.ts";
 
 export interface NextRowPorts {
   readonly journal: Journal;
+  readonly durability: Pick<Durability, "after">;
   readonly wheel: TimerWheel;
   readonly peers: Pick<Peers, "takeNews">;
   /** Longest time that unforced entries wait in memory before they are written, in milliseconds. */
@@ -27,6 +29,8 @@ export class NextRow {
   private touched: Instance[] = [];
   /** Transactions that ended, but whose `closed` entry is not written yet: other nodes must still see them as open. */
   unwritten: TransactionId[] = [];
+  /** The same for entries that are written and not durable yet, by write. */
+  private readonly underWay: TransactionId[][] = [];
   private flushTimer: WheelTimer | null = null;
 
   constructor(ports: NextRowPorts) {
@@ -47,7 +51,7 @@ export class NextRow {
   written(sequence: number): void {
     for (const instance of this.touched) if (instance.sequence === 0) instance.sequence = sequence;
     this.touched.length = 0;
-    this.unwritten.length = 0;
+    this.noteWritten();
     if (this.flushTimer !== null) this.ports.wheel.cancel(this.flushTimer);
     this.flushTimer = null;
   }
@@ -67,7 +71,18 @@ export class NextRow {
     }
     this.flushTimer = null;
     this.flush();
-    this.unwritten.length = 0;
+    this.noteWritten();
+  }
+
+  private noteWritten(): void {
+    if (this.unwritten.length === 0) return;
+    this.underWay.push(this.unwritten.splice(0));
+    this.ports.durability.after(() => this.underWay.shift());
+  }
+
+  /** Transactions that have ended, and that a crash may bring back. */
+  endedUndurably(): TransactionId[] {
+    return [...this.underWay.flat(), ...this.unwritten];
   }
 
   /** News about peers comes last: of two entries about one peer the later one must be replayed last. */

@@ -23,6 +23,8 @@ async function open() {
     onOutsideWrite: () => undefined,
   });
   resource.attach({
+    afterDurable: (run: () => void) => run(),
+    confirm: () => undefined,
     ready: () => undefined,
     isJournalConfirmed: () => true,
     openIds: () => [],

@@ -80,6 +80,8 @@ async function started(journal = newJournal(), redos: Readonly<Record<string, Ui
     onTablesChanged: (changes) => void seen.changed.push(...changes),
   });
   resource.attach({
+    afterDurable: (run) => run(),
+    confirm: () => undefined,
     ready: (transaction) => void seen.ready.push(transaction),
     hasCommitted: () => false,
     isJournalConfirmed: () => true,

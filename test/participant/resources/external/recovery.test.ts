@@ -15,7 +15,12 @@ const pass = (ms = 0) => vi.advanceTimersByTimeAsync(ms);
 /** A resource whose first scan has not been answered. */
 function opened() {
   vi.useFakeTimers();
-  const journal = { isConfirmed: true, committed: [] as string[], open: [] as string[] };
+  const journal = {
+    isConfirmed: true,
+    waiting: null as (() => void)[] | null,
+    committed: [] as string[],
+    open: [] as string[],
+  };
   const seen = { asked: [] as string[], ready: [] as string[], alarms: [] as string[], kept: [] as string[][] };
   const pending = new Map<string, PromiseWithResolvers<never>>();
   const ask = (what: string) => {
@@ -35,6 +40,8 @@ function opened() {
     onOutsideWrite: (transaction) => void seen.alarms.push(transaction),
   });
   resource.attach({
+    afterDurable: (run) => (journal.waiting === null ? run() : void journal.waiting.push(run)),
+    confirm: () => undefined,
     ready: (transaction) => void seen.ready.push(transaction),
     hasCommitted: (transaction) => journal.committed.includes(transaction),
     isJournalConfirmed: () => journal.isConfirmed,
@@ -184,4 +191,20 @@ test("a participant that stops ends nothing more: the next process may be there 
   turn("late", { act: "abort" });
   await pass(10_000);
   expect([early.asked, asked.slice(2), vi.getTimerCount()]).toEqual([[], ["abort repeated"], 0]);
+});
+
+test("a request leaves when its own turn is durable, and not with an earlier one", async () => {
+  const { turn, answer, asked, journal } = await scanned();
+  asked.length = 0;
+  const waiting = (journal.waiting = [] as (() => void)[]);
+  for (const transaction of ["sent", "replaced"]) turn(transaction, PREPARE);
+  for (const transaction of ["sent", "replaced"]) {
+    if (transaction === "sent") waiting.shift()?.();
+    turn(transaction, { act: "abort" });
+  }
+  waiting.shift()?.();
+  await answer("execute sent", YES);
+  expect(asked).toEqual(["execute sent"]);
+  for (const run of waiting) run();
+  expect(asked).toEqual(["execute sent", "abort sent", "abort replaced"]);
 });
