@@ -1,10 +1,13 @@
 /** Public API of this folder. */
 
 export { connect } from "./connect.ts";
+export { makeDirectory, syncDirectory } from "./directory.ts";
 export { acceptJournal, checkJournalFormat, describeJournal, nodeIn, type JournalDescription } from "./inspect.ts";
-export type { Guard, Hooks, JournalFaults, SqliteJournal } from "./journal.ts";
+export type { Guard, Hooks, JournalFaults, Replication, SqliteJournal } from "./journal.ts";
 export { isEmpty, readOnly, type ReplayedRow } from "./load.ts";
 export { lockJournal } from "./lock.ts";
+export type { JournalIdentity } from "./meta.ts";
+export { movedFiles, summaryOf, vouchFor } from "./moved.ts";
 export { earlierSignature } from "./migrations/index.ts";
 export { journalFile, openJournal, startError, type JournalOptions, type OpenedJournal } from "./open.ts";
 export { readReports } from "./reports.ts";

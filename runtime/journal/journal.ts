@@ -3,7 +3,15 @@
 import { existsSync, readFileSync } from "node:fs";
 import type Database from "better-sqlite3";
 
-import type { ArchiveChange, Entry, Journal, Shortage, IncarnationStart, TurnWrite } from "../engine/index.ts";
+import type {
+  ArchiveChange,
+  Entry,
+  Journal,
+  LaterJournal,
+  Shortage,
+  IncarnationStart,
+  TurnWrite,
+} from "../engine/index.ts";
 import { NemconError } from "../errors/index.ts";
 import { Durations } from "../metrics/index.ts";
 import { SqliteArchive } from "./archive.ts";
@@ -58,6 +66,18 @@ export interface Hooks {
   onForcedWrite(count: number, sequence: number): void;
 }
 
+/** Keeps what is written to a journal's file on other machines (runtime/shared/holder.ts). */
+export interface Replication extends LaterJournal {
+  /** How long writes took to become durable. */
+  readonly commitTimes: Durations;
+  /** Called before the first write. @param sequence the journal's last row */
+  attach(database: Database.Database, sequence: number): void;
+  /** Called after each commit. */
+  wrote(sequence: number): void;
+  /** Called before the file is closed. */
+  detach(): void;
+}
+
 interface Parts {
   readonly database: Database.Database;
   readonly meta: Meta;
@@ -68,6 +88,7 @@ interface Parts {
   readonly space: Space;
   readonly hooks: Hooks;
   readonly faults: JournalFaults;
+  readonly replication: Replication | undefined;
   /** How often BEGIN is tried while another process writes; each try waits for SQLite's busy timeout. */
   readonly busyTries: number;
   release(): void;
@@ -108,8 +129,8 @@ export class SqliteJournal implements Journal {
   private begun = false;
   private guard: Guard | null = null;
   private forced = 0;
-  /** How long commits took, each of which waits for the disk. */
-  readonly commitTimes = new Durations();
+  private readonly diskTimes = new Durations();
+  readonly later: LaterJournal | undefined;
   /** By the clock of `performance.now()`. */
   readonly lastCommit = { beganMs: 0, endedMs: 0 };
   private state: "open" | "inside" | "dead" | "closed" = "open";
@@ -123,6 +144,7 @@ export class SqliteJournal implements Journal {
   constructor(parts: Parts) {
     const { database, meta, end } = parts;
     this.parts = parts;
+    this.later = parts.replication;
     this.database = database;
     this.archive = new SqliteArchive(database, (message) => parts.hooks.warn(message));
     this.meta = meta;
@@ -153,9 +175,14 @@ export class SqliteJournal implements Journal {
     return this.meta.starts;
   }
 
-  /** The last row. All rows are durable; waiting entries are in none of them. */
+  /** The last durable row. Waiting entries are in no row. */
   get durableSequence(): number {
-    return this.end.sequence;
+    return this.later?.durableSequence ?? this.end.sequence;
+  }
+
+  /** How long commits took, each of which waits for the disk or for the shared store. */
+  get commitTimes(): Durations {
+    return this.parts.replication?.commitTimes ?? this.diskTimes;
   }
 
   /** The number of commits in this process that the protocol forced. */
@@ -239,6 +266,7 @@ export class SqliteJournal implements Journal {
       return packed;
     });
     this.end = after;
+    this.parts.replication?.wrote(after.sequence);
     if (after !== before) this.parts.sizes.push(body.length);
     this.parts.sizes.dropBelow(keepFrom);
     this.afterwards("write the witness", () =>
@@ -334,7 +362,7 @@ export class SqliteJournal implements Journal {
     this.attempt("commit", () => this.commit.run());
     this.lastCommit.beganMs = beganMs;
     this.lastCommit.endedMs = performance.now();
-    this.commitTimes.add(this.lastCommit.endedMs - beganMs);
+    this.diskTimes.add(this.lastCommit.endedMs - beganMs);
     if (!force) return;
     this.forced += 1;
     if (faults.killAfterWrite === this.forced) killThisProcess();

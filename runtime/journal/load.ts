@@ -49,6 +49,8 @@ export interface LoadOptions extends JournalIdentity {
   readonly own: boolean;
   /** true: an operator declared the journal complete, although its witness does not show it. */
   readonly acceptWitness: boolean;
+  /** true: the file was just built from a shared log, and has no witness. Default: false. */
+  readonly isCache?: boolean;
 }
 
 /**
@@ -78,7 +80,7 @@ export function loadJournal(options: LoadOptions): Loaded | null {
 
 function readRows(
   database: Database.Database,
-  { file, acceptWitness }: LoadOptions,
+  { file, acceptWitness, isCache = false }: LoadOptions,
   { meta, entriesOf }: StoredJournal,
   witnessed: Witnessed,
 ): Pick<Loaded, "end" | "sizes"> {
@@ -94,7 +96,7 @@ function readRows(
     // Only checks that the entries are readable. Replay reads them again, so that they are never all in memory.
     entriesOf(row.body);
   }
-  const trouble = witness.verdict(end.sequence, acceptWitness);
+  const trouble = isCache ? null : witness.verdict(end.sequence, acceptWitness);
   if (trouble !== null) throw trouble;
   return { end, sizes };
 }
@@ -199,7 +201,7 @@ function belongsTo(meta: Meta, { cluster, node, role }: JournalIdentity): boolea
  * Whether the journal's node never linked with another one and never had a transaction: nobody relies on what it wrote.
  * A first start with a wrong name or cluster leaves such a journal.
  */
-function isUnused(database: Database.Database, { meta, entriesOf }: StoredJournal): boolean {
+export function isUnused(database: Database.Database, { meta, entriesOf }: StoredJournal): boolean {
   if (meta.succession !== null || hasArchive(database)) return false;
   for (const { body } of rowsOf(database)) {
     if (!isWhole(body) || (formatOf(body) ?? 0) > ROW_FORMAT) return false;

@@ -11,8 +11,9 @@ import { NemconError } from "../errors/index.ts";
 import { BUSY_TRIES, connect } from "./connect.ts";
 import { makeDirectory, realFile } from "./directory.ts";
 import { isBusy, isFull, messageOf, noSpaceToStart, journalRefusedError, writeFailed } from "./errors.ts";
-import { SqliteJournal, type Hooks, type JournalFaults } from "./journal.ts";
-import { loadJournal, replayOf, type Loaded, type ReplayedRow } from "./load.ts";
+import { SqliteJournal, type Hooks, type JournalFaults, type Replication } from "./journal.ts";
+import { checkNotMoved } from "./moved.ts";
+import { isEmpty, loadJournal, replayOf, type Loaded, type ReplayedRow } from "./load.ts";
 import { lockJournal } from "./lock.ts";
 import { createTables, MetaWriter, newMeta, withNextStart, type JournalIdentity, type Meta } from "./meta.ts";
 import { rewriteJournal } from "./migrations/index.ts";
@@ -34,6 +35,8 @@ export interface JournalOptions extends JournalIdentity {
   readonly busyMs?: number;
   /** true: an operator declared the journal complete, although its witness does not show it. */
   readonly acceptWitness?: boolean;
+  /** Makes writes durable in place of the file, which is then a cache. Default: none. */
+  readonly replication?: Replication | undefined;
   readonly faults?: JournalFaults;
   readonly hooks?: Partial<Hooks>;
 }
@@ -84,6 +87,7 @@ function open(asked: JournalOptions): OpenedJournal {
   const options = { ...asked, file: realFile(asked.file) };
   const lock = lockJournal(options.file);
   try {
+    if (isEmpty(options.file)) checkNotMoved(options.file);
     const loaded = loadInTodaysFormat(options);
     const database = connectTo(options);
     try {
@@ -106,8 +110,9 @@ function connectTo({ file, busyMs = BUSY_MS, faults = {} }: JournalOptions): Dat
 function loadInTodaysFormat(options: JournalOptions): Loaded | null {
   const { file, acceptWitness = false } = options;
   const hooks = { ...defaultHooks, ...options.hooks };
-  const loaded = loadJournal({ ...options, acceptWitness });
+  const loaded = loadJournal({ ...options, acceptWitness, isCache: options.replication !== undefined });
   if (loaded === null || loaded.earlierRelease === null) return loaded;
+  assert(options.replication === undefined, "a journal is in today's format before it moves to a store");
   const { earlierRelease, sizes, end } = loaded;
   const database = connectTo(options);
   try {
@@ -133,7 +138,7 @@ function start(
   loaded: Loaded | null,
   unlock: () => void,
 ): OpenedJournal {
-  const { file, own, walBytes = own ? 32 * MIB : 8 * MIB, faults = {} } = options;
+  const { file, own, walBytes = own ? 32 * MIB : 8 * MIB, faults = {}, replication } = options;
   const hooks = { ...defaultHooks, ...options.hooks };
   let witness: Witness | null = null;
   try {
@@ -161,11 +166,13 @@ function start(
         `${file}: the journal was made for the ${role} ${node} of cluster ${cluster}, which never linked with another node. It now belongs to the ${options.role} ${options.node} of cluster ${options.cluster}.`,
       );
     }
+    replication?.attach(database, found.end.sequence);
     const meta = nextIncarnation(database, found, options.acceptWitness === true);
     wal.run();
     space.look();
     writeHighWaterMark(seen, meta, found.end);
     const release = (): void => {
+      replication?.detach();
       seen.sync();
       database.close();
       seen.close();
@@ -182,6 +189,7 @@ function start(
       space,
       hooks,
       faults,
+      replication,
       busyTries: BUSY_TRIES,
       release,
     });
@@ -190,6 +198,7 @@ function start(
     return { journal, replayed: replayOf(database), incarnation, node, succession, log, startSequence };
   } catch (thrown) {
     witness?.close();
+    replication?.detach();
     throw startFailed(file, "begin the next incarnation", thrown);
   }
 }

@@ -28,3 +28,4 @@ export {
   withPackedHeading,
   writeValue,
 } from "./packed.ts";
+export { isOfPool, POOL } from "./pool.ts";

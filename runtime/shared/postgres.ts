@@ -1,0 +1,198 @@
+/** The logs in PostgreSQL: the tables nemcon.log and nemcon.names (docs/internals/formats.md). */
+
+import { hash } from "node:crypto";
+import type { Client, DatabaseError, QueryResult } from "pg";
+import { Connector, readPostgresAddress, sharesSessions } from "../drivers/index.ts";
+import { NemconError } from "../errors/index.ts";
+import { ROW_BYTES, type Head, type HolderDetails, type LogPosition, type LogRow, type LogStore } from "./log.ts";
+
+const TABLES = `
+  CREATE TABLE IF NOT EXISTS nemcon.names (cluster text, name text, PRIMARY KEY (cluster, name));
+  CREATE TABLE IF NOT EXISTS nemcon.log (cluster text, name text, sequence bigint, holder text NOT NULL,
+    base bigint NOT NULL, role text NOT NULL, node text NOT NULL, address text NOT NULL, zone text NOT NULL,
+    state text NOT NULL, body bytea NOT NULL, PRIMARY KEY (cluster, name, sequence));
+  ALTER TABLE nemcon.log ALTER body SET STORAGE EXTERNAL`;
+const FOUND = "SELECT to_regnamespace('nemcon') IS NOT NULL AS schema, to_regclass('nemcon.log') IS NOT NULL AS log";
+/** Only a role that may read statistics sees whether a standby is synchronous, so the setting has to tell. */
+const FACTS = `SELECT current_setting('fsync') = 'off' AS unsynced,
+  current_setting('synchronous_standby_names') = '' AND EXISTS (SELECT FROM pg_stat_replication) AS asynchronous`;
+/**
+ * Without enable_seqscan = off, a plan that was made for a nearly empty log reads all of it at each append. Without
+ * lock_timeout, abandoned sessions would pile up behind an append that waits for a standby.
+ */
+const SETTINGS = `SELECT set_config('application_name', $1, false), set_config('enable_seqscan', 'off', false),
+  set_config('enable_bitmapscan', 'off', false), set_config('jit', 'off', false),
+  set_config('statement_timeout', '0', false), set_config('lock_timeout', '1s', false),
+  set_config('default_transaction_isolation', 'read committed', false),
+  set_config('synchronous_commit', CASE current_setting('synchronous_commit') WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END, false)`;
+
+const OWN = "cluster = $1 AND name = $2";
+const POSITION = "sequence::float8, holder, base::float8";
+const HEADS = `
+  SELECT name, head.*, 'nemcon-journal ' || left(encode(sha256(convert_to(holder, 'UTF8')), 'hex'), 12)
+    IN (SELECT application_name FROM pg_stat_activity WHERE application_name IS NOT NULL) AS "isConnected"
+  FROM nemcon.names, LATERAL (SELECT ${POSITION}, role, node, address, zone, state FROM nemcon.log
+    WHERE log.cluster = names.cluster AND log.name = names.name ORDER BY log.sequence DESC LIMIT 1) head
+  WHERE cluster = $1 AND name = coalesce($2, name) ORDER BY name COLLATE "C"`;
+/** At least two rows, since the reader has the first one already. */
+const READ = `
+  SELECT ${POSITION}, body
+  FROM (SELECT *, sum(octet_length(body)) OVER (ORDER BY sequence) AS bytes
+    FROM (SELECT * FROM nemcon.log WHERE ${OWN} AND sequence >= $3 ORDER BY sequence LIMIT 2000) first) log
+  WHERE bytes <= ${4 * 1024 * 1024} OR sequence <= $3 + 1 ORDER BY log.sequence`;
+const EXTENT = `SELECT coalesce(min(sequence), 1)::float8 AS first,
+  coalesce(sum(octet_length(body) + ${ROW_BYTES}) FILTER (WHERE sequence >= $3), 0)::float8 AS bytes FROM nemcon.log WHERE ${OWN}`;
+/**
+ * A repetition writes the holder's own row again, and so waits for a synchronous standby again. A name is inserted once,
+ * with its first row: after the first rows were deleted it keeps anybody from beginning the log anew.
+ */
+const APPEND = `
+  WITH named AS (INSERT INTO nemcon.names SELECT $1, $2 WHERE $3::bigint = 1 ON CONFLICT DO NOTHING RETURNING 1)
+  INSERT INTO nemcon.log SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11 WHERE EXISTS (TABLE named) OR EXISTS (
+    SELECT FROM nemcon.log WHERE ${OWN} AND sequence = greatest($3 - 1, 1) AND holder = CASE $3 WHEN 1 THEN $4 ELSE $12 END FOR KEY SHARE)
+  ON CONFLICT (cluster, name, sequence) DO UPDATE SET holder = excluded.holder WHERE log.holder = excluded.holder`;
+const TRIM = `DELETE FROM nemcon.log WHERE ${OWN} AND sequence >= $3 AND sequence < $4
+  AND EXISTS (SELECT FROM nemcon.log WHERE ${OWN} AND sequence = $5 AND holder = $6)`;
+
+/** How long the store may take to answer, in milliseconds. A holder gives up earlier, after its lease. */
+const ANSWER_MS = 10_000;
+const [NO_RIGHT, LOCK_TIMEOUT] = ["42501", "55P03"];
+
+/** What people see of a holder, in `nemcon members` and in pg_stat_activity. */
+export function shortHolder(holder: string): string {
+  return hash("sha256", holder).slice(0, 12);
+}
+
+export class PostgresStore implements LogStore {
+  session = 0;
+  private readonly connector: Connector;
+  private readonly cluster: string;
+  private readonly name: string;
+  private connecting: Promise<Client> | null = null;
+  private client: Client | null = null;
+  private isClosed = false;
+  /** The server has stopped waiting for its synchronous standby during the current statement. */
+  private isUnreplicated = false;
+
+  private constructor(connector: Connector, cluster: string, name: string) {
+    this.connector = connector;
+    this.cluster = cluster;
+    this.name = name;
+  }
+
+  /** It connects with its first request. @throws NemconError CONFIG_INVALID */
+  static at(url: string, cluster: string): PostgresStore {
+    return new PostgresStore(new Connector(readPostgresAddress(url)), cluster, "nemcon-journal");
+  }
+
+  /** A further connection, whose session shows that this holder lives. */
+  forHolder(holder: string): PostgresStore {
+    return new PostgresStore(this.connector, this.cluster, `nemcon-journal ${shortHolder(holder)}`);
+  }
+
+  /** Creates the tables if they are missing. @throws NemconError DATABASE_UNUSABLE */
+  async setUp(): Promise<void> {
+    const other = this.forHolder("");
+    const idOver = (store: PostgresStore) => async () =>
+      (await store.run<{ id: number }>("SELECT pg_backend_pid() AS id")).rows[0]?.id;
+    if (await sharesSessions(idOver(this), idOver(other)).finally(() => other.close()))
+      throw unusable(
+        "its address leads to a pooler that shares sessions, such as PgBouncer with pool_mode = transaction. Name the server itself, or a pool with pool_mode = session",
+      );
+    try {
+      const [found] = (await this.run<{ schema: boolean; log: boolean }>(FOUND)).rows;
+      // Replicas start together, and IF NOT EXISTS does not see what another transaction creates.
+      const lock = "SELECT pg_advisory_xact_lock(hashtextextended('nemcon.log', 0));";
+      const schema = found?.schema === true ? "" : "CREATE SCHEMA IF NOT EXISTS nemcon;";
+      if (found?.log !== true) await this.run(lock + schema + TABLES);
+      await this.run("UPDATE nemcon.log SET holder = holder WHERE false; DELETE FROM nemcon.log WHERE false");
+      await this.run(
+        "INSERT INTO nemcon.log TABLE nemcon.log LIMIT 0; INSERT INTO nemcon.names TABLE nemcon.names LIMIT 0",
+      );
+    } catch (error) {
+      if ((error as DatabaseError).code !== NO_RIGHT) throw error;
+      throw unusable(
+        `${(error as Error).message}. Its role needs to create the tables nemcon.log and nemcon.names, or all rights on them: CREATE SCHEMA IF NOT EXISTS nemcon; GRANT USAGE, CREATE ON SCHEMA nemcon TO its_role`,
+      );
+    }
+  }
+
+  /** How the server may lose rows that it has confirmed. */
+  async warnings(): Promise<string[]> {
+    const [facts] = (await this.run<{ unsynced: boolean; asynchronous: boolean }>(FACTS)).rows;
+    return [
+      facts?.unsynced === true &&
+        "The journal's PostgreSQL has fsync = off: a power cut can lose votes and decisions. Run ALTER SYSTEM SET fsync = on.",
+      facts?.asynchronous === true &&
+        "The journal's PostgreSQL has a standby that is not synchronous: a failover to it can lose votes and decisions. Set synchronous_standby_names, or never promote it (docs/operate/replicas.md).",
+    ].filter((text) => text !== false);
+  }
+
+  async heads(name: string | null): Promise<Head[]> {
+    return (await this.run<Head>(HEADS, [this.cluster, name], "heads")).rows;
+  }
+
+  async read(name: string, from: number): Promise<LogRow[]> {
+    return (await this.run<LogRow>(READ, [this.cluster, name, from], "read")).rows;
+  }
+
+  async extent(name: string, base: number): ReturnType<LogStore["extent"]> {
+    const { rows } = await this.run<{ first: number; bytes: number }>(EXTENT, [this.cluster, name, base]);
+    return rows[0] ?? { first: 1, bytes: 0 };
+  }
+
+  async append(name: string, row: LogRow & HolderDetails, before: string): Promise<boolean> {
+    const { sequence, holder, base, role, node, address, zone, state, body } = row;
+    const values = [this.cluster, name, sequence, holder, base, role, node, address, zone, state, body, before];
+    return (await this.run(APPEND, values, "append")).rowCount === 1;
+  }
+
+  async trim(name: string, from: number, to: number, last: LogPosition): Promise<void> {
+    await this.run(TRIM, [this.cluster, name, from, to, last.sequence, last.holder]);
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.hangUp();
+  }
+
+  private hangUp(): void {
+    this.client?.connection.stream.destroy();
+    [this.client, this.connecting] = [null, null];
+  }
+
+  /** @param plan the name under which the session keeps the statement's plan */
+  private async run<Row extends object>(text: string, values?: unknown[], plan?: string): Promise<QueryResult<Row>> {
+    const late = setTimeout(() => this.hangUp(), ANSWER_MS);
+    try {
+      const client = await (this.connecting ??= this.connect());
+      this.isUnreplicated = false as boolean;
+      const result = await client.query<Row>({ text, ...(values && { values }), ...(plan && { name: plan }) });
+      if (this.isUnreplicated) throw new Error("its synchronous standby has not confirmed a write");
+      return result;
+    } catch (error) {
+      this.hangUp();
+      if ((error as DatabaseError).code !== LOCK_TIMEOUT) throw error;
+      throw new Error("an earlier write still waits, as for a synchronous standby that is away", { cause: error });
+    } finally {
+      clearTimeout(late);
+    }
+  }
+
+  private async connect(): Promise<Client> {
+    const { client } = await this.connector.open({ name: this.name, settings: {} });
+    this.client = client;
+    if (this.isClosed) throw new Error("the connection is closed");
+    client.on("notice", ({ routine }) => (this.isUnreplicated ||= routine === "SyncRepWaitForLSN"));
+    await client.query(SETTINGS, [this.name]);
+    this.session += 1;
+    return client;
+  }
+}
+
+function unusable(why: string): NemconError {
+  return new NemconError(
+    "DATABASE_UNUSABLE",
+    `The journal can't lie in this PostgreSQL: ${why} (docs/operate/replicas.md).`,
+  );
+}

@@ -1,0 +1,325 @@
+/** A process among others that share their journals: it watches the store, follows logs, and claims and loses names. */
+
+import { randomUUID } from "node:crypto";
+import { setTimeout as delay } from "node:timers/promises";
+import type { Scheduler } from "../engine/index.ts";
+import { NemconError } from "../errors/index.ts";
+import type { Log } from "../logs/index.ts";
+import { openCache, type Cache } from "./cache.ts";
+import { wishesOfCoordinator, wishFor, type Wish } from "./choice.ts";
+import { Follower } from "./follower.ts";
+import { LogHolder, type Loss } from "./holder.ts";
+import { Leases, type WatchedHead } from "./leases.ts";
+import { isInDirectory } from "./log.ts";
+import { LocalJournal } from "./moving-in.ts";
+import { PostgresStore } from "./postgres.ts";
+
+/** A name that was claimed, with its journal. */
+export interface Claimed {
+  readonly name: string;
+  readonly file: string;
+  readonly holder: LogHolder;
+}
+
+export interface HeldNode {
+  /** Its name in its journal. */
+  readonly node: string;
+  /** Its new incarnation is durable: others may hear of it. */
+  serve(): void;
+  close(): void;
+}
+
+export interface ReplicaOptions {
+  readonly url: string;
+  readonly cluster: string;
+  readonly role: "coordinator" | "participant";
+  /** A participant's name; at a coordinator, that of a local journal. */
+  readonly node: string;
+  readonly directory: string;
+  readonly zone: string;
+  readonly leaseMs: number;
+  readonly scheduler: Scheduler;
+  readonly log: Log;
+  readonly onFatal: (error: NemconError) => never;
+  readonly address: () => string;
+  readonly open: (claimed: Claimed) => Promise<HeldNode>;
+  /** Why no new journal may be made for the node, as a sentence; null: one may. */
+  readonly whyNotNew: () => Promise<string | null>;
+  /** Called after each look at the store. */
+  readonly onLook: () => void;
+}
+
+interface Held {
+  readonly holder: LogHolder;
+  node: HeldNode | null;
+}
+
+/** The store is looked at so often in a lease. */
+const LOOKS = 15;
+/** How often the store's settings are checked, in milliseconds: a standby may come at any time. */
+const CHECK_MS = 10_000;
+
+export class Replica {
+  /** The names in the store, as of the last look. */
+  heads: readonly WatchedHead[] = [];
+  /** Why the store can't be used now; null: it can. */
+  trouble: string | null = "it has not answered yet";
+  /** Names that this process has taken from another holder. */
+  takeovers = 0;
+  private readonly options: ReplicaOptions;
+  private readonly store: PostgresStore;
+  private readonly leases: Leases;
+  private readonly cache: Cache;
+  private local: LocalJournal | null;
+  /** Its own name comes first. */
+  private readonly held = new Map<string, Held>();
+  private readonly followers = new Map<string, Follower>();
+  /** By name: the holder that this process has given up last. It need not wait for that one's lease. */
+  private readonly givenUp = new Map<string, string>();
+  /** Names of coordinators whose journals it can't read. It serves the others. */
+  private readonly unreadable = new Set<string>();
+  /** The last append that got no answer. The store may answer reads all the same. */
+  private failed: { readonly name: string; readonly sequence: number; readonly why: string } | null = null;
+  private readonly told = new Set<string>();
+  private checkedMs: number | null = null;
+  private readonly stopping = new AbortController();
+  private watching: Promise<void> = Promise.resolve();
+
+  /** @throws NemconError if the address, the directory or a journal in it can't be used */
+  constructor(options: ReplicaOptions) {
+    const { url, cluster, role, node, directory, leaseMs } = options;
+    this.options = options;
+    this.store = PostgresStore.at(url, cluster);
+    this.leases = new Leases(leaseMs);
+    this.local = LocalJournal.in(directory, { cluster, node, role });
+    this.cache = openCache(directory);
+  }
+
+  /** The name under which it begins transactions; null: it has none. */
+  get own(): string | null {
+    return this.held.keys().next().value ?? null;
+  }
+
+  /** Whether it has read the whole log of a name that another replica holds. */
+  get isFollowing(): boolean {
+    return this.followers.values().some(({ last }) => last.base > 0);
+  }
+
+  /** Whether this is the secret of a name that it holds. */
+  holds(holder: string): boolean {
+    return this.held.values().some((each) => each.holder.id === holder);
+  }
+
+  /** Looks once, and then until `stop`. @throws NemconError if waiting does not mend what is wrong */
+  async start(): Promise<void> {
+    await this.look();
+    this.watching = this.watch();
+  }
+
+  /** Claims no more names. */
+  async stop(): Promise<void> {
+    this.stopping.abort();
+    this.store.close();
+    for (const { holder, node } of this.held.values()) if (node === null) holder.close();
+    await this.watching;
+  }
+
+  /** Closes its nodes, and hands their names on. */
+  async close(): Promise<void> {
+    await this.stop();
+    const all = [...this.held.values()];
+    this.held.clear();
+    for (const { node } of all) node?.close();
+    await Promise.all(all.map(({ holder }) => holder.release()));
+    for (const follower of this.followers.values()) follower.close();
+    this.local?.close();
+    this.cache.close();
+  }
+
+  private async watch(): Promise<void> {
+    const { leaseMs, onFatal } = this.options;
+    const { signal } = this.stopping;
+    while (await delay(leaseMs / LOOKS, true, { signal }).catch(() => false))
+      await this.look().catch((thrown: unknown) => onFatal(NemconError.from(thrown)));
+  }
+
+  private async look(): Promise<void> {
+    const { store, options } = this;
+    try {
+      await this.check();
+      const heads = await store.heads(options.role === "participant" ? options.node : null);
+      this.heads = this.leases
+        .judge(heads, store.session, performance.now())
+        .map((head) => (this.givenUp.get(head.name) === head.holder ? { ...head, free: "released" } : head));
+      const { failed } = this;
+      if ((heads.find(({ name }) => name === failed?.name)?.sequence ?? 0) > (failed?.sequence ?? 0))
+        this.failed = null;
+      for (const head of heads) if (isInDirectory(head)) this.unreadable.delete(head.name);
+      this.noteTrouble(this.failed?.why ?? null);
+      options.onLook();
+      const wishes = this.wishes();
+      for (const [name, follower] of this.followers) {
+        if (wishes.some((wish) => wish.name === name)) continue;
+        follower.close();
+        this.followers.delete(name);
+        this.cache.remove(name);
+      }
+      for (const wish of wishes) await this.pursue(wish).catch((error: unknown) => this.setAside(wish.name, error));
+    } catch (error) {
+      if (this.stopping.signal.aborted) return;
+      // A password that has worked may be changed back, or a standby promoted.
+      const mayMend = NemconError.is(error, "DATABASE_UNUSABLE") && this.checkedMs !== null;
+      if (NemconError.is(error) && !mayMend) throw error;
+      const { message, code = "" } = error as NodeJS.ErrnoException;
+      this.noteTrouble(message || code);
+      options.onLook();
+    }
+  }
+
+  /** @throws the error, unless it is about the journal of one of several coordinators */
+  private setAside(name: string, error: unknown): void {
+    const isOfJournal = NemconError.is(error) && ["JOURNAL_DAMAGED", "JOURNAL_FORMAT"].includes(error.reason);
+    if (!isOfJournal || this.options.role !== "coordinator" || this.local !== null) throw error;
+    this.unreadable.add(name);
+    this.options.log.error(
+      { name, alarm: "unreadable-journal" },
+      `This replica leaves ${name} alone: ${error.message}`,
+    );
+  }
+
+  private async check(): Promise<void> {
+    if (this.checkedMs === null) await this.store.setUp();
+    else if (performance.now() - this.checkedMs < CHECK_MS) return;
+    this.checkedMs = performance.now();
+    for (const warning of await this.store.warnings()) this.tellOnce(warning);
+  }
+
+  private noteTrouble(trouble: string | null): void {
+    const { log } = this.options;
+    if (trouble !== null && trouble !== this.trouble)
+      log.error(`The journal's store is not available, and nothing is decided until it is: ${trouble}`);
+    if (trouble === null && this.trouble !== null) log.info("The journal's store is available.");
+    this.trouble = trouble;
+  }
+
+  private tellOnce(warning: string): void {
+    if (!this.told.has(warning)) this.options.log.warn(warning);
+    this.told.add(warning);
+  }
+
+  private wishes(): Wish[] {
+    const { role, node } = this.options;
+    if (role === "coordinator" && this.local === null)
+      return wishesOfCoordinator(this.heads, [...this.held.keys()], this.unreadable);
+    return this.held.size > 0 ? [] : [wishFor(node, this.heads)];
+  }
+
+  private async pursue({ name, act }: Wish): Promise<void> {
+    const { role, log } = this.options;
+    const head = this.heads.find((each) => each.name === name);
+    if (head !== undefined && head.role !== role)
+      throw new NemconError(
+        "CONFIG_INVALID",
+        `In the journal's store ${name} is a ${head.role}. Give this ${role} another name.`,
+      );
+    const onLostRows = (sequence: number): void =>
+      log.error(
+        { name, sequence },
+        `The store has lost rows of ${name}, as in a restore or a failover to a standby that was behind (docs/operate/replicas.md).`,
+      );
+    const follower =
+      this.followers.get(name) ?? new Follower({ store: this.store, name, file: this.cache.fileOf(name), onLostRows });
+    this.followers.set(name, follower);
+    await follower.catchUp();
+    const isStored = follower.last.base > 0;
+    if (isStored && this.local?.compare(this.cache.fileOf(name)) === "moved") this.noteMoved();
+    if (!isStored && head?.state === "moving" && this.local === null)
+      return this.tellOnce(
+        `The journal of ${name} is in a directory. This replica waits until it has moved in (docs/operate/replicas.md).`,
+      );
+    if (act === "follow" || (act === "take" && follower.last.sequence !== (head?.sequence ?? 0))) return;
+    const whyNotNew = isStored || this.local !== null ? null : await this.options.whyNotNew();
+    if (whyNotNew !== null) return this.tellOnce(whyNotNew);
+    await this.claim(name, follower, head);
+  }
+
+  private async claim(name: string, follower: Follower, head: WatchedHead | undefined): Promise<void> {
+    const { role, zone, scheduler, leaseMs, log, address, open } = this.options;
+    const [id, file, { local }] = [randomUUID(), this.cache.fileOf(name), this];
+    const details = {
+      role,
+      node: head?.node ?? name,
+      address: address(),
+      zone,
+      state: local === null ? "opening" : "moving",
+    } as const;
+    const holder = new LogHolder(
+      { store: this.store.forHolder(id), name, holder: id, details, scheduler, leaseMs },
+      local === null ? follower.last : { ...follower.last, base: 0 },
+    );
+    this.givenUp.set(name, id);
+    holder.onLoss = (loss) => this.noteFailed(name, loss);
+    if (!(await holder.claim())) return;
+    this.failed = null;
+    if (this.stopping.signal.aborted) return void (await holder.release());
+    this.givenUp.delete(name);
+    follower.close();
+    this.followers.delete(name);
+    const held: Held = { holder, node: null };
+    this.held.set(name, held);
+    const durable = Promise.withResolvers<boolean>();
+    holder.onLoss = (loss) => (durable.resolve(false), this.lose(name, held, loss));
+    let node: HeldNode | null = null;
+    try {
+      local?.copyTo(file);
+      node = await open({ name, file, holder });
+      holder.confirm();
+      const { writtenCount } = holder;
+      holder.onDurable(() => holder.durableCount >= writtenCount && durable.resolve(true));
+      const stop = (): void => durable.resolve(false);
+      this.stopping.signal.addEventListener("abort", stop);
+      const isHeld = await durable.promise.finally(() => this.stopping.signal.removeEventListener("abort", stop));
+      if (!isHeld || this.held.get(name) !== held) return node.close();
+      if (local !== null) this.noteMoved();
+    } catch (thrown) {
+      node?.close();
+      this.held.delete(name);
+      holder.close();
+      throw NemconError.from(thrown);
+    }
+    held.node = node;
+    node.serve();
+    const state = this.own === name ? "active" : "adopted";
+    holder.describe({ node: node.node, state });
+    if (head !== undefined) this.takeovers += 1;
+    const why = head === undefined ? "new" : (head.free ?? "adopted");
+    log.info({ name, state, why }, `This replica holds ${name}`);
+  }
+
+  private noteFailed(name: string, { kind, detail: why }: Loss): void {
+    if (kind !== "away") return;
+    this.failed = { name, sequence: this.heads.find((head) => head.name === name)?.sequence ?? 0, why };
+    this.noteTrouble(why);
+  }
+
+  private noteMoved(): void {
+    this.local?.moved();
+    this.local = null;
+    this.options.log.info(`The journal in ${this.options.directory} has moved to the store.`);
+  }
+
+  private lose(name: string, held: Held, { kind, detail }: Loss): void {
+    if (this.held.get(name) !== held) return;
+    const wasOwn = this.own === name;
+    this.held.delete(name);
+    this.givenUp.set(name, held.holder.id);
+    held.node?.close();
+    const why =
+      kind === "away" ? `the store is not available: ${detail}` : "another replica has it, or the store has lost rows";
+    this.options.log.warn({ name, why: kind }, `This replica no longer holds ${name}: ${why}`);
+    this.noteFailed(name, { kind, detail });
+    const [next] = this.held.values();
+    if (wasOwn && next !== undefined && next.node !== null) next.holder.describe({ state: "active" });
+    this.options.onLook();
+  }
+}
