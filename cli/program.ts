@@ -65,6 +65,11 @@ const commands: readonly Entry[] = [
     load: () => import("./commands/lock.ts"),
   },
   {
+    name: "members",
+    summary: "show the nodes, and which replica holds which journal",
+    load: () => import("./commands/members.ts"),
+  },
+  {
     name: "certificates",
     summary: "make certificates for TLS between machines",
     load: () => import("./commands/certificates.ts"),

@@ -42,7 +42,7 @@ export interface Service<R extends Role> {
 }
 
 /** Keys that most starts need. --help lists all others under a heading of their own. */
-const main = ["node", "listen", "directory", "database", "coordinators", "cluster"];
+const main = ["node", "listen", "directory", "database", "journal", "coordinators", "cluster"];
 
 /** @param usual the default that this command has instead of the role's; absent: it has none */
 function optionOf(key: Key, usual: string | undefined): Option {

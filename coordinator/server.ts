@@ -7,6 +7,8 @@ import { parseNodeAddress, type ConfigInputs, type CoordinatorConfig, type Fault
 import {
   prepareNode,
   serveNode,
+  serveReplica,
+  type MeasuredHttpHost,
   systemScheduler,
   type NodeHost,
   type NodeParts,
@@ -16,20 +18,25 @@ import {
 } from "../runtime/node/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
 import { journalFile } from "../runtime/journal/index.ts";
-import { services } from "../runtime/grpc/index.ts";
+import { services, unary } from "../runtime/grpc/index.ts";
 import { DOWN_AFTER_MS } from "./cluster/down-nodes.ts";
 import { serveTransactions } from "./api/handlers.ts";
 import { LinkedNodes } from "./cluster/linked.ts";
 import { Reconfiguration } from "./cluster/reconfiguration.ts";
-import { awaitLockOver, listBranchesOver, messagesOver, queryOver, type Relay } from "./api/forward.ts";
+import { awaitLockOver, listBranchesOver, lockHolderOver, messagesOver, queryOver, type Relay } from "./api/forward.ts";
 import { eventLoopIsBusy, RefusalPace } from "./admission/pace.ts";
 import { Roster } from "./cluster/roster.ts";
 import type { Coordinator, CoordinatorNetwork } from "./coordinator.ts";
 import { limits as fixedLimits } from "../runtime/values/index.ts";
+import type { HttpServices } from "../service/http/index.ts";
+import type { MembersRequest } from "../service/index.ts";
+import { Members } from "./replicas/members.ts";
+import { OtherCoordinators } from "./replicas/others.ts";
+import { ofOwnNode } from "./replicas/own-services.ts";
 import { EmbeddedCoordinator } from "./embedded.ts";
 
 export interface RunningCoordinator extends RunningNode {
-  /** For a process that embeds a coordinator. */
+  /** For a process that embeds a coordinator. With `journal` it throws JOURNAL_UNAVAILABLE while it holds no name. */
   readonly coordinator: EmbeddedCoordinator;
 }
 
@@ -40,8 +47,13 @@ const ANSWERED_MS = 60_000;
 const SWEEP_MS = 60_000;
 /** How long an acceptor that an operator names may take to link. */
 const REACH_MS = 5_000;
+/** The replicas are told again after so many looks at the store. */
+const ROSTER_LOOKS = 5;
 
-type CoordinatorParts = NodeParts & { readonly core: EmbeddedCoordinator };
+type CoordinatorParts = NodeParts & {
+  readonly core: EmbeddedCoordinator;
+  readonly clientServices: Required<HttpServices>;
+};
 
 /** For `serveNodes`. @throws NemconError if the configuration is wrong */
 export function prepareCoordinator(
@@ -57,8 +69,60 @@ export async function serveCoordinator(
   input: ConfigInputs["coordinator"] & { readonly faults?: Faults },
   options: ServeOptions = {},
 ): Promise<RunningCoordinator> {
-  const { running, parts } = await serveNode(prepareCoordinator(input, options));
-  return { ...running, coordinator: parts.core };
+  const prepared = prepareCoordinator(input, options);
+  const { node, journal } = prepared.config as CoordinatorConfig;
+  if (journal === "") {
+    const { running, parts } = await serveNode(prepared);
+    return { ...running, coordinator: parts.core };
+  }
+  const replica = await serveReplica(prepared, {
+    url: journal,
+    definitions: [services.coordinator, services.participant, services.messages, services.operator],
+    isBesideApplication: false,
+    http: (http, own) =>
+      httpOf(http, node, {
+        transactions: ofOwnNode(own, ({ clientServices }) => clientServices.transactions),
+        messages: ofOwnNode(own, ({ clientServices }) => clientServices.messages),
+        members: ofOwnNode(own, ({ clientServices }) => clientServices.members),
+      }),
+  });
+  return {
+    ...replica.running,
+    get node() {
+      return replica.own().node;
+    },
+    get incarnation() {
+      return replica.own().incarnation;
+    },
+    get coordinator() {
+      return replica.own().parts.core;
+    },
+  };
+}
+
+async function httpOf(
+  http: MeasuredHttpHost,
+  node: string,
+  clientServices: HttpServices,
+): ReturnType<NodeParts["http"]> {
+  const { httpListener } = await import("../service/http/index.ts");
+  return httpListener({ ...http, role: "coordinator", node, services: clientServices });
+}
+
+/** Keeps participants told of the other replicas. @returns null: the coordinator has none */
+function followReplicas(host: NodeHost, roster: Roster): OtherCoordinators | null {
+  const { replicas, closing } = host;
+  if (replicas === null) return null;
+  const others = closing(new OtherCoordinators(host, replicas));
+  let looks = 0;
+  closing(
+    replicas.watch(() => {
+      others.update();
+      looks += 1;
+      roster.coordinatorsAre(others.members, looks % ROSTER_LOOKS === 0);
+    }),
+  );
+  return others;
 }
 
 function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
@@ -127,18 +191,36 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
     if (!coordinator.isDown(to)) await linked.missingAfter([to], 1, Math.min(DOWN_AFTER_MS, timeoutMs / 2));
     return host.links.call(to, method, payload, timeoutMs, client);
   };
+  const others = followReplicas(host, roster);
   const served = serveTransactions(coordinator, {
+    elsewhere: others === null ? undefined : (transaction) => others.of(transaction),
     calendarMs: () => host.ports.clock.calendarMs(),
     scheduler: systemScheduler,
     operationLimit: operationLimitOf(limits.operations, log),
     nodesOf: (caller) => host.callers.nodesOf(caller),
     query: queryOver(relay),
     awaitLock: awaitLockOver(relay),
+    lockHolder: lockHolderOver(relay),
     participants: messagesOver(relay),
     pace: new RefusalPace(() => performance.now(), eventLoopIsBusy()),
   });
+  const members = new Members(host.replicas, () =>
+    [...coordinator.engine.cluster.allPeers()]
+      .filter(([peer]) => isNeeded(peer) && !coordinator.engine.services.isRetired(peer))
+      .map(([peer, { role }]) => ({
+        name: coordinator.engine.services.serviceOf(peer),
+        role,
+        address: operated.addressOf(peer),
+        up: linked.has(peer),
+      })),
+  );
+  const listMembers = unary((request: MembersRequest) =>
+    members.list({ leftMs: request.waitMs, signal: null }, request),
+  );
+  const clientServices = { transactions: served.transactionService, messages: served.messageService, members };
   return {
     core: coordinator,
+    clientServices,
     accepts: ["participant"],
     dials: ["acceptor"],
     open: (replayed) => {
@@ -163,13 +245,9 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
         implementation: { ...served.participant, ...listBranchesOver(relay, coordinator) },
       },
       { definition: services.messages, implementation: { ...served.messages } },
-      { definition: services.operator, implementation: { ...operatorService(operated) } },
+      { definition: services.operator, implementation: { ...operatorService(operated), ListMembers: listMembers } },
     ],
-    http: async (http) => {
-      const { httpListener } = await import("../service/http/index.ts");
-      const { transactions, messageService: messages } = served;
-      return httpListener({ ...http, role: "coordinator", node, services: { transactions, messages } });
-    },
+    http: (http) => httpOf(http, node, clientServices),
     metrics: () => coordinator.metrics(),
     waiting: () => waitingTransactions(operated),
     isNeeded,
@@ -178,6 +256,7 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
     drain: () => coordinator.drain(),
     answerWaiting: () => {
       coordinator.applied.releaseAll();
+      members.answerWaiting();
       served.transactions.answerWaiting();
     },
   };

@@ -7,11 +7,20 @@ import { DefinedOperations } from "./operations/defined-operations.ts";
 import { parameterNamesFor, sqlServerOf } from "./open-resource.ts";
 import { ServerConnection } from "./resources/sql-server/connections.ts";
 import { unavailable } from "./resources/external/resource.ts";
-import type { Finding, Inspection, RunStatements, SqlServer } from "./resources/sql-server/server.ts";
+import {
+  statement,
+  type Finding,
+  type Inspection,
+  type RunStatements,
+  type SqlServer,
+} from "./resources/sql-server/server.ts";
 import { HttpApplication } from "./resources/http/index.ts";
+import { Refusal } from "./sql/refusal.ts";
 
 /** Without the keys that programs of earlier releases do not give. */
-type ExaminedConfig = Omit<ParticipantConfig, "names">;
+type ExaminedConfig = Omit<ParticipantConfig, "names" | "journal" | "address" | "zone" | "times"> & {
+  readonly times: Omit<ParticipantConfig["times"], "leaseMs">;
+};
 
 export interface Examination extends Inspection {
   /** Why the database gave no answer, which may pass; null: it has answered. */
@@ -20,6 +29,8 @@ export interface Examination extends Inspection {
 
 /** No participant has this owner, so none takes these sessions for its own. */
 const OWNER = "doctor";
+/** The SQLSTATEs of a missing table. */
+const NO_TABLE = ["42P01", "42S02"];
 
 /** Connects to the server or the application of a participant. @throws NemconError if it will not let one in */
 export async function examineDatabase(config: ExaminedConfig): Promise<Examination> {
@@ -52,6 +63,28 @@ async function ticketFindings({ tickets }: SqlServer, run: RunStatements, isUsab
   if (role === null) return isUsable ? [await tickets.inspect(run)] : [];
   const detail = `No service can join with a ticket under this address, whatever rights it gets: the database's participant runs as the role ${role}. Give the service and the participant the same role.`;
   return [{ name: "tickets", verdict: "warning", detail }];
+}
+
+/**
+ * A new journal knows no keys, votes or messages, and a new coordinator would accept it. So a replica makes none if the
+ * database was served under another one. @returns null: it was not @throws if the database gives no answer
+ */
+export async function whyNoNewJournal(config: ParticipantConfig): Promise<string | null> {
+  const { database: url, node: service, isolation, connections, times } = config;
+  const server = sqlServerOf({ url, owner: OWNER, warn: () => undefined, ...times, isolation, connections });
+  const connection = new ServerConnection(await server.connect("own"));
+  try {
+    const { rows } = await connection.run(
+      statement(`SELECT 1 FROM ${server.tables.nodes} WHERE participant = '${service}'`),
+    );
+    if (rows.length === 0) return null;
+    return `The database was served by ${service} with a journal that the store does not have. This replica waits until it has moved in: start ${service} once on its directory, with \`journal\`. To begin with an empty journal, start it once on a new directory without \`journal\`, and move that one in (docs/operate/replicas.md).`;
+  } catch (error) {
+    if (error instanceof Refusal && NO_TABLE.includes(error.code)) return null;
+    throw error;
+  } finally {
+    connection.close();
+  }
 }
 
 /** @throws NemconError if a participant would not start with its file of operations */

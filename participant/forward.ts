@@ -39,8 +39,9 @@ export class WorkForwarder {
         `${node} has no link to ${parts.coordinator}, which began ${request.transaction}.`,
         { retryAfterMs: 1_000 },
       );
-    const stub = this.stubs.get(address) ?? new ParticipantStub(address, this.security);
-    this.stubs.set(address, stub);
+    const place = `${parts.coordinator}@${address}`;
+    const stub = this.stubs.get(place) ?? new ParticipantStub(place, this.security);
+    this.stubs.set(place, stub);
     const participant = request.participant === "" ? node : request.participant;
     return new Promise((resolve, reject) => {
       stub.Execute(

@@ -187,6 +187,7 @@ function externalDatabase(
     ...options,
     server: sqlServerOf(options),
     journal,
+    incarnation: host.replicas === null ? undefined : host.incarnation,
     reached: { owner: ownerOf(reached.journal), generation: reached.generation },
     listLost: (copy) => logLostCommits({ journal: host.journal, isRestored: journals.length > 0, log: host.log }, copy),
     onMisconfigured: host.onFatal,

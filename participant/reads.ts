@@ -118,8 +118,11 @@ export class ReadRequests {
     lock,
     waitedMs,
     timeoutMs,
+    afterToken,
   }: proto.AwaitLockRequest__Output): Promise<proto.AwaitLockResponse> {
     this.checkName(participant);
+    if (afterToken !== undefined)
+      return { lease: await this.options.messaging.leases.holder(lock, Number(afterToken), timeoutMs) };
     await this.options.messaging.leases.wait(lock, Number(waitedMs), timeoutMs);
     return {};
   }

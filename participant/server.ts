@@ -7,6 +7,8 @@ import { operatorService, waitingTransactions, type OperatedNode } from "../runt
 import {
   prepareNode,
   serveNode,
+  serveReplica,
+  type MeasuredHttpHost,
   type NodeHost,
   type NodeParts,
   type PortOptions,
@@ -15,10 +17,13 @@ import {
   type ServeOptions,
 } from "../runtime/node/index.ts";
 import type { ConfigInputs, Faults, ParticipantConfig } from "../runtime/config/index.ts";
+import type { ControlMessage } from "../runtime/link/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
 import type { HttpServices } from "../service/http/index.ts";
 import { identityOf, services, unary } from "../runtime/grpc/index.ts";
 import { operationsFromProto } from "../service/grpc/index.ts";
+import { CoordinatorLinks } from "./coordinator-links.ts";
+import { whyNoNewJournal } from "./examine.ts";
 import { WorkForwarder } from "./forward.ts";
 import { Messaging } from "./messaging/messaging.ts";
 import { RosterLinks } from "./roster-links.ts";
@@ -29,7 +34,7 @@ import { journalOf, openResource, parameterNamesFor, type OpenResource } from ".
 import { Participant } from "./participant.ts";
 
 export interface RunningParticipant extends RunningNode {
-  /** The core, for a process that embeds a participant. */
+  /** The core, for a process that embeds a participant. With `journal`, a standby throws JOURNAL_UNAVAILABLE for it. */
   readonly participant: Participant;
 }
 
@@ -51,8 +56,39 @@ export async function serveParticipant(
   options: ServeParticipantOptions = {},
 ): Promise<RunningParticipant> {
   const { isBesideApplication = false } = options;
-  const { running, parts } = await serveNode(prepareParticipant(input, options), { isBesideApplication });
-  return { ...running, participant: parts.core };
+  const prepared = prepareParticipant(input, options);
+  const { node, journal, database } = prepared.config as ParticipantConfig;
+  if (journal === "") {
+    const { running, parts } = await serveNode(prepared, { isBesideApplication });
+    return { ...running, participant: parts.core };
+  }
+  const replica = await serveReplica(prepared, {
+    url: journal === "database" ? database : journal,
+    definitions: [services.participant, services.operator],
+    isBesideApplication,
+    whyNotNew: () => whyNoNewJournal(prepared.config as ParticipantConfig),
+    http: (http) => httpOf(http, node, options.http ?? null),
+  });
+  return {
+    ...replica.running,
+    node,
+    get incarnation() {
+      return replica.own().incarnation;
+    },
+    get participant() {
+      return replica.own().parts.core;
+    },
+  };
+}
+
+async function httpOf(
+  http: MeasuredHttpHost,
+  node: string,
+  clientServices: HttpServices | null,
+): ReturnType<NodeParts["http"]> {
+  const { httpListener } = await import("../service/http/index.ts");
+  // Others would be taken for this participant: coordinators know them by their own certificates.
+  return httpListener({ ...http, role: "participant", node, services: http.isSecure ? null : clientServices });
 }
 
 /** For `serveNodes`. @throws NemconError if the configuration is wrong */
@@ -104,7 +140,8 @@ export function prepareParticipant(
         resource,
       }),
     );
-    host.closing({ close: () => warnOfPrepared(host.log, participant.prepared) });
+    // Another replica ends them at once.
+    if (host.replicas === null) host.closing({ close: () => warnOfPrepared(host.log, participant.prepared) });
     return {
       core: participant,
       // Who connects as a coordinator is none, whatever its certificate says: participants connect to coordinators.
@@ -151,6 +188,9 @@ function partsOf(
     dial: (address, peer) => host.links.dial(address, peer),
     hangUp: (address, peer) => host.links.stopDialing(address, peer),
   });
+  const coordinators = host.closing(new CoordinatorLinks(() => host.links, config.coordinators, host.ports.scheduler));
+  const { durability } = participant.engine;
+  const tell = (to: string, item: ControlMessage): void => durability.after(() => host.links.sendControl(to, item));
   const linked = (peer: string) => host.links.peers().find((each) => each.node === peer && each.up) ?? null;
   const forward = host.closing(new WorkForwarder((coordinator) => linked(coordinator)?.address ?? null, host.security));
   const isNeeded = (peer: string): boolean =>
@@ -192,17 +232,19 @@ function partsOf(
         participant.onWatermark(from, item.below, item.except);
         // Again, since the server's settings are known only after a connection to it.
         reportDatabase(from);
-      } else if (item.kind === "roster" && participant.engine.cluster.peer(from)?.role === "coordinator")
+      } else if (item.kind === "roster" && participant.engine.cluster.peer(from)?.role === "coordinator") {
         neighbours.take(from, item.members);
-      else if (item.kind === "retirement") neighbours.drop(participant.onRetirement(from, item));
+        coordinators.take(item.members);
+      } else if (item.kind === "retirement") neighbours.drop(participant.onRetirement(from, item));
       else if (item.kind === "branches-request")
-        host.links.sendControl(from, { kind: "branches-report", ...participant.onBranchesRequest(from, item) });
+        tell(from, { kind: "branches-report", ...participant.onBranchesRequest(from, item) });
       else if (item.kind === "call") {
-        void reads.answer(from, item).then((answer) => host.links.sendControl(from, answer));
+        void reads.answer(from, item).then((answer) => tell(from, answer));
       }
     },
     onLinked: (peer, isUp) => {
       neighbours.linked(peer.node, isUp);
+      coordinators.drop(participant.engine.services.replacedBy(peer.node));
       if (isUp) reportDatabase(peer.node);
       else messaging.deliveries.disconnected(peer.node);
     },
@@ -210,17 +252,11 @@ function partsOf(
       { definition: services.participant, implementation: { ...handlers(node, defined, reads, forward) } },
       { definition: services.operator, implementation: { ...operatorService(operated) } },
     ],
-    http: async (http) => {
-      const { httpListener } = await import("../service/http/index.ts");
-      // Others would be taken for this participant: coordinators know them by their own certificates.
-      return httpListener({ ...http, role: "participant", node, services: http.isSecure ? null : clientServices });
-    },
+    http: (http) => httpOf(http, node, clientServices),
     waiting: () => waitingTransactions(operated),
     isNeeded,
     drain: () => participant.drain(),
-    serving: () => {
-      for (const coordinator of config.coordinators) host.links.dial(coordinator);
-    },
+    serving: () => coordinators.dialConfigured(),
   };
 }
 

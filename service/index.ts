@@ -7,3 +7,4 @@ export * from "./outcome.ts";
 export type { TransactionStatus } from "./transactions.ts";
 export type { MessageService } from "./messages.ts";
 export type * from "./transactions.ts";
+export type * from "./members.ts";

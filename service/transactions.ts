@@ -129,6 +129,20 @@ export interface AwaitLockRequest {
   readonly timeoutMs: number;
 }
 
+export interface LockHolderRequest extends Omit<AwaitLockRequest, "waitedMs"> {
+  /** The wait ends when a holder has a higher token. */
+  readonly afterToken: number;
+}
+
+/** A lock as its participant has it. While it is free, the holder is empty, and the numbers are 0. */
+export interface LockHolding {
+  readonly lock: string;
+  readonly holder: string;
+  readonly token: number;
+  /** When it ends if it is not renewed, in milliseconds from now. */
+  readonly leftMs: number;
+}
+
 export interface ListRequest {
   /** Only transactions in this state; empty: all. in-doubt: also transactions that wait for a server, in whatever state. */
   readonly state: string;
@@ -172,6 +186,8 @@ export interface TransactionService {
   query(caller: Caller, participant: string, operation: SqlOperation): Promise<OperationResult>;
   /** Waits until a lock is free, or the request's time is over. */
   awaitLock(caller: Caller, request: AwaitLockRequest): Promise<void>;
+  /** Waits for a lock's next holder. @returns the lock then, or when the time is over */
+  lockHolder(caller: Caller, request: LockHolderRequest): Promise<LockHolding>;
 }
 
 export interface TransactionStatus {

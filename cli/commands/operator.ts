@@ -1,6 +1,7 @@
 /** `nemcon operator`: lets a person inspect and end what is blocked, and restore or replace a lost node. */
 
 import { Option, type Command } from "commander";
+import type { MoveOut } from "../operator/move-out.ts";
 import { withExamples, withJson, type Example, type Shell } from "../shell.ts";
 
 interface Common {
@@ -228,6 +229,30 @@ export function define(command: Command, shell: Shell): void {
       ["nemcon operator unguard copy.db --json", "from a script"],
     ],
   ).action(async (database: string) => (await import("../operator/unguard.ts")).unguard(shell, database));
+  withExamples(
+    withJson(
+      command
+        .command("move-out <directory>")
+        .description(
+          "Takes a node's journal from the PostgreSQL that its replicas share into a directory: to run the node on a disk again, or to restore it. Stop its replicas first.",
+        )
+        .addOption(
+          new Option("--journal <address>", "the PostgreSQL with the journal")
+            .env("NEMCON_JOURNAL")
+            .makeOptionMandatory(),
+        )
+        .requiredOption("--node <name>", "the node, as nemcon members names it")
+        .option("--cluster <name>", "the cluster's name", "nemcon"),
+    ),
+    [
+      [
+        "nemcon operator move-out data/orders --node orders --journal postgres://app@127.0.0.1/orders",
+        "then start orders on that directory",
+      ],
+    ],
+  ).action(async (directory: string, options: MoveOut) =>
+    (await import("../operator/move-out.ts")).moveJournalOut(shell, directory, options),
+  );
   withExamples(command, [
     ["nemcon operator in-doubt", "transactions that wait for a decision anywhere, and what is missing"],
     ["nemcon operator locks bank-a", "which transactions hold locks, and which wait for them"],

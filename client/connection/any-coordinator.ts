@@ -17,6 +17,8 @@ import {
   type JoinedTicket,
   type LeaveRequest,
   type ListRequest,
+  type LockHolderRequest,
+  type LockHolding,
   type MessageService,
   type Page,
   type SubmitRequest,
@@ -129,6 +131,10 @@ export class AnyCoordinator implements TransactionService {
 
   awaitLock(caller: Caller, request: AwaitLockRequest): Promise<void> {
     return this.anywhere(caller, async (at) => (await this.service(at, caller)).awaitLock(caller, request));
+  }
+
+  lockHolder(caller: Caller, request: LockHolderRequest): Promise<LockHolding> {
+    return this.anywhere(caller, async (at) => (await this.service(at, caller)).lockHolder(caller, request));
   }
 
   close(): void {

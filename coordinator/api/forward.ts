@@ -5,6 +5,7 @@ import type { NodeId } from "../../protocols/index.ts";
 import { NemconError, sqlDetailsIn } from "../../runtime/errors/index.ts";
 import {
   batchFromProto,
+  holdingFromProto,
   parkedFromProto,
   parkedPlaceToProto,
   resultFromProto,
@@ -49,6 +50,19 @@ const ANSWER_MS = 5_000;
 export function awaitLockOver(relay: Relay): LocalOptions["awaitLock"] {
   return async (node, request, client) => {
     await relay(node, "await-lock", AwaitLock.requestSerialize(request), request.timeoutMs + ANSWER_MS, client);
+  };
+}
+
+export function lockHolderOver(relay: Relay): LocalOptions["lockHolder"] {
+  return async (node, request, client) => {
+    const answer = await relay(
+      node,
+      "await-lock",
+      AwaitLock.requestSerialize(request),
+      request.timeoutMs + ANSWER_MS,
+      client,
+    );
+    return holdingFromProto(AwaitLock.responseDeserialize(Buffer.from(answer)));
   };
 }
 

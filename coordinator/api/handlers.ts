@@ -11,21 +11,26 @@ import {
   type HandlerOptions,
 } from "../../service/grpc/index.ts";
 import { identityOf, unary } from "../../runtime/grpc/index.ts";
-import type { MessageService } from "../../service/index.ts";
+import type { MessageService, TransactionService } from "../../service/index.ts";
 import { serveMessageStream } from "./message-stream.ts";
 import { LocalMessages, type MessagesOptions } from "./messages.ts";
 import type { RefusalPace } from "../admission/pace.ts";
+import { routed } from "../replicas/routed.ts";
 import { serveStream } from "./stream.ts";
 import { LocalTransactions, type LocalOptions } from "./transactions.ts";
 import type { Coordinator } from "../coordinator.ts";
 
 export interface TransactionsOptions extends LocalOptions, HandlerOptions {
   readonly pace: RefusalPace;
+  /** The service of the replica that has an id; null: this coordinator is asked. Default: it always is. */
+  readonly elsewhere?: ((transaction: string) => TransactionService | null) | undefined;
   readonly participants: Omit<MessagesOptions, "coordinator">;
 }
 
 export interface ServedTransactions {
   readonly transactions: LocalTransactions;
+  /** The same, and also for the ids of other replicas. */
+  readonly transactionService: TransactionService;
   readonly messageService: MessageService;
   readonly messages: proto.MessagesHandlers;
   readonly coordinator: proto.CoordinatorHandlers;
@@ -33,14 +38,16 @@ export interface ServedTransactions {
 }
 
 export function serveTransactions(coordinator: Coordinator, options: TransactionsOptions): ServedTransactions {
-  const { pace, scheduler } = options;
+  const { pace, scheduler, elsewhere } = options;
   const transactions = new LocalTransactions(coordinator, options);
-  const handlers = transactionHandlers(transactions, options);
+  const transactionService = elsewhere === undefined ? transactions : routed(transactions, elsewhere);
+  const handlers = transactionHandlers(transactionService, options);
   const messages = new LocalMessages({ ...options.participants, coordinator });
   const callerOf = callersOf(options.calendarMs);
   const answered: typeof unary = (run) => unary(run, options.later);
   return {
     transactions,
+    transactionService,
     messageService: messages,
     coordinator: {
       ...handlers.coordinator,
@@ -50,7 +57,7 @@ export function serveTransactions(coordinator: Coordinator, options: Transaction
       },
       // Most load arrives on this stream, so its submits use callbacks and packed results.
       SubmitStream: (stream) => {
-        serveStream(stream, { identity: identityOf(stream), coordinator, transactions, pace, scheduler });
+        serveStream(stream, { identity: identityOf(stream), coordinator, transactions, pace, scheduler, elsewhere });
       },
     },
     participant: handlers.participant,

@@ -7,7 +7,7 @@ import type { Scheduler } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { statusOf } from "../../runtime/grpc/index.ts";
 import { UnreadableBytes } from "../../runtime/packing/index.ts";
-import { limits, PACKING } from "../../runtime/values/index.ts";
+import { limits, PACKING, packResults, unpackWork } from "../../runtime/values/index.ts";
 import {
   outcomeMessageIn,
   packAnswers,
@@ -16,6 +16,7 @@ import {
   unpackSubmits,
   type TaggedAnswer,
 } from "../../service/grpc/index.ts";
+import type { TransactionService } from "../../service/index.ts";
 import type { OnOutcome } from "../transactions/enlistment.ts";
 import type { Block } from "../ids/ids.ts";
 import { outcomeOf, returnedBy, unpacked } from "./outcome.ts";
@@ -55,6 +56,8 @@ export interface StreamOptions {
   readonly transactions: Pick<LocalTransactions, "start">;
   readonly pace: RefusalPace;
   readonly scheduler: Pick<Scheduler, "after">;
+  /** The service of the replica that has an id; null: this coordinator is asked. */
+  readonly elsewhere?: ((transaction: string) => Pick<TransactionService, "submit"> | null) | undefined;
 }
 
 export function serveStream(
@@ -62,7 +65,7 @@ export function serveStream(
     ServerDuplexStream<Request, proto.SubmitStreamResponse>,
     "write" | "end" | "emit" | "pause" | "resume" | "on" | "writableNeedDrain"
   >,
-  { identity, coordinator, transactions, pace, scheduler }: StreamOptions,
+  { identity, coordinator, transactions, pace, scheduler, elsewhere }: StreamOptions,
 ): void {
   const caller = { identity, leftMs: Number.POSITIVE_INFINITY };
   let blocks: Block[] = [];
@@ -126,6 +129,12 @@ export function serveStream(
     open += 1;
     try {
       if (request === null) throw new NemconError("INVALID_REQUEST", "The message has no submit.");
+      // A client sends a submit again after a lost connection, and a load balancer may have led it here.
+      const other = elsewhere?.(request.transaction ?? "") ?? null;
+      if (other !== null) {
+        void passOn(other, identity, request).then((told) => answer({ tag, answer: told, packing }, MESSAGE_BYTES));
+        return true;
+      }
       const onOutcome: OnOutcome = (told, transaction) =>
         answer({ tag, answer: outcomeOf(transaction, told, request.branches.length), packing }, resultBytes(told));
       transactions.start(request, caller, onOutcome, traceparent);
@@ -169,6 +178,28 @@ export function serveStream(
   stream.on("cancelled", leave);
   stream.on("error", leave);
   stream.on("close", leave);
+}
+
+async function passOn(
+  other: Pick<TransactionService, "submit">,
+  identity: string | null,
+  request: NonNullable<Submit["request"]>,
+): Promise<Answer["answer"]> {
+  try {
+    const branches = request.branches.map(({ participant, operations }) => ({
+      participant,
+      operations: operations instanceof Uint8Array ? unpackWork(operations).operations : operations,
+    }));
+    const outcome = await other.submit(
+      { identity, leftMs: Number.POSITIVE_INFINITY, signal: null },
+      { ...request, branches },
+    );
+    if (outcome.kind !== "committed") return outcome;
+    const results = Object.entries(outcome.results).map(([name, each]) => [name, packResults(each)] as const);
+    return { ...outcome, results: Object.fromEntries(results) };
+  } catch (thrown) {
+    return NemconError.from(thrown);
+  }
 }
 
 /** @returns an error if they are too many, or packed and can't be read */

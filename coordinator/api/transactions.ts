@@ -31,6 +31,8 @@ import {
   type JoinedTicket,
   type LeaveRequest,
   type ListRequest,
+  type LockHolderRequest,
+  type LockHolding,
   type TransactionOutcome,
   type Page,
   type SubmitRequest,
@@ -62,6 +64,8 @@ export interface LocalOptions {
   readonly nodesOf?: (caller: string) => readonly string[];
   /** Waits until a lock is free at a participant that has a link, or the request's time is over. */
   readonly awaitLock: (node: NodeId, request: AwaitLockRequest, client: string) => Promise<void>;
+  /** Waits there for a lock's next holder. */
+  readonly lockHolder: (node: NodeId, request: LockHolderRequest, client: string) => Promise<LockHolding>;
 }
 
 interface KeyPlace {
@@ -396,6 +400,13 @@ export class LocalTransactions implements TransactionService {
     const timeoutMs = Math.max(1, Math.floor(Math.min(request.timeoutMs, leftMs - DEADLINE_MARGIN_MS)));
     const node = this.coordinator.checks.nodeOf(request.participant);
     await this.options.awaitLock(node, { ...request, timeoutMs }, identity ?? "");
+  }
+
+  /** @throws NemconError UNKNOWN_PARTICIPANT */
+  async lockHolder({ identity, leftMs }: Caller, request: LockHolderRequest): Promise<LockHolding> {
+    const timeoutMs = Math.max(0, Math.floor(Math.min(request.timeoutMs, leftMs - DEADLINE_MARGIN_MS)));
+    const node = this.coordinator.checks.nodeOf(request.participant);
+    return this.options.lockHolder(node, { ...request, timeoutMs }, identity ?? "");
   }
 
   /** Stores a value with the transaction's idempotency key, wherever that is held. */

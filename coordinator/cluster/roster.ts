@@ -8,6 +8,8 @@ import type { AcceptorAddress } from "./groups.ts";
 
 export class Roster {
   private acceptors: readonly RosterMember[] = [];
+  /** The replicas with shared journals, this coordinator among them. */
+  private coordinators: readonly RosterMember[] = [];
   /** Participants that have a link. The address of one that is down may be outdated. */
   private readonly participants = new Map<string, RosterMember>();
   private readonly send: (to: string, members: readonly RosterMember[]) => void;
@@ -25,7 +27,14 @@ export class Roster {
     if (address !== "") for (const other of this.participants.keys()) this.send(other, [member]);
     const reachable = [...this.participants.values()].filter((each) => each.address !== "");
     this.participants.set(node, member);
-    this.send(node, [...this.acceptors, ...reachable]);
+    this.send(node, [...this.acceptors, ...reachable, ...this.coordinators]);
+  }
+
+  /** @param isRepeated true: it is sent even if it is the same, since another replica may have told an older address */
+  coordinatorsAre(members: readonly RosterMember[], isRepeated: boolean): void {
+    if (!isRepeated && JSON.stringify(members) === JSON.stringify(this.coordinators)) return;
+    this.coordinators = members;
+    for (const participant of this.participants.keys()) this.send(participant, members);
   }
 
   /** Sets the acceptors that participants need from now on. */

@@ -346,6 +346,8 @@ export class SimulatedCluster {
       },
       query: async (_node, participant, operation) => this.read(participant, operation),
       awaitLock: (node, { lock, waitedMs, timeoutMs }) => this.messagingOf(node).leases.wait(lock, waitedMs, timeoutMs),
+      lockHolder: (node, { lock, afterToken, timeoutMs }) =>
+        this.messagingOf(node).leases.holder(lock, afterToken, timeoutMs),
       participants: (coordinator) => ({
         read: async (node, request) => this.messagingOf(node).deliveries.read(request, coordinator),
         free: async (node, request) => this.messagingOf(node).deliveries.free(request, coordinator),

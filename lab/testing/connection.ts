@@ -29,6 +29,7 @@ export interface ConnectionSurroundings {
   onDeath(host: CoordinatorHost, run: () => void): () => void;
   readonly query: LocalOptions["query"];
   readonly awaitLock: LocalOptions["awaitLock"];
+  readonly lockHolder: LocalOptions["lockHolder"];
   /** @param coordinator the one that asks */
   participants(coordinator: string): TransactionsOptions["participants"];
 }
@@ -65,6 +66,7 @@ class SimulatedConnection implements OpenConnection {
         operationLimit: limits.operationsPerBranch,
         query: cluster.query,
         awaitLock: cluster.awaitLock,
+        lockHolder: cluster.lockHolder,
         participants: cluster.participants(host.name),
         // The simulated coordinator is never short of CPU time.
         pace: new RefusalPace(

@@ -5,10 +5,11 @@
  */
 
 import type { Scheduler } from "../../runtime/engine/index.ts";
+import type { LockHolding } from "../../service/index.ts";
 import type { StoredTables, TableChange } from "../tables/index.ts";
 
 export interface LeaseQueueOptions {
-  readonly tables: Pick<StoredTables, "get" | "ageMs">;
+  readonly tables: Pick<StoredTables, "get" | "ageMs" | "lastLostNumber">;
   readonly scheduler: Pick<Scheduler, "after">;
 }
 
@@ -33,6 +34,8 @@ const TURN_MS = 250;
 export class LeaseQueue {
   private readonly options: LeaseQueueOptions;
   private readonly queues = new Map<string, Queue>();
+  /** Those who wait for a lock's next holder. */
+  private readonly watchers = new Set<{ readonly lock: string; readonly after: number; tell(): void }>();
 
   constructor(options: LeaseQueueOptions) {
     this.options = options;
@@ -60,9 +63,37 @@ export class LeaseQueue {
     });
   }
 
+  /** Resolves when the lock has a holder with a higher token than `after`, or after `timeoutMs`. */
+  holder(lock: string, after: number, timeoutMs: number): Promise<LockHolding> {
+    const now = this.holding(lock);
+    if (now.token > after) return Promise.resolve(now);
+    return new Promise((resolve) => {
+      const timeout = this.options.scheduler.after(timeoutMs, () => watcher.tell());
+      const tell = (): void => {
+        timeout.cancel();
+        this.watchers.delete(watcher);
+        resolve(this.holding(lock));
+      };
+      const watcher = { lock, after, tell };
+      this.watchers.add(watcher);
+    });
+  }
+
+  private holding(lock: string): LockHolding {
+    const { tables } = this.options;
+    const { holder = "", token = 0, granted = 0, duration = 0 } = tables.get("locks", { lock }) ?? {};
+    const leftMs = Math.ceil(granted + duration - tables.ageMs);
+    return leftMs > 0 && token > tables.lastLostNumber
+      ? { lock, holder, token, leftMs }
+      : { lock, holder: "", token: 0, leftMs: 0 };
+  }
+
   /** Changes of nemcon's own tables are committed. */
   committed(changes: readonly TableChange[]): void {
     for (const change of changes) {
+      if (change.table === "locks")
+        for (const watcher of this.watchers)
+          if (watcher.lock === change.key.lock && this.holding(watcher.lock).token > watcher.after) watcher.tell();
       const queue = change.table === "locks" ? this.queues.get(change.key.lock) : undefined;
       if (change.table !== "locks" || queue === undefined) continue;
       queue.next = 1;
@@ -73,7 +104,7 @@ export class LeaseQueue {
   /** Tells everybody. */
   close(): void {
     const all = [...this.queues.values()].flatMap(({ waiters }) => waiters);
-    for (const waiter of all) waiter.tell();
+    for (const waiter of [...all, ...this.watchers]) waiter.tell();
   }
 
   private look(lock: string, queue: Queue): void {

@@ -21,12 +21,15 @@ import type { YamlFile } from "./yaml.ts";
 /** Keys of a node that follow from the rest of the file. */
 const derived = ["cluster", "node", "host", "listen", "directory", "acceptors", "coordinators", "tls", "plaintext"];
 
+/** Keys of a process that is one of several alike, which a machine of this file is not. */
+const ofReplicas = ["journal", "address", "zone"];
+
 /** Keys that stand at the top of the file, and count for all nodes. */
 const sharedKeys = ["cluster", "plaintext", "callers", "log", "links", "wal"] as const;
 
 /** What a role's nodes may be told, with the keys of the role's own configuration. */
 function settingsOf(shape: z.core.$ZodLooseShape, ...more: readonly string[]): z.ZodObject {
-  const left = Object.entries(shape).filter(([name]) => ![...derived, ...more].includes(name));
+  const left = Object.entries(shape).filter(([name]) => ![...derived, ...ofReplicas, ...more].includes(name));
   return z.strictObject(Object.fromEntries(left), { error: "a group of keys" });
 }
 

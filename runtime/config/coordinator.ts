@@ -4,7 +4,19 @@ import { z } from "zod";
 import { isProtocolName, protocols } from "../../protocols/index.ts";
 import { limits } from "../values/index.ts";
 import { acceptorList, bytes, count, milliseconds, oneOf, path, retentionMilliseconds } from "./kinds.ts";
-import { cluster, common, host, listen, node, peers, stopMs } from "./shared.ts";
+import {
+  cluster,
+  common,
+  host,
+  leaseMs,
+  listen,
+  node,
+  ownAddress,
+  peers,
+  sharedJournal,
+  stopMs,
+  zone,
+} from "./shared.ts";
 
 const MiB = 1024 * 1024;
 
@@ -37,6 +49,7 @@ const times = z
       .describe("First wait before a decision is sent again; it doubles up to retryCapMs."),
     retryCapMs: milliseconds().default(5000).describe("The longest wait between two tries."),
     idleMs: milliseconds().default(60_000).describe("An open transaction without work for this long aborts."),
+    leaseMs,
     stopMs,
   })
   .prefault({})
@@ -95,8 +108,13 @@ export const coordinatorSchema = z
     node,
     host,
     listen: listen("127.0.0.1:7410"),
+    address: ownAddress,
+    zone,
     directory: path().describe(
-      "Where the journal lies; made if it is missing. Relative paths in a file start at the file.",
+      "Where the journal lies, or its cache with `journal`; made if it is missing. Relative paths in a file start at the file.",
+    ),
+    journal: sharedJournal().describe(
+      "postgres://…, where replicas keep their journals; then `node` and `directory` may be left out (docs/operate/replicas.md). Empty: in the directory.",
     ),
     acceptors: acceptorList()
       .default([])

@@ -25,6 +25,9 @@ export interface Sources {
   readonly faults?: Faults;
 }
 
+/** Replicas of a coordinator are alike, and get their names from the store. */
+const REPLICA = { node: "coordinator", directory: "data/coordinator" };
+
 const none: Layer = { values: new Map(), faults: [] };
 
 /** Keys with paths. In a file, relative ones start at the file's directory. */
@@ -121,7 +124,8 @@ export function loadConfig<R extends Role>(role: R, sources: Sources): Configs[R
   const named = [...inFile.values.values()].flatMap(({ written }) => variablesIn(written));
   const layers = [readFlags(usual, keys), inFile, readEnvironment(environment, keys, named), readFlags(flags, keys)];
   const values = new Map(layers.flatMap((layer) => [...layer.values]));
-  const parsed = schemas[role].safeParse(treeOf(values));
+  const isReplica = role === "coordinator" && Boolean(values.get("journal")?.value);
+  const parsed = schemas[role].safeParse({ ...(isReplica && REPLICA), ...treeOf(values) });
   const wrong = [
     ...layers.flatMap((layer) => layer.faults),
     // A value that a later source replaces needs no variables.

@@ -1,9 +1,21 @@
 /** The configuration of a participant. */
 
 import { z } from "zod";
-import { limits } from "../values/index.ts";
+import { databaseKindOf, limits } from "../values/index.ts";
 import { addresses, bytes, count, databaseAddress, milliseconds, oneOf } from "./kinds.ts";
-import { cluster, common, host, listen, node, peers, stopMs } from "./shared.ts";
+import {
+  cluster,
+  common,
+  host,
+  leaseMs,
+  listen,
+  node,
+  ownAddress,
+  peers,
+  sharedJournal,
+  stopMs,
+  zone,
+} from "./shared.ts";
 
 const times = z
   .strictObject({
@@ -30,6 +42,7 @@ const times = z
       .describe(
         "How long a convoy may run on a database server, beside 2 ms for each member; then its members run one by one. All of them wait for a member that is slow.",
       ),
+    leaseMs,
     stopMs,
   })
   .prefault({})
@@ -82,12 +95,24 @@ const names = z
   .prefault({})
   .describe("Names of topics, consumers and locks, which are kept for good.");
 
+/** What a shared journal needs and the configuration lacks, as text; null: nothing. */
+function lackingFor(journal: string, database: string): string | null {
+  const kind = databaseKindOf(database);
+  if (kind === "sqlite") return "none, since an SQLite database holds its own journal";
+  if (kind === "http") return "none, since an application can't tell a paused replica from its successor";
+  return journal === "database" && kind !== "postgres"
+    ? "postgres://…, since only PostgreSQL can hold a journal"
+    : null;
+}
+
 export const participantSchema = z
   .strictObject({
     cluster,
     node,
     host,
     listen: listen("127.0.0.1:7420"),
+    address: ownAddress,
+    zone,
     database: databaseAddress().describe(
       "An SQLite file, which also holds the journal; or postgres://…, mariadb://…, or the application's http://… (docs/use/databases.md).",
     ),
@@ -95,6 +120,9 @@ export const participantSchema = z
       .string({ error: "a path" })
       .default("")
       .describe("Where the journal lies if the database is no SQLite file; empty: data/NODE in the working directory."),
+    journal: sharedJournal("database").describe(
+      '"database" or postgres://…, where the replicas of this participant keep its journal (docs/operate/replicas.md). Empty: in the directory.',
+    ),
     connections: count(1, 1_000)
       .default(16)
       .describe("PostgreSQL, MariaDB: how many branches work at once, each on a connection of its own."),
@@ -120,5 +148,9 @@ export const participantSchema = z
     keys,
     names,
     ...common,
+  })
+  .superRefine(({ database, journal }, context) => {
+    const message = journal === "" ? null : lackingFor(journal, database);
+    if (message !== null) context.addIssue({ code: "custom", path: ["journal"], message });
   })
   .describe("The configuration of a nemcon participant.");

@@ -1,6 +1,7 @@
 /** Configuration keys that several roles have. */
 
 import { z } from "zod";
+import { databaseKindOf, splitAddress } from "../values/index.ts";
 import { address, bytes, count, milliseconds, nodeName, oneOf } from "./kinds.ts";
 
 const MiB = 1024 * 1024;
@@ -22,6 +23,32 @@ export function listen(standard: string): z.ZodDefault<z.ZodString> {
     .default(standard)
     .describe("Where to serve: host:port; without TLS on loopback only. Port 0 takes any free one.");
 }
+
+export const ownAddress = z
+  .string({ error: "an address" })
+  .refine((text) => text === "" || (address().safeParse(text).success && !text.endsWith(":0")), {
+    error: "an address with a port, like 10.0.0.1:7410",
+  })
+  .default("")
+  .describe("host:port where other nodes reach this process, if that is not where it listens; empty: it is.");
+
+export const zone = z
+  .string({ error: "a name" })
+  .max(63, { error: "a name of up to 63 characters" })
+  .default("")
+  .describe("With `journal`: the zone that this replica runs in, which `nemcon members` shows.");
+
+/** @param words what it takes beside an address */
+export function sharedJournal(...words: readonly string[]): z.ZodDefault<z.ZodString> {
+  const error = [...words.map((word) => `"${word}"`), "an address like postgres://user@host/name"].join(", or ");
+  const isValid = (text: string): boolean =>
+    text === "" || words.includes(text) || (databaseKindOf(text) === "postgres" && splitAddress(text) !== null);
+  return z.string({ error }).refine(isValid, { error }).default("");
+}
+
+export const leaseMs = milliseconds(300, 600_000)
+  .default(3_000)
+  .describe("With `journal`: after so long without a row of a name's holder, another replica takes the name.");
 
 const trace = z
   .string({ error: "a path" })

@@ -391,6 +391,14 @@ const table = {
     exit: exit.tryAgain,
     retryable: true,
   },
+  JOURNAL_UNAVAILABLE: {
+    meaning:
+      "This replica holds no journal now: the PostgreSQL with the shared journals is away, or another replica is the active one. Nothing of the request was begun.",
+    remedy: "Try again. If it lasts, see to that PostgreSQL; `nemcon members` shows who holds which journal.",
+    code: code.unavailable,
+    exit: exit.tryAgain,
+    retryable: true,
+  },
   WRITE_FAILED: {
     meaning:
       "The disk reported an error for a forced write, other than that it is full. The process stops: what is in the log decides at the next start.",

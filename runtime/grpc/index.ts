@@ -16,6 +16,14 @@ export {
   type Credentials,
   type Right,
 } from "./rights.ts";
-export { joinServices, splitPlace, wrongNode, type AddressedNode, type ServedService } from "./route.ts";
+export {
+  changingServices,
+  joinServices,
+  OpenCalls,
+  splitPlace,
+  wrongNode,
+  type AddressedNode,
+  type ServedService,
+} from "./route.ts";
 export { errorOfCall, fromServiceError, toServiceError, type StatusToSend, type WireError } from "./status.ts";
 export { statusOf, unary } from "./unary.ts";

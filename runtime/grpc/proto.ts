@@ -44,7 +44,7 @@ function client<T>(service: keyof typeof services): ClientConstructor<T> {
   const Stub = class extends makeClientConstructor(services[service], service) {
     constructor(place: string, security?: Security, options: ClientOptions = {}) {
       const { node, address } = splitPlace(place);
-      const channel = channelTo(address, security);
+      const channel = channelTo(address, security, node);
       super(address, channel.credentials, {
         ...channelOptions,
         ...channel.options,

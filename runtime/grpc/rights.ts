@@ -44,6 +44,7 @@ export const rightsOfMethods: Readonly<Record<string, readonly Right[]>> = {
   "/nemcon.v1.Participant/ListBranches": read,
   "/nemcon.v1.Participant/AwaitLock": submit,
   "/nemcon.v1.Operator/ListInDoubt": ["read", "operate"],
+  "/nemcon.v1.Operator/ListMembers": ["read", "operate"],
   "/nemcon.v1.Operator/ListAcceptors": ["read", "operate"],
   "/nemcon.v1.Operator/ListCommitted": ["read", "operate"],
   "/nemcon.v1.Operator/Resolve": operate,

@@ -52,6 +52,7 @@ export interface AddressedNode {
 interface AnyCall {
   readonly metadata: Metadata;
   emit(event: "error", error: unknown): unknown;
+  once(event: "cancelled", listener: () => void): unknown;
 }
 type Handle = (call: AnyCall, callback?: sendUnaryData<unknown>) => void;
 
@@ -73,14 +74,64 @@ export function joinServices(nodes: readonly AddressedNode[]): readonly ServedSe
           callers?.check(identityOf(call), rightsOfMethods[path] ?? []);
           handle(call, callback);
         } catch (thrown) {
-          const status = toServiceError(NemconError.from(thrown));
-          if (callback === undefined) call.emit("error", status);
-          else callback(status);
+          fail(call, callback, NemconError.from(thrown));
         }
       };
       implementation[method] = route as UntypedServiceImplementation[string];
     }
     return { definition, implementation };
+  });
+}
+
+function fail(call: AnyCall, callback: sendUnaryData<unknown> | undefined, error: NemconError): void {
+  const status = toServiceError(error);
+  if (callback === undefined) call.emit("error", status);
+  else callback(status);
+}
+
+/** The calls that a node has not answered yet, so that they get an end if the node goes and its port stays. */
+export class OpenCalls {
+  private readonly open = new Set<(error: NemconError) => void>();
+
+  /** @returns a function that is called when the call has ended */
+  add(end: (error: NemconError) => void): () => void {
+    this.open.add(end);
+    return () => void this.open.delete(end);
+  }
+
+  fail(error: NemconError): void {
+    for (const end of this.open) end(error);
+    this.open.clear();
+  }
+}
+
+/** Services of nodes that come and go. @param nodeOf by the name in a call, or by "" if it has none; may throw */
+export function changingServices(
+  definitions: readonly ServiceDefinition[],
+  nodeOf: (name: string) => { readonly routed: readonly ServedService[]; readonly calls: OpenCalls },
+): readonly ServedService[] {
+  const routeOf =
+    (definition: ServiceDefinition, method: string): Handle =>
+    (call, callback) => {
+      try {
+        const { routed, calls } = nodeOf(String(call.metadata.get(KEY)[0] ?? ""));
+        const handle = routed.find((each) => each.definition === definition)?.implementation[method] as
+          | Handle
+          | undefined;
+        if (handle === undefined) throw new NemconError("NOT_AVAILABLE", `This server does not offer ${method}.`);
+        // gRPC says "cancelled" at every end.
+        call.once(
+          "cancelled",
+          calls.add((error) => fail(call, callback, error)),
+        );
+        handle(call, callback);
+      } catch (thrown) {
+        fail(call, callback, NemconError.from(thrown));
+      }
+    };
+  return definitions.map((definition) => {
+    const routes = Object.keys(definition).map((method) => [method, routeOf(definition, method)]);
+    return { definition, implementation: Object.fromEntries(routes) as UntypedServiceImplementation };
   });
 }
 

@@ -29,7 +29,10 @@ export async function connectLink(address: string, options: ConnectOptions = {})
     await once(socket, "connect", { signal });
     if (proxy !== null) await openTunnel(socket, address, signal);
     if (security.identity !== null) {
-      socket = connectTls({ socket, ...security.identity.connectionOptions(hostOf(address)) }).on("error", ignore);
+      socket = connectTls({ socket, ...security.identity.connectionOptions(hostOf(address), node) }).on(
+        "error",
+        ignore,
+      );
       await once(socket, "secureConnect", { signal });
     }
   } catch (thrown) {

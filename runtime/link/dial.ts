@@ -30,6 +30,11 @@ export class Dialer {
     this.begin();
   }
 
+  /** The node that it has a link to; null: none. */
+  get peer(): NodeId | null {
+    return this.attempt?.peer ?? null;
+  }
+
   close(): void {
     this.closed = true;
     if (this.timer !== null) clearTimeout(this.timer);
@@ -95,6 +100,10 @@ class Attempt {
       this.abandon(refusal("LINK_BROKEN", `No handshake with ${address} within ${tuning.handshakeMs} ms.`));
     }, tuning.handshakeMs);
     void this.connect();
+  }
+
+  get peer(): NodeId | null {
+    return this.state.at === "open" ? this.state.session.peer.node : null;
   }
 
   private async connect(): Promise<void> {

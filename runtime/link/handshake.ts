@@ -4,7 +4,7 @@ import type * as proto from "../../proto/gen/index.ts";
 import { copyName, type PeerRole, type NodeHello, type IncarnationStart } from "../engine/index.ts";
 import type { Reason } from "../errors/index.ts";
 import { frameVersions } from "./codec.ts";
-import { isAddress, nodesIn, type PeerCertificate } from "../net/index.ts";
+import { covers, isAddress, nodesIn, type PeerCertificate } from "../net/index.ts";
 
 /** A node's description of itself. */
 export interface PeerIdentity extends NodeHello {
@@ -66,7 +66,8 @@ export function checkHello(
   const service = peer.succession?.service;
   const isOwn = service === undefined || (JOURNAL_ID.test(peer.log) && peer.node === copyName(service, peer.log));
   const names = certificate === undefined ? null : nodesIn(certificate);
-  if (names !== null && !(isOwn && names.includes(service ?? peer.node)))
+  const name = service ?? peer.node;
+  if (names !== null && !(isOwn && (peer.role === "coordinator" ? covers(names, name) : names.includes(name))))
     return refusal(
       "CERTIFICATE_MISMATCH",
       `${who} has ${names.length === 0 ? "no certificate of a node" : `the certificate of ${names.join(" or ")}`}.`,
@@ -102,7 +103,8 @@ function versionMismatch(
 /** Whether a server with this certificate may be the node of this name, or a restored copy with this name. */
 export function mayBeNode(certificate: PeerCertificate, node: string): boolean {
   const log = node.slice(node.lastIndexOf("-") + 1);
-  return nodesIn(certificate).some((name) => name === node || (JOURNAL_ID.test(log) && copyName(name, log) === node));
+  const names = nodesIn(certificate);
+  return covers(names, node) || names.some((name) => JOURNAL_ID.test(log) && copyName(name, log) === node);
 }
 
 export function refusal(reason: Reason, message: string): HandshakeRefusal {

@@ -94,6 +94,11 @@ export class Links implements Network {
     this.dialers.delete(place);
   }
 
+  /** The node that was found at an address which is dialled without a name; null: there is no link. */
+  peerAt(address: string): NodeId | null {
+    return this.dialers.get(address)?.peer ?? null;
+  }
+
   /** Sends one frame. It is lost if the link is down, and partly dropped if the peer is too slow. Never throws. */
   send(to: NodeId, envelopes: readonly Envelope[]): void {
     this.sessionOf(to)?.send(envelopes);

@@ -17,5 +17,13 @@ export {
   type Security,
   type SecurityConfig,
 } from "./security.ts";
-export { commonNameIn, nodesIn, TlsIdentity, troubleWithTls, type PeerCertificate, type TlsFiles } from "./tls.ts";
+export {
+  commonNameIn,
+  covers,
+  nodesIn,
+  TlsIdentity,
+  troubleWithTls,
+  type PeerCertificate,
+  type TlsFiles,
+} from "./tls.ts";
 export { defaultKeepalive, type Keepalive } from "./keepalive.ts";

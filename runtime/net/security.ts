@@ -104,12 +104,13 @@ const NO_NAME = "nemcon.invalid";
 export function channelTo(
   address: string,
   { identity, token = "" }: Security = environmentSecurity(),
+  node: string | null = null,
 ): { readonly credentials: ChannelCredentials; readonly options: ClientOptions } {
   const own = token === "" ? {} : { interceptors: [withToken(token)] };
   if (identity === null) return { credentials: ChannelCredentials.createInsecure(), options: own };
   const host = hostOf(address);
   const options = isIP(host) === 0 ? own : { ...own, "grpc.ssl_target_name_override": NO_NAME };
-  return { credentials: identity.channelCredentials(host), options };
+  return { credentials: identity.channelCredentials(host, node), options };
 }
 
 /** Sends a token with each call. gRPC's own way to do so refuses connections without TLS, also on one machine. */

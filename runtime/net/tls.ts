@@ -15,6 +15,7 @@ import {
 import { ChannelCredentials } from "@grpc/grpc-js";
 import { NemconError } from "../errors/index.ts";
 import { readPemFile } from "../text/index.ts";
+import { isOfPool, POOL } from "../values/index.ts";
 
 /** PEM files. */
 export interface TlsFiles {
@@ -71,18 +72,24 @@ export class TlsIdentity {
     return cert === undefined ? Number.POSITIVE_INFINITY : new X509Certificate(cert).validToDate.getTime();
   }
 
-  /** For gRPC connections to a server whose certificate has to name the host. */
-  channelCredentials(host: string): ChannelCredentials {
+  /** For gRPC connections to a server whose certificate has to name the host, or the node that is asked for. */
+  channelCredentials(host: string, node: string | null = null): ChannelCredentials {
     return ChannelCredentials.createFromSecureContext(this.currentContext(), {
-      checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
+      checkServerIdentity: checkOf(host, node),
     });
   }
 
-  /** For a link to a server whose certificate has to name the host. */
-  connectionOptions(host: string): ConnectionOptions {
+  /** For a link to a server whose certificate has to name the host, or the node that is looked for. */
+  connectionOptions(host: string, node: string | null = null): ConnectionOptions {
     // TLS takes no IP address for the name that a client asks for.
     const name = isIP(host) === 0 ? { servername: host } : {};
-    return { host, ...name, secureContext: this.currentContext(), rejectUnauthorized: true };
+    return {
+      host,
+      ...name,
+      secureContext: this.currentContext(),
+      rejectUnauthorized: true,
+      checkServerIdentity: checkOf(host, node),
+    };
   }
 
   private currentContext(): SecureContext {
@@ -125,6 +132,17 @@ export class TlsIdentity {
   }
 }
 
+/** A replica's address is not known when its certificate is made. */
+function checkOf(host: string, node: string | null): typeof checkServerIdentity {
+  return (_name, certificate) =>
+    node !== null && covers(nodesIn(certificate), node) ? undefined : checkServerIdentity(host, certificate);
+}
+
+/** Whether a certificate with these names is one of this node. */
+export function covers(names: readonly string[], node: string): boolean {
+  return names.includes(node) || (names.includes(POOL) && isOfPool(node));
+}
+
 /** gRPC asks for HTTP/2 alone. Browsers and curl would take it, too, and get HTTP/1.1: only that is spoken beside gRPC. */
 function chosenProtocol({ protocols }: { readonly protocols: readonly string[] }): string | undefined {
   return ["http/1.1", "h2"].find((known) => protocols.includes(known));
@@ -145,7 +163,7 @@ function read({ certificate, key, authority }: TlsFiles, nodes: readonly string[
     });
   }
   const names = nodesIn(new X509Certificate(context.cert).toLegacyObject());
-  const missing = nodes.filter((node) => !names.includes(node));
+  const missing = nodes.filter((node) => !covers(names, node));
   if (missing.length === 0) return context;
   throw new NemconError(
     "CERTIFICATE_MISMATCH",

@@ -59,6 +59,8 @@ export interface CallersOptions {
   readonly hasTls: boolean;
   /** Whether a participant of this name is linked with this server, and passes on what its callers ask. */
   readonly passesOn: (name: string) => boolean;
+  /** Whether only replicas of this server know this secret. They pass on what their callers ask. Default: none does. */
+  readonly isReplicaSecret?: ((secret: string) => boolean) | undefined;
 }
 
 /** What a right allows, for messages. */
@@ -201,6 +203,11 @@ export class Callers {
   }
 
   private nameOf({ certificate, authorization }: Credentials): string | null {
+    const [, secret, passedOn = ""] = /^Replica (\S+) ?(\S*)$/.exec(authorization) ?? [];
+    if (secret !== undefined) {
+      if (this.options.isReplicaSecret?.(secret) === true) return Buffer.from(passedOn, "base64url").toString() || null;
+      throw new NemconError("JOURNAL_UNAVAILABLE", "Another replica has taken the transaction's coordinator over.");
+    }
     const token = /^bearer +(\S+)$/i.exec(authorization)?.[1];
     if (token !== undefined && this.haveTokens) {
       const holder = this.holderOf(token);
@@ -229,6 +236,11 @@ export class Callers {
     if (holder !== undefined) return holder.name;
     throw new NemconError("CALLER_REFUSED", "The caller's token is not known here.");
   }
+}
+
+/** The header `authorization` of a request that a replica passes on. @param caller null: none is known */
+export function authorizationFor(caller: string | null, secret: string): string {
+  return `Replica ${secret} ${Buffer.from(caller ?? "").toString("base64url")}`.trim();
 }
 
 function refused(name: string | null, needed: readonly Right[]): NemconError {

@@ -1,17 +1,20 @@
 /** Public API: what servers of all roles share. */
 
-export { Callers, readCallers, type OperationGroup } from "./callers.ts";
+export { authorizationFor, Callers, readCallers, type OperationGroup } from "./callers.ts";
 export {
   prepareNode,
+  type MeasuredHttpHost,
   type NodeHost,
   type NodeParts,
   type PreparedNode,
+  type Replicas,
   type ServeOptions as ServeCoordinator,
   type ServeOptions,
 } from "./node.ts";
 export type { NodeFile } from "./opening.ts";
 export { loggedObserver } from "./peering.ts";
 export { serveNode, serveNodes, type PortOptions, type RunningNode } from "./port.ts";
+export { serveReplica, type PresentNode } from "./replica.ts";
 export { exitWith, type Misconfiguration } from "./serving.ts";
 export { systemScheduler } from "./system.ts";
 export { TraceFault, TraceFiles } from "./trace-files.ts";

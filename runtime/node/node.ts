@@ -21,6 +21,7 @@ import type { WaitingTransaction } from "../operator/index.ts";
 import { openNode, type NodeFile, type OpenNode } from "./opening.ts";
 import { loggedObserver, openLinks, type LinkedNode } from "./peering.ts";
 import { exitWith, Readiness, type Misconfiguration } from "./serving.ts";
+import type { Claimed, WatchedHead } from "../shared/index.ts";
 import { openSpans } from "../spans/index.ts";
 import { systemClock, systemRandom, systemScheduler } from "./system.ts";
 
@@ -67,6 +68,8 @@ export interface NodeHost {
   readonly network: <More extends object>(more: More) => Network & More;
   readonly security: Security;
   readonly callers: Pick<Callers, "mayRun" | "nodesOf" | "rateOf">;
+  /** null: its journal is a local one. */
+  readonly replicas: Replicas | null;
   /** Closes it with the node, before everything that was named earlier. */
   readonly closing: <Part extends { close(): unknown }>(part: Part) => Part;
 }
@@ -113,11 +116,20 @@ export interface NodeParts {
   answerWaiting?(): void;
 }
 
+/** What a node with a shared journal knows of the others in its store. */
+export interface Replicas {
+  readonly heads: readonly WatchedHead[];
+  /** Calls `listener` after each look at the store, until it is closed. */
+  watch(listener: () => void): { close(): void };
+}
+
 /** What a process gives to each of its nodes. */
 export interface NodePort {
   readonly security: Security;
   /** `host:port` where others reach the node. Before the process listens it may have the port 0. */
   readonly address: () => string;
+  /** Set in a replica: the name that it has claimed, and what its nodes share. */
+  readonly shared?: { readonly claimed: Claimed; readonly replicas: Replicas; readonly callers: Callers };
 }
 
 /** A node that can be opened. */
@@ -125,6 +137,7 @@ export interface PreparedNode<Parts extends NodeParts = NodeParts> {
   readonly role: Role;
   readonly config: Configs[Role];
   readonly log: Log;
+  readonly onFatal: (error: NemconError) => never;
   /** @throws NemconError if the configuration or the journal does not allow to serve */
   open(port: NodePort): Promise<OpenedNode<Parts>>;
 }
@@ -159,29 +172,53 @@ export function prepareNode<R extends Role, Parts extends NodeParts>(
   const { faults, ...given } = input;
   const config = completeConfig(role, given as ConfigInputs[R], faults);
   const log = options.log ?? openLog({ level: config.log.level, bindings: { role, node: config.node } }).log;
-  return { role, config, log, open: (port) => openBehind(port, { role, config, fileOf, options, log, build }) };
+  const { onFatal = exitWith(log) } = options;
+  const open = (port: NodePort): Promise<OpenedNode<Parts>> => {
+    const common = { role, options, build, onFatal };
+    if (port.shared === undefined) return openBehind(port, { ...common, config, log, file: fileOf(config) });
+    const { name, file, holder: replication } = port.shared.claimed;
+    const own = { config: { ...config, node: name }, log: name === config.node ? log : log.child({ name }) };
+    return openBehind(port, { ...common, ...own, file: { file, own: true, replication } });
+  };
+  return { role, config, log, onFatal, open };
+}
+
+/** @param nodes the nodes whose participants pass on what their callers ask */
+export function callersOf(
+  { role, config, log }: Pick<PreparedNode, "role" | "config" | "log">,
+  { identity }: Security,
+  nodes: () => readonly NodeParts[],
+  isReplicaSecret?: (secret: string) => boolean,
+): Callers {
+  const passesOn = (name: string): boolean =>
+    role === "coordinator" &&
+    nodes().some(({ core }) => core.engine.cluster.peer(core.engine.services.nodeOf(name))?.role === "participant");
+  const own = identity === null ? [config.node] : [config.node, identity.commonName];
+  return new Callers({ own, file: config.callers, log, hasTls: identity !== null, passesOn, isReplicaSecret });
 }
 
 async function openBehind<R extends Role, Parts extends NodeParts>(
-  { security, address }: NodePort,
+  { security, address, shared }: NodePort,
   {
     role,
     config,
-    fileOf,
+    file,
     options,
     log,
+    onFatal,
     build,
   }: {
     readonly role: R & PeerRole;
     readonly config: Configs[R];
-    readonly fileOf: (config: Configs[R]) => NodeFile;
+    readonly file: NodeFile;
+    readonly onFatal: (error: NemconError) => never;
     readonly options: ServeOptions;
     readonly log: Log;
     readonly build: (host: NodeHost, config: Configs[R]) => Parts;
   },
 ): Promise<OpenedNode<Parts>> {
-  const { software = "nemcon", onFatal = exitWith(log), keptWith = [] } = options;
-  const opening = openNode(role, config, fileOf(config), { log, onFatal });
+  const { software = "nemcon", keptWith = [] } = options;
+  const opening = openNode(role, config, file, { log, onFatal });
   const { journal, journalPort, replayed, incarnation, node, tracing } = opening;
   const open: { close(): unknown }[] = [opening];
   const closing = <Part extends { close(): unknown }>(part: Part): Part => {
@@ -195,13 +232,12 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
     return links;
   };
   try {
-    const passesOn = (name: string): boolean => {
-      const { peers, services } = parts.core.engine.cluster;
-      return role === "coordinator" && peers.all.get(services.nodeOf(name))?.role === "participant";
+    const callers = shared?.callers ?? closing(callersOf({ role, config, log }, security, () => [parts]));
+    // A replica that was paused looks like an older copy to its peers, and they to it. It only has to give its name up.
+    const onContradiction = (error: NemconError): void => {
+      journal.later?.confirm();
+      parts.core.engine.durability.after(() => onFatal(error));
     };
-    const { identity } = security;
-    const own = identity === null ? [config.node] : [config.node, identity.commonName];
-    const callers = closing(new Callers({ own, file: config.callers, log, hasTls: identity !== null, passesOn }));
     const recorded = await openSpans();
     const spans =
       recorded &&
@@ -211,10 +247,11 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
         lastWrite: journal.lastCommit,
         stateOf: (id) => parts.core.engine.live(id)?.view.state,
       });
-    const logged = loggedObserver(log, tracing, onFatal);
+    const logged = loggedObserver(log, tracing, onContradiction);
     const parts: Parts = build(
       {
         callers,
+        replicas: shared?.replicas ?? null,
         node,
         incarnation,
         log,
@@ -275,7 +312,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
       tracing,
       spans,
       log,
-      onFatal,
+      onContradiction,
     });
     parts.open(replayed);
     opening.replayDone();

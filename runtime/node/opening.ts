@@ -4,7 +4,7 @@ import type { Journal, PeerRole, Succession } from "../engine/index.ts";
 import { NemconError } from "../errors/index.ts";
 import type { Configs, Role } from "../config/index.ts";
 import { DiskWatch } from "./disk-watch.ts";
-import { openJournal, type OpenedJournal, type SqliteJournal } from "../journal/index.ts";
+import { openJournal, type OpenedJournal, type Replication, type SqliteJournal } from "../journal/index.ts";
 import type { Log } from "../logs/index.ts";
 import { timedReplay } from "./serving.ts";
 import { openTracing, type Tracing } from "./tracing.ts";
@@ -34,7 +34,12 @@ export interface NodeFile {
   readonly file: string;
   /** false: the database belongs to the user, and has the user's tables beside nemcon's. */
   readonly own: boolean;
+  /** Set if the file is the cache of a shared journal. */
+  readonly replication?: Replication;
 }
+
+/** A cache's write-ahead log need not be fast to force. */
+const CACHE_WAL_BYTES = 4 * 1024 * 1024;
 
 /** @throws NemconError if the journal or the trace can't be opened */
 export function openNode(
@@ -42,7 +47,7 @@ export function openNode(
   config: Pick<Configs[Role], "cluster" | "node" | "host" | "wal" | "faults" | "trace"> & {
     readonly coordinators?: readonly string[];
   },
-  { file, own }: NodeFile,
+  { file, own, replication }: NodeFile,
   { log, onFatal }: { readonly log: Log; readonly onFatal: (error: NemconError) => never },
 ): OpenNode {
   const { cluster, host, wal, faults, trace } = config;
@@ -53,9 +58,13 @@ export function openNode(
     log.flush();
   };
   const hooks = { onFatal, warn };
-  const self = { ...config, role, file };
+  const self = { ...config, role, file, isShared: replication !== undefined };
+  const storing =
+    replication === undefined
+      ? { walBytes: wal.extendBytes, faults }
+      : { walBytes: CACHE_WAL_BYTES, faults: { ...faults, noSync: true as const }, replication };
   const opened = attempt(
-    () => openJournal({ file, own, cluster, node: config.node, role, walBytes: wal.extendBytes, faults, hooks }),
+    () => openJournal({ file, own, cluster, node: config.node, role, hooks, ...storing }),
     (error) => withRestoreAdvice(error, self),
   );
   const { journal, replayed, incarnation, node, succession, log: logId } = opened;

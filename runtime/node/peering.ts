@@ -30,7 +30,8 @@ const endsNode: ReadonlySet<Reason> = new Set([
 
 /** The part of a node that its links use. */
 export interface LinkedNode {
-  readonly engine: Pick<Engine, "cluster" | "begins" | "heard" | "liveIds" | "live" | "services"> & MeasuredEngine;
+  readonly engine: Pick<Engine, "cluster" | "begins" | "heard" | "liveIds" | "live" | "services" | "durability"> &
+    MeasuredEngine;
   admit(hello: NodeHello): Admittance;
   onEnvelopes(from: string, envelopes: readonly Envelope[]): void;
   onUp(node: string): void;
@@ -57,12 +58,13 @@ export interface PeeringOptions {
   readonly tracing: Tracing | null;
   readonly spans: NodeSpans | null;
   readonly log: Log;
-  readonly onFatal: (error: NemconError) => never;
+  /** A peer refuses the node's journal. */
+  readonly onContradiction: (error: NemconError) => void;
 }
 
 /** Creates the links. They can accept peers at once; the caller adds addresses to connect to. */
 export function openLinks(options: PeeringOptions): Links {
-  const { cluster, role, accepts, dials, software, opening, journal, member, tracing, spans, log, onFatal } = options;
+  const { cluster, role, accepts, dials, software, opening, journal, member, tracing, spans, log } = options;
   const { node, succession, logId } = opening;
   const links = new Links({
     identity: {
@@ -111,7 +113,7 @@ export function openLinks(options: PeeringOptions): Links {
         // The node must stop: peers that never saw its lost votes would trust it.
         if (byPeer && isReason(reason) && endsNode.has(reason)) {
           const place = peer === null || address === null ? address : `${peer}@${address}`;
-          onFatal(opening.refused(new NemconError(reason, message), place));
+          options.onContradiction(opening.refused(new NemconError(reason, message), place));
         }
       },
     },
@@ -127,7 +129,7 @@ export function openLinks(options: PeeringOptions): Links {
 }
 
 /** Logs alarms as errors. Stops the server if an alarm proves that a journal is an older copy. */
-export function loggedObserver(log: Log, tracing: Tracing | null, onFatal: (error: NemconError) => never): Observer {
+export function loggedObserver(log: Log, tracing: Tracing | null, onFatal: (error: NemconError) => void): Observer {
   const observer: Observer = {
     alarm: (transaction, alarm, detail, protocol) => {
       log.error({ transaction, alarm }, detail);

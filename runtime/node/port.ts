@@ -1,13 +1,11 @@
 /** How a process serves: one port and one certificate, for one node or for several. */
 
-import { setTimeout } from "node:timers/promises";
 import { assert } from "../../protocols/index.ts";
-import { checkAddressIsFree, serve, type RunningServer } from "../port/index.ts";
-import { hostOf, isLoopback, securityOf, type Security } from "../net/index.ts";
-import { joinServices, type Authorize } from "../grpc/index.ts";
-import type { Log } from "../logs/index.ts";
-import { joinMetrics, metricsText } from "../metrics/index.ts";
-import { processMetrics } from "./metrics.ts";
+import { NemconError } from "../errors/index.ts";
+import { checkAddressIsFree } from "../port/index.ts";
+import { securityOf } from "../net/index.ts";
+import { joinServices } from "../grpc/index.ts";
+import { listen } from "./listening.ts";
 import type { NodeParts, OpenedNode, PreparedNode } from "./node.ts";
 
 export interface PortOptions {
@@ -35,30 +33,6 @@ export interface RunningPort {
 export interface RunningNode extends RunningPort {
   readonly node: string;
   readonly incarnation: number;
-}
-
-/** The most waiting transactions that one answer lists. */
-const MOST_WAITING = 50;
-/** How long clients may take to read their last answers at a stop, in milliseconds. */
-const LAST_ANSWERS_MS = 2_000;
-
-/** Takes the steps one after the other. What they have not ended after this time in all is waited for no longer. */
-async function atMost(timeMs: number, ...steps: readonly (() => Promise<unknown>)[]): Promise<void> {
-  const over = new AbortController();
-  const late = setTimeout(timeMs, undefined, { signal: over.signal }).catch(() => undefined);
-  for (const step of steps) await Promise.race([step(), late]);
-  over.abort();
-}
-
-/** Takes renewed certificates into use. @returns a function that ends the watch */
-function watchCertificate({ identity }: Security, server: Pick<RunningServer, "renew">, log: Log): () => void {
-  if (identity === null) return () => undefined;
-  return identity.watch((trouble) => {
-    if (trouble === null) {
-      server.renew(identity);
-      log.info("The TLS files have changed, and are in use");
-    } else log.error(`The TLS files have changed, and the old ones stay in use: ${trouble}`);
-  });
 }
 
 /**
@@ -89,7 +63,12 @@ export async function serveNodes<Parts extends NodeParts>(
 ): Promise<{ readonly running: RunningPort; readonly nodes: readonly OpenedNode<Parts>[] }> {
   const [first] = prepared;
   assert(first !== undefined, "a process serves a node");
-  const { config, log } = first;
+  const { config } = first;
+  if (prepared.some((each) => "journal" in each.config && each.config.journal !== ""))
+    throw new NemconError(
+      "CONFIG_INVALID",
+      "A node with `journal` needs a process of its own (docs/operate/replicas.md).",
+    );
   const stopMs = Math.max(...prepared.map((each) => each.config.times.stopMs));
   // A first start names the journal after its node: nothing is written where the address is wrong anyway.
   const security = securityOf(
@@ -99,49 +78,22 @@ export async function serveNodes<Parts extends NodeParts>(
   await checkAddressIsFree(config.listen, security);
   let address = config.listen;
   const nodes: OpenedNode<Parts>[] = [];
-  let stopWatching = (): void => undefined;
   const close = (): void => {
-    stopWatching();
     for (const { links } of nodes) links.close();
     for (const node of nodes.toReversed()) node.close();
   };
   try {
-    for (const each of prepared) nodes.push(await each.open({ security, address: () => reached ?? address }));
+    const own = (): string => reached ?? (("address" in config && config.address) || address);
+    for (const each of prepared) nodes.push(await each.open({ security, address: own }));
     const [{ callers, parts: answering }] = nodes as [OpenedNode<Parts>];
-    const authorize: Authorize = (...request) => callers.authorize(...request);
-    const server = await serve({
-      address,
-      keepalive: { timeMs: config.links.pingMs, timeoutMs: config.links.pingTimeoutMs },
+    const server = await listen(first, security, {
+      nodes,
+      callers,
       services: joinServices(nodes),
-      linked: nodes,
-      http: (host) =>
-        answering.http({
-          ...host,
-          devPage: config.faults.devPage ?? null,
-          // The port for the application beside this server is its own.
-          authorize: host.isSecure || security.identity === null ? authorize : () => null,
-          site: {
-            scheme: host.isSecure ? "https" : "http",
-            // With TLS, the port without it is the one for the application beside this server.
-            isLocal: !host.isSecure && (security.identity !== null || isLoopback(hostOf(address))),
-          },
-          metrics: () => metricsText([...joinMetrics(nodes), ...processMetrics(security.identity)]),
-          waiting: () =>
-            nodes
-              .flatMap((each) =>
-                each.waiting().map((transaction) => ({ ...transaction, node: each.node, role: each.role })),
-              )
-              .toSorted((one, other) => other.forMs - one.forMs)
-              .slice(0, MOST_WAITING),
-        }),
-      security,
+      http: (host) => answering.http(host),
       isBesideApplication,
-      takesTokens: () => callers.haveTokens,
-      ...(config.callers === "" && security.identity === null ? {} : { authorize }),
     });
     address = server.address;
-    callers.onChange = () => server.checkCallers();
-    stopWatching = watchCertificate(security, server, log);
     for (const { parts } of nodes) parts.serving?.();
     const notReady = new Set(nodes);
     for (const node of nodes)
@@ -156,21 +108,8 @@ export async function serveNodes<Parts extends NodeParts>(
       localAddress: server.localAddress,
       ready: Promise.all(nodes.map(({ readiness }) => readiness.reached)).then(() => undefined),
       close: async () => {
-        for (const { readiness } of nodes) readiness.close();
-        server.leave();
-        // Coordinators first: their transactions may still need new branches at participants here.
-        const drain = (areCoordinators: boolean) => (): Promise<unknown> =>
-          Promise.all(
-            nodes
-              .filter(({ role }) => (role === "coordinator") === areCoordinators)
-              .map(async ({ parts }) => parts.drain?.()),
-          );
-        // What the application has sent through this server may still need a new branch here, too.
-        const answer = isBesideApplication ? [() => server.answerRequests()] : [];
-        await atMost(stopMs, ...answer, drain(true), drain(false));
-        for (const { parts } of nodes) parts.answerWaiting?.();
-        for (const { links } of nodes) links.close();
-        await server.shutdown(LAST_ANSWERS_MS);
+        await server.drain(stopMs);
+        await server.close();
         close();
       },
     };

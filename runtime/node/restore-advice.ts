@@ -16,6 +16,8 @@ export interface RefusedNode {
   readonly refusedAt?: string | null;
   /** The database that holds the journal. */
   readonly file: string;
+  /** true: that is only the cache of a shared journal. */
+  readonly isShared?: boolean;
 }
 
 const COPIES: readonly Reason[] = [
@@ -34,6 +36,8 @@ export function withRestoreAdvice(error: NemconError, refused: RefusedNode): Nem
 }
 
 function adviceFor(reason: Reason, refused: RefusedNode): string | null {
+  if (refused.isShared === true && (COPIES.includes(reason) || reason === "PARTICIPANT_RETIRED"))
+    return "Its journal is in a shared store. If it has a local one, start it once with that directory, so that the journal moves in. If the store was restored, or has lost rows in a failover, take the journal out and restore it there: nemcon operator move-out (docs/operate/replicas.md).";
   if (reason === "PARTICIPANT_RETIRED")
     return `To serve its data again, restore its database under a new identity: ${restoreCommand(refused)}`;
   if (reason === "NODE_REPLACED")

@@ -43,7 +43,17 @@ export type WaitingTransaction = Required<Omit<proto.InDoubt, "forMs">> & {
   readonly forMs: number;
 };
 
-export function operatorService(operated: OperatedNode): proto.OperatorHandlers {
+/** All but ListMembers, which only a coordinator has. */
+type OperatorMethod =
+  | "ListInDoubt"
+  | "Resolve"
+  | "Forget"
+  | "ListAcceptors"
+  | "Reconfigure"
+  | "Retire"
+  | "ListCommitted";
+
+export function operatorService(operated: OperatedNode): Pick<proto.OperatorHandlers, OperatorMethod> {
   const { node, role } = operated;
   /** What an operator does is in the log with the operator's name. */
   const by = (call: Parameters<typeof identityOf>[0]): OperatedNode => {

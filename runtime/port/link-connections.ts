@@ -16,10 +16,17 @@ export class LinkConnections {
   private readonly nodes: readonly LinkTarget[];
   private readonly keepalive: Keepalive;
   private readonly authorize: Authorize | undefined;
+  private readonly absent: (name: string) => NemconError;
   private readonly open = new Set<LinkSocket>();
 
   /** @param nodes the first one gets the links that name nobody */
-  constructor(nodes: readonly LinkTarget[], keepalive: Keepalive, authorize: Authorize | undefined) {
+  constructor(
+    nodes: readonly LinkTarget[],
+    keepalive: Keepalive,
+    authorize: Authorize | undefined,
+    absent = (name: string) => wrongNode(nodes, name),
+  ) {
+    this.absent = absent;
     this.nodes = nodes;
     this.keepalive = keepalive;
     this.authorize = authorize;
@@ -55,7 +62,7 @@ export class LinkConnections {
       // A link needs no right. But a caller's certificate with a node's name is refused, and a node's names are noted.
       this.authorize?.({ certificate: link.certificate, authorization: "" }, []);
       const node = this.nodes.find(({ names }) => name === "" || names.includes(name));
-      if (node === undefined) throw wrongNode(this.nodes, name);
+      if (node === undefined) throw this.absent(name);
       node.links.accept(link);
     } catch (thrown) {
       link.end(NemconError.from(thrown));

@@ -140,6 +140,11 @@ export class OnePort {
     if (this.silent.has(socket)) socket.destroy();
   }
 
+  /** Ends the connections that speak gRPC. Their clients connect again. */
+  hangUp(): void {
+    for (const socket of this.grpcSockets) socket.destroy();
+  }
+
   /** From now on each HTTP answer is the last on its connection. */
   leave(): void {
     this.http.leave();

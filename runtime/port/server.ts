@@ -45,6 +45,8 @@ export interface GrpcServerOptions {
   readonly services: readonly ServedService[];
   /** The nodes that take links at this address. Default: none. */
   readonly linked?: readonly LinkTarget[];
+  /** The answer to a link for none of them. Default: WRONG_NODE. */
+  readonly absent?: ((name: string) => NemconError) | undefined;
   readonly keepalive?: Keepalive;
   /** Default: no TLS, and only this machine may connect. */
   readonly security?: Security;
@@ -70,6 +72,8 @@ export interface RunningServer {
   renew(identity: TlsIdentity): void;
   /** Checks again what callers may do whose calls are open. */
   checkCallers(): void;
+  /** Ends the gRPC connections that are open now. */
+  hangUp(): void;
   /** Says that it is not serving, and that each HTTP answer from now on is the last on its connection. */
   leave(): void;
   /** Takes no new connections, and resolves when the HTTP requests that run are answered. */
@@ -122,7 +126,7 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
   // Connections come here after their TLS handshake.
   const grpc = server.createConnectionInjector(ServerCredentials.createInsecure());
   const { identity } = security;
-  const links = new LinkConnections(options.linked ?? [], keepalive, options.authorize);
+  const links = new LinkConnections(options.linked ?? [], keepalive, options.authorize, options.absent);
   const listener = new OnePort({
     grpc,
     links,
@@ -149,6 +153,7 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
     setServing,
     renew: (renewed) => listener.renew(renewed),
     checkCallers: () => checks?.again(),
+    hangUp: () => listener.hangUp(),
     leave: () => {
       setServing(false);
       leftMs = performance.now();

@@ -91,7 +91,9 @@ export function transactionHandlers(
         const result = await service.query({ identity, leftMs, signal: null }, participant, sqlFromProto(sql));
         return { result: resultToProto(result) };
       }),
-      AwaitLock: answered(async ({ waitedMs, ...request }, call) => {
+      AwaitLock: answered(async ({ waitedMs, afterToken, ...request }, call) => {
+        if (afterToken !== undefined)
+          return { lease: await service.lockHolder(callerOf(call), { ...request, afterToken: Number(afterToken) }) };
         await service.awaitLock(callerOf(call), { ...request, waitedMs: Number(waitedMs) });
         return {};
       }),

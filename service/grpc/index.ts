@@ -23,7 +23,7 @@ export {
   type TaggedSubmit,
 } from "./packed.ts";
 export { RemoteMessages } from "./remote-messages.ts";
-export { RemoteTransactions, timeForServer, type Connection, type Method } from "./remote.ts";
+export { holdingFromProto, RemoteTransactions, timeForServer, type Connection, type Method } from "./remote.ts";
 export {
   batchFromProto,
   batchToProto,

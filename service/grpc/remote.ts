@@ -1,10 +1,13 @@
 /** A TransactionService that calls a coordinator over gRPC. It makes each call once; retries are up to its caller. */
 
+import type * as proto from "../../proto/gen/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { services } from "../../runtime/grpc/index.ts";
 import type { OperationResult, SqlOperation } from "../../runtime/values/index.ts";
 import type {
   AwaitLockRequest,
+  LockHolderRequest,
+  LockHolding,
   BeginRequest,
   Begun,
   Caller,
@@ -41,6 +44,16 @@ export interface Connection {
 }
 
 const { coordinator, participant } = services;
+
+/** @throws NemconError NOT_AVAILABLE if an earlier release has answered, which takes the request for a wait for the lock */
+export function holdingFromProto({ lease }: proto.AwaitLockResponse__Output): LockHolding {
+  if (!lease)
+    throw new NemconError(
+      "NOT_AVAILABLE",
+      "A lock's holder is told from 0.7.0 on: upgrade the coordinator and the participant.",
+    );
+  return { lock: lease.lock, holder: lease.holder, token: Number(lease.token), leftMs: Number(lease.leftMs) };
+}
 
 export class RemoteTransactions implements TransactionService {
   private readonly connection: Connection;
@@ -129,6 +142,10 @@ export class RemoteTransactions implements TransactionService {
 
   async awaitLock(caller: Caller, request: AwaitLockRequest): Promise<void> {
     await this.connection.call(participant.AwaitLock, request, caller);
+  }
+
+  async lockHolder(caller: Caller, request: LockHolderRequest): Promise<LockHolding> {
+    return holdingFromProto(await this.connection.call(participant.AwaitLock, request, caller));
   }
 }
 

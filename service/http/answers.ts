@@ -82,6 +82,14 @@ export function answerSchemas(place: (name: string) => string): Readonly<Record<
     status,
     list: z.object({ transactions: z.array(status), next: text.optional() }),
     waiting: z.object({ node: text, role: text, transactions: z.array(waits) }),
+    holding: z.object({ lock: text, holder: text, token: count, leftMs: count }),
+    members: z.object({
+      version: text,
+      members: z.array(
+        z.object({ name: text, role: text, holder: text, address: text, zone: text, state: text, up: flag }),
+      ),
+      peers: z.array(z.object({ name: text, role: text, address: text, up: flag })),
+    }),
     topics: z.object({ topics: z.array(z.object({ topic: text, last: count, messages: count, bytes: count })) }),
     messages: z.object({
       messages: z.array(message),

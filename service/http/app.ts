@@ -5,7 +5,8 @@ import { getRequestListener } from "@hono/node-server";
 import type { Hono } from "hono";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { METRICS_TYPE } from "../../runtime/metrics/index.ts";
-import type { Json, MessageService, TransactionService } from "../index.ts";
+import type { Json, MemberService, MessageService, TransactionService } from "../index.ts";
+import { clusterRoutes } from "./cluster.ts";
 import { answer } from "./exchange.ts";
 import { guarded } from "./guard.ts";
 import { identifyCaller, type AuthorizeRequest } from "./rights.ts";
@@ -19,6 +20,8 @@ import { eventRoutes, transactionRoutes } from "./transactions.ts";
 export interface HttpServices {
   readonly transactions: TransactionService;
   readonly messages: MessageService;
+  /** Absent at a sidecar. */
+  readonly members?: MemberService;
 }
 
 export interface HttpOptions {
@@ -85,6 +88,7 @@ export function appOf({
   if (services === null) return app;
   app.route("/v1/transactions", transactionRoutes(services.transactions));
   app.route("/v1/messages", messageRoutes(services.messages, stopping));
+  app.route("/v1", clusterRoutes(services.transactions, services.members));
   app.route("/v1/events", eventRoutes(services.transactions, stopping));
   return app;
 }

@@ -184,6 +184,34 @@ const transactions = {
       { 200: json("The messages, and the operation that takes them.", ref("messages")), default: problem },
     ),
   },
+  "/v1/members": {
+    get: operation(
+      "List the names in the store of shared journals with their holders, and the other nodes. Not at a sidecar",
+      [
+        parameter("after", "query", "A version: the answer waits until the list has another one."),
+        parameter("waitMs", "query", "How long it waits at most; default: 30000.", { type: "integer", minimum: 0 }),
+      ],
+      { 200: json("The members.", ref("members")), default: problem },
+    ),
+  },
+  "/v1/locks/{lock}": {
+    get: operation(
+      "Tell who holds a lock, or wait for its next holder",
+      [
+        parameter("lock", "path", "The lock's name.", name),
+        { ...at, description: "The participant that keeps the lock." },
+        parameter("after", "query", "A token: the answer waits for a holder with a higher one.", {
+          type: "integer",
+          minimum: 0,
+        }),
+        parameter("waitMs", "query", "How long it waits at most; default: 30000.", { type: "integer", minimum: 0 }),
+      ],
+      {
+        200: json("The lock. While it is free, the holder is empty and the token 0.", ref("holding")),
+        default: problem,
+      },
+    ),
+  },
   "/v1/events": {
     get: operation(
       "Follow changes of state, as server-sent events",

@@ -47,6 +47,8 @@ export const rightsOfRoutes: Readonly<Record<string, readonly Right[]>> = {
   "GET /readyz": everybody,
   "GET /metrics": read,
   "GET /v1/in-doubt": read,
+  "GET /v1/members": read,
+  "GET /v1/locks/:lock": submit,
   "GET /v1/events": read,
   "GET /v1/transactions": read,
   "GET /v1/transactions/:id": ask,

@@ -135,6 +135,7 @@ async function messagesAndLocks(nemcon: Recorder, { via, at, coordinator }: Clus
   nemcon.note("tx submit, from stdin", await submit.finished);
   await Promise.all([
     nemcon.run("lock, to list", "--list", ...there),
+    nemcon.run("members", ...via),
     nemcon.run("messages, topics", ...there),
     nemcon.run("messages, parked", "orders", "--parked", ...there),
     nemcon.run("messages, to skip", "orders", "--skip", "--new", "--as", "billing", ...there),
@@ -182,6 +183,8 @@ async function routes(nemcon: Recorder, { coordinator }: Cluster): Promise<void>
     const { transaction } = await nemcon.http("POST /v1/transactions/begin", `${url}/transactions/begin`, {});
     return `${url}/transactions/${String(transaction)}`;
   };
+  await nemcon.http("GET /v1/members", `${url}/members`);
+  await nemcon.http("GET /v1/locks/{lock}", `${url}/locks/weekly?at=bank-a`);
   await submit("committed", "bank-a", READ);
   await submit("aborted", "bank-a", OVERDRAW);
   await submit("refused", "nobody", READ);
@@ -243,6 +246,14 @@ async function failures(nemcon: Recorder, cluster: Cluster, hasHttp: boolean): P
     nemcon.run("tx list, without a coordinator", ...via),
     journal(nemcon),
     nemcon.run("operator unguard", "copy.db"),
+    nemcon.run(
+      "operator move-out, without a store",
+      "moved",
+      "--node",
+      "bank-a",
+      "--journal",
+      "postgres://127.0.0.1:1/none",
+    ),
     restore(nemcon, here),
   ]);
 }

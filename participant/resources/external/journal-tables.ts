@@ -2,6 +2,7 @@
 
 import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../protocols/index.ts";
+import { Durability } from "../../../runtime/engine/index.ts";
 import type { SqliteJournal } from "../../../runtime/journal/index.ts";
 import type { TableChange } from "../../tables/index.ts";
 import { SqliteTables, type EndedBranch } from "../../tables/sqlite/tables.ts";
@@ -19,11 +20,13 @@ export class JournalTables {
   readonly own: SqliteTables;
   private readonly journal: SqliteJournal;
   private readonly insertApplied: Database.Statement<[TransactionId]>;
+  private readonly durability: Durability;
   private appliedCount = MOST_APPLIED;
 
   /** @param service the name by which clients know this participant */
   constructor(journal: SqliteJournal, nowMs: () => number, service: string) {
     this.journal = journal;
+    this.durability = new Durability(journal.later);
     this.own = new SqliteTables(journal.database, nowMs, service);
     this.own.create();
     createExternalTables(journal.database);
@@ -54,18 +57,20 @@ export class JournalTables {
     return generationIn(this.journal.database);
   }
 
-  /** The journal's last row. */
+  /** The journal's last durable row. */
   get sequence(): number {
     return this.journal.durableSequence;
   }
 
-  saveGeneration(generation: number): void {
+  /** Resolves when it is durable. */
+  async saveGeneration(generation: number): Promise<void> {
     // The last space of a full disk is for transactions. The same number is saved at the next call.
     if (this.journal.shortage !== null) return;
     this.journal.transact(() => {
       this.journal.database.prepare("UPDATE nemcon_external SET generation = ?").run(generation);
       return { entries: [], force: false };
     });
+    await this.durability.reached();
   }
 }
 

@@ -4,6 +4,7 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { setTimeout as delay } from "node:timers/promises";
 import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { ServerConnection } from "./connections.ts";
@@ -20,6 +21,8 @@ export interface OwnershipOptions {
   readonly lockName: string;
   readonly warn: (message: string) => void;
   readonly journal: Pick<JournalTables, "generation" | "saveGeneration" | "sequence">;
+  /** With a shared journal: this incarnation, which ends the sessions of earlier ones. Default: they have to end first. */
+  readonly incarnation?: number | undefined;
   /** Lists what an older copy of the database lacks. @returns a summary, in sentences */
   readonly listLost: (copy: DatabaseCopy) => string;
   /** The generation that the journal had when it was restored, and the owner under which the database had reached it. */
@@ -33,6 +36,9 @@ export interface OwnershipOptions {
  * `generation` of the row of `nodes` whose owner is `format`; no such row means 1.
  */
 const SERVER_FORMAT = 1;
+
+/** How long sessions that were told to end are waited for, in tries of so many milliseconds. */
+const [END_TRIES, END_MS] = [50, 10];
 
 export class Ownership {
   /** Why the server can't prepare transactions; null: it can. Known once a connection was made. */
@@ -105,7 +111,7 @@ export class Ownership {
       statement(`UPDATE ${server.tables.nodes} SET generation = ${next} WHERE ${where}`),
     );
     if (rowsAffected !== 1) throw new Error(`its generation in ${server.tables.nodes} has changed.`);
-    if (!this.isClosed) journal.saveGeneration(next);
+    if (!this.isClosed) await journal.saveGeneration(next);
     await this.saveSequence(sequence);
     this.hasAdvanced = true;
   }
@@ -150,6 +156,7 @@ export class Ownership {
       const { run, id } = holder;
       const cannotPrepare = await this.inspect(run);
       await this.endLostSessions(run);
+      await this.fence(holder);
       if (!(await server.lock(run, lockName)))
         throw new Error(
           `another process serves ${service} on it. Stop that process; if its machine is gone, end its sessions on the server.`,
@@ -170,6 +177,33 @@ export class Ownership {
       if (error instanceof NemconError && this.holder === null && !this.isClosed) onMisconfigured(error);
       throw error;
     }
+  }
+
+  /**
+   * A replica that was paused keeps its sessions, and would roll back its successor's branches as orphans. So the
+   * successor notes its incarnation and ends those sessions. Every later session of the earlier replica fails here, or
+   * does not see the beacon (protocols §A.19).
+   */
+  private async fence({ run, id }: ServerConnection): Promise<void> {
+    const { server, incarnation, service } = this.options;
+    if (incarnation === undefined) return;
+    const { nodes } = server.tables;
+    const owner = `held${this.options.owner.slice(0, 18)}`;
+    await server.setUp(run);
+    if ((await this.numberOf(run, owner)) === null)
+      await run(statement(`INSERT INTO ${nodes} VALUES ('${owner}', '', 0)`));
+    await run(
+      statement(
+        `UPDATE ${nodes} SET generation = ${incarnation} WHERE owner = '${owner}' AND generation < ${incarnation}`,
+      ),
+    );
+    if ((await this.numberOf(run, owner)) !== incarnation)
+      throw new Error(
+        `a later replica of ${service} has served it. Either that one still does, or the journal's store has lost rows (docs/operate/replicas.md).`,
+      );
+    const others = async (): Promise<number[]> => (await server.sessions(run)).filter((session) => session !== id);
+    await this.terminate(run, await others());
+    for (let left = END_TRIES; left > 0 && (await others()).length > 0; left -= 1) await delay(END_MS);
   }
 
   /** @returns why the server can't prepare @throws NemconError if it is of no use as it is */

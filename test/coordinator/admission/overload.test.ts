@@ -75,6 +75,7 @@ test("the time that a caller has left is its patience", async () => {
     scheduler: { after: () => ({ cancel: () => undefined }) },
     operationLimit: 1_000,
     query: () => expect.unreachable(),
+    lockHolder: () => expect.unreachable(),
     awaitLock: () => expect.unreachable(),
   });
   const request = { transaction: null, protocol: "", timeoutMs: 0, ageMs: 0, key: "", branches: [] };

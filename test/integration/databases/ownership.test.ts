@@ -26,7 +26,7 @@ for (const kind of serverKinds)
       const journal = {
         generation: 0,
         sequence: 0,
-        saveGeneration: (next: number) => void (journal.generation = next),
+        saveGeneration: async (next: number) => void (journal.generation = next),
       };
       const times = { lockWaitMs: 20_000, statementMs: 20_000, convoyMs: 20_000 };
       const common = {

@@ -130,11 +130,23 @@ export const notSimulated = [
       "participant/resources/mariadb/",
       "participant/resources/http/",
       "runtime/values/database-address.ts",
+      "runtime/drivers/",
       "participant/resources/external/branch.ts",
       "participant/resources/external/journal-tables.ts",
       "participant/resources/external/own-tables.ts",
     ],
     tests: ["test/integration/databases/", "test/system/clients/databases.test.ts"],
+  },
+  {
+    files: [
+      "runtime/shared/",
+      "runtime/node/replica.ts",
+      "runtime/node/listening.ts",
+      "runtime/values/pool.ts",
+      "coordinator/replicas/",
+      "participant/coordinator-links.ts",
+    ],
+    tests: ["test/runtime/shared/", "test/integration/databases/shared-log.test.ts", "test/system/replicas/"],
   },
   { files: ["cli/", "trace/"], tests: ["test/cli/", "test/trace/"] },
   {

@@ -217,7 +217,14 @@ describe("precedence", () => {
     const yaml = `${least.coordinator}times:\n  voteMs: 1\n  idleMs: 1\n  retryCapMs: 1\n`;
     const environment = { NEMCON_TIMES_IDLE_MS: "2", NEMCON_TIMES_RETRY_CAP_MS: "2" };
     const config = load("coordinator", yaml, { environment, flags: { "times.retryCapMs": "3" } });
-    expect(config.times).toEqual({ voteMs: 1, idleMs: 2, retryCapMs: 3, acknowledgementMs: 200, stopMs: 5000 });
+    expect(config.times).toEqual({
+      voteMs: 1,
+      idleMs: 2,
+      leaseMs: 3000,
+      retryCapMs: 3,
+      acknowledgementMs: 200,
+      stopMs: 5000,
+    });
   });
 
   test("a good flag covers a bad value of the file", () => {

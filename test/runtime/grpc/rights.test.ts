@@ -51,12 +51,12 @@ test.each([
   [
     "read",
     `Coordinator/GetTransaction Coordinator/ListTransactions Coordinator/WatchTransactions Messages/ListTopics
-     Messages/ListParked Participant/Query Participant/ListBranches Operator/ListInDoubt Operator/ListAcceptors
+     Messages/ListParked Participant/Query Participant/ListBranches Operator/ListInDoubt Operator/ListMembers Operator/ListAcceptors
      Operator/ListCommitted`,
   ],
   [
     "operate",
-    `Operator/ListInDoubt Operator/ListAcceptors Operator/ListCommitted Operator/Resolve Operator/Forget
+    `Operator/ListInDoubt Operator/ListMembers Operator/ListAcceptors Operator/ListCommitted Operator/Resolve Operator/Forget
      Operator/Reconfigure Operator/Retire`,
   ],
 ] as const)("what %s allows", (right, methods) => {

@@ -8,6 +8,8 @@ export interface AwaitLockRequest {
   'lock'?: (string);
   'waitedMs'?: (number | string | Long);
   'timeoutMs'?: (number);
+  'afterToken'?: (number | string | Long);
+  '_afterToken'?: "afterToken";
 }
 
 export interface AwaitLockRequest__Output {
@@ -15,4 +17,6 @@ export interface AwaitLockRequest__Output {
   'lock': (string);
   'waitedMs': (string);
   'timeoutMs': (number);
+  'afterToken'?: (string);
+  '_afterToken'?: "afterToken";
 }

@@ -11,6 +11,8 @@ import type { ListCommittedRequest as _nemcon_v1_ListCommittedRequest, ListCommi
 import type { ListCommittedResponse as _nemcon_v1_ListCommittedResponse, ListCommittedResponse__Output as _nemcon_v1_ListCommittedResponse__Output } from '../../nemcon/v1/ListCommittedResponse.ts';
 import type { ListInDoubtRequest as _nemcon_v1_ListInDoubtRequest, ListInDoubtRequest__Output as _nemcon_v1_ListInDoubtRequest__Output } from '../../nemcon/v1/ListInDoubtRequest.ts';
 import type { ListInDoubtResponse as _nemcon_v1_ListInDoubtResponse, ListInDoubtResponse__Output as _nemcon_v1_ListInDoubtResponse__Output } from '../../nemcon/v1/ListInDoubtResponse.ts';
+import type { ListMembersRequest as _nemcon_v1_ListMembersRequest, ListMembersRequest__Output as _nemcon_v1_ListMembersRequest__Output } from '../../nemcon/v1/ListMembersRequest.ts';
+import type { ListMembersResponse as _nemcon_v1_ListMembersResponse, ListMembersResponse__Output as _nemcon_v1_ListMembersResponse__Output } from '../../nemcon/v1/ListMembersResponse.ts';
 import type { ReconfigureRequest as _nemcon_v1_ReconfigureRequest, ReconfigureRequest__Output as _nemcon_v1_ReconfigureRequest__Output } from '../../nemcon/v1/ReconfigureRequest.ts';
 import type { ReconfigureResponse as _nemcon_v1_ReconfigureResponse, ReconfigureResponse__Output as _nemcon_v1_ReconfigureResponse__Output } from '../../nemcon/v1/ReconfigureResponse.ts';
 import type { ResolveRequest as _nemcon_v1_ResolveRequest, ResolveRequest__Output as _nemcon_v1_ResolveRequest__Output } from '../../nemcon/v1/ResolveRequest.ts';
@@ -51,6 +53,15 @@ export interface OperatorClient extends grpc.Client {
   listInDoubt(argument: _nemcon_v1_ListInDoubtRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_ListInDoubtResponse__Output>): grpc.ClientUnaryCall;
   listInDoubt(argument: _nemcon_v1_ListInDoubtRequest, callback: grpc.requestCallback<_nemcon_v1_ListInDoubtResponse__Output>): grpc.ClientUnaryCall;
   
+  ListMembers(argument: _nemcon_v1_ListMembersRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_ListMembersResponse__Output>): grpc.ClientUnaryCall;
+  ListMembers(argument: _nemcon_v1_ListMembersRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_nemcon_v1_ListMembersResponse__Output>): grpc.ClientUnaryCall;
+  ListMembers(argument: _nemcon_v1_ListMembersRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_ListMembersResponse__Output>): grpc.ClientUnaryCall;
+  ListMembers(argument: _nemcon_v1_ListMembersRequest, callback: grpc.requestCallback<_nemcon_v1_ListMembersResponse__Output>): grpc.ClientUnaryCall;
+  listMembers(argument: _nemcon_v1_ListMembersRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_ListMembersResponse__Output>): grpc.ClientUnaryCall;
+  listMembers(argument: _nemcon_v1_ListMembersRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_nemcon_v1_ListMembersResponse__Output>): grpc.ClientUnaryCall;
+  listMembers(argument: _nemcon_v1_ListMembersRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_ListMembersResponse__Output>): grpc.ClientUnaryCall;
+  listMembers(argument: _nemcon_v1_ListMembersRequest, callback: grpc.requestCallback<_nemcon_v1_ListMembersResponse__Output>): grpc.ClientUnaryCall;
+  
   Reconfigure(argument: _nemcon_v1_ReconfigureRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_ReconfigureResponse__Output>): grpc.ClientUnaryCall;
   Reconfigure(argument: _nemcon_v1_ReconfigureRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_nemcon_v1_ReconfigureResponse__Output>): grpc.ClientUnaryCall;
   Reconfigure(argument: _nemcon_v1_ReconfigureRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_nemcon_v1_ReconfigureResponse__Output>): grpc.ClientUnaryCall;
@@ -89,6 +100,8 @@ export interface OperatorHandlers extends grpc.UntypedServiceImplementation {
   
   ListInDoubt: grpc.handleUnaryCall<_nemcon_v1_ListInDoubtRequest__Output, _nemcon_v1_ListInDoubtResponse>;
   
+  ListMembers: grpc.handleUnaryCall<_nemcon_v1_ListMembersRequest__Output, _nemcon_v1_ListMembersResponse>;
+  
   Reconfigure: grpc.handleUnaryCall<_nemcon_v1_ReconfigureRequest__Output, _nemcon_v1_ReconfigureResponse>;
   
   Resolve: grpc.handleUnaryCall<_nemcon_v1_ResolveRequest__Output, _nemcon_v1_ResolveResponse>;
@@ -102,6 +115,7 @@ export interface OperatorDefinition extends grpc.ServiceDefinition {
   ListAcceptors: MethodDefinition<_nemcon_v1_ListAcceptorsRequest, _nemcon_v1_ListAcceptorsResponse, _nemcon_v1_ListAcceptorsRequest__Output, _nemcon_v1_ListAcceptorsResponse__Output>
   ListCommitted: MethodDefinition<_nemcon_v1_ListCommittedRequest, _nemcon_v1_ListCommittedResponse, _nemcon_v1_ListCommittedRequest__Output, _nemcon_v1_ListCommittedResponse__Output>
   ListInDoubt: MethodDefinition<_nemcon_v1_ListInDoubtRequest, _nemcon_v1_ListInDoubtResponse, _nemcon_v1_ListInDoubtRequest__Output, _nemcon_v1_ListInDoubtResponse__Output>
+  ListMembers: MethodDefinition<_nemcon_v1_ListMembersRequest, _nemcon_v1_ListMembersResponse, _nemcon_v1_ListMembersRequest__Output, _nemcon_v1_ListMembersResponse__Output>
   Reconfigure: MethodDefinition<_nemcon_v1_ReconfigureRequest, _nemcon_v1_ReconfigureResponse, _nemcon_v1_ReconfigureRequest__Output, _nemcon_v1_ReconfigureResponse__Output>
   Resolve: MethodDefinition<_nemcon_v1_ResolveRequest, _nemcon_v1_ResolveResponse, _nemcon_v1_ResolveRequest__Output, _nemcon_v1_ResolveResponse__Output>
   Retire: MethodDefinition<_nemcon_v1_RetireRequest, _nemcon_v1_RetireResponse, _nemcon_v1_RetireRequest__Output, _nemcon_v1_RetireResponse__Output>

@@ -69,10 +69,10 @@ test("that a branch was applied is known for as long as it is open, and is forgo
 
 test("the generation outlasts a restart, and is not written to a full disk", () => {
   const journal = newJournal();
-  new JournalTables(journal, () => 0, "a").saveGeneration(3);
+  void new JournalTables(journal, () => 0, "a").saveGeneration(3);
   const tables = new JournalTables(journal, () => 0, "a");
   Object.defineProperty(journal, "shortage", { value: { freeBytes: 0, wantedBytes: 1 } });
-  tables.saveGeneration(4);
+  void tables.saveGeneration(4);
   expect(tables.generation).toBe(3);
 });
 

@@ -22,7 +22,7 @@ const inherited = (transaction: string, did: Decision, isDecided = true): Inheri
 function copied(votes: Readonly<Record<string, number | null>> = {}) {
   const journal = newJournal();
   const tables = new JournalTables(journal, () => 0, "a");
-  tables.saveGeneration(3);
+  void tables.saveGeneration(3);
   const prepared = Object.entries(votes).map(([transaction, vote]) => ({
     transaction,
     redo:
@@ -68,7 +68,7 @@ test("a second restore hands on what the first has inherited, and the generation
   };
   const { tables, restore } = copied();
   expect(restore({ earlier, journals: ["seen"] })).toEqual({ ...earlier, journals: ["first", "seen", "copy"] });
-  tables.saveGeneration(4);
+  void tables.saveGeneration(4);
   expect(restore({ earlier }).reached).toEqual({ journal: "copy", generation: 4 });
 });
 

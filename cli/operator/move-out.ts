@@ -1,0 +1,39 @@
+/** `nemcon operator move-out`: takes a stopped node's journal from the shared store into a directory. */
+
+import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
+import { moveOut } from "../../runtime/shared/index.ts";
+import { databaseKindOf } from "../../runtime/values/index.ts";
+import type { Shell } from "../shell.ts";
+
+export interface MoveOut {
+  readonly journal: string;
+  readonly node: string;
+  readonly cluster: string;
+}
+
+const LEASE_MS = 3_000;
+
+export async function moveJournalOut(
+  shell: Shell,
+  directory: string,
+  { journal: url, node: name, cluster }: MoveOut,
+): Promise<void> {
+  const { output } = shell;
+  if (databaseKindOf(url) !== "postgres")
+    throw usage("--journal is the address of the PostgreSQL with the journal, like postgres://user@host/name.");
+  const moving = moveOut({ url, cluster, name, directory, leaseMs: LEASE_MS }).catch((cause: unknown) => {
+    if (NemconError.is(cause)) throw cause;
+    throw new NemconError(
+      "JOURNAL_UNAVAILABLE",
+      `The journal can't be read: ${(cause as Error).message}. Run the command again.`,
+      { cause },
+    );
+  });
+  await output.progress(`reading the journal of ${name}`, moving);
+  if (output.json) output.document({ node: name, directory });
+  else
+    output.answer(
+      `The journal of ${name} is in ${directory} now. Start it on that directory with --node ${name}: without --journal it stays there, and with it the journal moves in again.`,
+    );
+  shell.exitCode = exit.done;
+}

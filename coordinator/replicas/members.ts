@@ -1,0 +1,57 @@
+/** The list of a cluster's members, and the wait for its next change. */
+
+import { hash } from "node:crypto";
+import type { Replicas } from "../../runtime/node/index.ts";
+import { shortHolder } from "../../runtime/shared/index.ts";
+import type { Caller, MemberList, MemberPeer, MemberService, MembersRequest } from "../../service/index.ts";
+
+const LONGEST_WAIT_MS = 60_000;
+
+export class Members implements MemberService {
+  private readonly replicas: Replicas | null;
+  private readonly peers: () => readonly MemberPeer[];
+  private readonly waiting = new Set<() => void>();
+
+  /** @param replicas null: the coordinator's journal is a local one, and there are only peers */
+  constructor(replicas: Replicas | null, peers: () => readonly MemberPeer[]) {
+    this.replicas = replicas;
+    this.peers = peers;
+  }
+
+  async list({ signal }: Caller, { after, waitMs }: MembersRequest): Promise<MemberList> {
+    if (after !== this.now().version || signal?.aborted === true) return this.now();
+    const { promise, resolve: end } = Promise.withResolvers<void>();
+    const watch = this.replicas?.watch(() => after === this.now().version || end());
+    const timer = setTimeout(end, Math.min(waitMs, LONGEST_WAIT_MS));
+    const leave = (): void => end();
+    this.waiting.add(leave);
+    signal?.addEventListener("abort", leave);
+    await promise;
+    signal?.removeEventListener("abort", leave);
+    this.waiting.delete(leave);
+    clearTimeout(timer);
+    watch?.close();
+    return this.now();
+  }
+
+  answerWaiting(): void {
+    for (const leave of this.waiting) leave();
+  }
+
+  private now(): MemberList {
+    const heads = this.replicas?.heads ?? [];
+    const agreed = heads.map(({ name, role, holder, address, zone, state }) => ({
+      name,
+      role,
+      holder: shortHolder(holder),
+      address,
+      zone,
+      state,
+    }));
+    return {
+      version: hash("sha256", JSON.stringify(agreed)).slice(0, 12),
+      members: agreed.map((member, at) => ({ ...member, up: heads[at]?.free === null })),
+      peers: this.peers().filter(({ name }) => !heads.some((head) => head.name === name)),
+    };
+  }
+}

@@ -1,0 +1,122 @@
+/** The server in front of a process's nodes, and the order in which they stop. */
+
+import { setTimeout } from "node:timers/promises";
+import type { NemconError } from "../errors/index.ts";
+import type { Authorize, ServedService } from "../grpc/index.ts";
+import type { Log } from "../logs/index.ts";
+import { joinMetrics, metricsText, type Metric } from "../metrics/index.ts";
+import { hostOf, isLoopback, type Security } from "../net/index.ts";
+import { serve, type RunningServer } from "../port/index.ts";
+import type { Callers } from "./callers.ts";
+import { processMetrics } from "./metrics.ts";
+import type { NodeParts, OpenedNode, PreparedNode } from "./node.ts";
+
+/** What a port shows. */
+export interface Front {
+  /** The list may change. The first node gets the links that name nobody. */
+  readonly nodes: readonly OpenedNode[];
+  readonly callers: Callers;
+  readonly services: readonly ServedService[];
+  readonly http: NodeParts["http"];
+  readonly isBesideApplication: boolean;
+  /** The answer to a link for a node that is not there. Default: WRONG_NODE. */
+  readonly absent?: (name: string) => NemconError;
+  /** Beside those of the nodes. */
+  readonly metrics?: () => readonly Metric[];
+}
+
+export interface Listening extends Pick<RunningServer, "address" | "localAddress" | "setServing" | "hangUp"> {
+  /** Refuses new calls, waits so long for running ones, and ends the links. */
+  drain(stopMs: number): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** The most waiting transactions that one answer lists. */
+const MOST_WAITING = 50;
+/** How long clients may take to read their last answers at a stop, in milliseconds. */
+const LAST_ANSWERS_MS = 2_000;
+
+/** Takes the steps one after the other. What they have not ended after this time in all is waited for no longer. */
+async function atMost(timeMs: number, ...steps: readonly (() => Promise<unknown>)[]): Promise<void> {
+  const over = new AbortController();
+  const late = setTimeout(timeMs, undefined, { signal: over.signal }).catch(() => undefined);
+  for (const step of steps) await Promise.race([step(), late]);
+  over.abort();
+}
+
+/** Takes renewed certificates into use. @returns a function that ends the watch */
+function watchCertificate({ identity }: Security, server: Pick<RunningServer, "renew">, log: Log): () => void {
+  if (identity === null) return () => undefined;
+  return identity.watch((trouble) => {
+    if (trouble === null) {
+      server.renew(identity);
+      log.info("The TLS files have changed, and are in use");
+    } else log.error(`The TLS files have changed, and the old ones stay in use: ${trouble}`);
+  });
+}
+
+/** @throws NemconError PORT_TAKEN, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID */
+export async function listen({ config, log }: PreparedNode, security: Security, front: Front): Promise<Listening> {
+  const { nodes, callers, services, isBesideApplication, absent } = front;
+  const authorize: Authorize = (...request) => callers.authorize(...request);
+  const server = await serve({
+    address: config.listen,
+    keepalive: { timeMs: config.links.pingMs, timeoutMs: config.links.pingTimeoutMs },
+    services,
+    linked: nodes,
+    absent,
+    http: (host) =>
+      front.http({
+        ...host,
+        devPage: config.faults.devPage ?? null,
+        // The port for the application beside this server is its own.
+        authorize: host.isSecure || security.identity === null ? authorize : () => null,
+        site: {
+          scheme: host.isSecure ? "https" : "http",
+          // With TLS, the port without it is the one for the application beside this server.
+          isLocal: !host.isSecure && (security.identity !== null || isLoopback(hostOf(config.listen))),
+        },
+        metrics: () =>
+          metricsText([...joinMetrics(nodes), ...(front.metrics?.() ?? []), ...processMetrics(security.identity)]),
+        waiting: () =>
+          nodes
+            .flatMap((each) =>
+              each.waiting().map((transaction) => ({ ...transaction, node: each.node, role: each.role })),
+            )
+            .toSorted((one, other) => other.forMs - one.forMs)
+            .slice(0, MOST_WAITING),
+      }),
+    security,
+    isBesideApplication,
+    takesTokens: () => callers.haveTokens,
+    ...(config.callers === "" && security.identity === null ? {} : { authorize }),
+  });
+  callers.onChange = () => server.checkCallers();
+  const stopWatching = watchCertificate(security, server, log);
+  return {
+    address: server.address,
+    localAddress: server.localAddress,
+    setServing: (isServing) => server.setServing(isServing),
+    hangUp: () => server.hangUp(),
+    drain: async (stopMs) => {
+      for (const { readiness } of nodes) readiness.close();
+      server.leave();
+      // Coordinators first: their transactions may still need new branches at participants here.
+      const drain = (areCoordinators: boolean) => (): Promise<unknown> =>
+        Promise.all(
+          nodes
+            .filter(({ role }) => (role === "coordinator") === areCoordinators)
+            .map(async ({ parts }) => parts.drain?.()),
+        );
+      // What the application has sent through this server may still need a new branch here, too.
+      const answer = isBesideApplication ? [() => server.answerRequests()] : [];
+      await atMost(stopMs, ...answer, drain(true), drain(false));
+      for (const { parts } of nodes) parts.answerWaiting?.();
+      for (const { links } of nodes) links.close();
+    },
+    close: async () => {
+      await server.shutdown(LAST_ANSWERS_MS);
+      stopWatching();
+    },
+  };
+}
