@@ -66,7 +66,7 @@ export class PostgresProcess {
     await new Promise<void>((resolve, reject) => {
       child.stderr.setEncoding("utf8").on("data", (text: string) => {
         said = said.slice(-2_000) + text;
-        if (said.includes("ready to accept connections")) resolve();
+        if (/ready to accept (read-only )?connections/.test(said)) resolve();
       });
       child.once("error", reject).once("close", () => {
         if (this.child === child) this.child = null;

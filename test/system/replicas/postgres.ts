@@ -1,0 +1,51 @@
+/** A PostgreSQL with a synchronous standby, which a test can fail over to. It ends with the test. */
+
+import { execFile } from "node:child_process";
+import { chmodSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { onTestFinished } from "vitest";
+import { startServer, type DatabaseServer } from "../../support/database-servers.ts";
+import { eventually } from "../processes.ts";
+
+/** Makes a server that is down a standby of another one. */
+export async function follow(standby: DatabaseServer, primary: DatabaseServer): Promise<void> {
+  const [[programs = ""] = []] = await primary.sql("", "SELECT setting FROM pg_config WHERE name = 'BINDIR'");
+  const { uid, gid } = statSync(standby.directory);
+  rmSync(standby.directory, { recursive: true });
+  const args = ["-d", primary.urlOf(""), "-D", standby.directory, "-R", "-c", "fast", "--no-sync"];
+  await promisify(execFile)(join(programs, "pg_basebackup"), args, {
+    uid,
+    gid,
+    cwd: "/",
+    env: { HOME: "/" },
+  });
+  chmodSync(standby.directory, 0o700);
+  await standby.start();
+  const streams = "SELECT FROM pg_stat_replication WHERE state = 'streaming'";
+  await eventually("the standby follows", async () => (await primary.sql("", streams)).length > 0);
+}
+
+export async function primaryAndStandby({ isSynchronous = true } = {}) {
+  const servers = await Promise.all([startServer("postgres"), startServer("postgres")]);
+  onTestFinished(async () => void (await Promise.all(servers.map((server) => server.close()))));
+  await servers[1].kill();
+  await follow(servers[1], servers[0]);
+  for (const server of isSynchronous ? servers : [])
+    await server.sql("", "ALTER SYSTEM SET synchronous_standby_names = '*'", "SELECT pg_reload_conf()");
+  return {
+    get primary() {
+      return servers[0];
+    },
+    get standby() {
+      return servers[1];
+    },
+    /** Commits wait until the killed server is the new standby. */
+    async failOver(): Promise<void> {
+      await servers[0].kill();
+      await servers[1].sql("", "SELECT pg_promote()");
+      servers.reverse();
+      await follow(servers[1], servers[0]);
+    },
+  };
+}

@@ -1,0 +1,66 @@
+/** Replicas as real processes, without anything that lasts in their directories. All of them end with the test. */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { onTestFinished } from "vitest";
+import { freePorts } from "../../../runtime/process/ports.ts";
+import { eventually, Server } from "../processes.ts";
+
+export class ReplicaProcess extends Server {
+  readonly directory: string;
+
+  constructor(name: string, address: string, directory: string, args: readonly string[]) {
+    super(name, address, [...args, "--directory", directory]);
+    this.directory = directory;
+  }
+
+  /** As when its machine is gone. */
+  async lose(): Promise<void> {
+    await this.kill();
+    rmSync(this.directory, { recursive: true, force: true });
+  }
+
+  /** The value of a metric without labels; NaN: it does not answer. */
+  async metric(name: string): Promise<number> {
+    const answer = await fetch(`http://${this.address}/metrics`, { signal: AbortSignal.timeout(2_000) }).catch(
+      () => null,
+    );
+    return Number(new RegExp(`^${name} (.*)$`, "m").exec((await answer?.text()) ?? "")?.[1]);
+  }
+}
+
+export function replicas() {
+  const directory = mkdtempSync(join(tmpdir(), "nemcon-replicas-"));
+  const all: ReplicaProcess[] = [];
+  onTestFinished(async () => {
+    await Promise.all(all.map((each) => each.kill()));
+    rmSync(directory, { recursive: true, force: true });
+  });
+  const said = (): string => all.map(({ name, stderr }) => `--- ${name}\n${stderr.slice(-3_000)}`).join("\n");
+  return {
+    directory,
+    all,
+    said,
+    async add(name: string, ...args: string[]): Promise<ReplicaProcess> {
+      const [port] = await freePorts(1);
+      const replica = new ReplicaProcess(name, `127.0.0.1:${port}`, join(directory, name), args);
+      all.push(replica);
+      return replica;
+    },
+    until: (what: string, holds: () => boolean | Promise<boolean>): Promise<void> =>
+      eventually(
+        () => `${what}\n${said()}`,
+        async () => holds(),
+      ),
+    /** The one of a participant's replicas that holds its journal. */
+    async activeOf(some: readonly ReplicaProcess[]): Promise<ReplicaProcess> {
+      let active: ReplicaProcess | undefined;
+      await this.until("one is active", async () => {
+        const held = await Promise.all(some.map((each) => each.metric("nemcon_journals_held")));
+        return (active = some[held.indexOf(1)]) !== undefined;
+      });
+      return active!;
+    },
+  };
+}
