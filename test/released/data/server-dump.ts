@@ -7,7 +7,7 @@ export interface ServerDump {
   readonly prepared: readonly { readonly name: string; readonly statements: readonly string[] }[];
 }
 
-const POSTGRES_TABLES = `
+export const POSTGRES_TABLES = `
   SELECT oid::regclass, format('CREATE TABLE %s (%s)', oid::regclass, concat_ws(', ',
     (SELECT string_agg(concat_ws(' ', attname, format_type(atttypid, atttypmod), CASE WHEN attnotnull THEN 'NOT NULL' END), ', ' ORDER BY attnum)
       FROM pg_attribute WHERE attrelid = pg_class.oid AND attnum > 0),
