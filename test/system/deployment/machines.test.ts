@@ -61,6 +61,22 @@ async function end(machine: Name, signal: NodeJS.Signals): Promise<void> {
   await ended;
 }
 
+/** A machine is ready before the participants of other machines have dialled it, and until then it knows none of them. */
+async function knowsAllParticipants(address: string): Promise<void> {
+  const one = connect(address, { tls });
+  const branches = participants.map((participant) => ({
+    participant,
+    operations: [{ sql: "UPDATE account SET n = n WHERE id = 0" }],
+  }));
+  await eventually(`the coordinator at ${address} commits at both participants`, async () => {
+    const outcome = await one.submit({ branches }).catch((error: unknown) => {
+      if (NemconError.is(error, "UNKNOWN_PARTICIPANT")) return null;
+      throw error;
+    });
+    return outcome?.kind === "committed";
+  }).finally(() => one.close());
+}
+
 beforeAll(async () => {
   let file = clusterExample;
   for (const [index, name] of names.entries()) {
@@ -89,6 +105,7 @@ beforeAll(async () => {
       { node: "acceptor-m1", role: "acceptor" },
     ],
   });
+  for (const address of addresses.values()) await knowsAllParticipants(address);
   client = connect([...addresses.values()], { tls });
 });
 afterAll(async () => {
