@@ -1,0 +1,21 @@
+// The readiness probe of a server with TLS, run in its container: node ready.cjs PORT
+// A kubelet's own HTTP and gRPC probes have no certificate, and the image has no curl. So this shows the server's own.
+"use strict";
+
+const { readFileSync } = require("node:fs");
+const { get } = require("node:https");
+
+const read = (name) => readFileSync(process.env[`NEMCON_TLS_${name}`]);
+const tls = { cert: read("CERTIFICATE"), key: read("KEY"), ca: read("AUTHORITY") };
+
+function fail(why) {
+  process.stderr.write(`Not ready: ${why}\n`);
+  process.exit(1);
+}
+
+// The server is in this container. A certificate of another authority than nemcon's need not name 127.0.0.1.
+const request = { host: "127.0.0.1", port: process.argv[2], path: "/readyz", checkServerIdentity: () => undefined };
+get({ ...request, ...tls }, ({ statusCode }) => {
+  if (statusCode === 200) process.exit(0);
+  fail(`/readyz answered ${statusCode}`);
+}).on("error", ({ message }) => fail(message));
