@@ -1,0 +1,96 @@
+# An application with the participant of its database in each pod. One participant is active, and the others follow it.
+# The application sends its transactions to the coordinators' Service, with a caller's certificate. It can't use the port of
+# `nemcon sidecar`: with TLS that is a random one, which only the sidecar's own child process is told.
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: orders }
+spec:
+  replicas: 2
+  selector: { matchLabels: { app.kubernetes.io/name: orders } }
+  template:
+    metadata: { labels: { app.kubernetes.io/name: orders } }
+    spec:
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        # The image's user "node".
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: { matchLabels: { app.kubernetes.io/name: orders } }
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: { matchLabels: { app.kubernetes.io/name: orders } }
+      initContainers:
+        - name: participant
+          image: nemcon
+          # A native sidecar: it starts before the application, and stops after it.
+          restartPolicy: Always
+          args:
+            - participant
+            - --node=orders
+            - --listen=0.0.0.0:7420
+            - --address=$(POD_IP):7420
+            - --coordinators=coordinators.nemcon.svc:7410
+            # Callers' SQL can write this journal. docs/operate/replicas.md says how to prevent that.
+            - --journal=database
+            - --directory=/data/journal
+          env:
+            - { name: NEMCON_DATABASE, valueFrom: { secretKeyRef: { name: orders-database, key: url } } }
+            - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
+            # Kubernetes copies this label from the node since 1.35. Before that the zone is empty.
+            - name: NEMCON_ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
+            - { name: NEMCON_TLS_CERTIFICATE, value: /tls/tls.crt }
+            - { name: NEMCON_TLS_KEY, value: /tls/tls.key }
+            - { name: NEMCON_TLS_AUTHORITY, value: /tls/ca.crt }
+            - { name: XDG_CACHE_HOME, value: /data/cache }
+          ports: [{ name: nemcon, containerPort: 7420 }]
+          # The port takes no request without a certificate, which the kubelet lacks.
+          startupProbe: { tcpSocket: { port: nemcon }, periodSeconds: 2, failureThreshold: 150 }
+          livenessProbe: { tcpSocket: { port: nemcon } }
+          readinessProbe:
+            exec: { command: [node, /opt/nemcon/node_modules/nemcon/deploy/ready.cjs, "7420"] }
+            periodSeconds: 5
+            timeoutSeconds: 4
+          resources: { requests: { cpu: 250m, memory: 256Mi } }
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: participant-tls, mountPath: /tls, readOnly: true }
+      containers:
+        - name: application
+          # Put your own image and command here.
+          image: nemcon
+          command: [node, /opt/nemcon/node_modules/nemcon/deploy/orders.mjs]
+          env:
+            - { name: NEMCON_COORDINATORS, value: "coordinators.nemcon.svc:7410" }
+            - { name: NEMCON_TLS_CERTIFICATE, value: /tls/tls.crt }
+            - { name: NEMCON_TLS_KEY, value: /tls/tls.key }
+            - { name: NEMCON_TLS_AUTHORITY, value: /tls/ca.crt }
+          resources: { requests: { cpu: 50m, memory: 128Mi } }
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+          volumeMounts: [{ name: application-tls, mountPath: /tls, readOnly: true }]
+      volumes:
+        - { name: data, emptyDir: {} }
+        - { name: participant-tls, secret: { secretName: orders-tls } }
+        - { name: application-tls, secret: { secretName: shop-tls } }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: orders }
+spec:
+  maxUnavailable: 1
+  selector: { matchLabels: { app.kubernetes.io/name: orders } }
