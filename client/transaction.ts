@@ -378,6 +378,9 @@ export class Transaction {
         if (outcome !== null) this.ended(outcomeOf(outcome, read));
         this.checkOpen();
         const [result] = results;
+        // A coordinator that stops, or has lost its name, answers so for work that is under way.
+        if (result === undefined && outcome?.kind === "unknown")
+          throw new NemconError("COORDINATOR_UNREACHABLE", `${endpoint.address} gave no result: ${outcome.detail}`);
         if (result === undefined) throw new NemconError("INTERNAL", `${participant} answered without a result.`);
         return read(result);
       } catch (thrown) {

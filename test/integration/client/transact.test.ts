@@ -7,7 +7,7 @@ import {
   type Transaction,
   type TransactionStatus,
 } from "../../../client/index.ts";
-import { Cluster, type ClusterOptions } from "./cluster.ts";
+import { Cluster, until, type ClusterOptions } from "./cluster.ts";
 let cluster: Cluster;
 let client: Client;
 
@@ -194,6 +194,29 @@ describe("transact", () => {
     expect([run, errors[0]]).toEqual([2, expect.any(TransactionAborted)]);
     await cluster.settled();
     expect(balances()).toEqual([[90], [115]]);
+  });
+
+  test("runs its function again at another coordinator when its own stops in the middle of work", async () => {
+    await start({ ...patient, coordinators: 2, coordinator: { "times.stopMs": "0" } });
+    const [first, second] = cluster.coordinators.map(({ address }) => address);
+    const holder = await cluster.client({}, second).begin();
+    await add(holder, "bank-a", 1);
+    const both = cluster.client({}, [first!, second!]);
+    const tried: string[] = [];
+    const outcome = both.transact(async (transaction) => {
+      tried.push(transaction.id);
+      await add(transaction, "bank-a", 10);
+    });
+    await until(() =>
+      cluster
+        .participant("bank-a")
+        .participant.branches()
+        .some(({ waitsFor }) => waitsFor.length > 0),
+    );
+    await cluster.coordinators.find(({ node }) => tried[0]!.startsWith(node))!.close();
+    await holder.abort();
+    expect(await outcome).toMatchObject({ kind: "committed" });
+    expect(tried).toHaveLength(2);
   });
 
   test("ends as unknown where the commit's answer does not come, and the id tells", async () => {
