@@ -5,6 +5,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "no
 import { isIP, SocketAddress } from "node:net";
 import { join } from "node:path";
 import { generate } from "selfsigned";
+import { rolesIn, roleUri, type NodeRole } from "../../runtime/net/index.ts";
 import { readPemFile } from "../../runtime/text/index.ts";
 
 /** Somebody who gets a certificate. */
@@ -14,6 +15,8 @@ export interface Holder {
   readonly hosts: readonly string[];
   /** Callers can't speak as nodes: their certificates are not for servers. */
   readonly isNode: boolean;
+  /** The only nodes that it is valid for. Default: those of its earlier certificate; if none, its names in any role. */
+  readonly roles?: readonly NodeRole[];
 }
 
 export interface Made {
@@ -53,13 +56,16 @@ export async function makeCertificates(
   const [made, kept]: [string[], string[]] = [[], []];
   for (const { hosts: wanted, ...holder } of holders) {
     const own = wanted.map(shortForm);
-    const before = hostsIn(certificateFile(directory, holder.name));
-    if (!renew && before.length > 0 && own.every((host) => before.includes(host))) {
+    const file = certificateFile(directory, holder.name);
+    const [before, rolesBefore] = [hostsIn(file), rolesOf(file)];
+    const { roles = rolesBefore } = holder;
+    const hasRoles = roles.map(roleUri).join() === rolesBefore.map(roleUri).join();
+    if (!renew && before.length > 0 && hasRoles && own.every((host) => before.includes(host))) {
       kept.push(holder.name);
       continue;
     }
     const hosts = [...own, ...before];
-    save(directory, holder.name, await makeCertificate({ ...holder, hosts }, days, authority));
+    save(directory, holder.name, await makeCertificate({ ...holder, hosts, roles }, days, authority));
     made.push(holder.name);
   }
   return { made, kept, isNewAuthority };
@@ -92,7 +98,12 @@ function isOfNode(file: string): boolean {
 function hostsIn(file: string): string[] {
   if (!existsSync(file)) return [];
   const { subjectAltName = "" } = new X509Certificate(readPemFile(file));
-  return subjectAltName.split(", ").map((entry) => shortForm(entry.replace(/^(DNS|IP Address):/, "")));
+  const hosts = subjectAltName.split(", ").filter((entry) => !entry.startsWith("URI:"));
+  return hosts.map((entry) => shortForm(entry.replace(/^(DNS|IP Address):/, "")));
+}
+
+function rolesOf(file: string): NodeRole[] {
+  return existsSync(file) ? rolesIn(new X509Certificate(readPemFile(file)).toLegacyObject()) : [];
 }
 
 /** Writes an IPv6 address as `::1`: Node.js shows that of a certificate as `0:0:0:0:0:0:0:1`. */
@@ -122,13 +133,14 @@ async function makeAuthority(): Promise<Pem> {
 }
 
 async function makeCertificate(
-  { name, hosts, isNode }: Holder,
+  { name, hosts, isNode, roles = [] }: Holder,
   days: number,
   authority: { readonly cert: string; readonly key: string },
 ): Promise<Pem> {
   const altNames = [...new Set([name, ...usual, ...hosts])].map((host) =>
     isIP(host) === 0 ? ({ type: 2, value: host } as const) : ({ type: 7, ip: host } as const),
   );
+  const uris = roles.map((each) => ({ type: 6, value: roleUri(each) }) as const);
   const { cert, private: key } = await generate([{ name: "commonName", value: name }], {
     keyType: "ec",
     algorithm: "sha256",
@@ -138,7 +150,7 @@ async function makeCertificate(
       { name: "basicConstraints", cA: false, critical: true },
       { name: "keyUsage", digitalSignature: true, critical: true },
       { name: "extKeyUsage", serverAuth: isNode, clientAuth: true },
-      { name: "subjectAltName", altNames },
+      { name: "subjectAltName", altNames: [...altNames, ...uris] },
     ],
   });
   return { certificate: cert, key };

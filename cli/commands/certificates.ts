@@ -10,6 +10,9 @@ import { withExamples, type Shell } from "../shell.ts";
 interface CertificatesOptions {
   readonly directory?: string;
   readonly config?: string;
+  readonly coordinators: ReturnType<typeof readList>;
+  readonly participants: ReturnType<typeof readList>;
+  readonly acceptors: ReturnType<typeof readList>;
   readonly nodes: ReturnType<typeof readList>;
   readonly callers: ReturnType<typeof readList>;
   readonly days: number;
@@ -28,6 +31,10 @@ async function machinesIn(
     name,
     hosts: [parseAddress(address).host, ...members.map((each) => each.name)],
     isNode: true,
+    // A machine with a coordinator or an acceptor is believed in everything anyway.
+    roles: members.every(({ role }) => role === "participant")
+      ? members.map(({ name: node, role }) => ({ node, role }))
+      : [],
   }));
   return { holders, directory: certificates };
 }
@@ -43,6 +50,21 @@ function readList(list: string): Omit<Holder, "isNode">[] {
   });
 }
 
+/** @throws NemconError USAGE if a name with a role is in another list, too */
+function listedIn(options: CertificatesOptions): Holder[] {
+  const withRoles = (["coordinator", "participant", "acceptor"] as const).flatMap((role) =>
+    options[`${role}s`].map((each) => ({ ...each, isNode: true, roles: [{ node: each.name, role }] })),
+  );
+  const all = [
+    ...withRoles,
+    ...options.nodes.map((each) => ({ ...each, isNode: true })),
+    ...options.callers.map((each) => ({ ...each, isNode: false })),
+  ];
+  const twice = withRoles.find((one) => all.some((other) => other !== one && other.name === one.name));
+  if (twice !== undefined) throw usage(`${twice.name} is named twice, and has one certificate, for one role.`);
+  return all;
+}
+
 export function define(command: Command, shell: Shell): void {
   command
     .description(
@@ -54,32 +76,35 @@ export function define(command: Command, shell: Shell): void {
       "where the files are written (default: the folder that the cluster's file names)",
     )
     .option(
-      "--nodes <names>",
-      "nodes, with the hosts under which others reach them: coordinator-1@10.0.0.1,…",
+      "--coordinators <names>",
+      "with the hosts under which others reach them: coordinator-1@10.0.0.1,…",
       readList,
       [],
     )
+    .option("--participants <names>", "likewise; their keys can stop or replace no other node", readList, [])
+    .option("--acceptors <names>", "likewise", readList, [])
+    .option("--nodes <names>", "likewise, but valid in any role", readList, [])
     .option("--callers <names>", "applications and people that use the cluster", readList, [])
     .option("--days <number>", "how long the certificates are valid", positive, 365)
     .option(
       "--renew",
-      "make certificates anew that exist already: of the names given, or all in the directory if neither --nodes nor --callers names any",
+      "make certificates anew that exist already: of the names given, or all in the directory if only --config or none is given",
     )
-    .action(async ({ directory: given, config, nodes, callers, days, renew }: CertificatesOptions) => {
+    .action(async (options: CertificatesOptions) => {
+      const { directory: given, config, days, renew } = options;
       const described = config === undefined ? null : await machinesIn(config);
       const directory = given ?? described?.directory ?? null;
       if (directory === null) throw usage("Say where the files are written, with --directory.");
-      const all = [
-        ...(described?.holders ?? []),
-        ...nodes.map((each) => ({ ...each, isNode: true })),
-        ...callers.map((each) => ({ ...each, isNode: false })),
-      ];
+      const listed = listedIn(options);
+      const all = [...(described?.holders ?? []), ...listed];
       const { holdersIn, makeCertificates } = await import("../certificates/make.ts");
-      const isForAll = renew === true && nodes.length + callers.length === 0;
+      const isForAll = renew === true && listed.length === 0;
       const others = isForAll ? holdersIn(directory).filter(({ name }) => all.every((each) => each.name !== name)) : [];
       const named = [...all, ...others];
       if (named.length === 0)
-        throw usage("Name somebody who needs a certificate, with --config, --nodes or --callers.");
+        throw usage(
+          "Name somebody who needs a certificate, with --config, --coordinators, --participants, --acceptors or --callers.",
+        );
       const made = await makeCertificates(directory, named, { days, renew: renew === true });
       const { output } = shell;
       if (output.json) output.document({ directory, ...made });
@@ -95,7 +120,7 @@ export function define(command: Command, shell: Shell): void {
   withExamples(command, [
     ["nemcon certificates --config cluster.yaml --callers shop", "for all machines of a cluster, and an application"],
     [
-      "nemcon certificates --directory certs --nodes coordinator-1@10.0.0.1,payments@10.0.0.2 --callers shop",
+      "nemcon certificates --directory certs --coordinators coordinator-1@10.0.0.1 --participants payments@10.0.0.2 --callers shop",
       "an authority, and certificates for two nodes and an application",
     ],
     [

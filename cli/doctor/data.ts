@@ -4,6 +4,7 @@ import { accessSync, constants, existsSync, statfsSync, statSync } from "node:fs
 import { dirname, resolve } from "node:path";
 import { exit, isReason, reasons, type ExitCode } from "../../runtime/errors/index.ts";
 import { loadCluster, loadConfig, type Configs, type Role } from "../../runtime/config/index.ts";
+import type { OwnNode } from "../../runtime/net/index.ts";
 import { readCallers } from "../../runtime/node/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
 import type { JournalDescription } from "../../runtime/journal/index.ts";
@@ -49,7 +50,10 @@ async function checkNodes(configs: readonly Configs[Role][]): Promise<readonly C
     "database" in config && !isUrl(config.database) ? checkDatabase(config.database) : checkDirectory(config.directory),
   );
   const served = configs.filter((config) => "database" in config).map(checkParticipant);
-  const names = configs.map(({ node }) => node);
+  const names = configs.map((config): OwnNode => ({
+    node: config.node,
+    role: "database" in config ? "participant" : "acceptors" in config ? "coordinator" : "acceptor",
+  }));
   return [
     ...(await checkSecurity(first, names)),
     await checkPort("listen", first.listen),
@@ -60,7 +64,7 @@ async function checkNodes(configs: readonly Configs[Role][]): Promise<readonly C
 /** The files with certificates and with the rights of callers. */
 async function checkSecurity(
   { tls, plaintext, callers }: Configs[Role],
-  nodes: readonly string[],
+  nodes: readonly OwnNode[],
 ): Promise<readonly Check[]> {
   const { securityOf } = await import("../../runtime/net/index.ts");
   const checks: Check[] = [];

@@ -45,7 +45,7 @@ export async function runBeside(
     output.note(`${database} was not there: created, without tables.`);
   }
   const telemetry = await startTelemetry(process.env, log);
-  const service = new AnyCoordinator(coordinators, securityOf(config, [node]));
+  const service = new AnyCoordinator(coordinators, securityOf(config, [{ node, role: "participant" }]));
   try {
     const server = await serveParticipant(config, {
       log,

@@ -218,7 +218,8 @@ export interface Resource {
 
 /** Receives events of the engine. Optional methods that are absent cost nothing. */
 export interface Observer {
-  alarm(transaction: TransactionId, alarm: Alarm, detail: string, protocol: ProtocolName): void;
+  /** @param from the node whose message has raised it; null or absent: no message has */
+  alarm(transaction: TransactionId, alarm: Alarm, detail: string, protocol: ProtocolName, from?: NodeId | null): void;
   ignored?(transaction: TransactionId, why: IgnoredMessage): void;
   stepped?(transaction: TransactionId, protocol: ProtocolName, step: Step<unknown, LogRecord>): void;
   /** Called after a turn with the transactions whose state changed. */

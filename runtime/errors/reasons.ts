@@ -458,8 +458,8 @@ const table = {
     retryable: false,
   },
   CERTIFICATE_MISMATCH: {
-    meaning: "A node's certificate names another node.",
-    remedy: "Give the node a certificate with its own name (docs/operate/security.md), or correct its name.",
+    meaning: "A node's certificate names another node, or another role.",
+    remedy: "Give the node a certificate with its own name and role (docs/operate/security.md), or correct its name.",
     code: code.permissionDenied,
     exit: exit.configuration,
     retryable: false,
@@ -481,7 +481,7 @@ const table = {
     retryable: false,
   },
   NODE_NAME_TAKEN: {
-    meaning: "The node at the other end of a link has this node's own name.",
+    meaning: "The node at the other end of a link has this node's own name, or would replace a node that is linked.",
     remedy: "Give each node of the cluster a name of its own, or correct the address.",
     code: code.failedPrecondition,
     exit: exit.configuration,

@@ -1,7 +1,7 @@
 /** The serving end of a link: handles one connection, from the peer's handshake to its end. */
 
 import type * as proto from "../../proto/gen/index.ts";
-import { helloOf, checkHello, refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
+import { helloOf, checkHello, refusal, trustOf, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
 import type { LinkHost } from "./host.ts";
 import type { Frame } from "./packet.ts";
 import type { PeerSession, Wire } from "./session.ts";
@@ -16,6 +16,7 @@ type State =
 export function accept(host: LinkHost, link: LinkSocket): void {
   const { identity, accepts } = host.options;
   const { certificate } = link;
+  const trust = trustOf(certificate, false);
   let state: State = { at: "hello" };
 
   const wire: Wire = {
@@ -50,7 +51,7 @@ export function accept(host: LinkHost, link: LinkSocket): void {
     if (hello && state.at === "hello") {
       const judged = checkHello(identity, accepts, hello, certificate);
       if (!judged.ok) return refuse(judged, hello.node || null);
-      const admitted = host.admit(judged.peer);
+      const admitted = host.admit(judged.peer, trust);
       if (!admitted.ok) return refuse(admitted, judged.peer.node);
       state = { at: "answered", peer: judged.peer, version: judged.version };
       link.write({ hello: helloOf(identity) });
@@ -66,7 +67,7 @@ export function accept(host: LinkHost, link: LinkSocket): void {
       clearTimeout(timer);
       const { peer, version } = state;
       link.admit();
-      const session = host.open(wire, peer, version);
+      const session = host.open(wire, peer, version, trust);
       // A callback in `open` may have ended the session already.
       if (!session.over) state = { at: "open", session };
     } else if (goodbye && state.at !== "hello") {
@@ -75,14 +76,17 @@ export function accept(host: LinkHost, link: LinkSocket): void {
       const { reason, message } = goodbye;
       gone(refusal("LINK_BROKEN", `The peer said goodbye: ${message}`));
       link.end();
-      host.refused({
-        node: peer?.node ?? null,
-        address: peer?.address || null,
-        byPeer: true,
-        isDialed: false,
-        reason,
-        message,
-      });
+      host.refused(
+        {
+          node: peer?.node ?? null,
+          address: peer?.address || null,
+          byPeer: true,
+          isDialed: false,
+          reason,
+          message,
+        },
+        trust,
+      );
     } else if (state.at !== "over") {
       refuse(refusal("LINK_BROKEN", `Not expected now: ${request.kind ?? "an empty message"}.`), nameOf(state));
     }

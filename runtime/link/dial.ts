@@ -5,7 +5,16 @@ import type { NodeId } from "../../protocols/index.ts";
 import { isReason } from "../errors/index.ts";
 import { backoffMs } from "../net/index.ts";
 import { connectLink } from "./connect.ts";
-import { helloOf, checkHello, mayBeNode, refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
+import {
+  helloOf,
+  checkHello,
+  mayBeNode,
+  refusal,
+  trustOf,
+  type PeerIdentity,
+  type HandshakeRefusal,
+  type Trust,
+} from "./handshake.ts";
 import type { LinkHost } from "./host.ts";
 import type { Frame } from "./packet.ts";
 import type { PeerSession, Wire } from "./session.ts";
@@ -35,10 +44,11 @@ export class Dialer {
     return this.attempt?.peer ?? null;
   }
 
-  close(): void {
+  /** @param why for the logs of both ends */
+  close(why: string): void {
     this.closed = true;
     if (this.timer !== null) clearTimeout(this.timer);
-    this.attempt?.abandon(refusal("SHUTTING_DOWN", "This node stops."));
+    this.attempt?.abandon(refusal("SHUTTING_DOWN", why));
   }
 
   private begin(): void {
@@ -160,7 +170,7 @@ class Attempt {
       const message = `${this.expected} was expected at ${this.address}, and ${peer.role} ${peer.node} serves there.`;
       return this.refuse(refusal("WRONG_NODE", message), peer.node);
     }
-    const admitted = this.host.admit(peer);
+    const admitted = this.host.admit(peer, this.trustOf(peer));
     if (!admitted.ok) return this.refuse(admitted, peer.node);
     clearTimeout(this.timer);
     // In this order, since the server takes no ping before this hello.
@@ -170,7 +180,7 @@ class Attempt {
   }
 
   private opened(peer: PeerIdentity, version: number): void {
-    const session = this.host.open(this.wire, peer, version);
+    const session = this.host.open(this.wire, peer, version, this.trustOf(peer));
     // A callback in `open` may have ended the session already.
     if (!session.over) this.state = { at: "open", session, openedMs: performance.now() };
   }
@@ -195,7 +205,8 @@ class Attempt {
   }
 
   private onGoodbye({ reason, message }: { readonly reason: string; readonly message: string }): void {
-    const node = this.state.at === "open" ? this.state.session.peer.node : this.expected;
+    const peer = this.state.at === "open" ? this.state.session.peer : null;
+    const node = peer?.node ?? this.expected;
     const certificate = this.link?.certificate;
     // A refusal can stop this node, so it counts only from the node that was dialled.
     if (this.state.at === "hello" && node !== null && certificate !== undefined && !mayBeNode(certificate, node)) {
@@ -203,7 +214,18 @@ class Attempt {
       return this.refuse(refusal("WRONG_NODE", `${other} It says: ${message}`), null);
     }
     this.over(refusal(isReason(reason) ? reason : "LINK_BROKEN", `${this.address}: ${message}`));
-    this.host.refused({ node, address: this.address, byPeer: true, isDialed: true, reason, message });
+    this.host.refused(
+      { node, address: this.address, byPeer: true, isDialed: true, reason, message },
+      this.trustOf(peer),
+    );
+  }
+
+  /** A participant's address is what it has said itself. @param peer null: its role is not known yet */
+  private trustOf(peer: PeerIdentity | null): Trust {
+    const { accepts, dials = accepts } = this.host.options;
+    const mayBeParticipant =
+      peer === null ? this.expected !== null && dials.includes("participant") : peer.role === "participant";
+    return trustOf(this.link?.certificate, !mayBeParticipant);
   }
 
   private over(why: HandshakeRefusal): void {

@@ -4,7 +4,7 @@ import type * as proto from "../../proto/gen/index.ts";
 import { copyName, type PeerRole, type NodeHello, type IncarnationStart } from "../engine/index.ts";
 import type { Reason } from "../errors/index.ts";
 import { frameVersions } from "./codec.ts";
-import { covers, isAddress, nodesIn, type PeerCertificate } from "../net/index.ts";
+import { isAddress, isOfNode, isOfParticipants, nodesIn, ownerOf, type PeerCertificate } from "../net/index.ts";
 
 /** A node's description of itself. */
 export interface PeerIdentity extends NodeHello {
@@ -65,13 +65,11 @@ export function checkHello(
   // A restored copy has a new name, and serves under the old one with the old one's certificate.
   const service = peer.succession?.service;
   const isOwn = service === undefined || (JOURNAL_ID.test(peer.log) && peer.node === copyName(service, peer.log));
-  const names = certificate === undefined ? null : nodesIn(certificate);
-  const name = service ?? peer.node;
-  if (names !== null && !(isOwn && (peer.role === "coordinator" ? covers(names, name) : names.includes(name))))
-    return refusal(
-      "CERTIFICATE_MISMATCH",
-      `${who} has ${names.length === 0 ? "no certificate of a node" : `the certificate of ${names.join(" or ")}`}.`,
-    );
+  if (certificate !== undefined && !(isOwn && isOfNode(certificate, service ?? peer.node, peer.role))) {
+    const owner = ownerOf(certificate);
+    const has = owner === null ? "no certificate of a node" : `the certificate of ${owner}`;
+    return refusal("CERTIFICATE_MISMATCH", `${who} has ${has}.`);
+  }
   if (peer.cluster !== self.cluster) {
     return refusal(
       "CLUSTER_MISMATCH",
@@ -103,8 +101,25 @@ function versionMismatch(
 /** Whether a server with this certificate may be the node of this name, or a restored copy with this name. */
 export function mayBeNode(certificate: PeerCertificate, node: string): boolean {
   const log = node.slice(node.lastIndexOf("-") + 1);
-  const names = nodesIn(certificate);
-  return covers(names, node) || names.some((name) => JOURNAL_ID.test(log) && copyName(name, log) === node);
+  return (
+    isOfNode(certificate, node) ||
+    nodesIn(certificate).some((name) => JOURNAL_ID.test(log) && copyName(name, log) === node)
+  );
+}
+
+/**
+ * What a connection proves of its other end.
+ *
+ * - `full`: it has a certificate that is not for participants alone, or this node was configured to connect to it.
+ * - `participant`: its certificate is for participants alone.
+ * - `none`: there is no TLS, so anybody who reaches a port can be there.
+ */
+export type Trust = "full" | "participant" | "none";
+
+/** @param isConfigured whether this node has connected to an address from its own or a coordinator's configuration */
+export function trustOf(certificate: PeerCertificate | undefined, isConfigured: boolean): Trust {
+  if (certificate === undefined) return isConfigured ? "full" : "none";
+  return isOfParticipants(certificate) ? "participant" : "full";
 }
 
 export function refusal(reason: Reason, message: string): HandshakeRefusal {

@@ -1,6 +1,6 @@
 /** The functions of `Links` that both ends of a connection use. */
 
-import type { PeerAdmission, PeerIdentity } from "./handshake.ts";
+import type { PeerAdmission, PeerIdentity, Trust } from "./handshake.ts";
 import type { LinkOptions, LinkTuning, RefusedPeer } from "./options.ts";
 import type { PeerSession, Wire } from "./session.ts";
 
@@ -8,8 +8,9 @@ export interface LinkHost {
   readonly options: LinkOptions;
   readonly tuning: LinkTuning;
   /** Asks the caller whether to accept the peer. Refuses when this node stops. */
-  admit(peer: PeerIdentity): PeerAdmission;
+  admit(peer: PeerIdentity, trust: Trust): PeerAdmission;
   /** Starts a session with a peer. An older session with the same node is ended. */
-  open(wire: Wire, peer: PeerIdentity, version: number): PeerSession;
-  refused(refused: RefusedPeer): void;
+  open(wire: Wire, peer: PeerIdentity, version: number, trust: Trust): PeerSession;
+  /** @param trust needed where the peer has refused this node */
+  refused(refused: RefusedPeer, trust?: Trust): void;
 }

@@ -9,6 +9,7 @@ export {
   type HandshakeRefusal as LinkRefusal,
   type PeerAdmission,
   type PeerIdentity,
+  type Trust,
 } from "./handshake.ts";
 export type { Call, CallMethod, CallResult, ControlMessage, RosterMember, WatermarkItem } from "./items.ts";
 export { Links, type PeerStatus } from "./links.ts";

@@ -7,7 +7,7 @@ import { accept } from "./accept.ts";
 import { Calls } from "./calls.ts";
 import type { DecodedFrame } from "./codec.ts";
 import { Dialer } from "./dial.ts";
-import { refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
+import { refusal, type PeerIdentity, type HandshakeRefusal, type Trust } from "./handshake.ts";
 import type { LinkHost } from "./host.ts";
 import type { CallMethod, ControlMessage } from "./items.ts";
 import { defaultTuning, type LinkOptions, type LinkTuning, type Peer, type RefusedPeer } from "./options.ts";
@@ -63,9 +63,9 @@ export class Links implements Network {
     this.host = {
       options,
       tuning: this.tuning,
-      admit: (peer) => (this.closed ? this.stopping() : options.admit(peer)),
-      open: (wire, peer, version) => this.open(wire, peer, version),
-      refused: (refused) => this.refused(refused),
+      admit: (peer, trust) => (this.closed ? this.stopping() : options.admit(peer, trust)),
+      open: (wire, peer, version, trust) => this.open(wire, peer, version, trust),
+      refused: (refused, trust = "none") => this.refused(refused, trust),
     };
   }
 
@@ -90,7 +90,7 @@ export class Links implements Network {
   /** Ends the link that `dial` keeps, and no longer connects. */
   stopDialing(address: string, node: NodeId | null = null): void {
     const place = placeOf(address, node);
-    this.dialers.get(place)?.close();
+    this.dialers.get(place)?.close(`${this.options.identity.node} no longer connects to ${address}.`);
     this.dialers.delete(place);
   }
 
@@ -125,6 +125,10 @@ export class Links implements Network {
     );
   }
 
+  isUp(node: NodeId): boolean {
+    return this.sessionOf(node) !== null;
+  }
+
   /** All peers that were linked at any time, sorted by name. */
   peers(): PeerStatus[] {
     const nowMs = performance.now();
@@ -147,7 +151,7 @@ export class Links implements Network {
     if (this.closed) return;
     this.closed = true;
     const why = this.stopping();
-    for (const dialer of this.dialers.values()) dialer.close();
+    for (const dialer of this.dialers.values()) dialer.close(why.message);
     for (const { session } of this.known.values()) session?.end(why);
     this.calls.drop(null, new NemconError("SHUTTING_DOWN", why.message));
   }
@@ -160,7 +164,7 @@ export class Links implements Network {
     return this.known.get(node)?.session ?? null;
   }
 
-  private open(wire: Wire, peer: PeerIdentity, version: number): PeerSession {
+  private open(wire: Wire, peer: PeerIdentity, version: number, trust: Trust): PeerSession {
     const session: PeerSession = new PeerSession(wire, {
       peer,
       version,
@@ -169,7 +173,7 @@ export class Links implements Network {
       heard: this.options.heard,
       latestBegin: this.options.latestBegin,
       onFrame: (frame, positions) => {
-        this.options.events.onHeard(positions);
+        this.options.events.onHeard(positions, trust);
         this.onFrame(peer.node, frame);
       },
       onEnd: (why) => this.ended(session, why),
@@ -187,7 +191,7 @@ export class Links implements Network {
       { peer: node, peerRole: role, address, incarnation, software, version },
       `Linked with ${role} ${node}`,
     );
-    this.options.events.onUp(describe(session));
+    this.options.events.onUp(describe(session), trust);
     return session;
   }
 
@@ -216,12 +220,12 @@ export class Links implements Network {
     }
   }
 
-  private refused(refused: RefusedPeer): void {
+  private refused(refused: RefusedPeer, trust: Trust): void {
     if (this.closed) return;
     const { node, address, byPeer, reason, message } = refused;
     const text = `${byPeer ? "The peer refused this node" : "Refused a link"}: ${shorten(message)}`;
     if (this.isNews(text)) this.options.log.warn({ peer: node && shorten(node), address, reason }, text);
-    this.options.events.onRefused?.(refused);
+    this.options.events.onRefused?.(refused, trust);
   }
 
   /** Refused nodes try again every second, and each refusal is logged once a minute. */

@@ -3,7 +3,7 @@
 import type { NodeId } from "../../protocols/index.ts";
 import type { Envelope, JournalPosition, PeerRole } from "../engine/index.ts";
 import { defaultBackoff, defaultKeepalive, type Backoff, type Keepalive, type Security } from "../net/index.ts";
-import type { PeerAdmission, PeerIdentity } from "./handshake.ts";
+import type { PeerAdmission, PeerIdentity, Trust } from "./handshake.ts";
 import type { ControlMessage } from "./items.ts";
 import { defaultOutboxBounds, type OutboxBounds } from "./outbox.ts";
 
@@ -38,14 +38,14 @@ export interface RefusedPeer {
 
 export interface LinkEvents {
   /** Reports journal positions from a frame, the sender's first. Called before the frame's messages are delivered. */
-  onHeard(positions: readonly JournalPosition[]): void;
+  onHeard(positions: readonly JournalPosition[], trust: Trust): void;
   /** All messages of one frame, in order. Bytes in them are views into the frame. */
   onEnvelopes(from: NodeId, envelopes: readonly Envelope[]): void;
   /** A watermark, or a call to be answered with `sendControl(from, { kind: "return", … })`. */
   onControl(from: NodeId, item: ControlMessage): void;
-  onUp(peer: Peer): void;
+  onUp(peer: Peer, trust: Trust): void;
   onDown(peer: Peer): void;
-  onRefused?(refused: RefusedPeer): void;
+  onRefused?(refused: RefusedPeer, trust: Trust): void;
 }
 
 export interface LinkOptions {
@@ -62,7 +62,7 @@ export interface LinkOptions {
   /** Returns the latest start time of a transaction that this node has heard of. Sent with each frame. */
   readonly latestBegin: () => number;
   /** Decides whether to accept a peer, by comparing its description with what was last seen of it. */
-  readonly admit: (peer: PeerIdentity) => PeerAdmission;
+  readonly admit: (peer: PeerIdentity, trust: Trust) => PeerAdmission;
   readonly events: LinkEvents;
   readonly log: LinkLog;
   /** Default: no TLS, and no other machines. */

@@ -19,11 +19,14 @@ export {
 } from "./security.ts";
 export {
   commonNameIn,
-  covers,
+  isOfNode,
+  isOfParticipants,
   nodesIn,
-  TlsIdentity,
-  troubleWithTls,
+  ownerOf,
+  rolesIn,
+  roleUri,
+  type NodeRole,
   type PeerCertificate,
-  type TlsFiles,
-} from "./tls.ts";
+} from "./owner.ts";
+export { TlsIdentity, troubleWithTls, type OwnNode, type TlsFiles } from "./tls.ts";
 export { defaultKeepalive, type Keepalive } from "./keepalive.ts";

@@ -3,7 +3,7 @@
 import { isIP, isIPv4, isIPv6 } from "node:net";
 import { ChannelCredentials, InterceptingCall, type ClientOptions, type Interceptor } from "@grpc/grpc-js";
 import { NemconError } from "../errors/index.ts";
-import { TlsIdentity, type TlsFiles } from "./tls.ts";
+import { TlsIdentity, type OwnNode, type TlsFiles } from "./tls.ts";
 
 export interface Security {
   /** null: no TLS. */
@@ -29,7 +29,7 @@ export interface SecurityConfig {
  * @param nodes the nodes that the certificate has to name; default: a caller's certificate is enough
  * @throws NemconError CONFIG_INVALID if a file can't be used; CERTIFICATE_MISMATCH
  */
-export function securityOf({ tls, plaintext, token = "" }: SecurityConfig, nodes: readonly string[] = []): Security {
+export function securityOf({ tls, plaintext, token = "" }: SecurityConfig, nodes: readonly OwnNode[] = []): Security {
   return { identity: tls.authority === "" ? null : new TlsIdentity(tls, nodes), plaintext, token: checkToken(token) };
 }
 

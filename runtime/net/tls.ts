@@ -15,7 +15,7 @@ import {
 import { ChannelCredentials } from "@grpc/grpc-js";
 import { NemconError } from "../errors/index.ts";
 import { readPemFile } from "../text/index.ts";
-import { isOfPool, POOL } from "../values/index.ts";
+import { commonNameIn, isOfNode, ownerOf, rolesIn, type NodeRole } from "./owner.ts";
 
 /** PEM files. */
 export interface TlsFiles {
@@ -25,6 +25,9 @@ export interface TlsFiles {
   /** The certificates of the authorities that are trusted. */
   readonly authority: string;
 }
+
+/** A node of this process. Without a role, a certificate for any will do. */
+export type OwnNode = Pick<NodeRole, "node"> & Partial<NodeRole>;
 
 /** How often it is looked whether the files have changed, in milliseconds. */
 const LOOK_MS = 5_000;
@@ -38,14 +41,14 @@ interface Pem {
 
 export class TlsIdentity {
   private readonly files: TlsFiles;
-  private readonly nodes: readonly string[];
+  private readonly nodes: readonly OwnNode[];
   private context: Pem;
 
   /**
    * @param nodes the nodes that the certificate has to name; default: it is a caller's
    * @throws NemconError CONFIG_INVALID if a file can't be used; CERTIFICATE_MISMATCH
    */
-  constructor(files: TlsFiles, nodes: readonly string[] = []) {
+  constructor(files: TlsFiles, nodes: readonly OwnNode[] = []) {
     this.files = files;
     this.nodes = nodes;
     this.context = read(files, nodes);
@@ -135,12 +138,7 @@ export class TlsIdentity {
 /** A replica's address is not known when its certificate is made. */
 function checkOf(host: string, node: string | null): typeof checkServerIdentity {
   return (_name, certificate) =>
-    node !== null && covers(nodesIn(certificate), node) ? undefined : checkServerIdentity(host, certificate);
-}
-
-/** Whether a certificate with these names is one of this node. */
-export function covers(names: readonly string[], node: string): boolean {
-  return names.includes(node) || (names.includes(POOL) && isOfPool(node));
+    node !== null && isOfNode(certificate, node) ? undefined : checkServerIdentity(host, certificate);
 }
 
 /** gRPC asks for HTTP/2 alone. Browsers and curl would take it, too, and get HTTP/1.1: only that is spoken beside gRPC. */
@@ -148,7 +146,7 @@ function chosenProtocol({ protocols }: { readonly protocols: readonly string[] }
   return ["http/1.1", "h2"].find((known) => protocols.includes(known));
 }
 
-function read({ certificate, key, authority }: TlsFiles, nodes: readonly string[]): Pem {
+function read({ certificate, key, authority }: TlsFiles, nodes: readonly OwnNode[]): Pem {
   const ca = readPem(authority);
   if (certificate === "" && key === "" && nodes.length === 0) return { cert: undefined, key: undefined, ca };
   const context = { cert: readPem(certificate), key: readPem(key), ca };
@@ -162,12 +160,15 @@ function read({ certificate, key, authority }: TlsFiles, nodes: readonly string[
       cause,
     });
   }
-  const names = nodesIn(new X509Certificate(context.cert).toLegacyObject());
-  const missing = nodes.filter((node) => !covers(names, node));
+  const shown = new X509Certificate(context.cert).toLegacyObject();
+  const missing = nodes.filter(({ node, role }) => !isOfNode(shown, node, role));
   if (missing.length === 0) return context;
+  const hasRoles = rolesIn(shown).length > 0;
+  const own = missing.map(({ node, role }) => (hasRoles && role !== undefined ? `the ${role} ${node}` : node));
+  const flags = missing.map(({ node, role = "node" }) => `--${role}s ${node}`);
   throw new NemconError(
     "CERTIFICATE_MISMATCH",
-    `${certificate} is the certificate of ${names.length === 0 ? "a caller, and not of a node" : names.join(" or ")}, and this is ${missing.join(" and ")}. Make it again with nemcon certificates (--config cluster.yaml for nemcon serve, otherwise --nodes ${missing.join(",")}), and copy it and its key here.`,
+    `${certificate} is the certificate of ${ownerOf(shown) ?? "a caller, and not of a node"}, and this is ${own.join(" and ")}. Make it again with nemcon certificates (--config cluster.yaml for nemcon serve, otherwise ${flags.join(" ")}), and copy it and its key here.`,
   );
 }
 
@@ -228,32 +229,4 @@ export function troubleWithTls(host: string, port: number, identity: TlsIdentity
       else end(`Its TLS certificate is not accepted: ${message}`);
     });
   });
-}
-
-/** What a certificate says of its owner, as Node.js shows it. */
-export interface PeerCertificate {
-  readonly subject?: { readonly CN?: string | string[] };
-  readonly subjectaltname?: string;
-  /** Object identifiers of what the certificate is for; undefined: anything. */
-  readonly ext_key_usage?: readonly string[];
-}
-
-/** The extended key usage of servers. Nodes are servers, and callers are not. */
-const SERVER = "1.3.6.1.5.5.7.3.1";
-/** Certificates may have this name, so that others on the same machine can connect. It is nobody's own. */
-const LOCAL = "localhost";
-
-/** The nodes that a certificate names, by its common name, its DNS names and the last parts of its URIs. */
-export function nodesIn({ subject, subjectaltname = "", ext_key_usage: usage }: PeerCertificate): string[] {
-  if (usage?.includes(SERVER) === false) return [];
-  const others = subjectaltname.split(", ").flatMap((entry) => {
-    if (entry.startsWith("DNS:")) return [entry.slice("DNS:".length)];
-    return entry.startsWith("URI:") ? [entry.slice(entry.lastIndexOf("/") + 1)] : [];
-  });
-  return [...new Set([subject?.CN ?? [], others].flat())].filter((name) => name !== LOCAL);
-}
-
-/** The name of a caller; empty: the certificate has none. */
-export function commonNameIn({ subject }: PeerCertificate): string {
-  return [subject?.CN ?? ""].flat()[0] ?? "";
 }

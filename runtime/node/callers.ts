@@ -5,7 +5,7 @@ import { unwatchFile, watchFile } from "node:fs";
 import { z } from "zod";
 import { withoutFileFormat, NemconError } from "../errors/index.ts";
 import { yamlContentOf } from "../config/index.ts";
-import { commonNameIn, nodesIn } from "../net/index.ts";
+import { commonNameIn, isOfParticipants, nodesIn, rolesIn } from "../net/index.ts";
 import { rights, type Credentials, type Right } from "../grpc/index.ts";
 import type { Log } from "../logs/index.ts";
 
@@ -147,6 +147,10 @@ export class Callers {
     // Where tokens are taken, those who have none, and no certificate, get as far as this.
     const isStranger = this.options.hasTls && name === null && Object.keys(credentials.certificate ?? {}).length === 0;
     if (isStranger && needed.length > 0) throw refused(name, needed);
+    const isOperatorAct = needed.length > 0 && needed.every((right) => right === "operate");
+    // Neither the lack of a file nor its entry for others makes every application an operator.
+    if (isOperatorAct && isOfParticipants(credentials.certificate ?? {}) && this.known?.has(name ?? "") !== true)
+      throw refused(name, needed);
     this.check(name, needed);
     return name;
   }
@@ -217,7 +221,9 @@ export class Callers {
     const name = certificate === undefined ? "" : commonNameIn(certificate);
     if (name === "" || certificate === undefined) return null;
     const nodes = nodesIn(certificate);
-    if (!nodes.includes(name) && this.isOfNodes(name))
+    // A machine's certificate has the machine's name, which is none of its nodes if it names them with their roles.
+    const isOwner = nodes.includes(name) || (rolesIn(certificate).length > 0 && !this.options.passesOn(name));
+    if (!isOwner && this.isOfNodes(name))
       throw new NemconError("CALLER_REFUSED", `${name} is a node, and this is the certificate of a caller.`);
     if (nodes.length > 0) this.nodes.set(name, nodes);
     return name;

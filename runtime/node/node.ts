@@ -5,11 +5,12 @@
  */
 
 import { Callers } from "./callers.ts";
+import { Claims } from "./claims.ts";
 import { completeConfig, type ConfigInputs, type Configs, type Faults, type Role } from "../config/index.ts";
 import type { Clock, Envelope, Journal, Network, Observer, PeerRole, Random, Scheduler } from "../engine/index.ts";
 import { reasons, type NemconError } from "../errors/index.ts";
 import { startError, type SqliteJournal } from "../journal/index.ts";
-import type { Links, Peer, ControlMessage } from "../link/index.ts";
+import type { Links, Peer, ControlMessage, Trust } from "../link/index.ts";
 import type { AddressedNode, Authorize, ServedService } from "../grpc/index.ts";
 import type { Security } from "../net/index.ts";
 import type { HttpHost, LoadHttp } from "../port/index.ts";
@@ -233,10 +234,20 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
   };
   try {
     const callers = shared?.callers ?? closing(callersOf({ role, config, log }, security, () => [parts]));
-    // A replica that was paused looks like an older copy to its peers, and they to it. It only has to give its name up.
-    const onContradiction = (error: NemconError): void => {
+    const claims = new Claims();
+    const onContradiction = (error: NemconError, from: string | null, trust: Trust): void => {
+      const { engine } = parts.core;
+      // A replica that was paused looks like an older copy to its peers, and they to it. It only has to give its name up.
       journal.later?.confirm();
-      parts.core.engine.durability.after(() => onFatal(error));
+      if (claims.dispute(from, from && engine.services.serviceOf(from), trust))
+        return engine.durability.after(() => onFatal(error));
+      // Coordinators check the journals of all others. A participant may be the only one who knows a coordinator's.
+      if (role === "coordinator") engine.disputeJournal();
+      if (!claims.isNews(performance.now())) return;
+      log.error(
+        { peer: from, reason: error.reason, alarm: "journal-disputed" },
+        `${from ?? "A peer"} disputes this node's journal, and its word alone stops no node (docs/operate/security.md): ${error.message}`,
+      );
     };
     const recorded = await openSpans();
     const spans =
@@ -247,7 +258,9 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
         lastWrite: journal.lastCommit,
         stateOf: (id) => parts.core.engine.live(id)?.view.state,
       });
-    const logged = loggedObserver(log, tracing, onContradiction);
+    const logged = loggedObserver(log, tracing, (error, from) =>
+      onContradiction(error, from, from === null ? "full" : claims.trustOf(from)),
+    );
     const parts: Parts = build(
       {
         callers,
@@ -312,9 +325,11 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
       tracing,
       spans,
       log,
+      claims,
       onContradiction,
     });
     parts.open(replayed);
+    claims.begin(parts.core.engine.cluster.waitedFor());
     opening.replayDone();
     const labels = { node, role, cluster: config.cluster, version: software };
     const { engine } = parts.core;

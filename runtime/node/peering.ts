@@ -11,9 +11,10 @@ import {
   type IncarnationStart,
 } from "../engine/index.ts";
 import { isReason, NemconError, type Reason } from "../errors/index.ts";
-import { Links, type ControlMessage, type LinkTuning, type Peer } from "../link/index.ts";
+import { Links, refusal, type ControlMessage, type LinkTuning, type Peer, type Trust } from "../link/index.ts";
 import type { Security } from "../net/index.ts";
 import type { Log } from "../logs/index.ts";
+import type { Claims } from "./claims.ts";
 import type { MeasuredEngine } from "./metrics.ts";
 import type { NodeSpans } from "./spans.ts";
 import type { OpenNode } from "./opening.ts";
@@ -30,7 +31,10 @@ const endsNode: ReadonlySet<Reason> = new Set([
 
 /** The part of a node that its links use. */
 export interface LinkedNode {
-  readonly engine: Pick<Engine, "cluster" | "begins" | "heard" | "liveIds" | "live" | "services" | "durability"> &
+  readonly engine: Pick<
+    Engine,
+    "cluster" | "begins" | "heard" | "liveIds" | "live" | "services" | "durability" | "disputeJournal"
+  > &
     MeasuredEngine;
   admit(hello: NodeHello): Admittance;
   onEnvelopes(from: string, envelopes: readonly Envelope[]): void;
@@ -58,15 +62,16 @@ export interface PeeringOptions {
   readonly tracing: Tracing | null;
   readonly spans: NodeSpans | null;
   readonly log: Log;
+  readonly claims: Claims;
   /** A peer refuses the node's journal. */
-  readonly onContradiction: (error: NemconError) => void;
+  readonly onContradiction: (error: NemconError, from: string | null, trust: Trust) => void;
 }
 
 /** Creates the links. They can accept peers at once; the caller adds addresses to connect to. */
 export function openLinks(options: PeeringOptions): Links {
-  const { cluster, role, accepts, dials, software, opening, journal, member, tracing, spans, log } = options;
+  const { cluster, role, accepts, dials, software, opening, journal, member, tracing, spans, log, claims } = options;
   const { node, succession, logId } = opening;
-  const links = new Links({
+  const links: Links = new Links({
     identity: {
       cluster,
       node,
@@ -88,10 +93,18 @@ export function openLinks(options: PeeringOptions): Links {
     sequence: () => journal.durableSequence,
     heard: () => member.engine.cluster.peers.positionsForFrame(),
     latestBegin: () => member.engine.begins.latestHeard,
-    admit: (hello) => member.admit(hello),
+    admit: (hello, trust) =>
+      trust === "none" && replacesLinked(hello, member.engine, links)
+        ? refusal(
+            "NODE_NAME_TAKEN",
+            `${hello.node} would replace ${hello.succession?.service}, which is linked with ${node}. Stop that one first.`,
+          )
+        : member.admit(hello),
     events: {
-      onHeard: (positions) => {
-        for (const position of positions) member.engine.heard(position);
+      onHeard: (positions, trust) => {
+        // A position that a node never had would get it refused at its next start.
+        const isBelieved = claims.isBelieved(positions[0]?.node ?? null, trust);
+        for (const position of isBelieved ? positions : positions.slice(0, 1)) member.engine.heard(position);
       },
       onEnvelopes: (from, envelopes) => {
         tracing?.tracer.received(from, envelopes);
@@ -99,7 +112,8 @@ export function openLinks(options: PeeringOptions): Links {
         member.onEnvelopes(from, envelopes);
       },
       onControl: options.onControl,
-      onUp: (peer) => {
+      onUp: (peer, trust) => {
+        claims.onUp(peer.node, member.engine.services.serviceOf(peer.node), trust);
         options.onLinked(peer, true);
         member.onUp(peer.node);
       },
@@ -107,13 +121,13 @@ export function openLinks(options: PeeringOptions): Links {
         options.onLinked(peer, false);
         member.onDown(peer.node);
       },
-      onRefused: (refused) => {
+      onRefused: (refused, trust) => {
         const { byPeer, node: peer, address, reason, message } = refused;
         options.readiness.refused(refused, member.engine.cluster.peers.all.size > 0);
         // The node must stop: peers that never saw its lost votes would trust it.
         if (byPeer && isReason(reason) && endsNode.has(reason)) {
           const place = peer === null || address === null ? address : `${peer}@${address}`;
-          options.onContradiction(opening.refused(new NemconError(reason, message), place));
+          options.onContradiction(opening.refused(new NemconError(reason, message), place), peer, trust);
         }
       },
     },
@@ -128,19 +142,32 @@ export function openLinks(options: PeeringOptions): Links {
   return links;
 }
 
-/** Logs alarms as errors. Stops the server if an alarm proves that a journal is an older copy. */
-export function loggedObserver(log: Log, tracing: Tracing | null, onFatal: (error: NemconError) => void): Observer {
+/** Logs alarms as errors, and reports those by which a journal is an older copy. */
+export function loggedObserver(
+  log: Log,
+  tracing: Tracing | null,
+  onContradiction: (error: NemconError, from: string | null) => void,
+): Observer {
   const observer: Observer = {
-    alarm: (transaction, alarm, detail, protocol) => {
+    alarm: (transaction, alarm, detail, protocol, from = null) => {
       log.error({ transaction, alarm }, detail);
       if (provesOldCopy(alarm, protocol))
-        onFatal(
+        onContradiction(
           new NemconError(
             "JOURNAL_RESTORED",
             `${transaction}: ${detail}. Whole journals never contradict each other: this node's, or that of the node named, is an older copy of itself. Restore the latest files of that one, then start this node again (docs/operate/recovery.md).`,
           ),
+          from,
         );
     },
   };
   return tracing?.tracer.observer(observer) ?? observer;
+}
+
+/** Without TLS anybody can call itself a restored copy. `nemcon operator restore` makes none of a node that serves. */
+function replacesLinked({ node, succession }: NodeHello, { services }: LinkedNode["engine"], links: Links): boolean {
+  if (succession === undefined) return false;
+  const { service, sinceMs } = succession;
+  const serving = services.nodeOf(service);
+  return serving !== node && sinceMs > (services.current(service)?.sinceMs ?? 0) && links.isUp(serving);
 }

@@ -73,7 +73,7 @@ export async function serveNodes<Parts extends NodeParts>(
   // A first start names the journal after its node: nothing is written where the address is wrong anyway.
   const security = securityOf(
     config,
-    prepared.map((each) => each.config.node),
+    prepared.map(({ config: { node }, role }) => ({ node, role })),
   );
   await checkAddressIsFree(config.listen, security);
   let address = config.listen;

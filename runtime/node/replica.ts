@@ -85,7 +85,11 @@ class ReplicaPort<Parts extends NodeParts> {
         "CONFIG_INVALID",
         `Other nodes can't reach this replica at ${config.listen}. Give it its own address too, such as --address $POD_IP:PORT.`,
       );
-    this.security = securityOf(config, isCoordinator ? [config.node, POOL] : [config.node]);
+    const names = isCoordinator ? [config.node, POOL] : [config.node];
+    this.security = securityOf(
+      config,
+      names.map((node) => ({ node, role: prepared.role })),
+    );
     const parts = (): Parts[] => this.nodes.map((node) => node.parts);
     this.callers = callersOf(prepared, this.security, parts, (secret) => isCoordinator && this.replica.holds(secret));
     try {

@@ -4,6 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { ownerOf } from "../../runtime/net/index.ts";
 import { freshDirectory, nemcon } from "./nemcon.ts";
 
 test("a renewal for a cluster's file also renews its callers, and names each host once", async ({ onTestFinished }) => {
@@ -22,4 +23,31 @@ test("a renewal for a cluster's file also renews its callers, and names each hos
   const { subjectAltName = "" } = new X509Certificate(readFileSync(join(directory, "certs/m1.pem")));
   const hosts = subjectAltName.split(", ");
   expect(hosts).toEqual([...new Set(hosts)]);
+});
+
+test("a certificate names its role, and keeps it when it is renewed", async ({ onTestFinished }) => {
+  const directory = freshDirectory(onTestFinished);
+  const config = join(directory, "cluster.yaml");
+  const machines = "{ m1: { address: 10.0.0.1:7410 }, m2: { address: 10.0.0.2:7410, participants: { stock: s.db } } }";
+  writeFileSync(config, `tls: .\ncoordinators: [m1]\nmachines: ${machines}\n`);
+  const run = (...args: readonly string[]) => nemcon(["certificates", "--directory", directory, "--json", ...args]);
+  const roles = () =>
+    ["c1", "p1", "a1", "m1", "m2"].map((name) =>
+      ownerOf(new X509Certificate(readFileSync(join(directory, `${name}.pem`))).toLegacyObject()),
+    );
+  await run("--nodes", "p1");
+  const lists = ["--config", config, "--coordinators", "c1", "--participants", "p1@p1.example", "--acceptors", "a1"];
+  await run(...lists);
+  const made = roles();
+  expect(made).toEqual([
+    "the coordinator c1",
+    "the participant p1",
+    "the acceptor a1",
+    "m1 or coordinator-m1",
+    "the participant stock",
+  ]);
+  expect(JSON.parse((await run(...lists)).stdout)).toMatchObject({ made: [] });
+  await run("--renew");
+  expect(roles()).toEqual(made);
+  expect(await run("--participants", "c1", "--acceptors", "c1")).toMatchObject({ code: 64 });
 });

@@ -1,7 +1,7 @@
 /** A peer link spoken by hand, so that a test can say on it what no server of ours would. */
 
 import type * as proto from "../../proto/gen/index.ts";
-import type { Envelope } from "../../runtime/engine/index.ts";
+import type { Envelope, JournalPosition } from "../../runtime/engine/index.ts";
 import { decodeFrame, encodeEnvelopes } from "../../runtime/link/codec.ts";
 import { connectLink, type LinkSocket } from "../../runtime/link/index.ts";
 import type { Security } from "../../runtime/net/index.ts";
@@ -68,12 +68,12 @@ export class Stranger {
   }
 
   /** A frame of any bytes. */
-  frame(rows: Uint8Array, version = 1): void {
-    void this.socket.then((socket) => socket.writeFrame({ version, sequence: 0, latestBegin: 0, heard: [], rows }));
+  frame(rows: Uint8Array, version = 1, heard: readonly JournalPosition[] = []): void {
+    void this.socket.then((socket) => socket.writeFrame({ version, sequence: 0, latestBegin: 0, heard, rows }));
   }
 
-  say(envelopes: readonly Envelope[]): void {
-    for (const frame of encodeEnvelopes(envelopes)) this.frame(frame);
+  say(envelopes: readonly Envelope[], heard: readonly JournalPosition[] = []): void {
+    for (const frame of encodeEnvelopes(envelopes)) this.frame(frame, 1, heard);
   }
 
   /** The next message of a kind. */

@@ -5,7 +5,7 @@
  * yet.
  *
  * A peer that never comes back must not block these answers for ever: some time after the first peer has linked, the
- * others are no longer waited for.
+ * others are no longer waited for. A peer that refuses the journal is waited for as long as it does.
  */
 
 import type { MessageKind, NodeId } from "../../../protocols/index.ts";
@@ -13,10 +13,13 @@ import type { MessageKind, NodeId } from "../../../protocols/index.ts";
 /** How long to wait for more peers after the first has linked, in milliseconds: enough when all start together. */
 const OTHERS_MS = 5_000;
 
+/** How long a refusal counts, in milliseconds. A peer that means it repeats it every second. */
+const DISPUTE_MS = 10_000;
+
 export interface ConfirmationOptions {
   /** Runs a function after a delay in milliseconds. */
   readonly after: (ms: number, run: () => void) => void;
-  /** Called once, when messages need no longer be held back. */
+  /** Called when messages need no longer be held back. */
   readonly confirmed: () => void;
 }
 
@@ -26,6 +29,8 @@ export class JournalConfirmation {
   private readonly missing: Set<NodeId>;
   private isCounting = false;
   private isOver: boolean;
+  /** Refusals that still count. */
+  private disputes = 0;
 
   /** @param known the peers that the journal knows; if there are none, nobody can rely on lost records */
   constructor(known: Iterable<NodeId>, options: ConfirmationOptions) {
@@ -35,7 +40,16 @@ export class JournalConfirmation {
   }
 
   get isConfirmed(): boolean {
-    return this.isOver;
+    return this.isOver && this.disputes === 0;
+  }
+
+  /** To be called when a peer refuses the journal, and the node goes on. */
+  dispute(): void {
+    this.disputes += 1;
+    this.options.after(DISPUTE_MS, () => {
+      this.disputes -= 1;
+      if (this.isConfirmed) this.options.confirmed();
+    });
   }
 
   /** To be called when a link is up: both nodes have accepted each other's journal. */
@@ -51,7 +65,7 @@ export class JournalConfirmation {
   private end(): void {
     if (this.isOver) return;
     this.isOver = true;
-    this.options.confirmed();
+    if (this.isConfirmed) this.options.confirmed();
   }
 }
 

@@ -20,7 +20,7 @@ test("files that can't be used are told once, in words", async () => {
   await makeCertificates(directory, holders, { days: 1, renew: false });
   const [certificate, key, authority] = ["c1.pem", "c1.key", "authority.pem"].map((file) => join(directory, file));
   const identity = new TlsIdentity({ certificate, key, authority } as ConstructorParameters<typeof TlsIdentity>[0], [
-    "c1",
+    { node: "c1" },
   ]);
   const told: (string | null)[] = [];
   onTestFinished(identity.watch((trouble) => told.push(trouble)));
