@@ -1,6 +1,6 @@
 # Replicas without disks, on one host: docker compose --file deploy/compose.replicas.yaml up
-# Two coordinators and two replicas of a participant keep their journals in PostgreSQL, and an application places an order
-# each second. Orders go on after: docker compose --file deploy/compose.replicas.yaml kill coordinator-a orders-a
+# Two coordinators, and two replicas of an application with its sidecar, keep their journals in PostgreSQL. Each places an
+# order a second. Orders go on after: docker compose --file deploy/compose.replicas.yaml kill coordinator-a orders-a
 #
 # This is for trying it out: PostgreSQL has no standby and a known password, and all containers can read all keys.
 name: nemcon-replicas
@@ -58,8 +58,8 @@ services:
     command:
       - certificates
       - --directory=/data/certs
-      - --nodes=coordinator@coordinator-a@coordinator-b,orders
-      - --callers=shop
+      - --coordinators=coordinator@coordinator-a@coordinator-b
+      - --participants=orders
     # At /data, a new volume belongs to the image's user.
     volumes: ["certs:/data"]
 
@@ -72,19 +72,30 @@ services:
 
   orders-a:
     <<: *participant
-    command: [participant, --listen, "0.0.0.0:7420", --address, "orders-a:7420"]
+    command:
+      [
+        sidecar,
+        --listen,
+        "0.0.0.0:7420",
+        --address,
+        "orders-a:7420",
+        --,
+        node,
+        /opt/nemcon/node_modules/nemcon/deploy/orders.mjs,
+      ]
   orders-b:
     <<: *participant
-    command: [participant, --listen, "0.0.0.0:7420", --address, "orders-b:7420"]
-
-  application:
-    <<: *container
-    entrypoint: [node, /opt/nemcon/node_modules/nemcon/deploy/orders.mjs]
-    environment:
-      NEMCON_COORDINATORS: coordinator-a:7410,coordinator-b:7410
-      NEMCON_TLS_CERTIFICATE: /tls/certs/shop.pem
-      NEMCON_TLS_KEY: /tls/certs/shop.key
-      NEMCON_TLS_AUTHORITY: /tls/certs/authority.pem
+    command:
+      [
+        sidecar,
+        --listen,
+        "0.0.0.0:7420",
+        --address,
+        "orders-b:7420",
+        --,
+        node,
+        /opt/nemcon/node_modules/nemcon/deploy/orders.mjs,
+      ]
 
 volumes:
   certs:

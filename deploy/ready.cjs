@@ -1,5 +1,5 @@
-// The readiness probe of a server with TLS, run in its container: node ready.cjs PORT
-// A kubelet's own HTTP and gRPC probes have no certificate, and the image has no curl. So this shows the server's own.
+// Docker's health check of a server with TLS, run in its container: node ready.cjs PORT
+// The image has no curl. This shows the server's own certificate.
 "use strict";
 
 const { readFileSync } = require("node:fs");

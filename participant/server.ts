@@ -31,6 +31,7 @@ import { ReadRequests } from "./reads.ts";
 import { DefinedOperations } from "./operations/defined-operations.ts";
 import type { OperationFunction } from "./operations/operation-functions.ts";
 import { journalOf, openResource, parameterNamesFor, type OpenResource } from "./open-resource.ts";
+import { hostOf, isLoopback } from "../runtime/net/index.ts";
 import { Participant } from "./participant.ts";
 
 export interface RunningParticipant extends RunningNode {
@@ -55,17 +56,23 @@ export async function serveParticipant(
   input: ConfigInputs["participant"] & { readonly faults?: Faults },
   options: ServeParticipantOptions = {},
 ): Promise<RunningParticipant> {
-  const { isBesideApplication = false } = options;
+  const { isBesideApplication = false, localListen } = options;
+  if (localListen !== undefined && !isLoopback(hostOf(localListen)))
+    throw new NemconError(
+      "ADDRESS_NOT_LOOPBACK",
+      `${localListen} can be reached from other machines, and whoever connects there acts as this participant. Use 127.0.0.1 or [::1].`,
+    );
   const prepared = prepareParticipant(input, options);
   const { node, journal, database } = prepared.config as ParticipantConfig;
   if (journal === "") {
-    const { running, parts } = await serveNode(prepared, { isBesideApplication });
+    const { running, parts } = await serveNode(prepared, { isBesideApplication, localListen });
     return { ...running, participant: parts.core };
   }
   const replica = await serveReplica(prepared, {
     url: journal === "database" ? database : journal,
     definitions: [services.participant, services.operator],
     isBesideApplication,
+    localListen,
     whyNotNew: () => whyNoNewJournal(prepared.config as ParticipantConfig),
     http: (http) => httpOf(http, node, options.http ?? null),
   });

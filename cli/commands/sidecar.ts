@@ -15,17 +15,24 @@ export function define(command: Command, shell: Shell): void {
     .description(
       "Runs an application, and beside it a participant on its database. The application sends transactions to $NEMCON_URL over HTTP, and its own participant is $NEMCON_PARTICIPANT. Ends with the application, with its exit code.",
     )
-    .argument("<command...>", "the application, after --");
-  withConfigOptions(command, "participant", usual).action(async ([program, ...args]: string[]) => {
-    if (program === undefined)
-      throw usage("Give a command, such as nemcon sidecar --database app.db -- python app.py.");
-    const { database = process.env["NEMCON_DATABASE"] } = command.opts<{ readonly database?: string }>();
+    .argument("[command...]", "the application, after --")
+    .option(
+      "--local <address>",
+      "serve the application at this host:port on loopback; without a command, until a signal comes",
+    );
+  withConfigOptions(command, "participant", usual).action(async (words: string[]) => {
+    const { database = process.env["NEMCON_DATABASE"], local } =
+      command.opts<Partial<Record<"database" | "local", string>>>();
+    if (words.length === 0 && local === undefined)
+      throw usage(
+        "Give a command, such as nemcon sidecar --database app.db -- python app.py, or --local 127.0.0.1:7400 for an application that runs by itself.",
+      );
     const config = configFrom(command, "participant", {
       ...usual,
       ...(database && { node: parse(isUrl(database) ? (splitAddress(database)?.database ?? "") : database).name }),
     });
     const { runBeside } = await import("../sidecar/run.ts");
-    await runBeside(shell, config, program, args);
+    await runBeside(shell, config, words, local);
   });
   withExamples(command, [
     ["nemcon sidecar --database app.db -- python app.py", "an application in any language, beside nemcon dev"],
@@ -33,6 +40,7 @@ export function define(command: Command, shell: Shell): void {
       "nemcon sidecar --node orders --database orders.db --coordinators 127.0.0.1:7410,127.0.0.1:7411 -- ./orders",
       "with its name in the cluster, and several coordinators",
     ],
+    ["nemcon sidecar --database app.db --local 127.0.0.1:7400", "for an application in another container of its pod"],
     [`nemcon sidecar --database app.db -- sh -c 'curl --silent $NEMCON_URL/readyz'`, "what an application sees"],
   ]);
 }

@@ -24,12 +24,18 @@ function tlsVariables({ tls: { certificate, key, authority } }: ParticipantConfi
   };
 }
 
+/**
+ * @param command the application; empty: it runs by itself, and a signal ends the participant
+ * @param localListen where the application is served; undefined: at any free port
+ */
 export async function runBeside(
   shell: Shell,
   config: ParticipantConfig,
-  program: string,
-  args: readonly string[],
+  command: readonly string[],
+  localListen: string | undefined,
 ): Promise<void> {
+  const [program, ...args] = command;
+  const signalled = Promise.withResolvers<void>();
   const { output } = shell;
   const { node, database, coordinators } = config;
   const { log, flush } = openLog({ level: config.log.level, bindings: { role: "participant", node } });
@@ -38,6 +44,7 @@ export async function runBeside(
   shell.onSignal((signal) => {
     stoppedBy ??= signal;
     child?.pass(signal);
+    signalled.resolve();
   });
   // An application that makes its tables at its first start would wait for ever for a participant that waits for them.
   if (!isUrl(database) && !existsSync(database)) {
@@ -51,6 +58,7 @@ export async function runBeside(
       log,
       software: `nemcon ${version()}`,
       isBesideApplication: true,
+      localListen,
       http: { transactions: service, messages: service.messages },
       onNotReady: ({ message }) => output.note(`The participant ${node} is not ready: ${message}`),
       onFatal: (error) => {
@@ -63,6 +71,7 @@ export async function runBeside(
     try {
       const url = `http://${server.localAddress}`;
       output.note(`The participant ${node} serves its application at ${url} ($NEMCON_URL).`);
+      if (program === undefined) return await signalled.promise;
       child = new Child(program, args, {
         NEMCON_URL: url,
         NEMCON_COORDINATOR: coordinators[0] ?? "",

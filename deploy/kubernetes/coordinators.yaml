@@ -40,15 +40,14 @@ spec:
             - { name: NEMCON_TLS_CERTIFICATE, value: /tls/tls.crt }
             - { name: NEMCON_TLS_KEY, value: /tls/tls.key }
             - { name: NEMCON_TLS_AUTHORITY, value: /tls/ca.crt }
+            # The kubelet has no certificate, so its probes need a port without TLS.
+            - { name: NEMCON_PROBES, value: "0.0.0.0:7409" }
             - { name: XDG_CACHE_HOME, value: /data/cache }
-          ports: [{ name: nemcon, containerPort: 7410 }]
-          # The port takes no request without a certificate, which the kubelet lacks.
-          startupProbe: { tcpSocket: { port: nemcon }, periodSeconds: 2, failureThreshold: 150 }
-          livenessProbe: { tcpSocket: { port: nemcon } }
-          readinessProbe:
-            exec: { command: [node, /opt/nemcon/node_modules/nemcon/deploy/ready.cjs, "7410"] }
-            periodSeconds: 5
-            timeoutSeconds: 4
+          ports: [{ name: nemcon, containerPort: 7410 }, { name: probes, containerPort: 7409 }]
+          startupProbe: { httpGet: { port: probes, path: /livez }, periodSeconds: 2, failureThreshold: 150 }
+          # The replay of a large journal holds the process up.
+          livenessProbe: { httpGet: { port: probes, path: /livez }, timeoutSeconds: 5, failureThreshold: 6 }
+          readinessProbe: { httpGet: { port: probes, path: /readyz }, periodSeconds: 2, timeoutSeconds: 2 }
           # The Service sends new connections for a moment after a pod's deletion.
           lifecycle: { preStop: { sleep: { seconds: 5 } } }
           resources: { requests: { cpu: 250m, memory: 256Mi } }

@@ -3,9 +3,9 @@
 # two databases; the server of the second needs max_prepared_transactions above 0. In this folder:
 #
 #   psql "$ORDERS_URL" -c "CREATE TABLE orders (id uuid PRIMARY KEY)"
-#   nemcon certificates --directory certs --nodes coordinator@coordinators.nemcon.svc,orders --callers shop
+#   nemcon certificates --directory certs --coordinators coordinator@coordinators.nemcon.svc --participants orders
 #   kubectl create namespace nemcon
-#   for name in coordinator orders shop; do
+#   for name in coordinator orders; do
 #     kubectl --namespace nemcon create secret generic $name-tls \
 #       --from-file=tls.crt=certs/$name.pem --from-file=tls.key=certs/$name.key --from-file=ca.crt=certs/authority.pem
 #   done

@@ -1,6 +1,5 @@
 # An application with the participant of its database in each pod. One participant is active, and the others follow it.
-# The application sends its transactions to the coordinators' Service, with a caller's certificate. It can't use the port of
-# `nemcon sidecar`: with TLS that is a random one, which only the sidecar's own child process is told.
+# The application sends its transactions to the sidecar in its pod, over HTTP, and needs no certificate.
 apiVersion: apps/v1
 kind: Deployment
 metadata: { name: orders }
@@ -33,7 +32,8 @@ spec:
           # A native sidecar: it starts before the application, and stops after it.
           restartPolicy: Always
           args:
-            - participant
+            - sidecar
+            - --local=127.0.0.1:7400
             - --node=orders
             - --listen=0.0.0.0:7420
             - --address=$(POD_IP):7420
@@ -50,15 +50,14 @@ spec:
             - { name: NEMCON_TLS_CERTIFICATE, value: /tls/tls.crt }
             - { name: NEMCON_TLS_KEY, value: /tls/tls.key }
             - { name: NEMCON_TLS_AUTHORITY, value: /tls/ca.crt }
+            # The kubelet has no certificate, so its probes need a port without TLS.
+            - { name: NEMCON_PROBES, value: "0.0.0.0:7409" }
             - { name: XDG_CACHE_HOME, value: /data/cache }
-          ports: [{ name: nemcon, containerPort: 7420 }]
-          # The port takes no request without a certificate, which the kubelet lacks.
-          startupProbe: { tcpSocket: { port: nemcon }, periodSeconds: 2, failureThreshold: 150 }
-          livenessProbe: { tcpSocket: { port: nemcon } }
-          readinessProbe:
-            exec: { command: [node, /opt/nemcon/node_modules/nemcon/deploy/ready.cjs, "7420"] }
-            periodSeconds: 5
-            timeoutSeconds: 4
+          ports: [{ name: nemcon, containerPort: 7420 }, { name: probes, containerPort: 7409 }]
+          startupProbe: { httpGet: { port: probes, path: /livez }, periodSeconds: 2, failureThreshold: 150 }
+          # The replay of a large journal holds the process up.
+          livenessProbe: { httpGet: { port: probes, path: /livez }, timeoutSeconds: 5, failureThreshold: 6 }
+          readinessProbe: { httpGet: { port: probes, path: /readyz }, periodSeconds: 2, timeoutSeconds: 2 }
           resources: { requests: { cpu: 250m, memory: 256Mi } }
           securityContext:
             readOnlyRootFilesystem: true
@@ -73,20 +72,16 @@ spec:
           image: nemcon
           command: [node, /opt/nemcon/node_modules/nemcon/deploy/orders.mjs]
           env:
-            - { name: NEMCON_COORDINATORS, value: "coordinators.nemcon.svc:7410" }
-            - { name: NEMCON_TLS_CERTIFICATE, value: /tls/tls.crt }
-            - { name: NEMCON_TLS_KEY, value: /tls/tls.key }
-            - { name: NEMCON_TLS_AUTHORITY, value: /tls/ca.crt }
+            - { name: NEMCON_URL, value: "http://127.0.0.1:7400" }
+            - { name: NEMCON_PARTICIPANT, value: orders }
           resources: { requests: { cpu: 50m, memory: 128Mi } }
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }
-          volumeMounts: [{ name: application-tls, mountPath: /tls, readOnly: true }]
       volumes:
         - { name: data, emptyDir: {} }
         - { name: participant-tls, secret: { secretName: orders-tls } }
-        - { name: application-tls, secret: { secretName: shop-tls } }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

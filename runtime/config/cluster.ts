@@ -14,12 +14,23 @@ import { completeConfig, pathKeys, refuse } from "./load.ts";
 import { participantSchema } from "./participant.ts";
 import type { ConfigInputs, Configs, Role } from "./roles.ts";
 import { isUrl } from "../values/index.ts";
-import { callers, cluster, links, log, plaintext, tls, wal } from "./shared.ts";
+import { callers, cluster, links, log, plaintext, probes, tls, wal } from "./shared.ts";
 import type { Environment } from "./variables.ts";
 import type { YamlFile } from "./yaml.ts";
 
 /** Keys of a node that follow from the rest of the file. */
-const derived = ["cluster", "node", "host", "listen", "directory", "acceptors", "coordinators", "tls", "plaintext"];
+const derived = [
+  "cluster",
+  "node",
+  "host",
+  "listen",
+  "probes",
+  "directory",
+  "acceptors",
+  "coordinators",
+  "tls",
+  "plaintext",
+];
 
 /** Keys of a process that is one of several alike, which a machine of this file is not. */
 const ofReplicas = ["journal", "address", "zone"];
@@ -45,6 +56,7 @@ const machine = z.strictObject(
       .refine((text) => !text.endsWith(":0"), { error: "an address with a port, like 10.0.0.1:7410" })
       .describe("host:port where other machines and clients reach all of its nodes."),
     listen: address().optional().describe("Where it listens, if that is not its address: 0.0.0.0:7410 in a container."),
+    probes,
     participants: z
       .record(nodeName(), participant, { error: "participants by their names, each with its SQLite file" })
       .optional()
@@ -106,6 +118,8 @@ export interface ClusterMachine {
   readonly address: string;
   /** `host:port` where it listens. */
   readonly listen: string;
+  /** `host:port` for health probes; empty: none. */
+  readonly probes: string;
   /** Its nodes, a coordinator first. */
   readonly members: readonly Member[];
 }
@@ -164,19 +178,22 @@ export function loadCluster(file: string, environment: Environment = process.env
   const names = Object.keys(given.machines);
   const { coordinators = names, acceptors = names.length < USUAL_ACCEPTORS ? [] : names.slice(0, USUAL_ACCEPTORS) } =
     given;
-  const machines = Object.entries(given.machines).map(([name, { address: at, listen = at, participants = {} }]) => ({
-    name,
-    address: at,
-    listen,
-    members: [
-      ...(coordinators.includes(name) ? [member("coordinator", name)] : []),
-      ...Object.entries(participants).map(([participantName, value]): Member => {
-        const own = typeof value === "string" ? { database: value } : value;
-        return { name: participantName, role: "participant", own };
-      }),
-      ...(acceptors.includes(name) ? [member("acceptor", name)] : []),
-    ],
-  }));
+  const machines = Object.entries(given.machines).map(
+    ([name, { address: at, listen = at, probes: probesAt = "", participants = {} }]) => ({
+      name,
+      address: at,
+      listen,
+      probes: probesAt,
+      members: [
+        ...(coordinators.includes(name) ? [member("coordinator", name)] : []),
+        ...Object.entries(participants).map(([participantName, value]): Member => {
+          const own = typeof value === "string" ? { database: value } : value;
+          return { name: participantName, role: "participant", own };
+        }),
+        ...(acceptors.includes(name) ? [member("acceptor", name)] : []),
+      ],
+    }),
+  );
   const faults = Array.from(contradictions(machines, coordinators, acceptors), ({ at, message }) => ({
     at: placeOf(at, yaml),
     key: at.join("."),
@@ -191,14 +208,26 @@ export function loadCluster(file: string, environment: Environment = process.env
     participant: { coordinators: addressesOf(coordinators).map((each) => each.address) },
     acceptor: {},
   };
-  const configOf = ({ role, name, own }: Member, { name: host, listen }: ClusterMachine): MachineNode => {
+  const configOf = (
+    { role, name, own }: Member,
+    { name: host, listen, probes: probesAt }: ClusterMachine,
+  ): MachineNode => {
     const shared = Object.fromEntries(sharedKeys.map((key) => [key, given[key]]));
     const directory =
       role === "participant" && !isUrl(String(own["database"]))
         ? {}
         : { directory: join(given.directory ?? "data", name) };
     const more = merged(merged(shared, given[role] ?? {}), own);
-    const input = { ...more, ...derivedFor[role], ...directory, node: name, host, listen, tls: tlsOf(given.tls, host) };
+    const input = {
+      ...more,
+      ...derivedFor[role],
+      ...directory,
+      node: name,
+      host,
+      listen,
+      probes: probesAt,
+      tls: tlsOf(given.tls, host),
+    };
     // The schema has checked all of it, but the types of the keys are those of three roles.
     const config = completeConfig(role, fromFile(file, input) as unknown as ConfigInputs[typeof role]);
     return { role, config } as MachineNode;

@@ -24,13 +24,20 @@ export function listen(standard: string): z.ZodDefault<z.ZodString> {
     .describe("Where to serve: host:port; without TLS on loopback only. Port 0 takes any free one.");
 }
 
-export const ownAddress = z
+const addressOrNone = z
   .string({ error: "an address" })
   .refine((text) => text === "" || (address().safeParse(text).success && !text.endsWith(":0")), {
     error: "an address with a port, like 10.0.0.1:7410",
   })
-  .default("")
-  .describe("host:port where other nodes reach this process, if that is not where it listens; empty: it is.");
+  .default("");
+
+export const ownAddress = addressOrNone.describe(
+  "host:port where other nodes reach this process, if that is not where it listens; empty: it is.",
+);
+
+export const probes = addressOrNone.describe(
+  "host:port that answers /livez and /readyz, to anybody and without TLS; empty: none.",
+);
 
 export const zone = z
   .string({ error: "a name" })
@@ -142,4 +149,4 @@ export const log = z
   .describe("The log: JSON lines on stderr.");
 
 /** The last keys of every role's configuration. */
-export const common = { links, tls, plaintext, callers, wal, log, trace };
+export const common = { probes, links, tls, plaintext, callers, wal, log, trace };

@@ -19,6 +19,7 @@ export interface Front {
   readonly services: readonly ServedService[];
   readonly http: NodeParts["http"];
   readonly isBesideApplication: boolean;
+  readonly localListen?: string | undefined;
   /** The answer to a link for a node that is not there. Default: WRONG_NODE. */
   readonly absent?: (name: string) => NemconError;
   /** Beside those of the nodes. */
@@ -57,7 +58,7 @@ function watchCertificate({ identity }: Security, server: Pick<RunningServer, "r
 
 /** @throws NemconError PORT_TAKEN, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID */
 export async function listen({ config, log }: PreparedNode, security: Security, front: Front): Promise<Listening> {
-  const { nodes, callers, services, isBesideApplication, absent } = front;
+  const { nodes, callers, services, isBesideApplication, localListen, absent } = front;
   const authorize: Authorize = (...request) => callers.authorize(...request);
   const server = await serve({
     address: config.listen,
@@ -70,11 +71,10 @@ export async function listen({ config, log }: PreparedNode, security: Security, 
         ...host,
         devPage: config.faults.devPage ?? null,
         // The port for the application beside this server is its own.
-        authorize: host.isSecure || security.identity === null ? authorize : () => null,
+        authorize: host.isApart === true ? () => null : authorize,
         site: {
           scheme: host.isSecure ? "https" : "http",
-          // With TLS, the port without it is the one for the application beside this server.
-          isLocal: !host.isSecure && (security.identity !== null || isLoopback(hostOf(config.listen))),
+          isLocal: host.isApart === true || (!host.isSecure && isLoopback(hostOf(config.listen))),
         },
         metrics: () =>
           metricsText([...joinMetrics(nodes), ...(front.metrics?.() ?? []), ...processMetrics(security.identity)]),
@@ -88,6 +88,8 @@ export async function listen({ config, log }: PreparedNode, security: Security, 
       }),
     security,
     isBesideApplication,
+    localListen,
+    probes: config.probes,
     takesTokens: () => callers.haveTokens,
     ...(config.callers === "" && security.identity === null ? {} : { authorize }),
   });

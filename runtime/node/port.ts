@@ -11,6 +11,8 @@ import type { NodeParts, OpenedNode, PreparedNode } from "./node.ts";
 export interface PortOptions {
   /** Whether an application on this machine uses the server, without TLS (`localAddress`). Default: false. */
   readonly isBesideApplication?: boolean;
+  /** `host:port` on loopback where that application is served. Default: any free port. */
+  readonly localListen?: string | undefined;
   /** `host:port` where others reach it, if that is not where it listens. */
   readonly address?: string;
 }
@@ -59,7 +61,7 @@ export async function serveNode<Parts extends NodeParts>(
  */
 export async function serveNodes<Parts extends NodeParts>(
   prepared: readonly PreparedNode<Parts>[],
-  { isBesideApplication = false, address: reached }: PortOptions = {},
+  { isBesideApplication = false, localListen, address: reached }: PortOptions = {},
 ): Promise<{ readonly running: RunningPort; readonly nodes: readonly OpenedNode<Parts>[] }> {
   const [first] = prepared;
   assert(first !== undefined, "a process serves a node");
@@ -92,6 +94,7 @@ export async function serveNodes<Parts extends NodeParts>(
       services: joinServices(nodes),
       http: (host) => answering.http(host),
       isBesideApplication,
+      localListen,
     });
     address = server.address;
     for (const { parts } of nodes) parts.serving?.();

@@ -30,6 +30,7 @@ export interface ReplicaRole<Parts extends NodeParts> {
   readonly url: string;
   readonly definitions: readonly ServiceDefinition[];
   readonly isBesideApplication: boolean;
+  readonly localListen?: string | undefined;
   /** Why no new journal may be made, as a sentence. Default: one may. */
   readonly whyNotNew?: () => Promise<string | null>;
   /** @param own returns the node under its own name, and throws JOURNAL_UNAVAILABLE if there is none */
@@ -125,6 +126,7 @@ class ReplicaPort<Parts extends NodeParts> {
         services: changingServices(role.definitions, (name) => this.named(name)),
         http: (host) => this.http(host),
         isBesideApplication: role.isBesideApplication,
+        localListen: role.localListen,
         absent: (name) => this.absent(name),
         metrics: () => this.metrics(),
       }));

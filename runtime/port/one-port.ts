@@ -16,6 +16,8 @@ export interface HttpHost {
   readonly isServing: () => boolean;
   /** Whether the requests come over TLS. */
   readonly isSecure: boolean;
+  /** Whether this is the port for the application beside the server. */
+  readonly isApart?: boolean;
   /** Aborted with SHUTTING_DOWN when the server stops, so that each response gets an end. */
   readonly stopping: AbortSignal;
 }
@@ -29,6 +31,8 @@ export interface OnePortOptions {
   readonly links?: { add(socket: Socket): void };
   readonly http: LoadHttp;
   readonly isServing: () => boolean;
+  /** As in `HttpHost`. Default: false. */
+  readonly isApart?: boolean;
   /** Default: none, and connections have no TLS. */
   readonly identity?: TlsIdentity | null;
   /** Whether a caller may have a token in place of a certificate. Default: nobody may. */
@@ -60,9 +64,9 @@ export class OnePort {
 
   constructor(options: OnePortOptions) {
     this.options = options;
-    const { http, isServing, identity = null, silentMs = SILENT_MS } = options;
+    const { http, isServing, identity = null, isApart = false, silentMs = SILENT_MS } = options;
     this.http = new HttpConnections(() =>
-      http({ isServing, isSecure: identity !== null, stopping: this.stopping.signal }),
+      http({ isServing, isSecure: identity !== null, isApart, stopping: this.stopping.signal }),
     );
     const accept = (socket: Socket): void => this.accept(socket);
     if (identity === null) this.server = createServer({ noDelay: true }, accept);

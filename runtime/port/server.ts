@@ -36,6 +36,7 @@ import {
 } from "../net/index.ts";
 import { LinkConnections, type LinkTarget } from "./link-connections.ts";
 import { OnePort, type LoadHttp } from "./one-port.ts";
+import { serveProbes } from "./probes.ts";
 import { describePortHolder } from "./port-holder.ts";
 import { Reader } from "../packing/index.ts";
 
@@ -56,6 +57,10 @@ export interface GrpcServerOptions {
   readonly takesTokens?: () => boolean;
   /** Whether an application on this machine uses the server without TLS: then it has another port for that. */
   readonly isBesideApplication?: boolean;
+  /** `host:port` of that other port, on loopback. Default: any free one, if the server's own is not open to the application. */
+  readonly localListen?: string | undefined;
+  /** `host:port` for health probes without TLS. Default: none. */
+  readonly probes?: string;
   /** What answers HTTP/1.1 on the same port; default: nothing is found there. */
   readonly http?: LoadHttp;
 }
@@ -82,7 +87,7 @@ export interface RunningServer {
   shutdown(graceMs: number): Promise<void>;
 }
 
-const LOCAL = "127.0.0.1";
+const LOCAL = "127.0.0.1:0";
 /** The largest number of calls at a time on one connection. Clients delay further ones. */
 const CALLS_AT_ONCE = 2_048;
 
@@ -135,21 +140,34 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
     identity,
     takesTokens,
   });
-  const port = await listen(listener, address);
-  const served = `${address.slice(0, address.lastIndexOf(":"))}:${port}`;
   // Without gRPC and links: a caller or a node there would not have to say who it is.
   const refuse = { injectConnection: (socket: Duplex) => void socket.destroy() };
-  const isApart = identity !== null && options.isBesideApplication === true;
-  const local = isApart
-    ? new OnePort({ grpc: refuse, http: options.http ?? nothing, isServing: () => isServing })
-    : null;
-  const localPort = local === null ? null : await listen(local, `${LOCAL}:0`);
   const isOpen = identity === null && isLoopback(hostOf(address));
+  const { isBesideApplication = false, localListen, probes: probesAt = "" } = options;
+  const local =
+    isBesideApplication && (!isOpen || localListen !== undefined)
+      ? new OnePort({ grpc: refuse, http: options.http ?? nothing, isServing: () => isServing, isApart: true })
+      : null;
   const listeners = local === null ? [listener] : [listener, local];
+  const probes =
+    probesAt === ""
+      ? null
+      : await binding(
+          probesAt,
+          serveProbes(probesAt, () => isServing),
+        );
+  const listenOrClose = (each: OnePort, at: string): Promise<string> =>
+    listen(each, at).catch(async (thrown: unknown) => {
+      probes?.close();
+      await Promise.all(listeners.map((open) => open.close(0)));
+      throw thrown;
+    });
+  const served = await listenOrClose(listener, address);
+  const localAddress = local === null ? (isOpen ? served : null) : await listenOrClose(local, localListen ?? LOCAL);
   return {
     address: served,
-    port,
-    localAddress: localPort === null ? (isOpen ? served : null) : `${LOCAL}:${localPort}`,
+    port: portOf(served),
+    localAddress,
     setServing,
     renew: (renewed) => listener.renew(renewed),
     checkCallers: () => checks?.again(),
@@ -168,6 +186,7 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
       endless.end();
       await Promise.all([shutdown(server, closed, graceMs), ...listeners.map((each) => each.close(graceMs))]);
       await atMost(FORCED_MS, links.end());
+      probes?.close();
     },
   };
 }
@@ -210,9 +229,15 @@ export async function checkAddressIsFree(address: string, security: Security = o
   await new Promise((resolve) => server.close(resolve));
 }
 
-async function listen(listener: OnePort, address: string): Promise<number> {
+/** @returns `host:port` with the actual port */
+async function listen(listener: OnePort, address: string): Promise<string> {
+  const port = await binding(address, listener.listen(portOf(address), hostOf(address)));
+  return `${address.slice(0, address.lastIndexOf(":"))}:${port}`;
+}
+
+async function binding<Bound>(address: string, bound: Promise<Bound>): Promise<Bound> {
   try {
-    return await listener.listen(portOf(address), hostOf(address));
+    return await bound;
   } catch (thrown) {
     throw bindingError(address, thrown instanceof Error ? thrown : new Error(String(thrown)));
   }

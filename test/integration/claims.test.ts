@@ -125,8 +125,8 @@ describe.each([
     const stranger = cluster.stranger(cluster.bank.address);
     expect(await stranger.link()).toBeNull();
     const body = { kind: "precommit", election: { round: 1, node: "liar" } } as const;
-    stranger.say([{ transaction: transactionId("c1", 1, 1_000), protocol: "3pc", body }]);
-    await until(() => cluster.errors.length + cluster.stopped.length === 2);
+    stranger.say([{ transaction: transactionId("c1", 9, 1), protocol: "3pc", body }]);
+    await expect.poll(() => [...cluster.errors, ...cluster.stopped]).toHaveLength(2);
     expect([cluster.errors, cluster.stopped]).toEqual([["bank lost-memory", "bank journal-disputed"], []]);
   });
 

@@ -1,7 +1,7 @@
 # Three acceptors, with which transactions run under Paxos Commit. Name this component in ../kustomization.yaml. In that
 # folder, after its own commands:
 #
-#   nemcon certificates --directory certs --nodes acceptor-0,acceptor-1,acceptor-2
+#   nemcon certificates --directory certs --acceptors acceptor-0,acceptor-1,acceptor-2
 #   kubectl --namespace nemcon create secret generic acceptors-tls --from-file=certs/authority.pem \
 #     --from-file=certs/acceptor-0.pem --from-file=certs/acceptor-0.key \
 #     --from-file=certs/acceptor-1.pem --from-file=certs/acceptor-1.key \

@@ -1,13 +1,15 @@
 /** `nemcon sidecar`: an application, and beside it a participant and the HTTP API. They start and end together. */
 
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import SqliteDatabase from "better-sqlite3";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { freePorts } from "../../../runtime/process/ports.ts";
 import { dev, isAlive, main, type Dev, type Ready } from "../dev.ts";
 import { eventually } from "../processes.ts";
 import { inSoak } from "../../support/counts.ts";
@@ -133,6 +135,32 @@ test.each(["SIGTERM", "SIGINT"])("%s to the sidecar ends the application, whose 
   process.kill(application.pid, signal);
   await eventually("the application ends", () => Promise.resolve(!isAlive(pid)));
   expect(await application.ended).toEqual([3, null]);
+});
+
+test("without a command it serves at --local until a signal comes, and answers probes on their own port", async () => {
+  const [local, probes] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const options = ["--database", "alone.db", "--coordinators", coordinator, "--local", local!, "--probes", probes!];
+  const child = spawn(process.execPath, [main, "sidecar", ...options], { cwd: directory, stdio: "ignore" });
+  onTestFinished(() => void child.kill());
+  const ended = once(child, "close");
+  const status = (url: string) => fetch(url).then((response) => response.status, String);
+  await eventually("it is ready", async () => (await status(`http://${probes}/readyz?verbose`)) === 200);
+  const paths = ["/livez", "/v1/transactions"];
+  expect(await Promise.all(paths.map((path) => status(`http://${probes}${path}`)))).toEqual([200, 404]);
+  expect(await status(`http://${local}/v1/transactions`)).toBe(200);
+  child.kill("SIGTERM");
+  expect(await ended).toEqual([0, null]);
+});
+
+test.each([
+  ["0.0.0.0:7400", "whoever connects there acts as this participant"],
+  ["taken", "is taken"],
+])("--local %s is refused, and the sidecar ends", async (local, why) => {
+  const [port] = await freePorts(1);
+  const ports = ["--local", local.replace("taken", coordinator), "--probes", `127.0.0.1:${port}`];
+  const args = [main, "sidecar", "--database", "refused.db", "--coordinators", coordinator, ...ports];
+  const ran = promisify(execFile)(process.execPath, args, { cwd: directory });
+  await expect(ran).rejects.toMatchObject({ stderr: expect.stringContaining(why) });
 });
 
 test("an application that is killed leaves no sidecar", async () => {

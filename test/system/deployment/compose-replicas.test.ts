@@ -31,7 +31,7 @@ test.skipIf(!inSoak || isMissing("postgres") || !hasManyLoopbacks)(
     const certs = `${containers.folder("certs")}/`;
     const shared: Record<string, string> = { "postgres:5432": `127.0.0.1:${postgres.port}`, "/tls/": certs };
     const servers = new Map<string, Variables>();
-    for (const [index, [, name = "", inside = ""]] of [...text.matchAll(/--address, "(.*):(\d+)"/g)].entries()) {
+    for (const [index, [, name = "", inside = ""]] of [...text.matchAll(/--address,\s+"(.*):(\d+)"/g)].entries()) {
       const [ip, [port = 0]] = [`127.0.0.${index + 2}`, await freePorts(1)];
       await containers.forward(ip, port, () => [port]);
       Object.assign(shared, { [name]: ip, [`${name}:${inside}`]: `${ip}:${port}` });
@@ -50,8 +50,8 @@ test.skipIf(!inSoak || isMissing("postgres") || !hasManyLoopbacks)(
 
     expect(await once(start("certificates", certs).child, "exit")).toEqual([0, null]);
     const first = await Promise.all(["coordinator-a", "orders-a"].map(startHealthy));
-    const application = start("application");
-    await Promise.all(["coordinator-b", "orders-b"].map(startHealthy));
+    await startHealthy("coordinator-b");
+    const application = await startHealthy("orders-b");
     await containers.nextOrder(application);
     await Promise.all(first.map((each) => containers.kill(each)));
     // The first one may have been under way before the loss.

@@ -84,7 +84,8 @@ export class Containers {
       [...args, ...Object.values(own)].filter((word) => foreign.test(word)),
       [],
     );
-    const child = spawn(command[0]!, args, options);
+    // In a group of its own, since a container's end is that of all its processes.
+    const child = spawn(command[0]!, args, { ...options, detached: true });
     const exec: Running["exec"] = ([program, ...args]) =>
       promisify(execFile)(program!, args.map(here), options).then(
         () => true,
@@ -98,7 +99,9 @@ export class Containers {
   }
 
   async kill({ child }: Running): Promise<void> {
-    if (child.kill("SIGKILL")) await once(child, "exit");
+    if (child.exitCode !== null || child.signalCode !== null) return;
+    process.kill(-child.pid!, "SIGKILL");
+    await once(child, "exit");
   }
 
   until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
@@ -111,7 +114,7 @@ export class Containers {
 
   /** Probes only when the server says that it serves: each probe is a process, and would slow the start. */
   async untilReady(server: Running, probe: () => Promise<boolean>): Promise<void> {
-    await this.until(`${server.name} says that it is ready`, () => server.output.includes(" serves on "));
+    await this.until(`${server.name} says that it is ready`, () => / serves (on|its application) /.test(server.output));
     await this.until(`${server.name} passes its probe`, probe);
   }
 

@@ -2,9 +2,7 @@
 
 import assert from "node:assert";
 import { execFile } from "node:child_process";
-import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { connect } from "node:net";
 import { basename, join } from "node:path";
 import { promisify } from "node:util";
 import type { IDeployment, IStatefulSet } from "kubernetes-models/apps/v1";
@@ -20,8 +18,10 @@ export interface Pod {
   readonly name: string;
   readonly workload: Workload;
   readonly ip: string;
-  /** Stands for the one port of its containers. */
+  /** Stands for the port of its server. */
   readonly port: number;
+  /** What stands for the ports of the probes and of a sidecar's application. */
+  readonly others: Readonly<Record<number, number>>;
   readonly running: Map<IContainer, Running>;
   isReady: boolean;
 }
@@ -53,7 +53,16 @@ export class KubernetesCluster extends Containers {
     for (const workload of manifests.filter(isWorkload))
       for (const [index, port] of (await freePorts(workload.spec!.replicas!)).entries()) {
         const [name, ip] = [`${workload.metadata?.name}-${index}`, `127.0.0.${++hosts}`];
-        this.pods.push({ name, workload, ip, port, running: new Map(), isReady: false });
+        const [probes = 0, local = 0] = await freePorts(2);
+        this.pods.push({
+          name,
+          workload,
+          ip,
+          port,
+          others: { 7409: probes, 7400: local },
+          running: new Map(),
+          isReady: false,
+        });
         await this.forward(ip, port, () => [port]);
       }
     for (const { metadata, spec } of manifests.filter((each) => each.kind === "Service")) {
@@ -104,17 +113,15 @@ export class KubernetesCluster extends Containers {
   }
 
   async passes(pod: Pod, kind: "startupProbe" | "livenessProbe" | "readinessProbe"): Promise<boolean> {
-    const passes = async ({ exec, tcpSocket }: IProbe, running: Running): Promise<boolean> => {
-      if (exec !== undefined) return running.exec(exec.command!);
-      assert.equal(tcpSocket?.port, portOf(pod.workload).name);
-      const socket = connect(pod.port, "127.0.0.1");
-      return once(socket, "connect").then(
-        () => (socket.destroy(), true),
+    const passes = ({ httpGet }: IProbe, { ports = [] }: IContainer): Promise<boolean> => {
+      const { containerPort } = ports.find(({ name }) => name === httpGet?.port)!;
+      return fetch(`http://127.0.0.1:${pod.others[containerPort]}${httpGet?.path}`).then(
+        ({ ok }) => ok,
         () => false,
       );
     };
-    for (const [{ [kind]: probe }, running] of pod.running)
-      if (probe !== undefined && !(await passes(probe, running))) return false;
+    for (const container of pod.running.keys())
+      if (container[kind] !== undefined && !(await passes(container[kind], container))) return false;
     return true;
   }
 
@@ -146,7 +153,8 @@ export class KubernetesCluster extends Containers {
       ...Object.fromEntries(mounts),
       [`0.0.0.0:${containerPort}`]: `127.0.0.1:${pod.port}`,
       [`${pod.ip}:${containerPort}`]: `${pod.ip}:${pod.port}`,
-      [containerPort]: `${pod.port}`,
+      "0.0.0.0:7409": `127.0.0.1:${pod.others[7409]}`,
+      "127.0.0.1:7400": `127.0.0.1:${pod.others[7400]}`,
     };
     const words = [...command, ...args].map(expand);
     return this.start(`${pod.name}-${container.name}`, { command: words, variables, standIns });

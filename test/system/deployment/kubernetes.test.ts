@@ -76,11 +76,11 @@ describe.skipIf(programs === null && !inCi)("what kustomize builds", () => {
 
       const application = [...standby.running.values()].at(-1)!;
       const orders = [await cluster.nextOrder(application)];
-      expect(
-        await application.exec(["sh", "-c", "nemcon members --coordinator $NEMCON_COORDINATORS --json > members"]),
-      ).toBe(true);
       const { ip, port } = pod("coordinators-0");
-      const members: unknown = JSON.parse(readFileSync(join(cluster.folder(application.name), "members"), "utf8"));
+      const [sidecar] = standby.running.values();
+      const list = "nemcon members --coordinator coordinators.nemcon.svc:7410 --json > members";
+      expect(await sidecar!.exec(["sh", "-c", list])).toBe(true);
+      const members: unknown = JSON.parse(readFileSync(join(cluster.folder(sidecar!.name), "members"), "utf8"));
       expect(members).toMatchObject({
         members: expect.arrayContaining([expect.objectContaining({ address: `${ip}:${port}`, zone: ZONE })]),
         peers: expect.arrayContaining(
@@ -88,7 +88,8 @@ describe.skipIf(programs === null && !inCi)("what kustomize builds", () => {
         ),
       });
 
-      // What a kubelet's httpGet does, and the reason for ready.cjs.
+      // The reason for the port of the probes, which tells nothing else.
+      expect((await fetch(`http://127.0.0.1:${standby.others[7409]}/metrics`)).status).toBe(404);
       const asKubelet = get({ host: ip, port, path: "/readyz", rejectUnauthorized: false });
       await expect(once(asKubelet, "response")).rejects.toThrow(/certificate required|socket hang up|ECONNRESET/);
 
