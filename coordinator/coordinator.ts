@@ -112,7 +112,7 @@ export class Coordinator {
   readonly queries: Queries;
   readonly checks: RequestChecks;
   private readonly admission: Admission;
-  private readonly downNodes: DownNodes;
+  readonly downNodes: DownNodes;
   private readonly disks: FullDisks;
   private readonly ids: Ids;
   private readonly closed: ClosedIds;

@@ -238,6 +238,7 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
       linked.changed(peer.node, isUp);
       roster.changed(peer, isUp);
     },
+    onAway: (peer, why) => coordinator.downNodes.explain(peer, why),
     services: () => [
       { definition: services.coordinator, implementation: { ...served.coordinator } },
       {

@@ -4,7 +4,7 @@
  * None begin either that would need an acceptor that is down.
  */
 
-import type { NodeId } from "../../protocols/index.ts";
+import { unlinked, type Cause, type NodeId } from "../../protocols/index.ts";
 import type { Scheduler } from "../../runtime/engine/index.ts";
 
 /** Limit for a node without a link, in milliseconds: enough to dial again, also after a quick restart. */
@@ -18,6 +18,8 @@ export class DownNodes {
   private readonly onDown: (node: NodeId) => void;
   /** The running timer of each node without a link; null: it is down. */
   private readonly absent = new Map<NodeId, { cancel(): void } | null>();
+  /** Why nodes have ended their links, in their own words. */
+  private readonly farewells = new Map<NodeId, string>();
 
   constructor(scheduler: Pick<Scheduler, "after">, onDown: (node: NodeId) => void) {
     this.scheduler = scheduler;
@@ -38,6 +40,18 @@ export class DownNodes {
   end(node: NodeId): void {
     this.absent.get(node)?.cancel();
     this.absent.delete(node);
+    this.farewells.delete(node);
+  }
+
+  /** A node without a link has said why. */
+  explain(node: NodeId, why: string): void {
+    if (this.absent.has(node)) this.farewells.set(node, why);
+  }
+
+  /** Why a transaction aborts that needs these nodes, which are down. */
+  causeOf(nodes: readonly NodeId[]): Cause {
+    const cause = unlinked(nodes);
+    return { ...cause, detail: [cause.detail, ...nodes.flatMap((node) => this.farewells.get(node) ?? [])].join(". ") };
   }
 
   /** Ends the watch of nodes that no transaction needs any more. */

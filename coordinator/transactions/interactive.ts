@@ -1,6 +1,6 @@
 /** Interactive transactions, from their first work to the commit. */
 
-import { protocols, unlinked, type NodeId, type ProtocolName, type TransactionId } from "../../protocols/index.ts";
+import { protocols, type NodeId, type ProtocolName, type TransactionId } from "../../protocols/index.ts";
 import type { Engine } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import type { Admission } from "../admission/admission.ts";
@@ -128,7 +128,9 @@ export class InteractiveTransactions {
     this.checks.branches([...members]);
     this.checks.notRetired([participant]);
     const unfinished = last ? this.tickets.whyUnfinished(session) : null;
-    const cause = this.options.downNodes.isDown(participant) ? unlinked([participant]) : unfinished;
+    const cause = this.options.downNodes.isDown(participant)
+      ? this.options.downNodes.causeOf([participant])
+      : unfinished;
     if (cause !== null) {
       this.runner.abandon(session, cause);
       return { kind: "aborted", reason: cause.reason, detail: cause.detail };
@@ -202,7 +204,7 @@ export class InteractiveTransactions {
     this.checks.notRetired([participant]);
     this.runner.checkServing();
     if (this.options.downNodes.isDown(participant)) {
-      told(unlinked([participant]));
+      told(this.options.downNodes.causeOf([participant]));
       return;
     }
     // It may wait for a lock, which says nothing about how fast the participant is.

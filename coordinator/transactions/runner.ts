@@ -2,7 +2,6 @@
 
 import {
   protocols,
-  unlinked,
   type AbortReason,
   type Answer,
   type BranchPlan,
@@ -169,7 +168,7 @@ export class TransactionRunner {
     const isDown = ({ participant }: BranchPlan): boolean => this.options.downNodes.isDown(participant);
     const cause =
       this.options.downNodes.areAnyAbsent && branches.some(isDown)
-        ? unlinked(branches.filter(isDown).map(({ participant }) => participant))
+        ? this.options.downNodes.causeOf(branches.filter(isDown).map(({ participant }) => participant))
         : null;
     // Only branches with a token have begun.
     const begun = cause === null ? branches : branches.filter(({ token }) => token !== null);

@@ -44,11 +44,10 @@ export class Dialer {
     return this.attempt?.peer ?? null;
   }
 
-  /** @param why for the logs of both ends */
-  close(why: string): void {
+  close(why: HandshakeRefusal): void {
     this.closed = true;
     if (this.timer !== null) clearTimeout(this.timer);
-    this.attempt?.abandon(refusal("SHUTTING_DOWN", why));
+    this.attempt?.abandon(why);
   }
 
   private begin(): void {
@@ -145,7 +144,11 @@ class Attempt {
 
   private readonly wire: Wire = {
     write: (frame, taken) => this.link?.writeFrame(frame, taken),
-    end: (why) => this.over(why),
+    end: (why) => {
+      // Callers are told this reason. Others would only be logged as refusals.
+      if (why.reason === "JOURNAL_UNAVAILABLE") this.link?.end(why);
+      this.over(why);
+    },
   };
 
   private onFrame(frame: Frame): void {

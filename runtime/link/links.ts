@@ -90,7 +90,9 @@ export class Links implements Network {
   /** Ends the link that `dial` keeps, and no longer connects. */
   stopDialing(address: string, node: NodeId | null = null): void {
     const place = placeOf(address, node);
-    this.dialers.get(place)?.close(`${this.options.identity.node} no longer connects to ${address}.`);
+    this.dialers
+      .get(place)
+      ?.close(refusal("SHUTTING_DOWN", `${this.options.identity.node} no longer connects to ${address}.`));
     this.dialers.delete(place);
   }
 
@@ -146,12 +148,11 @@ export class Links implements Network {
       .sort((a, b) => (a.node < b.node ? -1 : 1));
   }
 
-  /** Ends all links. No callback is called afterwards. */
-  close(): void {
+  /** Ends all links. No callback is called afterwards. @param why what peers are told */
+  close(why: HandshakeRefusal = this.stopping()): void {
     if (this.closed) return;
     this.closed = true;
-    const why = this.stopping();
-    for (const dialer of this.dialers.values()) dialer.close(why.message);
+    for (const dialer of this.dialers.values()) dialer.close(why);
     for (const { session } of this.known.values()) session?.end(why);
     this.calls.drop(null, new NemconError("SHUTTING_DOWN", why.message));
   }

@@ -96,6 +96,8 @@ export interface NodeParts {
   readonly dials: readonly PeerRole[];
   onControl(from: string, item: ControlMessage): void;
   onLinked?(peer: Peer, isUp: boolean): void;
+  /** A peer has ended its link, since the store of its journal is away. */
+  onAway?(peer: string, why: string): void;
   open(replayed: OpenNode["replayed"]): void;
   /** Beside the link's own. */
   services(): readonly ServedService[];
@@ -319,6 +321,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
         parts.onLinked?.(peer, isUp);
         if (isUp && !keptWith.includes(peer.node)) readiness.linked();
       },
+      onAway: (peer, why) => parts.onAway?.(peer, why),
       readiness,
       security,
       tuning: { keepalive, proxy: config.faults.linksThrough ?? null },

@@ -10,7 +10,7 @@ import {
   type NodeHello,
   type IncarnationStart,
 } from "../engine/index.ts";
-import { isReason, NemconError, type Reason } from "../errors/index.ts";
+import { isReason, NemconError, shorten, type Reason } from "../errors/index.ts";
 import { Links, refusal, type ControlMessage, type LinkTuning, type Peer, type Trust } from "../link/index.ts";
 import type { Security } from "../net/index.ts";
 import type { Log } from "../logs/index.ts";
@@ -56,6 +56,8 @@ export interface PeeringOptions {
   readonly member: LinkedNode;
   readonly onControl: (from: string, item: ControlMessage) => void;
   readonly onLinked: (peer: Peer, isUp: boolean) => void;
+  /** A peer has ended its link, since the store of its journal is away. */
+  readonly onAway: (peer: string, why: string) => void;
   readonly readiness: Readiness;
   readonly security: Security;
   readonly tuning: Partial<LinkTuning>;
@@ -124,6 +126,7 @@ export function openLinks(options: PeeringOptions): Links {
       onRefused: (refused, trust) => {
         const { byPeer, node: peer, address, reason, message } = refused;
         options.readiness.refused(refused, member.engine.cluster.peers.all.size > 0);
+        if (byPeer && peer !== null && reason === "JOURNAL_UNAVAILABLE") options.onAway(peer, shorten(message));
         // The node must stop: peers that never saw its lost votes would trust it.
         if (byPeer && isReason(reason) && endsNode.has(reason)) {
           const place = peer === null || address === null ? address : `${peer}@${address}`;

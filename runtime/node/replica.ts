@@ -3,6 +3,7 @@
 import type { ServiceDefinition } from "@grpc/grpc-js";
 import { NemconError } from "../errors/index.ts";
 import { changingServices, joinServices, OpenCalls, type ServedService } from "../grpc/index.ts";
+import { refusal } from "../link/index.ts";
 import type { Metric } from "../metrics/index.ts";
 import { hostOf, securityOf } from "../net/index.ts";
 import { Replica, type Claimed, type HeldNode } from "../shared/index.ts";
@@ -201,7 +202,8 @@ class ReplicaPort<Parts extends NodeParts> {
       close: () => {
         if (this.nodes.includes(node)) this.nodes.splice(this.nodes.indexOf(node), 1);
         node.parts.answerWaiting?.();
-        node.links.close();
+        const isAway = replica.trouble !== null && !this.isStopping;
+        node.links.close(isAway ? refusal("JOURNAL_UNAVAILABLE", this.absent(claimed.name).message) : undefined);
         node.close();
         const gone = new NemconError("COORDINATOR_UNREACHABLE", `This replica no longer holds ${claimed.name}.`);
         // After the answers that were just given. A stop ends what is left by itself.

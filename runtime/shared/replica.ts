@@ -313,11 +313,12 @@ export class Replica {
     const wasOwn = this.own === name;
     this.held.delete(name);
     this.givenUp.set(name, held.holder.id);
+    // First, since the node tells its peers the trouble.
+    this.noteFailed(name, { kind, detail });
     held.node?.close();
     const why =
       kind === "away" ? `the store is not available: ${detail}` : "another replica has it, or the store has lost rows";
     this.options.log.warn({ name, why: kind }, `This replica no longer holds ${name}: ${why}`);
-    this.noteFailed(name, { kind, detail });
     const [next] = this.held.values();
     if (wasOwn && next !== undefined && next.node !== null) next.holder.describe({ state: "active" });
     this.options.onLook();

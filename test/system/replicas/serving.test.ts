@@ -147,6 +147,12 @@ test.skipIf(isMissing("postgres") || isMissing("mariadb"))(
     expect((await tx.commit()).kind).toBe("committed");
     await both.find((each) => each !== paused)!.lose();
     await order("after");
+    await store.kill();
+    await group.until("it closes", () => paused.stderr.includes("shop: the store is not available"));
+    await group.until("callers are told that the store is away", async () => {
+      const outcome = await client.submit({ timeoutMs: 1_000, ...insert("away") });
+      return outcome.kind === "aborted" && /journal of shop is not available.*ECONNREFUSED/.test(outcome.detail);
+    });
     expect((await server.sql("shop", "SELECT id FROM entry ORDER BY id")).flat()).toEqual(["after", "before", "open"]);
   },
 );
@@ -157,7 +163,11 @@ test.skipIf(isMissing("postgres"))(
     const [server, group] = [await serverWith("postgres"), replicas()];
     const [certs, callers] = [join(group.directory, "certs"), join(group.directory, "callers.yaml")];
     // No certificate has the replicas' own address, 127.0.0.2.
-    const nodes = ["coordinator", "shop"].map((name) => ({ name, hosts: ["127.0.0.1"], isNode: true }));
+    const roles = [
+      { node: "coordinator", role: "coordinator" },
+      { node: "shop", role: "participant" },
+    ] as const;
+    const nodes = roles.map((each) => ({ name: each.node, hosts: ["127.0.0.1"], isNode: true, roles: [each] }));
     await makeCertificates(certs, [...nodes, ...["alice", "bob"].map((name) => ({ name, hosts: [], isNode: false }))], {
       days: 1,
       renew: false,
