@@ -24,7 +24,7 @@ import { loggedObserver, openLinks, type LinkedNode } from "./peering.ts";
 import { exitWith, Readiness, type Misconfiguration } from "./serving.ts";
 import type { Claimed, WatchedHead } from "../shared/index.ts";
 import { openSpans } from "../spans/index.ts";
-import { systemClock, systemRandom, systemScheduler } from "./system.ts";
+import { schedulerUntilClosed, systemClock, systemRandom } from "./system.ts";
 
 export interface ServeOptions {
   /** Default: JSON lines on stderr, from the level in the configuration on. */
@@ -277,7 +277,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
           node,
           incarnation,
           clock: systemClock,
-          scheduler: systemScheduler,
+          scheduler: closing(schedulerUntilClosed()),
           random: systemRandom,
           journal: journalPort,
           observer: spans?.observer(logged) ?? logged,

@@ -22,4 +22,17 @@ export const systemScheduler: Scheduler = {
   },
 };
 
+/**
+ * A scheduler that runs nothing once it is closed. A replica's process outlives its nodes, and what one of them has left
+ * waiting would find its journal closed.
+ */
+export function schedulerUntilClosed(inner: Scheduler = systemScheduler): Scheduler & { close(): void } {
+  let isOpen = true;
+  return {
+    soon: (turn) => inner.soon(() => isOpen && turn()),
+    after: (delayMs, fire) => inner.after(delayMs, () => isOpen && fire()),
+    close: () => void (isOpen = false),
+  };
+}
+
 export const systemRandom: Random = { next: Math.random };
