@@ -58,7 +58,17 @@ export class Processes {
    *
    * @param more variables for its environment
    */
-  async server(
+  server(
+    directory: string,
+    name: string,
+    args: readonly string[],
+    more: Readonly<Record<string, string>> = {},
+  ): Promise<StartedServer> {
+    return this.replica(directory, name, [...args, "--node", name], more);
+  }
+
+  /** As `server`, for a process whose name is not that of its node. */
+  async replica(
     directory: string,
     name: string,
     args: readonly string[],
@@ -68,7 +78,7 @@ export class Processes {
     const log = logFile(directory, name);
     const { child, ready } = launch({
       name,
-      args: [...args, "--node", name],
+      args,
       nodeFlags: this.profiling(name),
       environment: { ...environment, ...more },
       onLine: (line) => appendFileSync(log, `${line}\n`),
@@ -111,6 +121,12 @@ export class Processes {
   /** Ends some processes, while the run goes on. */
   dismiss(pids: readonly number[]): Promise<void> {
     return this.end([...this.children].filter(({ pid = 0 }) => pids.includes(pid)));
+  }
+
+  /** Ends some processes as a crash does. The signal is sent before this returns. */
+  kill(pids: readonly number[]): Promise<void> {
+    for (const child of this.children) if (pids.includes(child.pid ?? 0)) child.kill("SIGKILL");
+    return this.dismiss(pids);
   }
 
   private async end(children: readonly ChildProcess[]): Promise<void> {

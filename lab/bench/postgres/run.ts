@@ -1,16 +1,13 @@
 /** `nemcon bench --databases postgres`: transfers over two PostgreSQL servers, against what a service would do without it. */
 
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync } from "node:fs";
 import { basename, join } from "node:path";
-import { NemconError } from "../../../runtime/errors/index.ts";
 import { spreadOf } from "../../index.ts";
-import { thisMachine } from "../machine.ts";
 import { Processes, type StartedWorker } from "../processes.ts";
 import type { Figure } from "../report/figures.ts";
 import { within, type BenchOptions, type BenchReport } from "../run.ts";
 import type { TransferRequest, TransferResult } from "./load.ts";
-import { PostgresProcess, postgresPrograms } from "./server.ts";
+import { withServers } from "./with-servers.ts";
 
 export const transferWays = {
   local: "two local commits, not atomic",
@@ -54,22 +51,9 @@ type Target = Pick<TransferRequest, "way" | "byServices">;
 
 /** @throws the signal's reason; NemconError if PostgreSQL is not installed, or a process ends too early */
 export async function benchPostgres(options: PostgresBenchOptions): Promise<PostgresReport> {
-  const { rounds, seconds, ports } = options;
-  const programs = postgresPrograms();
-  if (programs === null)
-    throw new NemconError(
-      "DATABASE_UNUSABLE",
-      "The benchmark starts two PostgreSQL servers of its own, and initdb is not on the PATH. Install the server, such as by apt install postgresql.",
-    );
-  const [startedAt, beganMs, parent] = [new Date(), performance.now(), options.directory ?? tmpdir()];
-  mkdirSync(parent, { recursive: true });
-  const directory = mkdtempSync(join(parent, "nemcon-bench-"));
-  const servers = ports.map((port) => new PostgresProcess(programs, port, parent));
-  try {
-    options.progress(1, 1, "starting PostgreSQL");
-    // One after the other: after a failure none may be still starting.
-    for (const server of servers) await server.start().catch(notStarted);
-    const measurements = await within(options, new Processes(directory), async (processes) => {
+  const { rounds, seconds } = options;
+  const { result: measurements, ...run } = await withServers(options, (servers, directory) =>
+    within(options, new Processes(directory), async (processes) => {
       const urls = Object.fromEntries(servers.map(({ url }, at) => [`bank-${at + 1}`, url]));
       const load = processes.worker("load", "postgres");
       const services: Record<string, string> = {};
@@ -90,30 +74,20 @@ export async function benchPostgres(options: PostgresBenchOptions): Promise<Post
         "services-raw": { way: "raw", byServices: true },
         tickets: { way: convoys, byServices: true },
       });
-    });
-    return {
-      verdict: measurements.every(({ violations }) => violations.length === 0) ? "valid" : "invalid",
-      startedAt: startedAt.toISOString(),
-      elapsedSeconds: (performance.now() - beganMs) / 1_000,
-      machine: thisMachine(directory),
-      rounds,
-      seconds,
-      figures: [
-        figure(measurements, "raw", 32, 1.5),
-        figure(measurements, "raw", 128, 1.5),
-        figure(measurements, "local", 128, 1),
-      ],
-      measurements,
-    };
-  } finally {
-    await Promise.all(servers.map((server) => server.close()));
-    rmSync(directory, { recursive: true, force: true });
-  }
-}
-
-function notStarted(cause: Error): never {
-  const message = `PostgreSQL could not be started: ${cause.message.trim()} As root the benchmark runs it as the user nobody, who has to be able to enter --directory.`;
-  throw new NemconError("DATABASE_UNUSABLE", message, { cause });
+    }),
+  );
+  return {
+    verdict: measurements.every(({ violations }) => violations.length === 0) ? "valid" : "invalid",
+    ...run,
+    rounds,
+    seconds,
+    figures: [
+      figure(measurements, "raw", 32, 1.5),
+      figure(measurements, "raw", 128, 1.5),
+      figure(measurements, "local", 128, 1),
+    ],
+    measurements,
+  };
 }
 
 /** @returns the coordinator's address */
