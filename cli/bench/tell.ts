@@ -1,6 +1,14 @@
 /** What `nemcon bench` prints for people. */
 
-import { postgresTables, said, type BenchReport, type PostgresReport } from "../../lab/bench/index.ts";
+import {
+  checksOf,
+  postgresTables,
+  replicasTables,
+  said,
+  type BenchReport,
+  type PostgresReport,
+  type ReplicasReport,
+} from "../../lab/bench/index.ts";
 import { table, type Output } from "../output.ts";
 
 export function reportText(output: Output, report: BenchReport): string {
@@ -28,7 +36,16 @@ export function postgresText(output: Output, report: PostgresReport): string {
   ].join("\n\n");
 }
 
-function heading({ machine, rounds, seconds }: BenchReport | PostgresReport): string {
+export function replicasText(output: Output, report: ReplicasReport): string {
+  return [
+    heading(report),
+    ...replicasTables(report).map(({ head, rows }) => table(head, rows)),
+    report.figures.map(({ name, meaning }) => `${name}: ${meaning}`).join("\n"),
+    verdict(output, checksOf(report)),
+  ].join("\n\n");
+}
+
+function heading({ machine, rounds, seconds }: BenchReport | PostgresReport | ReplicasReport): string {
   return `${machine.cpu}, ${machine.cores} cores, ${machine.fileSystem ?? "unknown file system"}, Node ${machine.node}; ${rounds === 1 ? "one round" : `${rounds} rounds`} of ${seconds} s`;
 }
 

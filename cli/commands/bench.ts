@@ -7,7 +7,7 @@ import { dirname, resolve } from "node:path";
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { freePorts, version } from "../../runtime/process/index.ts";
 import { exit, usage } from "../../runtime/errors/index.ts";
-import { count, positive } from "../arguments.ts";
+import { between, count, positive } from "../arguments.ts";
 import type { Json } from "../../service/index.ts";
 import { withExamples, type Shell } from "../shell.ts";
 import { hasTracing } from "../telemetry.ts";
@@ -21,6 +21,9 @@ interface Options {
   readonly write?: string;
   readonly only?: string;
   readonly databases: "sqlite" | "postgres";
+  readonly replicas?: true;
+  readonly keys?: number;
+  readonly transactions?: number;
   readonly quick?: true;
   readonly profile?: true;
   readonly plant?: "slow-baseline" | "lost-write";
@@ -30,6 +33,8 @@ const VALUE_BYTES = 100;
 const QUICK_SECONDS = 0.4;
 const WARM_UP_PART = 0.5;
 const LONGEST_SECONDS = 600;
+/** How many keys and transactions `--replicas` takes. The most keys fit into a participant's default `keys.maxBytes`. */
+const SIZE = { quick: 2_000, usual: 1_000_000, most: 10_000_000 } as const;
 
 export function define(command: Command, shell: Shell): void {
   command
@@ -44,6 +49,22 @@ export function define(command: Command, shell: Shell): void {
       )
         .choices(["sqlite", "postgres"])
         .default("sqlite"),
+    )
+    .addOption(
+      new Option(
+        "--replicas",
+        "start two PostgreSQL servers, and measure journals that are kept there; its parts for --only are rate, coordinators, takeover, log",
+      ).conflicts(["databases", "profile", "plant"]),
+    )
+    .option(
+      "--keys <number>",
+      `with --replicas: idempotency keys in the journal that a standby takes over (default: ${SIZE.usual})`,
+      between(1, SIZE.most),
+    )
+    .option(
+      "--transactions <number>",
+      `with --replicas: transactions over which the log's size is watched (default: ${SIZE.usual})`,
+      between(1, SIZE.most),
     )
     .option("--rounds <number>", "how often each measurement is repeated", positive, 5)
     .option(
@@ -75,6 +96,8 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --only streamed,random --rounds 2", "what a transaction costs, in a minute"],
     ["nemcon bench --only streamed,paxos,tls --rounds 3", "what Paxos Commit and TLS add to two-phase commit"],
     ["nemcon bench --databases postgres", "over two PostgreSQL servers, with and without nemcon; seven minutes"],
+    ["nemcon bench --replicas", "what journals in PostgreSQL cost, and how fast a standby takes over; ten minutes"],
+    ["nemcon bench --replicas --only takeover --keys 100000", "one part of that, with a tenth of the keys"],
     ["nemcon bench --json --directory /data > bench.json", "on another disk, as JSON"],
     ["nemcon bench --only streamed --rounds 1 --profile", "where the time goes"],
     ["nemcon bench --profile --write report.md", "all tables, also in a file"],
@@ -93,10 +116,14 @@ async function run(options: Options, shell: Shell): Promise<void> {
   if (write !== undefined) checkWritable(write);
   // Loaded here, so that --help and usage errors don't wait for it.
   const lab = await import("../../lab/bench/index.ts");
-  const { reportText, postgresText } = await import("../bench/tell.ts");
+  const { reportText, postgresText, replicasText } = await import("../bench/tell.ts");
   const isPostgres = options.databases === "postgres";
   if (isPostgres) checkPostgres(options);
-  const only = partsOf(options.only, lab.parts);
+  const isReplicas = options.replicas === true;
+  if (isReplicas) checkDriver("--replicas");
+  else if (options.keys !== undefined || options.transactions !== undefined)
+    throw usage("--keys and --transactions are for --replicas.");
+  const only = partsOf(options.only, isReplicas ? lab.replicaParts : lab.parts);
   const common = {
     directory,
     rounds: quick ? 1 : rounds,
@@ -119,7 +146,12 @@ async function run(options: Options, shell: Shell): Promise<void> {
     shell.exitCode = report.verdict === "valid" ? exit.done : exit.failed;
   };
   try {
-    if (isPostgres)
+    if (isReplicas) {
+      const size = quick ? SIZE.quick : SIZE.usual;
+      const { keys = size, transactions = size } = options;
+      const report = await lab.benchReplicas({ ...common, only, keys, transactions, ports: await freePorts(2) });
+      tell(report, lab.replicasPageOf, replicasText);
+    } else if (isPostgres)
       tell(await lab.benchPostgres({ ...common, ports: await freePorts(2) }), lab.postgresPageOf, postgresText);
     else tell(await lab.bench({ ...common, only, profile, plant }), lab.pageOf, reportText);
   } catch (thrown) {
@@ -133,10 +165,15 @@ async function run(options: Options, shell: Shell): Promise<void> {
 /** @throws NemconError USAGE */
 function checkPostgres({ only, profile }: Options): void {
   if (only !== undefined || profile === true) throw usage("--only and --profile are for --databases sqlite.");
+  checkDriver("--databases postgres");
+}
+
+/** @throws NemconError USAGE */
+function checkDriver(flag: string): void {
   try {
     import.meta.resolve("pg");
   } catch {
-    throw usage("--databases postgres needs the driver: npm install pg");
+    throw usage(`${flag} needs the driver: npm install pg`);
   }
 }
 
@@ -169,6 +206,9 @@ function checkWritable(file: string): void {
 /** Returns the command line that repeats this run. */
 function commandLine({
   databases,
+  replicas,
+  keys,
+  transactions,
   rounds,
   seconds,
   rows,
@@ -181,6 +221,9 @@ function commandLine({
 }: Options): string {
   const flags = [
     ...(databases === "sqlite" ? [] : [`--databases ${databases}`]),
+    ...(replicas === true ? ["--replicas"] : []),
+    ...(keys === undefined ? [] : [`--keys ${keys}`]),
+    ...(transactions === undefined ? [] : [`--transactions ${transactions}`]),
     quick === true ? "--quick" : `--rounds ${rounds} --seconds ${seconds}`,
     `--rows ${rows} --seed ${seed}`,
     ...(only === undefined ? [] : [`--only ${only}`]),

@@ -13,7 +13,16 @@ type Return =
   | { readonly id: number; readonly error: { readonly message: string; readonly stack: string } };
 
 /** What a process of the benchmark does. */
-export type WorkerRole = "load" | "postgres" | "service" | "fan-out" | "storage" | "echo" | "limits" | "collector";
+export type WorkerRole =
+  | "load"
+  | "postgres"
+  | "replicas"
+  | "service"
+  | "fan-out"
+  | "storage"
+  | "echo"
+  | "limits"
+  | "collector";
 
 /** The methods that a process offers, by name. */
 export type Methods = Readonly<Record<string, (argument: never) => unknown>>;

@@ -5,6 +5,7 @@ import { answerCalls, type Methods, type WorkerRole } from "./calls.ts";
 const roles = {
   load: () => import("./workers/load.ts"),
   postgres: () => import("./postgres/load.ts"),
+  replicas: () => import("./replicas/load.ts"),
   service: () => import("./postgres/service.ts"),
   "fan-out": () => import("./workers/fan-out-server.ts"),
   storage: () => import("./workers/storage.ts"),

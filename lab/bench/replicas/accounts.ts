@@ -1,0 +1,43 @@
+/** The data of `nemcon bench --replicas`: two banks with accounts, and transfers from the first to the second. */
+
+import type { JobBranch } from "../../index.ts";
+import type { WayAnswer } from "../ways/way.ts";
+
+export const BANKS = ["bank-1", "bank-2"] as const;
+
+/** Account 0 is for requests beside the load. Pages have room, as in any table that is updated often. */
+export function accountsSchema(rows: number): string[] {
+  return [
+    "CREATE TABLE account (id int PRIMARY KEY, balance bigint NOT NULL) WITH (fillfactor = 80)",
+    `INSERT INTO account SELECT generate_series(0, ${rows}), 0`,
+    "VACUUM ANALYZE account",
+  ];
+}
+
+const ADD = "UPDATE account SET balance = balance + $1 WHERE id = $2";
+
+/** One cent from an account of the first bank to the same account of the second. */
+export function transfer(account: number): JobBranch[] {
+  return BANKS.map((participant, at) => ({
+    participant,
+    operations: [{ sql: ADD, parameters: [at === 0 ? -1 : 1, account], expect: { rows: 1 } }],
+  }));
+}
+
+export interface AnswerCheck {
+  /** How many answers were compared with the databases, and the contradictions. */
+  readonly compared: number;
+  readonly violations: readonly string[];
+}
+
+/** @param moved by bank: the cents that have left the first, and reached the second */
+export function checkTransfers(
+  told: readonly Readonly<Record<WayAnswer, number>>[],
+  moved: readonly number[],
+): AnswerCheck {
+  const all = (answer: WayAnswer): number => told.reduce((sum, each) => sum + each[answer], 0);
+  const [committed, unknown] = [all("committed"), all("unknown")];
+  const isRight = unknown === 0 && moved.every((cents) => cents === committed);
+  const violation = `${committed} transfers committed and ${unknown} are unknown, and the sums moved by ${moved.join(" and ")}`;
+  return { compared: committed + all("aborted"), violations: isRight ? [] : [violation] };
+}
