@@ -32,13 +32,13 @@ function rateTable({ measurements }: ReplicasReport): PrintedTable {
 
 function takeoverTable({ takeovers }: ReplicasReport): PrintedTable {
   return {
-    head: ["takeover", "keys", "journal MiB", "log MiB", "log read in ms", "ms: claimed", "active", "answered"],
-    rows: takeovers.map(({ round, keys, size, followingMs, claimedMs, activeMs, answeredMs }) => [
+    head: ["takeover", "keys", "journal MiB", "log MiB", "log read in ms", "ms: claimed", "active", "answered", "CPU"],
+    rows: takeovers.map(({ round, keys, size, followingMs, claimedMs, activeMs, answeredMs, cpuMs }) => [
       String(round),
       whole(keys),
       inMiB(size.journalBytes),
       inMiB(size.liveBytes),
-      ...[followingMs, claimedMs, activeMs, answeredMs].map((timeMs) => whole(Math.round(timeMs))),
+      ...[followingMs, claimedMs, activeMs, answeredMs, cpuMs].map((timeMs) => whole(Math.round(timeMs))),
     ]),
   };
 }
@@ -67,10 +67,10 @@ function goalTable(report: ReplicasReport): PrintedTable {
   const { head, rows } = figureTable(report);
   return {
     head: [...head, "goal", "reached"],
-    rows: report.figures.map(({ direction, target, reached }, at) => [
+    rows: report.figures.map(({ direction, target, reached, invalid }, at) => [
       ...(rows[at] ?? []),
       `${direction} ${whole(target)}`,
-      reached === null ? "unknown" : reached ? "yes" : "no",
+      invalid ?? (reached === true ? "yes" : "no"),
     ]),
   };
 }

@@ -18,10 +18,8 @@ export interface ReplicaResults {
 
 export interface ReplicasReport extends Omit<PostgresReport, "measurements">, ReplicaResults {}
 
-type Figures = ReplicasReport["figures"];
-
 /** A holder begins a copy when the log has twice the journal's size and 2 MiB, and deletes rows after the copy. */
-export function boundOf({ journalBytes }: Pick<LogSize, "journalBytes">): number {
+function boundOf({ journalBytes }: Pick<LogSize, "journalBytes">): number {
   return 3 * journalBytes + 2 * 1024 * 1024;
 }
 
@@ -47,79 +45,96 @@ export function largest({ samples }: LogGrowth, log: WatchedLog, of: (size: LogS
   return Math.max(...samples.map(({ sizes }) => of(sizes[log])));
 }
 
-/** Growth within the noise of CPU times counts as none. */
+/** A difference within the noise of a measurement counts as none. */
 const NO_GROWTH = 1.1;
 
+/** A figure before it is compared with its goal. */
+interface Candidate extends Omit<Goal, "later"> {
+  readonly name: string;
+  readonly meaning: string;
+  /** Default: ratio. */
+  readonly unit?: "ms";
+  readonly rounds: readonly number[];
+  /** Why it would say nothing that the goal is reached. Default: it says something. */
+  readonly tooEasy?: string | null;
+}
+
 /** @returns those of the parts that were run */
-export function replicaFigures(results: ReplicaResults): Figures {
+export function replicaFigures(results: ReplicaResults): ReplicasReport["figures"] {
   const { measurements, takeovers, log } = results;
-  const invalid = checksOf(results).some(({ violations }) => violations.length > 0)
-    ? "an answer of this run contradicts the databases"
-    : null;
-  const figure = (name: string, meaning: string, goal: Omit<Goal, "later">, values: readonly number[]): Figures => {
-    const rounds = values.filter(Number.isFinite);
+  const isWrong = checksOf(results).some(({ violations }) => violations.length > 0);
+  const takeover: Candidate = {
+    name: "takeover",
+    meaning: "from kill -9 of a participant until a new key has committed, and the oldest is answered from its record",
+    unit: "ms",
+    direction: "at most",
+    target: 2_000,
+    rounds: takeovers.map(({ answeredMs }) => answeredMs),
+  };
+  const all = [...rateFigures(measurements), takeover, ...(log === null ? [] : logFigures(log))];
+  return all.flatMap(({ unit = "ratio" as const, tooEasy = null, ...figure }) => {
+    const rounds = figure.rounds.filter(Number.isFinite);
     const spread = spreadOf(rounds);
     if (spread === null) return [];
-    const isReached = goal.direction === "at least" ? spread.median >= goal.target : spread.median <= goal.target;
-    const [unit, reached] = [name === "takeover" ? "ms" : "ratio", invalid === null ? isReached : null] as const;
-    return [{ name, unit, meaning, ...goal, later: null, rounds, spread, reached, invalid }];
-  };
+    const isReached = figure.direction === "at least" ? spread.median >= figure.target : spread.median <= figure.target;
+    const invalid = isWrong ? "an answer of this run contradicts the databases" : isReached ? tooEasy : null;
+    return { ...figure, unit, later: null, rounds, spread, reached: invalid === null ? isReached : null, invalid };
+  });
+}
+
+function rateFigures(measurements: readonly ClusterRate[]): Candidate[] {
+  const like = (wanted: Partial<ClusterRate>): ClusterRate[] =>
+    measurements.filter((each) => Object.entries(wanted).every(([key, value]) => Reflect.get(each, key) === value));
   /** Within each round. */
-  const ratios = (of: (rate: ClusterRate) => number, over: Partial<ClusterRate>, under: Partial<ClusterRate>) => {
-    const like = (wanted: Partial<ClusterRate>): ClusterRate[] =>
-      measurements.filter((each) => Object.entries(wanted).every(([key, value]) => Reflect.get(each, key) === value));
-    return like(over).flatMap((one) => like({ ...under, round: one.round }).map((other) => of(one) / of(other)));
-  };
-  const rate = (name: string, work: ClusterRate["work"], what: string): Figures =>
-    figure(
-      name,
-      `${what} a second with shared journals / with local ones, ${UNDER_WAY} at a time`,
-      { direction: "at least", target: 0.8 },
-      ratios(
-        ({ perSecond }) => perSecond,
-        { part: "rate", work, journals: "shared" },
-        { part: "rate", work, journals: "local" },
-      ),
-    );
-  const growth = (from: number): Figures =>
-    figure(
-      `cpu-4-to-${from}`,
-      `a coordinator's CPU for one of its transactions among 4 replicas / ${from === 1 ? "alone" : `among ${from}`}`,
-      { direction: "at most", target: NO_GROWTH },
-      ratios(
-        coordinatorMicros,
-        { part: "coordinators", coordinators: 4 },
-        { part: "coordinators", coordinators: from },
-      ),
-    );
-  const live = (name: string, logs: readonly WatchedLog[], what: string): Figures =>
-    figure(
-      name,
-      `the most live bytes of ${what} / their bound, which is three times the journal and 2 MiB`,
-      { direction: "at most", target: 1 },
-      log === null
-        ? []
-        : [Math.max(...logs.map((each) => largest(log, each, (size) => size.liveBytes / boundOf(size))))],
-    );
-  const disk = (name: WatchedLog): number => (log === null ? Number.NaN : largest(log, name, (size) => size.diskBytes));
+  const ratios = (of: (rate: ClusterRate) => number, over: Partial<ClusterRate>, under: Partial<ClusterRate>) =>
+    like(over).flatMap((one) => like({ ...over, ...under, round: one.round }).map((other) => of(one) / of(other)));
+  const rate = (name: string, work: ClusterRate["work"], what: string): Candidate => ({
+    name,
+    meaning: `${what} a second with shared journals / with local ones, ${UNDER_WAY} at a time`,
+    direction: "at least",
+    target: 0.8,
+    rounds: ratios(({ perSecond }) => perSecond, { part: "rate", work, journals: "shared" }, { journals: "local" }),
+  });
+  const growth = (from: number): Candidate => ({
+    name: `cpu-4-to-${from}`,
+    meaning: `a coordinator's CPU for one of its transactions among 4 replicas / ${from === 1 ? "alone" : `among ${from}`}`,
+    direction: "at most",
+    target: NO_GROWTH,
+    rounds: ratios(coordinatorMicros, { part: "coordinators", coordinators: 4 }, { coordinators: from }),
+  });
   return [
-    ...rate("rate", "plain", "transactions"),
-    ...rate("rate-keyed", "keyed", "transactions with a key"),
-    ...growth(1),
-    ...growth(2),
-    ...figure(
-      "takeover",
-      "from kill -9 of a participant until a new key has committed, and the oldest is answered from its record",
-      { direction: "at most", target: 2_000 },
-      takeovers.map(({ answeredMs }) => answeredMs),
-    ),
-    ...live("log", ["free", "coordinator"], "a log"),
-    ...live("log-in-doubt", ["in-doubt"], "the log beside a branch in doubt"),
-    ...figure(
-      "disk-in-doubt",
-      "the largest size on disk of a participant's log beside a branch in doubt / without one",
-      { direction: "at most", target: NO_GROWTH },
-      [disk("in-doubt") / disk("free")],
-    ),
+    rate("rate", "plain", "transactions"),
+    rate("rate-keyed", "keyed", "keyed transactions"),
+    growth(1),
+    growth(2),
+  ];
+}
+
+function logFigures(log: LogGrowth): Candidate[] {
+  const unlessCut = (logs: readonly WatchedLog[]): string | null => {
+    const wasCut = (name: WatchedLog): boolean =>
+      new Set(log.samples.map(({ sizes }) => sizes[name].appendedRows - sizes[name].liveRows)).size > 1;
+    return logs.some(wasCut) ? null : "the run was so short that no rows were deleted";
+  };
+  const live = (name: string, logs: readonly WatchedLog[], what: string): Candidate => ({
+    name,
+    meaning: `the most live bytes of ${what} / their bound, which is three times the journal and 2 MiB`,
+    direction: "at most",
+    target: 1,
+    rounds: [Math.max(...logs.map((each) => largest(log, each, (size) => size.liveBytes / boundOf(size))))],
+    tooEasy: unlessCut(logs),
+  });
+  const diskBytes = (name: WatchedLog): number => largest(log, name, (size) => size.diskBytes);
+  return [
+    live("log", ["free", "coordinator"], "a log"),
+    live("log-in-doubt", ["in-doubt"], "the log beside a branch in doubt"),
+    {
+      name: "disk-in-doubt",
+      meaning: "the largest size on disk of a participant's log beside a branch in doubt / without one",
+      direction: "at most",
+      target: NO_GROWTH,
+      rounds: [diskBytes("in-doubt") / diskBytes("free")],
+      tooEasy: unlessCut(["free"]),
+    },
   ];
 }

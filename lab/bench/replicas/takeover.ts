@@ -2,6 +2,7 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { connect, NemconError, type Client } from "../../../client/index.ts";
+import { processCpuMs } from "../cpu.ts";
 import { checkTransfers, transfer, type AnswerCheck } from "./accounts.ts";
 import { BenchCluster, type BenchBank, type ReplicaStage } from "./cluster.ts";
 import { sizeOfLog, type LogSize } from "./log-size.ts";
@@ -18,6 +19,8 @@ export interface TakeoverTimes extends AnswerCheck {
   readonly activeMs: number;
   /** From the kill until a request with a new key had committed, and one with the oldest key had its first answer again. */
   readonly answeredMs: number;
+  /** The standby's CPU time until then, which other load on the machine hardly changes. */
+  readonly cpuMs: number;
 }
 
 const PIECES = 100;
@@ -46,7 +49,7 @@ export async function measureTakeover(stage: ReplicaStage, keys: number): Promis
       const [head] = await bank.database.rows<{ holder: string }>(HEAD);
 
       progress(`round ${round} of ${rounds}: the standby takes over`);
-      const killedMs = performance.now();
+      const [cpuBeforeMs, killedMs] = [processCpuMs(standby.pid), performance.now()];
       const since = (): number => performance.now() - killedMs;
       await processes.kill([bank.process.pid]);
       bank.process = standby;
@@ -56,6 +59,7 @@ export async function measureTakeover(stage: ReplicaStage, keys: number): Promis
         answers.then(([first]) => ({ again: first, answeredMs: since() })),
       ]);
 
+      const cpuMs = processCpuMs(standby.pid) - cpuBeforeMs;
       const stored = cluster.askCache(standby, bank.name, "SELECT count(*) FROM nemcon_keys");
       const transfers = checkTransfers([{ committed: 1 + round, aborted: 0, unknown: 0 }], await cluster.moved());
       const promised = filled + 1 + round;
@@ -65,7 +69,7 @@ export async function measureTakeover(stage: ReplicaStage, keys: number): Promis
         ...(stored === promised ? [] : [`${promised} keys have committed, and the successor has ${stored}`]),
       ];
       const size = await sizeOfLog(cluster, bank.database, standby);
-      all.push({ round, keys: stored, size, followingMs, ...seen, answeredMs, compared: promised, violations });
+      all.push({ round, keys: stored, size, followingMs, ...seen, answeredMs, cpuMs, compared: promised, violations });
     }
     return all;
   } finally {
