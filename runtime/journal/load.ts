@@ -94,16 +94,21 @@ function readRows(
     witness.at(end);
     sizes.push(row.body.length);
     // Only checks that the entries are readable. Replay reads them again, so that they are never all in memory.
-    entriesOf(row.body);
+    // A cache need not stay as it was found, and a takeover waits for this: its replay is the check.
+    if (!isCache) entriesOf(row.body);
   }
   const trouble = isCache ? null : witness.verdict(end.sequence, acceptWitness);
   if (trouble !== null) throw trouble;
   return { end, sizes };
 }
 
-/** Yields the entries of a journal that was proven complete, row by row. */
+/** Yields the entries of a journal that was proven complete, row by row. @throws NemconError JOURNAL_FORMAT of a cache */
 export function* replayOf(database: Database.Database): Generator<ReplayedRow> {
-  for (const { sequence, body } of rowsOf(database)) yield { sequence, entries: readEntries(body) };
+  try {
+    for (const { sequence, body } of rowsOf(database)) yield { sequence, entries: readEntries(body) };
+  } catch (thrown) {
+    throw thrown instanceof UnreadableBytes ? asNemconError(database.name, true, thrown) : thrown;
+  }
 }
 
 /** Runs `read` on a snapshot, without writing. @throws NemconError for every error of SQLite */

@@ -290,6 +290,17 @@ test("a flipped bit anywhere in the database is refused, or changes nothing of w
   expect(reasons).toContain("none");
 });
 
+test("a whole row with an unknown entry is refused at the load, and in a cache at the replay", () => {
+  const options = { ...written(temporaryDirectory(), ROWS), acceptWitness: false };
+  const body = Buffer.concat([bodyOf(options.file, ROWS), Buffer.of(99)]);
+  body.writeUInt32LE(crc32(body.subarray(5), body[0]), 1);
+  replaceBody(options.file, ROWS, body);
+  const refused = { reason: "JOURNAL_FORMAT", message: expect.stringContaining("no entry has the tag 99") };
+  expect(refusal(() => loadJournal(options))).toMatchObject(refused);
+  expect(loadJournal({ ...options, isCache: true })?.end.sequence).toBe(ROWS);
+  expect(refusal(() => tamper(options.file, (database) => void [...replayOf(database)]))).toMatchObject(refused);
+});
+
 function loaded(options: JournalOptions): unknown {
   const journal = loadJournal({ ...options, acceptWitness: false });
   return journal === null
