@@ -53,7 +53,7 @@ export function define(command: Command, shell: Shell): void {
     .addOption(
       new Option(
         "--replicas",
-        "start two PostgreSQL servers, and measure journals that are kept there; its parts for --only are rate, coordinators, takeover, log",
+        "start two PostgreSQL servers, and measure journals that are kept there: the parts rate, coordinators and takeover; the part log runs with --only, --transactions or --quick",
       ).conflicts(["databases", "profile", "plant"]),
     )
     .option(
@@ -97,7 +97,8 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --only streamed,paxos,tls --rounds 3", "what Paxos Commit and TLS add to two-phase commit"],
     ["nemcon bench --databases postgres", "over two PostgreSQL servers, with and without nemcon; seven minutes"],
     ["nemcon bench --replicas", "what journals in PostgreSQL cost, and how fast a standby takes over; ten minutes"],
-    ["nemcon bench --replicas --only takeover --keys 100000", "one part of that, with a tenth of the keys"],
+    ["nemcon bench --replicas --only log", "the log's size over a million transactions; seven minutes"],
+    ["nemcon bench --replicas --only takeover --keys 100000", "a takeover with a tenth of the keys"],
     ["nemcon bench --json --directory /data > bench.json", "on another disk, as JSON"],
     ["nemcon bench --only streamed --rounds 1 --profile", "where the time goes"],
     ["nemcon bench --profile --write report.md", "all tables, also in a file"],
@@ -123,7 +124,7 @@ async function run(options: Options, shell: Shell): Promise<void> {
   if (isReplicas) checkDriver("--replicas");
   else if (options.keys !== undefined || options.transactions !== undefined)
     throw usage("--keys and --transactions are for --replicas.");
-  const only = partsOf(options.only, isReplicas ? lab.replicaParts : lab.parts);
+  const only = isReplicas ? replicaPartsOf(options, lab.replicaParts) : partsOf(options.only, lab.parts);
   const common = {
     directory,
     rounds: quick ? 1 : rounds,
@@ -192,6 +193,16 @@ function partsOf(text: string | undefined, parts: ReadonlyMap<string, string>): 
   if (only.has("storage") && !only.has("streamed"))
     throw usage("The part storage repeats the writes of streamed: measure both with --only streamed,storage.");
   return only;
+}
+
+/** The part `log` takes nearly as long as all others, so it has to be asked for. @throws NemconError USAGE */
+function replicaPartsOf(
+  { only, transactions, quick }: Options,
+  parts: ReadonlyMap<string, string>,
+): ReadonlySet<string> {
+  const chosen = new Set(partsOf(only, parts));
+  if (only === undefined && transactions === undefined && quick !== true) chosen.delete("log");
+  return chosen;
 }
 
 /** Checked before the measurement, which takes minutes. @throws NemconError USAGE where the file can't be written */
