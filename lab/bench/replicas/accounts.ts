@@ -15,12 +15,17 @@ export function accountsSchema(rows: number): string[] {
 }
 
 const ADD = "UPDATE account SET balance = balance + $1 WHERE id = $2";
+/**
+ * A vote is stored with its results. Without any, a member of a convoy leaves some 9 bytes in a participant's journal, and
+ * a million of them would not fill it once. A transaction with a key leaves about as much as one with this result.
+ */
+export const ADD_WITH_RESULT = `${ADD} RETURNING lpad(balance::text, 300)`;
 
 /** One cent from an account of the first bank to the same account of the second. */
-export function transfer(account: number): JobBranch[] {
+export function transfer(account: number, sql = ADD): JobBranch[] {
   return BANKS.map((participant, at) => ({
     participant,
-    operations: [{ sql: ADD, parameters: [at === 0 ? -1 : 1, account], expect: { rows: 1 } }],
+    operations: [{ sql, parameters: [at === 0 ? -1 : 1, account], expect: { rows: 1 } }],
   }));
 }
 

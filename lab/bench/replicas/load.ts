@@ -5,14 +5,15 @@ import { latencyOf, oneShot, Samples, type Latency, type OneShot } from "../../i
 import { drive, type Loop } from "../drive.ts";
 import { libraryWay, untilCommitted, withKey } from "../ways/library.ts";
 import type { Way, WayAnswer } from "../ways/way.ts";
-import { BANKS, transfer } from "./accounts.ts";
+import { ADD_WITH_RESULT, BANKS, transfer } from "./accounts.ts";
 
 /**
  * - `plain`: a transfer, which may travel in a convoy.
+ * - `with-result`: the same, and each bank returns a value.
  * - `keyed`: a transfer with an idempotency key, which runs alone.
  * - `key-only`: a request that leaves its key at the first bank, and does nothing else.
  */
-export type ReplicaWork = "plain" | "keyed" | "key-only";
+export type ReplicaWork = "plain" | "with-result" | "keyed" | "key-only";
 
 export interface TurnRequest extends Loop {
   /** Each gets `concurrency` transactions at a time. */
@@ -35,6 +36,7 @@ export interface TurnResult {
 
 const changes: Readonly<Record<ReplicaWork, (request: SubmitOptions) => SubmitOptions>> = {
   plain: (request) => request,
+  "with-result": (request) => request,
   keyed: withKey,
   "key-only": withKey,
 };
@@ -53,7 +55,8 @@ function wayTo(address: string, work: ReplicaWork): Way {
 /** Accounts take turns, so that no conflict rolls a convoy back. */
 function next({ work, rows }: TurnRequest): OneShot {
   sent += 1;
-  return oneShot(work, sent, work === "key-only" ? NO_WORK : transfer(1 + (sent % rows)));
+  if (work === "key-only") return oneShot(work, sent, NO_WORK);
+  return oneShot(work, sent, transfer(1 + (sent % rows), work === "with-result" ? ADD_WITH_RESULT : undefined));
 }
 
 export const methods = {

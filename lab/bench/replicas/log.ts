@@ -44,7 +44,7 @@ export async function measureLog(stage: ReplicaStage, transactions: number): Pro
 
   const samples: LogSample[] = [];
   const beganMs = performance.now();
-  const told = await cluster.fill("plain", transactions, SAMPLES, async (done) => {
+  const told = await cluster.fill("with-result", transactions, SAMPLES, async (done) => {
     stage.progress(`${done.toLocaleString("en-US")} of ${transactions.toLocaleString("en-US")} transactions`);
     const sizes = {
       free: await sizeOfLog(cluster, free.database, free.process),

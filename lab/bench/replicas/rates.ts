@@ -5,11 +5,11 @@ import type { Latency } from "../../index.ts";
 import { processCpuMs } from "../cpu.ts";
 import { checkTransfers, type AnswerCheck } from "./accounts.ts";
 import { BenchCluster, type ClusterShape, type ReplicaStage } from "./cluster.ts";
-import type { ReplicaWork, TurnResult } from "./load.ts";
+import type { TurnResult } from "./load.ts";
 
 export interface ClusterRate extends ClusterShape, AnswerCheck {
   readonly part: "rate" | "coordinators";
-  readonly work: ReplicaWork;
+  readonly work: keyof typeof WARM;
   readonly round: number;
   readonly committed: number;
   readonly aborted: number;
@@ -33,14 +33,14 @@ export const UNDER_WAY = 32;
 interface Comparison {
   readonly part: ClusterRate["part"];
   readonly shapes: readonly ClusterShape[];
-  readonly works: readonly ReplicaWork[];
+  readonly works: readonly ClusterRate["work"][];
   readonly turnMs: number;
   /** How long after a turn CPU time still counts for it. */
   readonly settleMs: number;
 }
 
 /** How many transactions compile a coordinator's code. */
-const WARM: Readonly<Record<ReplicaWork, number>> = { plain: 10_000, keyed: 2_500, "key-only": 0 };
+const WARM = { plain: 10_000, keyed: 2_500 } as const;
 /** The part of a turn in which the pipeline fills. */
 const WARM_UP_PART = 0.1;
 

@@ -18,9 +18,12 @@ export interface ReplicaResults {
 
 export interface ReplicasReport extends Omit<PostgresReport, "measurements">, ReplicaResults {}
 
-/** A holder begins a copy when the log has twice the journal's size and 2 MiB, and deletes rows after the copy. */
+/**
+ * A holder begins a copy when the log has twice the journal's size and 2 MiB, and deletes rows after the copy. A fourth
+ * part is for what is appended meanwhile.
+ */
 function boundOf({ journalBytes }: Pick<LogSize, "journalBytes">): number {
-  return 3 * journalBytes + 2 * 1024 * 1024;
+  return 4 * journalBytes + 2 * 1024 * 1024;
 }
 
 export function checksOf({
@@ -118,7 +121,7 @@ function logFigures(log: LogGrowth): Candidate[] {
   };
   const live = (name: string, logs: readonly WatchedLog[], what: string): Candidate => ({
     name,
-    meaning: `the most live bytes of ${what} / their bound, which is three times the journal and 2 MiB`,
+    meaning: `the most live bytes of ${what} / their bound, which is four times the journal and 2 MiB`,
     direction: "at most",
     target: 1,
     rounds: [Math.max(...logs.map((each) => largest(log, each, (size) => size.liveBytes / boundOf(size))))],
