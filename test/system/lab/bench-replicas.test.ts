@@ -1,0 +1,46 @@
+/** `nemcon bench --replicas` at tiny sizes, on real processes and PostgreSQL servers. */
+
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import type { ReplicasReport } from "../../../lab/bench/index.ts";
+import { nemconAlone } from "../../cli/nemcon.ts";
+import { isMissing } from "../../support/database-servers.ts";
+
+test.skipIf(isMissing("postgres"))(
+  "each part runs at the size that was asked for, and its answers are true",
+  async () => {
+    const directory = mkdtempSync(join(tmpdir(), "nemcon-bench-test-"));
+    onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+    const page = join(directory, "page.md");
+    const sizes = ["--keys", "300", "--transactions", "700", "--quick", "--rows", "1000"];
+    const { code, stdout, stderr } = await nemconAlone(["bench", "--replicas", ...sizes, "--json", "--write", page]);
+    expect({ code, stderr }, stdout).toEqual({ code: 0, stderr: "" });
+    const { verdict, figures, measurements, takeovers, log } = JSON.parse(stdout) as ReplicasReport;
+    expect(verdict).toBe("valid");
+    expect(figures.map(({ name }) => name).join(" ")).toBe(
+      "rate rate-keyed cpu-4-to-1 cpu-4-to-2 takeover log log-in-doubt disk-in-doubt",
+    );
+
+    expect(measurements.map((each) => `${each.journals} ${each.work} ${each.cpuMicros.coordinators.length}`)).toEqual([
+      "local plain 1",
+      "shared plain 1",
+      "local keyed 1",
+      "shared keyed 1",
+      "shared plain 1",
+      "shared plain 2",
+      "shared plain 4",
+    ]);
+    for (const { committed } of measurements) expect(committed).toBeGreaterThan(0);
+
+    // With the key of the request after the takeover.
+    expect(takeovers).toMatchObject([{ keys: 301 }]);
+
+    const { transactions, sizes: last } = log!.samples.at(-1)!;
+    expect(transactions).toBe(700);
+    for (const size of Object.values(last)) for (const value of Object.values(size)) expect(value).toBeGreaterThan(0);
+
+    expect(readFileSync(page, "utf8")).toContain(`nemcon bench --replicas ${sizes.join(" ")}`);
+  },
+);
