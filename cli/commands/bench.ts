@@ -97,7 +97,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --only streamed,paxos,tls --rounds 3", "what Paxos Commit and TLS add to two-phase commit"],
     ["nemcon bench --databases postgres", "over two PostgreSQL servers, with and without nemcon; seven minutes"],
     ["nemcon bench --replicas", "what journals in PostgreSQL cost, and how fast a standby takes over; ten minutes"],
-    ["nemcon bench --replicas --only log", "the log's size over a million transactions; seven minutes"],
+    ["nemcon bench --replicas --only log", "the log's size over a million transactions; ten minutes"],
     ["nemcon bench --replicas --only takeover --keys 100000", "a takeover with a tenth of the keys"],
     ["nemcon bench --json --directory /data > bench.json", "on another disk, as JSON"],
     ["nemcon bench --only streamed --rounds 1 --profile", "where the time goes"],
