@@ -49,6 +49,8 @@ export interface ServeParticipantOptions extends ServeOptions, PortOptions {
 const SWEEP_MS = 60_000;
 /** Rows of closed transactions are dropped when the journal in the users' file takes more than this. */
 const JOURNAL_BYTES = 32 * 1024 * 1024;
+/** The same for a shared journal: a takeover waits for the replay of its rows. */
+const SHARED_JOURNAL_BYTES = 8 * 1024 * 1024;
 const DAY_MS = 86_400_000;
 
 /** @throws NemconError where the configuration, the database or the address does not allow to serve */
@@ -142,7 +144,11 @@ export function prepareParticipant(
         },
         lockWaitMs: times.lockWaitMs,
         limits: config.limits,
-        retention: { keepMs: DAY_MS, maxBytes: JOURNAL_BYTES, sweepMs: SWEEP_MS },
+        retention: {
+          keepMs: DAY_MS,
+          maxBytes: host.replicas === null ? JOURNAL_BYTES : SHARED_JOURNAL_BYTES,
+          sweepMs: SWEEP_MS,
+        },
         network: host.network({}),
         resource,
       }),
