@@ -23,6 +23,8 @@ export interface HolderOptions {
   readonly copyBytes?: number;
   /** By how much the log may outgrow the journal's file before it is copied. Default: 2 MiB. */
   readonly slackBytes?: number;
+  /** How many rows the log may have from its base on before it is copied. Default: any number. */
+  readonly slackRows?: number;
 }
 
 /** fenced: the log has not gone on from this holder's last row. away: the store has not answered for a lease. */
@@ -175,6 +177,7 @@ export class LogHolder implements Replication {
   }
 
   private hasOutgrown(capture: ChangeCapture): boolean {
+    if (this.last.sequence - this.last.base >= (this.options.slackRows ?? Number.POSITIVE_INFINITY)) return true;
     if (this.extent.bytes < this.compareAtBytes) return false;
     this.compareAtBytes = 2 * capture.fileBytes + (this.options.slackBytes ?? 2 * 1024 * 1024);
     return this.extent.bytes >= this.compareAtBytes;

@@ -73,3 +73,13 @@ export interface LogStore {
   trim(name: string, from: number, to: number, last: LogPosition): Promise<void>;
   close(): void;
 }
+
+/** The connection over which a replica watches the store. */
+export interface ReplicaStore extends LogStore {
+  /** Makes the store ready for use. @throws NemconError DATABASE_UNUSABLE */
+  setUp(): Promise<void>;
+  /** How the store may lose rows that it has confirmed. */
+  warnings(): Promise<string[]>;
+  /** A further connection, whose session shows that this holder lives. */
+  forHolder(holder: string): LogStore;
+}

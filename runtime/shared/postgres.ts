@@ -4,7 +4,15 @@ import { hash } from "node:crypto";
 import type { Client, DatabaseError, QueryResult } from "pg";
 import { Connector, readPostgresAddress, sharesSessions } from "../drivers/index.ts";
 import { NemconError } from "../errors/index.ts";
-import { ROW_BYTES, type Head, type HolderDetails, type LogPosition, type LogRow, type LogStore } from "./log.ts";
+import {
+  ROW_BYTES,
+  type Head,
+  type HolderDetails,
+  type LogPosition,
+  type LogRow,
+  type LogStore,
+  type ReplicaStore,
+} from "./log.ts";
 
 const TABLES = `
   CREATE TABLE IF NOT EXISTS nemcon.names (cluster text, name text, PRIMARY KEY (cluster, name));
@@ -63,7 +71,7 @@ export function shortHolder(holder: string): string {
   return hash("sha256", holder).slice(0, 12);
 }
 
-export class PostgresStore implements LogStore {
+export class PostgresStore implements ReplicaStore {
   session = 0;
   private readonly connector: Connector;
   private readonly cluster: string;

@@ -1,16 +1,15 @@
 /** A process among others that share their journals: it watches the store, follows logs, and claims and loses names. */
 
 import { randomUUID } from "node:crypto";
-import { setTimeout as delay } from "node:timers/promises";
-import type { Scheduler } from "../engine/index.ts";
+import type { Clock, Scheduler } from "../engine/index.ts";
 import { NemconError } from "../errors/index.ts";
 import type { Log } from "../logs/index.ts";
 import { openCache, type Cache } from "./cache.ts";
 import { wishesOfCoordinator, wishFor, type Wish } from "./choice.ts";
 import { Follower } from "./follower.ts";
-import { LogHolder, type Loss } from "./holder.ts";
+import { LogHolder, type HolderOptions, type Loss } from "./holder.ts";
 import { Leases, type WatchedHead } from "./leases.ts";
-import { isInDirectory } from "./log.ts";
+import { isInDirectory, type ReplicaStore } from "./log.ts";
 import { LocalJournal } from "./moving-in.ts";
 import { PostgresStore } from "./postgres.ts";
 
@@ -29,8 +28,18 @@ export interface HeldNode {
   close(): void;
 }
 
+/** What the simulator replaces (lab/takeovers/). */
+export interface ReplicaPorts {
+  readonly store: ReplicaStore;
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly newHolderId: () => string;
+  readonly copying?: Pick<HolderOptions, "copyBytes" | "slackBytes" | "slackRows">;
+}
+
 export interface ReplicaOptions {
   readonly url: string;
+  /** Default: the PostgreSQL at `url`, the system's clock, and random ids. */
+  readonly ports?: ReplicaPorts;
   readonly cluster: string;
   readonly role: "coordinator" | "participant";
   /** A participant's name; at a coordinator, that of a local journal. */
@@ -67,7 +76,8 @@ export class Replica {
   /** Names that this process has taken from another holder. */
   takeovers = 0;
   private readonly options: ReplicaOptions;
-  private readonly store: PostgresStore;
+  private readonly ports: ReplicaPorts;
+  private readonly store: ReplicaStore;
   private readonly leases: Leases;
   private readonly cache: Cache;
   private local: LocalJournal | null;
@@ -89,7 +99,12 @@ export class Replica {
   constructor(options: ReplicaOptions) {
     const { url, cluster, role, node, directory, leaseMs } = options;
     this.options = options;
-    this.store = PostgresStore.at(url, cluster);
+    this.ports = options.ports ?? {
+      store: PostgresStore.at(url, cluster),
+      clock: { nowMs: () => performance.now() },
+      newHolderId: randomUUID,
+    };
+    this.store = this.ports.store;
     this.leases = new Leases(leaseMs);
     this.local = LocalJournal.in(directory, { cluster, node, role });
     this.cache = openCache(directory);
@@ -138,9 +153,19 @@ export class Replica {
 
   private async watch(): Promise<void> {
     const { leaseMs, onFatal } = this.options;
-    const { signal } = this.stopping;
-    while (await delay(leaseMs / LOOKS, true, { signal }).catch(() => false))
+    while (await this.wait(leaseMs / LOOKS))
       await this.look().catch((thrown: unknown) => onFatal(NemconError.from(thrown)));
+  }
+
+  /** @returns false: the replica stops */
+  private async wait(delayMs: number): Promise<boolean> {
+    const { signal } = this.stopping;
+    if (signal.aborted) return false;
+    const over = Promise.withResolvers<boolean>();
+    const timer = this.options.scheduler.after(delayMs, () => over.resolve(true));
+    const stop = (): void => (timer.cancel(), over.resolve(false));
+    signal.addEventListener("abort", stop);
+    return over.promise.finally(() => signal.removeEventListener("abort", stop));
   }
 
   private async look(): Promise<void> {
@@ -149,7 +174,7 @@ export class Replica {
       await this.check();
       const heads = await store.heads(options.role === "participant" ? options.node : null);
       this.heads = this.leases
-        .judge(heads, store.session, performance.now())
+        .judge(heads, store.session, this.ports.clock.nowMs())
         .map((head) => (this.givenUp.get(head.name) === head.holder ? { ...head, free: "released" } : head));
       const { failed } = this;
       if ((heads.find(({ name }) => name === failed?.name)?.sequence ?? 0) > (failed?.sequence ?? 0))
@@ -189,8 +214,8 @@ export class Replica {
 
   private async check(): Promise<void> {
     if (this.checkedMs === null) await this.store.setUp();
-    else if (performance.now() - this.checkedMs < CHECK_MS) return;
-    this.checkedMs = performance.now();
+    else if (this.ports.clock.nowMs() - this.checkedMs < CHECK_MS) return;
+    this.checkedMs = this.ports.clock.nowMs();
     for (const warning of await this.store.warnings()) this.tellOnce(warning);
   }
 
@@ -245,7 +270,7 @@ export class Replica {
 
   private async claim(name: string, follower: Follower, head: WatchedHead | undefined): Promise<void> {
     const { role, zone, scheduler, leaseMs, log, address, open } = this.options;
-    const [id, file, { local }] = [randomUUID(), this.cache.fileOf(name), this];
+    const [id, file, { local }] = [this.ports.newHolderId(), this.cache.fileOf(name), this];
     const details = {
       role,
       node: head?.node ?? name,
@@ -254,7 +279,7 @@ export class Replica {
       state: local === null ? "opening" : "moving",
     } as const;
     const holder = new LogHolder(
-      { store: this.store.forHolder(id), name, holder: id, details, scheduler, leaseMs },
+      { ...this.ports.copying, store: this.store.forHolder(id), name, holder: id, details, scheduler, leaseMs },
       local === null ? follower.last : { ...follower.last, base: 0 },
     );
     this.givenUp.set(name, id);
