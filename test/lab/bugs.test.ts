@@ -2,10 +2,13 @@
 import { expect, test } from "vitest";
 import type { Bug } from "../../lab/bugs/bug.ts";
 import { bugs, withBug } from "../../lab/bugs/plant.ts";
+import { takeoverBugs } from "../../lab/bugs/takeovers.ts";
 import { found, type RuleName } from "../../lab/simulate/checks/judges.ts";
 import { runSchedule } from "../../lab/simulate/run.ts";
 import { drawSchedule } from "../../lab/simulate/schedule/schedule.ts";
 import type { Schedule } from "../../lab/simulate/schedule/scheduled.ts";
+import { runTakeovers } from "../../lab/takeovers/index.ts";
+import { inCi } from "../support/counts.ts";
 import { keptSeed } from "./kept-seeds.ts";
 
 function scheduleOf({ protocol, mixed, workload, faults }: Bug, seed: number): Schedule {
@@ -37,4 +40,16 @@ test.each(bugs.filter(({ foundBy }) => foundBy === undefined))("$name: $what", a
   };
   await expectSeen(bug.name, bug.seenBy);
   if (bug.writeAhead === true) await expectSeen(`${bug.name}, write-ahead`, ["write-ahead"]);
+});
+
+/** Seeds that have passed without a bug. Several bugs share one, and a run takes half a second. */
+const passed = new Set<number>();
+
+test.runIf(inCi).each(takeoverBugs)("$name: $what", async ({ name, planted, seenBy }) => {
+  const seed = await keptSeed("takeovers", name, async (each) => {
+    const { violations } = await runTakeovers(each, { planted, until: seenBy });
+    return violations.some(({ rule }) => seenBy.includes(rule));
+  });
+  if (!passed.has(seed)) expect((await runTakeovers(seed)).violations, `seed ${seed} without the bug`).toEqual([]);
+  passed.add(seed);
 });

@@ -25,7 +25,7 @@ const node = [
 const server = [...node, "runtime/node", "service", "service/grpc", "service/http"];
 const roles = ["coordinator", "participant", "acceptor"];
 const processes = [...server, "runtime/process", "client", "lab"];
-const labs = ["lab/bench", "lab/cluster", "lab/compare", "lab/demo", "lab/testing"];
+const labs = ["lab/bench", "lab/cluster", "lab/compare", "lab/demo", "lab/takeovers", "lab/testing"];
 
 /** From the lowest folder to the highest. */
 const allowed: Readonly<Record<string, Row>> = {
@@ -62,7 +62,13 @@ const allowed: Readonly<Record<string, Row>> = {
   participant: {
     folders: server,
     packages: any,
-    entries: ["participant.ts", "tables/index.ts", "messaging/*", "resources/external/{resource,tickets,parts}.ts"],
+    entries: [
+      "participant.ts",
+      "tables/index.ts",
+      "messaging/*",
+      "resources/external/{resource,tickets,parts}.ts",
+      "resources/sql-server/{ownership,connections,server}.ts",
+    ],
   },
   acceptor: { folders: server, packages: any, entries: ["acceptor.ts"] },
   // Its index.ts is what applications get. The command and the lab also use what lies below that.
@@ -75,7 +81,16 @@ const allowed: Readonly<Record<string, Row>> = {
   orm: { folders: ["leaf"], packages: none },
   relay: { folders: ["leaf", "client"], packages: /^(node:|@nats-io\/)/, entries: ["marks.ts"] },
   recovery: { folders: [...server, "participant", "client"], packages: grpc },
-  lab: { folders: [...base, "runtime/engine", "client", "relay", ...roles], packages: /^(node:|better-sqlite3$)/ },
+  lab: {
+    folders: [...base, "runtime/engine", "client", "relay", ...roles],
+    packages: /^(node:|better-sqlite3$)/,
+    entries: ["simulate/world/timeline.ts", "bugs/takeovers.ts"],
+  },
+  // Apart from lab/simulate, since it runs journals in SQLite.
+  "lab/takeovers": {
+    folders: [...base, ...runtime("engine", "journal", "logs", "shared"), "lab", ...roles],
+    packages: /^node:/,
+  },
   "lab/testing": { folders: [...processes, ...roles], packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/ },
   "lab/bench": { folders: [...processes, "lab/cluster"], packages: /^(node:|better-sqlite3$|pg$|@grpc\/grpc-js$)/ },
   // These entries load no gRPC, so that --help need not wait for it.
@@ -153,6 +168,8 @@ function forbidden(file: string, target: string): string[] {
   if (!isFile(target))
     return row.packages.test(target) ? [] : [`${file}: ${from} may not import the package ${target}`];
   if (from === to || row.folders === "any") return [];
+  // These bugs are planted in a folder above the lab. Nothing else there imports them, so the simulator loads no SQLite.
+  if (file === "lab/bugs/takeovers.ts" && target === "lab/takeovers/index.ts") return [];
   if (!row.folders.includes(rowOf(to))) return [`${file}: ${from} may not import ${to}`];
   // A planted bug changes a machine from outside, and has to know its inside.
   if (file.startsWith("lab/bugs/") && to === "protocols") return [];

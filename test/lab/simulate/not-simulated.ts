@@ -146,7 +146,12 @@ export const notSimulated = [
       "coordinator/replicas/",
       "participant/coordinator-links.ts",
     ],
-    tests: ["test/runtime/shared/", "test/integration/databases/shared-log.test.ts", "test/system/replicas/"],
+    tests: [
+      "test/runtime/shared/",
+      "test/integration/databases/shared-log.test.ts",
+      "test/system/replicas/",
+      "test/lab/simulate/takeovers.test.ts",
+    ],
   },
   { files: ["cli/", "trace/"], tests: ["test/cli/", "test/trace/"] },
   {
