@@ -12,7 +12,7 @@ export { COUNTED_TIMERS, withinBudgets, type Budget, type Budgets } from "./expl
 export { exploreMachines } from "./explore/machines/index.ts";
 export { modelOf, type Model } from "./explore/machines/model.ts";
 export { specNamed, specNames, type SpecName } from "./explore/specs/named.ts";
-export { loadBugs } from "./load-bugs.ts";
+export { fromClone, loadBugs } from "./load-bugs.ts";
 export { randomFor, SeededRandom, Zipfian } from "./random.ts";
 export type { BrokenSchedule, Tally } from "./simulate/batch.ts";
 export { names as protocolNames, safeRuns, type Protocols } from "./simulate/capabilities.ts";

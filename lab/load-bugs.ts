@@ -4,9 +4,14 @@ import type * as Bugs from "./bugs/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 
 /** @throws NemconError USAGE in the published package */
-export async function loadBugs(): Promise<typeof Bugs> {
+export function loadBugs(): Promise<typeof Bugs> {
+  return fromClone(import("./bugs/index.ts"));
+}
+
+/** @param loading the import of a file in lab/bugs/ @throws NemconError USAGE in the published package */
+export async function fromClone<Module>(loading: Promise<Module>): Promise<Module> {
   try {
-    return await import("./bugs/index.ts");
+    return await loading;
   } catch (error) {
     if (!(error instanceof Error) || !("code" in error) || error.code !== "ERR_MODULE_NOT_FOUND") throw error;
     throw new NemconError(

@@ -24,12 +24,14 @@ import { type Output, counted } from "../output.ts";
 import { withExamples, type Shell } from "../shell.ts";
 import { commandFor, tellFaults, tellReplay } from "../simulate/tell.ts";
 
+type WorkloadKind = "operations" | "money" | "messages" | "tickets";
+
 interface Options {
   readonly protocol?: string;
   readonly seed: number;
   readonly schedules: number;
   readonly faults?: FaultClass;
-  readonly workload?: "operations" | "money" | "messages" | "tickets";
+  readonly workload?: WorkloadKind | "takeovers";
   readonly storage?: StorageKind;
   readonly workers?: number;
   readonly bug?: string;
@@ -39,6 +41,8 @@ interface Options {
 const LARGEST_SEED = 2 ** 31 - 1;
 const LARGEST_SCHEDULES = 1_000_000_000;
 const DEFAULT_SCHEDULES = 1_000;
+/** Each of these opens real journals, and takes far longer. */
+const DEFAULT_TAKEOVERS = 100;
 
 export function define(command: Command, shell: Shell): void {
   command
@@ -73,9 +77,10 @@ export function define(command: Command, shell: Shell): void {
         "--workload <name>",
         "operations: operations that can conflict; money: transfers between accounts, whose sum never changes; " +
           "messages: idempotency keys, messages and locks too, which only some of the others have; " +
-          "tickets: services that join, and are late, die or get a request twice; implies --storage external-databases " +
+          "tickets: services that join, and are late, die or get a request twice; implies --storage external-databases; " +
+          `takeovers: replicas share journals, and paused ones wake beside their successors; ${DEFAULT_TAKEOVERS} schedules by default ` +
           "(default: operations; mixed: either)",
-      ).choices(["operations", "money", "messages", "tickets"]),
+      ).choices(["operations", "money", "messages", "tickets", "takeovers"]),
     )
     .addOption(
       new Option(
@@ -89,7 +94,12 @@ export function define(command: Command, shell: Shell): void {
     // Planted bugs are for those who work on nemcon: docs/internals/lab.md has their names, and the published package none.
     .addOption(new Option("--bug <name>").hideHelp())
     .option("--trace <file>", "write the trace of the broken schedule, or of the only one, for nemcon check")
-    .action(() => run(command.opts<Options>(), shell));
+    .action(() => {
+      const { workload, ...options } = command.opts<Options>();
+      if (workload !== "takeovers") return run({ ...options, ...(workload && { workload }) }, shell);
+      const isGiven = command.getOptionValueSource("schedules") !== "default";
+      return runTakeovers(isGiven ? options : { ...options, schedules: DEFAULT_TAKEOVERS }, shell);
+    });
   withExamples(command, [
     ["nemcon simulate", "a thousand schedules for each safe protocol, and a thousand with all of them together"],
     [
@@ -116,7 +126,14 @@ function protocolsOf({ protocol }: Options, bug: Bug | null): readonly Protocols
   return safeRuns;
 }
 
-async function run(options: Options, shell: Shell): Promise<void> {
+/** @throws NemconError USAGE */
+async function runTakeovers(options: Options, shell: Shell): Promise<void> {
+  const other = (["protocol", "faults", "storage", "workers", "trace"] as const).find((name) => name in options);
+  if (other !== undefined) throw usage(`--workload takeovers takes only --seed and --schedules: leave out --${other}.`);
+  await (await import("../simulate/takeovers.ts")).simulateTakeovers(options, shell);
+}
+
+async function run(options: Options & { readonly workload?: WorkloadKind }, shell: Shell): Promise<void> {
   const { output, signal } = shell;
   const { seed, schedules, workers, bug = null, trace } = options;
   const planted = bug === null ? null : (await loadBugs()).bugNamed(bug);

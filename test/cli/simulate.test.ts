@@ -38,6 +38,18 @@ test("shows a planted bug with its shrunk schedule and the command that runs it 
   expect((await nemcon(again)).code).toBe(1);
 });
 
+test("shows a broken takeover with its story and its command, and refuses options that takeovers lack", async () => {
+  const takeovers = ["simulate", "--workload", "takeovers"];
+  const { code, stdout } = await nemcon([...takeovers, "--bug", "repeat-over-any-row"]);
+  expect(code).toBe(1);
+  expect(stdout).toMatch(/serves P1 as incarnation 1[^]*broken: (told is kept|fenced)/);
+  expect(stdout).toMatch(
+    /again: nemcon simulate --workload takeovers --seed \d+ --schedules 1 --bug repeat-over-any-row/,
+  );
+  const refused = await nemcon([...takeovers, "--protocol", "3pc"]);
+  expect(refused).toMatchObject({ code: 64, stderr: expect.stringContaining("leave out --protocol") });
+});
+
 test("writes a run as a trace that nemcon check reads", async () => {
   const file = join(directory, "run.ndjson");
   const args = ["simulate", "--protocol", "3pc", "--seed", "7", "--schedules", "1", "--trace", file];
