@@ -57,10 +57,11 @@ export class ReplicatedCluster {
     return this.opened.filter(({ state, process }) => state === "serving" && !process.isKilled);
   }
 
-  /** Whether each name has one node, and nothing is under way. */
+  /** Whether each name has one node, a coordinator's among them, and nothing is under way. */
   get isAtRest(): boolean {
     const { nodes, scene } = this;
     return (
+      nodes.length > PARTICIPANTS.length &&
       nodes.length === this.logs.heads(null).length &&
       nodes.every((node) => node.isAwake && !scene.judges.isFenced(node) && node.core.engine.liveCount === 0) &&
       this.servers.values().every(({ prepared }) => prepared.size === 0)

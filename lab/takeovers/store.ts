@@ -40,10 +40,12 @@ export class SimulatedLogs {
 
   heads(only: string | null): Head[] {
     const names = [...this.logs.keys()].filter((name) => only === null || name === only).toSorted();
-    return names.map((name) => {
-      const { body: _body, ...last } = this.read(name, 0).at(-1) as SimulatedLogRow;
+    return names.flatMap((name) => {
+      const row = this.read(name, 0).at(-1);
+      if (row === undefined) return [];
+      const { body: _body, ...last } = row;
       const isConnected = this.sessions.entries().some(([each, holder]) => holder === last.holder && each.hasSession);
-      return { ...last, name, isConnected };
+      return [{ ...last, name, isConnected }];
     });
   }
 
