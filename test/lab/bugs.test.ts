@@ -42,14 +42,15 @@ test.each(bugs.filter(({ foundBy }) => foundBy === undefined))("$name: $what", a
   if (bug.writeAhead === true) await expectSeen(`${bug.name}, write-ahead`, ["write-ahead"]);
 });
 
-/** Seeds that have passed without a bug. Several bugs share one, and a run takes half a second. */
-const passed = new Set<number>();
+/** By seed. Several bugs share one, and a run takes half a second. */
+const withoutBug = new Map<number, Awaited<ReturnType<typeof runTakeovers>>>();
 
 test.runIf(inCi).each(takeoverBugs)("$name: $what", async ({ name, planted, seenBy }) => {
   const seed = await keptSeed("takeovers", name, async (each) => {
     const { violations } = await runTakeovers(each, { planted, until: seenBy });
     return violations.some(({ rule }) => seenBy.includes(rule));
   });
-  if (!passed.has(seed)) expect((await runTakeovers(seed)).violations, `seed ${seed} without the bug`).toEqual([]);
-  passed.add(seed);
+  const result = withoutBug.get(seed) ?? (await runTakeovers(seed));
+  withoutBug.set(seed, result);
+  expect(result.violations, `seed ${seed} without the bug`).toEqual([]);
 });
