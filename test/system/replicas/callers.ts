@@ -1,0 +1,55 @@
+/** What the callers of faults.test.ts share: the load balancer's address, a history, and the signal to stop. */
+
+import { onTestFinished } from "vitest";
+import { connect, type Client, type ConnectOptions } from "../../../client/index.ts";
+import { randomFor } from "../../../lab/random.ts";
+import { History } from "./history.ts";
+
+const PATIENT: ConnectOptions = { defaultTimeoutMs: 10_000, retryBudget: { ratio: 1, reserve: 10_000 } };
+
+export class Callers {
+  readonly history = new History();
+  readonly random: ReturnType<typeof randomFor>;
+  private readonly address: string;
+  private readonly loops: Promise<void>[] = [];
+  private isStopped = false;
+
+  constructor(address: string, seed: number) {
+    this.address = address;
+    this.random = randomFor(seed);
+    onTestFinished(() => void (this.isStopped = true));
+  }
+
+  /** Each client has a connection of its own, and so a coordinator of its own. */
+  connect(options = PATIENT): Client {
+    const client = connect(this.address, options);
+    onTestFinished(() => client.close());
+    return client;
+  }
+
+  /** Each request has a connection of its own, and so goes to another coordinator. @throws the reason of a refusal */
+  async fetch<Answer>(path: string, timeoutMs: number, body?: object): Promise<Answer> {
+    const response = await fetch(`http://${this.address}/v1/${path}`, {
+      headers: { connection: "close", "content-type": "application/json" },
+      signal: AbortSignal.timeout(timeoutMs),
+      ...(body && { method: "POST", body: JSON.stringify(body) }),
+    });
+    const answer = (await response.json()) as Answer & { reason?: string };
+    if (!response.ok) throw new Error(answer.reason);
+    return answer;
+  }
+
+  /** Runs `step` again and again until `stop`, which throws what a step has thrown. */
+  repeat(step: (number: number) => Promise<unknown>): void {
+    const loop = async (): Promise<void> => {
+      for (let number = 0; !this.isStopped; number += 1) await step(number);
+    };
+    this.loops.push(loop());
+    this.loops.at(-1)!.catch(() => undefined);
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    await Promise.all(this.loops);
+  }
+}

@@ -1,0 +1,66 @@
+/**
+ * Three coordinators behind HAProxy and two services with three replicas each, over a PostgreSQL with a synchronous
+ * standby. All of it ends with the test.
+ */
+
+import { Pool } from "pg";
+import { onTestFinished } from "vitest";
+import { haproxy } from "../../support/haproxy.ts";
+import { wayTo } from "./network.ts";
+import { primaryAndStandby } from "./postgres.ts";
+import { replicas, type ReplicaProcess } from "./replicas.ts";
+
+const SERVICES = ["orders", "stock"];
+/** Without keys, so that an effect which is there twice shows. */
+const SCHEMA = [
+  "CREATE TABLE entry (id text)",
+  "CREATE TABLE taken (id text)",
+  "CREATE TABLE fenced (at serial, lock text, token bigint)",
+];
+
+export type Cluster = Awaited<ReturnType<typeof startCluster>>;
+
+export async function startCluster() {
+  const [group, postgres] = [replicas(), await primaryAndStandby()];
+  for (const database of ["journals", ...SERVICES]) await postgres.primary.create(database, ...SCHEMA);
+  const ways = new Map<ReplicaProcess, Awaited<ReturnType<typeof wayTo>>>();
+  const three = async (name: string, database: string, args: (url: string) => string[]) => {
+    const some: ReplicaProcess[] = [];
+    for (const letter of "abc") {
+      const way = await wayTo(() => postgres.primary.port);
+      some.push(await group.add(`${name}-${letter}`, ...args(`postgres://postgres@127.0.0.1:${way.port}/${database}`)));
+      ways.set(some.at(-1)!, way);
+    }
+    return some;
+  };
+  const coordinators = await three("coordinator", "journals", (url) => ["coordinator", "--journal", url]);
+  const address = await haproxy(
+    group.directory,
+    coordinators.map((each) => each.address),
+  );
+  const services: ReplicaProcess[][] = [];
+  for (const name of SERVICES)
+    services.push(
+      await three(name, name, (url) => [
+        "participant",
+        "--node",
+        name,
+        "--database",
+        url,
+        "--journal",
+        "database",
+        "--coordinators",
+        address,
+        "--connections",
+        "6",
+      ]),
+    );
+  await Promise.all(group.all.map((each) => each.start()));
+  const own = await wayTo(() => postgres.primary.port);
+  const pool = new Pool({ connectionString: `postgres://postgres@127.0.0.1:${own.port}/stock` }).on(
+    "error",
+    () => undefined,
+  );
+  onTestFinished(() => pool.end());
+  return { group, postgres, ways, coordinators, services, address, pool };
+}
