@@ -61,7 +61,7 @@ const trace = z
   .string({ error: "a path" })
   .default("")
   .describe(
-    "A file that gets every step, message and forced write of this node (docs/internals/formats.md); empty: none.",
+    "A file that gets every step, message and forced write of this node (docs/internals/formats.md); empty: none. `{node}` in it stands for the node's name: a replica may hold several.",
   );
 
 export const peers = count(1, 100_000)

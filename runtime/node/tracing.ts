@@ -32,13 +32,14 @@ export const TRACED_AGAIN = "traced from here on";
 /**
  * Opens a trace file and appends to it.
  *
- * @param file "": no trace is written
+ * @param path "": no trace is written; `{node}` in it stands for the node's name
  * @param whileFile events are written only while this file exists, and only those of the transactions in it, a line each; if
  *   it is empty, all. Default: always all
  * @throws NemconError DIRECTORY_UNWRITABLE if the file can't be opened
  */
-export function openTracing(file: string, node: TracedNode, log: Log, whileFile?: string): Tracing | null {
-  if (file === "") return null;
+export function openTracing(path: string, node: TracedNode, log: Log, whileFile?: string): Tracing | null {
+  if (path === "") return null;
+  const file = path.replaceAll("{node}", node.node);
   const { handle: own, after } = opened(file);
   let handle: number | null = own;
   let timer: NodeJS.Timeout | null = null;
@@ -89,8 +90,10 @@ function textOf(file: string): string | null {
 function opened(file: string): { readonly handle: number; readonly after: number } {
   try {
     const handle = openSync(file, "a+");
-    const { event, endBytes } = lastEventIn(handle, fstatSync(handle).size);
-    ftruncateSync(handle, endBytes);
+    const { size } = fstatSync(handle);
+    const { event, endBytes } = lastEventIn(handle, size);
+    // The former holder of a shared journal may still be appending.
+    if (endBytes < size) ftruncateSync(handle, endBytes);
     return { handle, after: event?.lamport ?? 0 };
   } catch (cause) {
     const what = cause instanceof Error ? cause.message : String(cause);

@@ -42,3 +42,19 @@ test("events are written only while the file exists, and the trace says where it
   receive("after");
   expect(new Set(written())).toEqual(new Set(["start", AGAIN, "meanwhile", "chosen"]));
 });
+
+test("with {node} in the path each node has a file, in which its next holder goes on counting", () => {
+  const directory = mkdtempSync(join(tmpdir(), "nemcon-tracing-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  for (const [node, incarnation] of [["a", 1] as const, ["b", 1] as const, ["a", 2] as const]) {
+    const traced = { node, role: "coordinator", host: node, incarnation, sequence: 0 };
+    openTracing(join(directory, "{node}.trace"), traced, silentLog())?.close();
+  }
+  const events = (node: string): unknown[] =>
+    readFileSync(join(directory, `${node}.trace`), "utf8")
+      .trimEnd()
+      .split("\n")
+      .map((line) => JSON.parse(line) as unknown);
+  expect(events("a")).toMatchObject([1, 2].map((count) => ({ node: "a", incarnation: count, lamport: count })));
+  expect(events("b")).toMatchObject([{ node: "b", lamport: 1 }]);
+});
