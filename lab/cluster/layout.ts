@@ -120,6 +120,7 @@ const SHORT_LOG = `--wal-extend-bytes=${4 * 1024 * 1024}`;
  * @param allowUnsafe true: allow protocols that lose atomicity under faults that do happen
  * @param signal aborting it stops the servers that have started by then
  * @param argumentsFor more arguments for the server of this name
+ * @param journals for each coordinator, the address of the empty PostgreSQL that they share; null: each has its directory
  */
 export async function startCluster(
   layout: DevLayout,
@@ -127,6 +128,7 @@ export async function startCluster(
   events: SupervisorEvents,
   signal: AbortSignal,
   argumentsFor: (name: string) => readonly string[] = () => [],
+  journals: ReadonlyMap<string, string> | null = null,
 ): Promise<Supervisor> {
   const { directory, coordinators, participants, acceptors } = layout;
   const { journalFile, nodeIn, NOBODY, restoreUnderNewName } = await import("../../runtime/journal/index.ts");
@@ -161,6 +163,22 @@ export async function startCluster(
     ...(group === "" ? [] : ["--acceptors", group]),
     ...(allowUnsafe ? ["--protocol-unsafe", "allowed"] : []),
   ];
+  const startCoordinator = ({ name, address }: Member): Promise<number> => {
+    const [own, journal] = [join(directory, name), journals?.get(name)];
+    const storing = journal === undefined ? ["--node", name, SHORT_LOG] : ["--journal", journal];
+    return supervisor.start({
+      name,
+      logFile: logFile(name),
+      args: ["coordinator", ...storing, "--listen", address, "--directory", own, ...more, ...argumentsFor(name)],
+      ...(journal === undefined && { prepare: prepare("coordinator", name, journalFile(own)) }),
+    });
+  };
+  let hasFailed = false;
+  /** A replica takes the next name that is free, so in this order each gets the one that it has in the layout. */
+  const startReplicas = async (): Promise<void> => {
+    for (const coordinator of coordinators) if (!hasFailed && !signal.aborted) await startCoordinator(coordinator);
+    signal.throwIfAborted();
+  };
   const stop = (): void => void supervisor.stop();
   signal.addEventListener("abort", stop);
   try {
@@ -184,25 +202,7 @@ export async function startCluster(
           ],
         }),
       ),
-      ...coordinators.map(({ name, address }) =>
-        supervisor.start({
-          name,
-          logFile: logFile(name),
-          args: [
-            "coordinator",
-            "--node",
-            name,
-            "--listen",
-            address,
-            "--directory",
-            join(directory, name),
-            ...more,
-            SHORT_LOG,
-            ...argumentsFor(name),
-          ],
-          prepare: prepare("coordinator", name, journalFile(join(directory, name))),
-        }),
-      ),
+      journals === null ? Promise.all(coordinators.map(startCoordinator)) : startReplicas(),
       ...participants.map(({ name, address, database }) =>
         supervisor.start({
           name,
@@ -228,6 +228,7 @@ export async function startCluster(
     isNew = false;
     return supervisor;
   } catch (thrown) {
+    hasFailed = true;
     await supervisor.stop();
     throw thrown;
   } finally {

@@ -4,7 +4,7 @@
  */
 
 import { createServer, type Server } from "node:http";
-import { connect, type Socket } from "node:net";
+import { connect, createServer as createTcpServer, type Server as TcpServer, type Socket } from "node:net";
 import { randomFor } from "../index.ts";
 
 /** What happens to the data from one node to another. */
@@ -24,26 +24,38 @@ const MOST_WAITING = 4 * 1024 * 1024;
 export class LinkProxies {
   private readonly random = randomFor(1);
   private readonly servers: Server[] = [];
+  private readonly tunnels: TcpServer[] = [];
   private readonly nodes = new Map<string, string>();
   private readonly conditions = new Map<string, LinkCondition>();
   private readonly connections = new Set<Connection>();
   /** Connections that begin while the network between their ends is cut. */
-  private waiting: { readonly from: string; readonly to: string; readonly begin: () => void }[] = [];
+  private waiting: {
+    readonly from: string;
+    readonly to: string;
+    readonly socket: Socket;
+    readonly begin: () => void;
+  }[] = [];
 
   /** Starts the proxy through which a node connects to the others. @returns its address */
   async proxyFor(node: string): Promise<string> {
     const server = createServer((_request, response) => response.writeHead(405).end());
     server.on("connect", ({ url = "" }, socket: Socket, head: Buffer) => {
       const to = this.nodes.get(url) ?? url;
-      const begin = (): void => this.connect({ from: node, to, address: url }, socket, head);
-      if (this.isCut(node, to) || this.isCut(to, node)) this.waiting.push({ from: node, to, begin });
-      else begin();
-      socket.on("error", () => socket.destroy());
+      this.accept({ from: node, to, address: url }, socket, head);
     });
     this.servers.push(server);
-    await new Promise<void>((resolve, reject) => server.once("error", reject).listen(0, HOST, resolve));
-    const address = server.address();
-    return `${HOST}:${typeof address === "object" && address !== null ? address.port : 0}`;
+    return listening(server);
+  }
+
+  /**
+   * For a connection that knows no proxies, such as one to a database.
+   *
+   * @returns an address at which `from` reaches the server `to`, which serves at `address`
+   */
+  tunnel(from: string, to: string, address: string): Promise<string> {
+    const server = createTcpServer((socket) => this.accept({ from, to, address }, socket, null));
+    this.tunnels.push(server);
+    return listening(server);
   }
 
   /** Starts a proxy for each server. @returns the addresses of the proxies, by the servers' names */
@@ -96,14 +108,25 @@ export class LinkProxies {
       server.closeAllConnections();
       server.close();
     }
+    for (const server of this.tunnels) server.close();
+    for (const { socket } of this.waiting) socket.destroy();
   }
 
-  private connect(ends: Ends, inner: Socket, head: Buffer): void {
+  /** @param head what followed the request to the proxy; null: there was none */
+  private accept(ends: Ends, socket: Socket, head: Buffer | null): void {
+    const { from, to } = ends;
+    const begin = (): void => this.connect(ends, socket, head);
+    if (this.isCut(from, to) || this.isCut(to, from)) this.waiting.push({ from, to, socket, begin });
+    else begin();
+    socket.on("error", () => socket.destroy());
+  }
+
+  private connect(ends: Ends, inner: Socket, head: Buffer | null): void {
     if (inner.destroyed) return;
     const colon = ends.address.lastIndexOf(":");
     const outer = connect(Number(ends.address.slice(colon + 1)), ends.address.slice(0, colon));
-    outer.once("connect", () => inner.write("HTTP/1.1 200 OK\r\n\r\n"));
-    if (head.length > 0) outer.write(head);
+    if (head !== null) outer.once("connect", () => inner.write("HTTP/1.1 200 OK\r\n\r\n"));
+    if (head !== null && head.length > 0) outer.write(head);
     const connection = new Connection(ends, { inner, outer }, (from, to) => this.delayOf(from, to));
     this.connections.add(connection);
     connection.onClosed = () => this.connections.delete(connection);
@@ -222,6 +245,13 @@ class Way {
     }
     if (this.from.isPaused()) this.from.resume();
   }
+}
+
+/** @returns the server's address */
+async function listening(server: TcpServer): Promise<string> {
+  await new Promise<void>((resolve, reject) => server.once("error", reject).listen(0, HOST, resolve));
+  const address = server.address();
+  return `${HOST}:${typeof address === "object" && address !== null ? address.port : 0}`;
 }
 
 function key(from: string, to: string): string {

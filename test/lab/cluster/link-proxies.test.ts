@@ -1,7 +1,7 @@
 /** The network between servers can be cut one way or both, slowed down, and made whole. */
 
 import { request } from "node:http";
-import { createServer, type Server, type Socket } from "node:net";
+import { connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { LinkProxies } from "../../../lab/cluster/index.ts";
 
@@ -39,6 +39,21 @@ async function connection(node = "a"): Promise<Socket> {
     asked.once("connect", (_response, socket: Socket) => resolve(socket.on("error", () => undefined))).end();
   });
 }
+
+test("a tunnel carries only what its ends send, and is cut like any connection between them", async () => {
+  const [host = "", port] = (await proxies.tunnel("a", "b", address)).split(":");
+  const socket = connect(Number(port), host).on("error", () => undefined);
+  let answered = "";
+  socket.on("data", (data) => (answered += data.toString())).write("1");
+  await expect.poll(() => received).toBe("1");
+  proxies.set("a", "b", { isCut: true });
+  socket.write("2");
+  accepted?.write("answer");
+  await expect.poll(() => answered).toBe("answer");
+  expect(received).toBe("1");
+  proxies.heal();
+  await expect.poll(() => received).toBe("12");
+});
 
 test("what is sent into a cut network arrives when it is whole again, in order", async () => {
   const socket = await connection();
