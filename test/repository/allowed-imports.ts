@@ -92,11 +92,19 @@ const allowed: Readonly<Record<string, Row>> = {
     packages: /^node:/,
   },
   "lab/testing": { folders: [...processes, ...roles], packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/ },
-  "lab/bench": { folders: [...processes, "lab/cluster"], packages: /^(node:|better-sqlite3$|pg$|@grpc\/grpc-js$)/ },
+  "lab/bench": {
+    folders: [...processes, "lab/cluster"],
+    packages: /^(node:|better-sqlite3$|pg$|@grpc\/grpc-js$)/,
+    entries: ["postgres/server.ts"],
+  },
   // These entries load no gRPC, so that --help need not wait for it.
   "lab/cluster": { folders: processes, packages: any, entries: ["own-participants.ts"] },
   "lab/demo": { folders: [...processes, "lab/cluster"], packages: any, entries: ["orders.ts"] },
-  "lab/compare": { folders: [...processes, "lab/cluster", "lab/testing"], packages: any, entries: ["faults.ts"] },
+  "lab/compare": {
+    folders: [...processes, "lab/bench", "lab/cluster", "lab/testing"],
+    packages: any,
+    entries: ["contenders.ts", "faults.ts"],
+  },
   cli: { folders: [...processes, ...roles, ...labs, "service/document", "relay", "recovery"], packages: any },
   // What an application may import.
   examples: { folders: [], packages: /^(node:|nemcon(\/orm)?$|express$|pg$|mariadb$)/ },
