@@ -3,9 +3,16 @@
 import { cpus } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
 import { Option, type Command } from "commander";
+import {
+  contenderNames,
+  hasAcceptors,
+  SHARED_2PC,
+  strikesReplicas,
+  type ContenderName,
+} from "../../lab/compare/contenders.ts";
 import { comparedFaultNames, moments, type ComparedFaultName, type Moment } from "../../lab/compare/faults.ts";
 import type { ComparedRun } from "../../lab/compare/index.ts";
-import { isProtocolName, protocols as machines, type ProtocolName } from "../../protocols/index.ts";
+import { isProtocolName, protocols as machines } from "../../protocols/index.ts";
 import { exit, suggestion, usage } from "../../runtime/errors/index.ts";
 import type { Json } from "../../service/index.ts";
 import { between, count } from "../arguments.ts";
@@ -14,7 +21,7 @@ import { withExamples, type Shell } from "../shell.ts";
 
 interface Options {
   readonly quick?: true;
-  readonly protocols: readonly ProtocolName[];
+  readonly protocols: readonly ContenderName[];
   readonly faults: readonly ComparedFaultName[];
   readonly at?: Moment;
   readonly seconds: number;
@@ -28,7 +35,7 @@ interface Options {
   readonly report: string;
 }
 
-const usual: readonly ProtocolName[] = ["2pc", "3pc", "paxos-commit"];
+const usual: readonly ContenderName[] = ["2pc", "3pc", "paxos-commit"];
 
 export function define(command: Command, shell: Shell): void {
   command
@@ -36,7 +43,12 @@ export function define(command: Command, shell: Shell): void {
       "Runs commit protocols on a cluster on this machine, under the same load and the same faults, and shows what each does then: whether databases agree, how long rows are locked, what clients notice.",
     )
     .option("--quick", "three protocols under three faults, in less than a minute; so it is without options, too")
-    .option("--protocols <names>", `which protocols, with commas between them; all: every one`, protocolsFrom, usual)
+    .option(
+      "--protocols <names>",
+      `which protocols, with commas between them; all: every one but ${SHARED_2PC}, which is 2pc with a shared journal and needs PostgreSQL installed`,
+      protocolsFrom,
+      usual,
+    )
     .option(
       "--faults <names>",
       `which faults, with commas between them: ${comparedFaultNames.join(", ")}; or all`,
@@ -79,6 +91,10 @@ export function define(command: Command, shell: Shell): void {
   withExamples(command, [
     ["nemcon compare --quick", "which protocol should I run?"],
     ["nemcon compare --protocols 2pc,paxos-commit --faults coordinator-loss --seconds 20", "a longer outage"],
+    [
+      "nemcon compare --protocols 2pc,2pc-shared,paxos-commit --faults coordinator-loss",
+      "the two answers to a lost coordinator",
+    ],
     ["nemcon compare --protocols 3pc-plain --faults partition", "how a protocol loses atomicity"],
     [
       "nemcon compare --protocols 2pc,paxos-commit --acceptors 1,3,5 --faults acceptor-loss",
@@ -101,11 +117,11 @@ function unknownName(what: string, name: string, known: readonly string[]): Erro
   return usage(`No ${what} is called "${name}"${next} ${known.join(", ")}.`);
 }
 
-function protocolsFrom(text: string): ProtocolName[] {
+function protocolsFrom(text: string): ContenderName[] {
   const names = text === "all" ? Object.keys(machines) : listed(text);
   return names.map((name) => {
-    if (isProtocolName(name)) return name;
-    throw unknownName("protocol", name, Object.keys(machines));
+    if (isProtocolName(name) || name === SHARED_2PC) return name;
+    throw unknownName("protocol", name, contenderNames);
   });
 }
 
@@ -136,8 +152,14 @@ function refuseIdle(command: Command): void {
   const idle = given.find((name) => !["--simulated", "--protocols", "--regions", "--json"].includes(name));
   if (given.includes("--simulated") && idle !== undefined)
     throw usage(`--simulated takes --protocols and --regions only: ${idle} would change nothing.`);
-  const { protocols } = command.opts<Options>();
-  if (given.includes("--acceptors") && protocols.every((name) => machines[name].acceptor === null))
+  const { protocols, faults, simulated } = command.opts<Options>();
+  if (protocols.includes(SHARED_2PC) && simulated === true)
+    throw usage(`${SHARED_2PC} runs on real processes only: leave out either it or --simulated.`);
+  if (protocols.includes(SHARED_2PC) && !faults.some(strikesReplicas))
+    throw usage(
+      `${SHARED_2PC} has no journal on a coordinator's disk, so it does not run under ${faults.join(" or ")}.`,
+    );
+  if (given.includes("--acceptors") && !protocols.some(hasAcceptors))
     throw usage(`${protocols.join(" and ")} has no acceptors, so --acceptors would change nothing.`);
 }
 
@@ -190,9 +212,8 @@ async function run(options: Options, shell: Shell): Promise<void> {
     if (output.json) output.document({ verdict, why: cutShort, runs: [], report: null });
     return;
   }
-  const hasAcceptors = protocols.some((name) => machines[name].acceptor !== null);
   const written = writeReport(options.report, comparison, {
-    command: `nemcon compare --protocols ${protocols.join(",")} --faults ${faults.join(",")}${at === null ? "" : ` --at ${at}`} --seconds ${seconds} --rate ${perSecond}${hasAcceptors ? ` --acceptors ${acceptors.join(",")}` : ""}${workload === null ? "" : ` --workload ${workload}`} --seed ${seed}`,
+    command: `nemcon compare --protocols ${protocols.join(",")} --faults ${faults.join(",")}${at === null ? "" : ` --at ${at}`} --seconds ${seconds} --rate ${perSecond}${protocols.some(hasAcceptors) ? ` --acceptors ${acceptors.join(",")}` : ""}${workload === null ? "" : ` --workload ${workload}`} --seed ${seed}`,
     outage: `${seconds} s, and until servers that were killed have started again`,
     acceptors,
     caution,
@@ -215,7 +236,7 @@ async function compareRegions({ protocols, regions }: Options, shell: Shell): Pr
   // What was simulated so far is not worth an answer. A process that exits removes its databases.
   shell.onSignal((name) => process.exit(codeOf(name)));
   let step = "";
-  const compared = compareDistances(protocols, place, (text) => {
+  const compared = compareDistances(protocols.filter(isProtocolName), place, (text) => {
     step = text;
   });
   const runs = await output.progress(() => `Simulating ${step}`, compared);

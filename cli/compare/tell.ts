@@ -1,5 +1,6 @@
 /** What `nemcon compare` prints for people. */
 
+import { SHARED_2PC } from "../../lab/compare/contenders.ts";
 import { comparedFaults } from "../../lab/compare/faults.ts";
 import {
   abortsText,
@@ -57,7 +58,8 @@ export function tableOf(
   return parts.join("\n\n");
 }
 
-function labelOf({ protocol, acceptors }: Contender): string {
+function labelOf({ protocol, acceptors, journal }: Contender): string {
+  if (journal === "shared") return SHARED_2PC;
   return acceptors === null ? protocol : `${protocol}, ${acceptors} acceptor${acceptors === 1 ? "" : "s"}`;
 }
 

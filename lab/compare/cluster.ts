@@ -1,7 +1,7 @@
 /** A cluster for comparisons: its servers write traces, and connect to each other through proxies that can be cut. */
 
 import { mkdirSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import {
   LinkProxies,
   SmallDisk,
@@ -14,10 +14,14 @@ import {
 } from "../cluster/index.ts";
 import type { Bank } from "../index.ts";
 import { usage } from "../../runtime/errors/index.ts";
+import type { JournalKind } from "./contenders.ts";
+import { JournalStore, STORE } from "./journal-store.ts";
+import { splitAtTakeovers } from "./takeovers.ts";
 
 export interface ComparedClusterOptions {
   readonly directory: string | null;
   readonly acceptors: number;
+  readonly journal: JournalKind;
   readonly allowUnsafe: boolean;
   /** Whether the coordinator that faults strike has its files on a small disk of its own. */
   readonly hasSmallDisk: boolean;
@@ -38,6 +42,8 @@ export const settings = {
   decisionMs: 500,
   /** A link without data is checked after this time, and is broken if there is no answer in as much. */
   pingMs: 1_000,
+  /** A silent replica loses its name after as long as a silent link takes to break. */
+  leaseMs: 2_000,
 } as const;
 
 const COORDINATORS = 2;
@@ -51,6 +57,8 @@ export class ComparedCluster {
   /** null: there is none. */
   readonly disk: SmallDisk | null;
 
+  /** null: each coordinator has its journal on its own disk. */
+  private readonly store: JournalStore | null;
   /** Removes the directory, if it is a temporary one. */
   private readonly discard: () => void;
 
@@ -60,7 +68,9 @@ export class ComparedCluster {
     proxies: LinkProxies,
     disk: SmallDisk | null,
     discard: () => void,
+    store: JournalStore | null = null,
   ) {
+    this.store = store;
     this.disk = disk;
     this.discard = discard;
     this.layout = layout;
@@ -79,9 +89,18 @@ export class ComparedCluster {
     return [...coordinators, ...participants, ...acceptors].map(({ name }) => name);
   }
 
-  /** The trace files, one for each server. */
-  get traces(): readonly string[] {
-    return this.servers.map((name) => traceFile(this.layout.directory, name));
+  /** All that the network connects: the servers, and the store of a shared journal. */
+  get hosts(): readonly string[] {
+    return this.store === null ? this.servers : [...this.servers, STORE];
+  }
+
+  /** The trace files of all nodes, when the servers have stopped. */
+  async traces(): Promise<string[]> {
+    const replicas = this.store === null ? [] : this.layout.coordinators.map(({ name }) => name);
+    const files: string[] = [];
+    for (const name of this.servers)
+      files.push(...(replicas.includes(name) ? await splitAtTakeovers(this.trace(name)) : [this.trace(name)]));
+    return files;
   }
 
   /** While this file exists, forced writes of the coordinator that faults strike take longer by what it says. */
@@ -108,6 +127,7 @@ export class ComparedCluster {
     for (const name of this.servers) this.supervisor.resume(name);
     await this.supervisor.stop();
     this.proxies.close();
+    await this.store?.close();
     this.disk?.unmount();
     process.off("exit", this.release);
   }
@@ -127,7 +147,7 @@ function smallDiskFor(directory: string, name: string): SmallDisk {
 }
 
 export async function openCluster(options: ComparedClusterOptions, signal: AbortSignal): Promise<ComparedCluster> {
-  const { directory, acceptors, allowUnsafe, hasSmallDisk, prepare, died } = options;
+  const { directory, acceptors, journal, allowUnsafe, hasSmallDisk, prepare, died } = options;
   const layout = await layOut({
     directory,
     coordinators: COORDINATORS,
@@ -153,8 +173,11 @@ export async function openCluster(options: ComparedClusterOptions, signal: Abort
   const participants = new Set(layout.participants.map(({ name }) => name));
   const isAcceptor = new Set(layout.acceptors.map(({ name }) => name));
   const through = await proxies.forServers([...layout.coordinators, ...layout.participants, ...layout.acceptors]);
+  const replicas = journal === "shared" ? layout.coordinators.map(({ name }) => name) : [];
   const argumentsFor = (name: string): string[] => [
-    `--trace=${traceFile(layout.directory, name)}`,
+    // A replica goes on with the trace of each name that it takes over.
+    `--trace=${traceFile(layout.directory, replicas.includes(name) ? "{node}" : name)}`,
+    ...(replicas.includes(name) ? [`--times-lease-ms=${settings.leaseMs}`] : []),
     `--fault-links-through=${through.get(name)}`,
     ...(name === struck ? [`--fault-slow-writes=${join(layout.directory, SLOW_WRITES)}`] : []),
     `--links-ping-ms=${settings.pingMs}`,
@@ -167,16 +190,20 @@ export async function openCluster(options: ComparedClusterOptions, signal: Abort
     discard();
   };
   process.once("exit", abandon);
+  let store: JournalStore | null = null;
   try {
+    if (journal === "shared") store = await JournalStore.start(dirname(layout.directory));
+    const journals = (await store?.addressesFor(replicas, proxies)) ?? null;
     const events = { died, back: () => undefined };
-    const supervisor = await startCluster(layout, allowUnsafe, events, signal, argumentsFor);
+    const supervisor = await startCluster(layout, allowUnsafe, events, signal, argumentsFor, journals);
     await linked(layout, signal);
-    return new ComparedCluster(layout, supervisor, proxies, disk, discard);
+    return new ComparedCluster(layout, supervisor, proxies, disk, discard, store);
   } catch (thrown) {
     disk?.unmount();
     proxies.close();
-    // After Ctrl-C nobody looks for the reason in the logs.
-    if (signal.aborted) discard();
+    await store?.close();
+    // After Ctrl-C nobody looks for the reason in the logs, and without a store no server has written one.
+    if (signal.aborted || (journal === "shared" && store === null)) discard();
     throw thrown;
   } finally {
     process.off("exit", abandon);

@@ -16,6 +16,8 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { TraceFiles } from "../../runtime/node/index.ts";
 import { countsOf, diagramElement, diagramOf, type Counts } from "../../trace/index.ts";
 import { openCluster, type ComparedCluster } from "./cluster.ts";
+import type { JournalKind } from "./contenders.ts";
+import { requirePostgres } from "./journal-store.ts";
 import type { ReportDrawing } from "./page.ts";
 import {
   contestantsOf,
@@ -74,6 +76,7 @@ export async function compare(
   signal: AbortSignal,
 ): Promise<Comparison> {
   const plans = clusterPlansOf(options);
+  if (plans.some(({ journal }) => journal === "shared")) await requirePostgres();
   const disk = new TraceDisk(options.directory ?? tmpdir());
   const runCount = plans.reduce((count, { protocols, faults }) => count + protocols.length * faults.length, 0);
   const runMs = options.outageMs + WARM_UP_MS + 2 * CALM_MS;
@@ -130,7 +133,7 @@ interface Setting {
 
 async function compareOnOneCluster(
   options: CompareOptions,
-  { protocols, faults, acceptors }: ClusterPlan,
+  { protocols, faults, acceptors, journal }: ClusterPlan,
   { number, teller, signal, halt }: Setting,
 ): Promise<PartialComparison> {
   const { directory, perSecond } = options;
@@ -141,6 +144,7 @@ async function compareOnOneCluster(
     {
       directory: directory === null ? null : join(directory, `cluster-${number + 1}`),
       acceptors,
+      journal,
       allowUnsafe: protocols.some((protocol) => machines[protocol].unsafe !== null),
       hasSmallDisk: faults.includes("full-disk"),
       prepare: (banks) => {
@@ -167,7 +171,8 @@ async function compareOnOneCluster(
       const [died = null] = deaths.splice(0);
       for (const run of all)
         seen.push({ ...run, died, before: { sinceMs, violations: violations?.get(run.protocol) ?? [] } });
-      isWarm = !restarts;
+      // A replica that has lost its name opens its node again, whatever the fault was.
+      isWarm = journal === "shared" ? fault === "none" : !restarts;
     }
   } catch (thrown) {
     // What was seen until it was stopped is still worth a report.
@@ -175,15 +180,15 @@ async function compareOnOneCluster(
   } finally {
     await teller.working("Stopping the cluster", cluster.close());
   }
-  const { runs: judgedRuns, drawings } = judged(seen, cluster);
+  const { runs: judgedRuns, drawings } = judged(seen, await cluster.traces(), journal);
   const isKept = directory !== null || judgedRuns.some(({ verdict }) => verdict === "invalid");
   if (!isKept) rmSync(cluster.layout.directory, { recursive: true });
   // Named only where there are several to tell apart.
   const named = options.acceptors.length > 1 ? acceptors : null;
   const acceptorsOf = (protocol: ProtocolName): number | null => (machines[protocol].acceptor === null ? null : named);
   return {
-    runs: judgedRuns.map((run) => ({ ...run, acceptors: acceptorsOf(run.protocol) })),
-    drawings: drawings.map((drawing) => ({ ...drawing, acceptors: acceptorsOf(drawing.protocol) })),
+    runs: judgedRuns.map((run) => ({ ...run, acceptors: acceptorsOf(run.protocol), journal })),
+    drawings: drawings.map((drawing) => ({ ...drawing, acceptors: acceptorsOf(drawing.protocol), journal })),
     directories: isKept ? [cluster.layout.directory] : [],
   };
 }
@@ -292,9 +297,10 @@ async function runs(
 /** Judges the runs by databases and traces, and draws the transactions that people will ask about. */
 function judged(
   seen: readonly SeenRun[],
-  cluster: ComparedCluster,
-): { readonly runs: readonly JudgedRun[]; readonly drawings: readonly Omit<ReportDrawing, "acceptors">[] } {
-  const trace = new TraceFiles(cluster.traces);
+  traces: readonly string[],
+  journal: JournalKind,
+): { readonly runs: readonly JudgedRun[]; readonly drawings: readonly Omit<ReportDrawing, "acceptors" | "journal">[] } {
+  const trace = new TraceFiles(traces);
   const watch = new BranchWatch();
   const judgement = judgeTrace(watch.notedFrom(trace));
   const runs = seen.map((run) =>
@@ -306,7 +312,7 @@ function judged(
     }),
   );
   const typical = new Map(runs.flatMap((run) => calmCommit(run).map((id) => [run.protocol, id] as const)).toReversed());
-  const shown = longestOfKind(runs.flatMap((run) => shownOf(run, typical.get(run.protocol))));
+  const shown = longestOfKind(runs.flatMap((run) => shownOf(run, typical.get(run.protocol), journal)));
   const ids = new Set([...typical.values(), ...shown.map(({ transaction }) => transaction)]);
   const events = eventsAbout(trace, ids);
   const counts = countsOf(events, shareOf);

@@ -48,14 +48,14 @@ export async function injectFault(
   protocols: readonly ProtocolName[],
   { moment, perSecond }: Pick<CompareOptions, "moment" | "perSecond">,
 ): Promise<Struck> {
-  const { proxies, supervisor, servers, layout } = cluster;
+  const { proxies, supervisor, hosts, layout } = cluster;
   const [coordinator = "", participant = "", acceptor = ""] = [
     layout.coordinators[0]?.name,
     layout.participants[0]?.name,
     layout.acceptors[0]?.name,
   ];
   const isolated = fault === "partition" ? [coordinator, participant] : [coordinator];
-  const others = servers.filter((name) => !isolated.includes(name));
+  const others = hosts.filter((name) => !isolated.includes(name));
   const slow = layout.participants.map(({ name }) => name).filter((name) => !isolated.includes(name));
   const at = moment ?? comparedFaults[fault].at;
   const struck = fault === "acceptor-loss" ? acceptor : coordinator;
@@ -71,7 +71,7 @@ export async function injectFault(
   };
   /** Kills a server, and loses what it has under way. */
   const kill = async (name: string): Promise<void> => {
-    cut([name], servers);
+    cut([name], hosts);
     await supervisor.hold(name);
     proxies.lose(name);
     proxies.heal();

@@ -31,6 +31,9 @@ export interface Report {
 const USUAL =
   "The same transactions, on the same servers, under the same faults. A transaction changes rows in two of three databases, and must change both or neither.";
 
+const SHARED =
+  "With a shared journal the coordinators are replicas over PostgreSQL, and one takes over from another. That ran alone, on servers of its own, which favours it on a busy machine.";
+
 /** What a cell says beside its figures. */
 const marks: Readonly<Record<Exclude<RunVerdict, "valid">, string>> = {
   invalid: "databases disagree",
@@ -54,7 +57,7 @@ export function pageOf({ runs, drawings, circumstances, cutShort, caution, workl
 <header>
 <h1>What does each commit protocol do when things break?</h1>
 <p class="lead">${escaped(workload === null ? USUAL : `The transactions of ${workload}, under each protocol on a cluster of its own, with the same faults. A transaction changes all of its databases or none.`)}</p>
-${[cutShort, caution].map((text) => (text === null ? "" : `<p class="warning">${escaped(text)}</p>`)).join("")}
+${runs.some(({ journal }) => journal === "shared") ? `<p class="soft">${SHARED}</p>` : ""}${[cutShort, caution].map((text) => (text === null ? "" : `<p class="warning">${escaped(text)}</p>`)).join("")}
 </header>
 <section aria-label="Summary">
 <ul class="conclusions">${conclusions(runs, workload)

@@ -1,12 +1,13 @@
 /** What is compared: which protocols and faults share a cluster, and the transactions of each protocol. */
 
 import { KeyValue, workloadNamed, type Workload } from "../index.ts";
+import { SHARED_2PC, strikesReplicas, type ContenderName, type JournalKind } from "./contenders.ts";
 import type { ComparedFaultName, Moment } from "./faults.ts";
 import type { SeenRun } from "./run.ts";
 import { protocols as machines, type ProtocolName } from "../../protocols/index.ts";
 
 export interface CompareOptions {
-  readonly protocols: readonly ProtocolName[];
+  readonly protocols: readonly ContenderName[];
   readonly faults: readonly ComparedFaultName[];
   /** null: the moment of each fault. */
   readonly moment: Moment | null;
@@ -35,17 +36,30 @@ export interface ClusterPlan {
   readonly protocols: readonly ProtocolName[];
   readonly faults: readonly ComparedFaultName[];
   readonly acceptors: number;
+  readonly journal: JournalKind;
 }
 
-export function clusterPlansOf({ protocols, faults, acceptors, workload }: CompareOptions): ClusterPlan[] {
+export function clusterPlansOf(options: CompareOptions): ClusterPlan[] {
+  const faults = options.faults.filter(strikesReplicas);
+  // A coordinator has one journal for all protocols, so replicas need a cluster of their own.
+  const shared: ClusterPlan = { protocols: ["2pc"], faults, acceptors: 0, journal: "shared" };
+  return [...localPlansOf(options), ...(options.protocols.includes(SHARED_2PC) && faults.length > 0 ? [shared] : [])];
+}
+
+function localPlansOf({ protocols: contenders, faults, acceptors, workload }: CompareOptions): ClusterPlan[] {
+  const protocols = contenders.filter((name) => name !== SHARED_2PC);
   // A full disk needs a small one, in memory, on which the coordinator would be faster under the other faults.
   const groups = [faults.filter((fault) => fault !== "full-disk"), faults.filter((fault) => fault === "full-disk")];
   return acceptors.flatMap((count, index) => {
     const asked = index === 0 ? protocols : protocols.filter((protocol) => machines[protocol].acceptor !== null);
     const together = workload === null ? [asked] : asked.map((protocol) => [protocol]);
-    return together.flatMap((some) =>
-      groups.filter((group) => group.length > 0).map((group) => ({ protocols: some, faults: group, acceptors: count })),
-    );
+    return together
+      .filter((some) => some.length > 0)
+      .flatMap((some) =>
+        groups
+          .filter((group) => group.length > 0)
+          .map((group) => ({ protocols: some, faults: group, acceptors: count, journal: "local" as const })),
+      );
   });
 }
 

@@ -22,6 +22,11 @@ export type WrittenReport =
   /** It can't be written there. What was found is still worth an answer. */
   | { readonly file: null; readonly why: string };
 
+const SHARED_JOURNAL = [
+  "Shared journal",
+  `one PostgreSQL without a standby, which no fault strikes, and no acceptors; a silent replica loses its name after ${settings.leaseMs} ms`,
+] as const;
+
 export function writeReport(
   directory: string,
   { runs, drawings, cutShort }: Comparison,
@@ -43,6 +48,7 @@ export function writeReport(
         "Servers",
         `2 coordinators, 3 databases, ${context.acceptors.join(", ")} acceptors, each a process with forced writes`,
       ],
+      ...(runs.some(({ journal }) => journal === "shared") ? [SHARED_JOURNAL] : []),
       ["Each fault lasts", context.outage],
       [
         "Timeouts",

@@ -1,6 +1,7 @@
 /** Which transactions a report draws. */
 
 import type { BranchTimes } from "./branch-times.ts";
+import type { JournalKind } from "./contenders.ts";
 import type { ComparedRun } from "./run.ts";
 import { durationText, kindOf, titleOf } from "./summary.ts";
 
@@ -26,9 +27,9 @@ interface Shown {
   readonly heldMs: number | null;
 }
 
-export function shownOf(run: ComparedRun, typical: string | undefined): Shown[] {
+export function shownOf(run: ComparedRun, typical: string | undefined, journal: JournalKind = "local"): Shown[] {
   const { protocol, fault, violations, branches } = run;
-  const title = titleOf({ protocol, acceptors: null });
+  const title = titleOf({ protocol, acceptors: null, journal });
   const broken = violations.find(({ transaction }) => transaction !== null)?.transaction;
   if (typeof broken === "string") {
     const caption = `${title}: a transaction that changed one database and not the other`;

@@ -1,5 +1,6 @@
 /** What the figures of a comparison mean, in sentences for people who know databases and no consensus. */
 
+import type { JournalKind } from "./contenders.ts";
 import { comparedFaults } from "./faults.ts";
 import type { ComparedRun } from "./run.ts";
 import { protocols as machines, type ProtocolName } from "../../protocols/index.ts";
@@ -19,9 +20,11 @@ export interface Contender {
   readonly protocol: ProtocolName;
   /** How many acceptors it has, if it runs with several numbers of them; null: it need not be said. */
   readonly acceptors: number | null;
+  readonly journal: JournalKind;
 }
 
-export function nameOf({ protocol, acceptors }: Contender): string {
+export function nameOf({ protocol, acceptors, journal }: Contender): string {
+  if (journal === "shared") return `${names[protocol]} with a shared journal`;
   if (acceptors === null) return names[protocol];
   return `${names[protocol]} with ${acceptors} acceptor${acceptors === 1 ? "" : "s"}`;
 }
@@ -79,7 +82,8 @@ export function conclusions(runs: readonly (ComparedRun & Contender)[], workload
       ([why, those]) => `Some runs say nothing about ${listed([...new Set(those.map(nameOf))])}: ${why}.`,
     ),
     ...byFault.flatMap(([fault, under]) => {
-      if (fault === "none") return healthy(under);
+      // Replicas have the machine to themselves, and the others only under a workload of the user's.
+      if (fault === "none") return healthy(under.filter(({ journal }) => workload !== null || journal === "local"));
       return told.has(fault) ? waiting(comparedFaults[fault].when, under) : [];
     }),
   ];

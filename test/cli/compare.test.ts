@@ -1,6 +1,6 @@
 /** `nemcon compare`: its verdict and exit code, what distance costs, and arguments that make no sense. */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeEach, expect, test, vi } from "vitest";
@@ -35,6 +35,9 @@ test.each<[safe: readonly RunVerdict[], unsafe: readonly RunVerdict[], verdict: 
 /** Stands for the cluster. */
 const compare = vi.hoisted(() => vi.fn<(options: CompareOptions) => Promise<Comparison>>());
 vi.mock("../../lab/compare/compare.ts", () => ({ compare }));
+
+/** No PostgreSQL is installed. */
+vi.mock("../../lab/bench/postgres/server.ts", () => ({ postgresPrograms: () => null }));
 
 function finds(found: Parameters<typeof comparedRun>[0], cutShort: string | null = null): void {
   const runs = [{ ...comparedRun(found), perCommit: null }];
@@ -99,6 +102,37 @@ test("what is named twice is run once: the report has one place for it", async (
     faults: ["pause"],
     acceptors: [3],
   });
+});
+
+test("2pc with a shared journal runs only where it is named, and has a name of its own in table, page and JSON", async () => {
+  finds({ journal: "shared" });
+  const { stdout } = await nemcon(["compare", "--protocols", "all", "--report", directory]);
+  expect(compare.mock.lastCall?.[0].protocols).not.toContain("2pc-shared");
+  expect(stdout).toMatch(/2pc-shared +agree/);
+  const named = await nemcon(["compare", "--protocols", "2pc-shared", "--report", directory, "--json"]);
+  expect(compare.mock.lastCall?.[0].protocols).toEqual(["2pc-shared"]);
+  const { runs, report } = JSON.parse(named.stdout) as { runs: unknown; report: string };
+  expect(runs).toMatchObject([{ protocol: "2pc", journal: "shared" }]);
+  expect(readFileSync(report, "utf8")).toContain("Two-phase commit with a shared journal");
+});
+
+test.each([
+  [["--simulated"], "real processes only"],
+  [["--faults", "slow-disk,full-disk"], "no journal on a coordinator's disk"],
+  [["--acceptors", "3"], "has no acceptors"],
+])("2pc with a shared journal is refused with %j", async (args, why) => {
+  const { code, stderr } = await nemcon(["compare", "--protocols", "2pc-shared", ...args]);
+  expect({ code, stderr }).toEqual({ code: 64, stderr: expect.stringContaining(why) });
+});
+
+test("without PostgreSQL, 2pc with a shared journal is refused before any other protocol has run", async () => {
+  const real = await vi.importActual<{ compare: typeof compare }>("../../lab/compare/compare.ts");
+  compare.mockImplementation(real.compare);
+  const kept = join(directory, "kept");
+  const { code, stderr } = await nemcon(["compare", "--protocols", "2pc,2pc-shared", "--directory", kept]);
+  expect(code).not.toBe(0);
+  expect(stderr).toContain("apt install postgresql");
+  expect(existsSync(kept)).toBe(false);
 });
 
 interface Simulated {

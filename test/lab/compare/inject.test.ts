@@ -28,7 +28,7 @@ function clusterWith(proxies: LinkProxies): ComparedCluster {
   for (const name of servers) writeFileSync(traceOf(name), "");
   const cluster: Partial<Record<keyof ComparedCluster, unknown>> = {
     proxies,
-    servers,
+    hosts: servers,
     layout: { coordinators: named(coordinators), participants: named(participants), acceptors: named(acceptors) },
     slowWrites: join(directory, "slow-writes"),
     trace: traceOf,

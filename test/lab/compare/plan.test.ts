@@ -17,10 +17,19 @@ const options: CompareOptions = {
 
 test("a full disk has a cluster of its own, and only protocols with acceptors run again with another number of them", () => {
   expect(clusterPlansOf({ ...options, acceptors: [3, 5] })).toEqual([
-    { protocols: ["2pc", "paxos-commit"], faults: ["none", "partition"], acceptors: 3 },
-    { protocols: ["2pc", "paxos-commit"], faults: ["full-disk"], acceptors: 3 },
-    { protocols: ["paxos-commit"], faults: ["none", "partition"], acceptors: 5 },
-    { protocols: ["paxos-commit"], faults: ["full-disk"], acceptors: 5 },
+    { protocols: ["2pc", "paxos-commit"], faults: ["none", "partition"], acceptors: 3, journal: "local" },
+    { protocols: ["2pc", "paxos-commit"], faults: ["full-disk"], acceptors: 3, journal: "local" },
+    { protocols: ["paxos-commit"], faults: ["none", "partition"], acceptors: 5, journal: "local" },
+    { protocols: ["paxos-commit"], faults: ["full-disk"], acceptors: 5, journal: "local" },
+  ]);
+});
+
+test("replicas have one cluster of their own, without acceptors and without the faults of a coordinator's disk", () => {
+  const shared = { protocols: ["2pc"], faults: ["none", "partition"], acceptors: 0, journal: "shared" };
+  expect(clusterPlansOf({ ...options, protocols: ["2pc-shared"], acceptors: [3, 5] })).toEqual([shared]);
+  expect(clusterPlansOf({ ...options, protocols: ["2pc-shared", ...options.protocols] })).toEqual([
+    ...clusterPlansOf(options),
+    shared,
   ]);
 });
 
@@ -33,7 +42,7 @@ test("only protocols with acceptors can be struck by the loss of one", () => {
 
 test.each([null, "kv"])("the seed decides which transactions are drawn (workload %s)", (workload) => {
   const seeds = (seed: number) =>
-    contestantsOf({ ...options, workload, seed }, options.protocols).map((each) => each.workload.seed);
+    contestantsOf({ ...options, workload, seed }, ["2pc", "paxos-commit"]).map((each) => each.workload.seed);
   expect(seeds(42)).toEqual(seeds(42));
   expect(seeds(42)).not.toEqual(seeds(43));
 });

@@ -8,6 +8,7 @@ export function comparedRun(more: Partial<ReportRun>): ReportRun {
   return {
     protocol: "2pc",
     acceptors: null,
+    journal: "local",
     fault: "coordinator-loss",
     verdict: "valid",
     why: "",

@@ -44,3 +44,14 @@ test("a condition of one's own workload that does not hold is not called lost at
   const split = comparedRun({ verdict: "invalid", violations: [{ ...violation, transaction: "c.0001.00000001" }] });
   expect(conclusions([split], "orders.sql").join()).toMatch(/lost changes/);
 });
+
+test("replicas that ran alone are not called quicker than protocols that ran together", () => {
+  const latencyMs = { p50: 1, p90: 1, p99: 1, max: 1 };
+  const runs = [
+    comparedRun({ fault: "none" }),
+    comparedRun({ fault: "none", protocol: "paxos-commit" }),
+    comparedRun({ fault: "none", journal: "shared", latencyMs }),
+  ];
+  expect(conclusions(runs).join()).not.toContain("quickest");
+  expect(conclusions(runs, "kv").join()).toContain("two-phase commit with a shared journal is the quickest");
+});
