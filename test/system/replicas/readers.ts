@@ -53,12 +53,18 @@ export class Readers {
     return answer;
   }
 
-  /** A transaction that begins with a key is told who has used it. */
+  /**
+   * The work of `transact` runs only if nobody has used the key. Unlike that of `begin`, its transaction ends with its
+   * timeout, and so does not keep the key from the submits when an answer is late.
+   */
   private async readKey(client: Client, key: string): Promise<void> {
     const record = this.callers.history.begin();
-    const begun = await client.begin({ key, keyAt: "orders", timeoutMs: READ_MS }).catch(() => null);
-    if (begun === null) return;
-    record({ model: "key", object: key, kind: "read", answer: begun.used?.transaction ?? "open" });
-    if (begun.used === null) await begun.abort().catch(() => undefined);
+    const call = { model: "key", object: key, kind: "read" } as const;
+    const unused = (): never => {
+      record({ ...call, answer: "open" });
+      throw new Error("The key is left to the submits.");
+    };
+    const outcome = await client.transact(unused, { key, keyAt: "orders", timeoutMs: READ_MS }).catch(() => null);
+    if (outcome?.kind === "committed") record({ ...call, answer: outcome.transaction });
   }
 }
