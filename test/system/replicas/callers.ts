@@ -1,11 +1,14 @@
 /** What the callers of faults.test.ts share: the load balancer's address, a history, and the signal to stop. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 import { connect, type Client, type ConnectOptions } from "../../../client/index.ts";
 import { randomFor } from "../../../lab/random.ts";
 import { History } from "./history.ts";
 
 const PATIENT: ConnectOptions = { defaultTimeoutMs: 10_000, retryBudget: { ratio: 1, reserve: 10_000 } };
+
+const LONGEST_PAUSE_MS = 2_000;
 
 export class Callers {
   readonly history = new History();
@@ -46,6 +49,20 @@ export class Callers {
     };
     this.loops.push(loop());
     this.loops.at(-1)!.catch(() => undefined);
+  }
+
+  /**
+   * As `repeat`, with pauses that grow on a busy machine, so that the transactions keep their share of it. They follow the
+   * quickest of the last steps, since one step that waits for a fault says nothing about the machine.
+   */
+  repeatAside(pauseMs: number, step: (number: number) => Promise<unknown>): void {
+    const tookMs = [0, 0, 0, 0];
+    this.repeat(async (number) => {
+      const beganMs = performance.now();
+      await step(number);
+      tookMs[number % tookMs.length] = performance.now() - beganMs;
+      await sleep(pauseMs * (0.5 + this.random.next()) + Math.min(4 * Math.min(...tookMs), LONGEST_PAUSE_MS));
+    });
   }
 
   async stop(): Promise<void> {

@@ -62,23 +62,21 @@ export function compete(callers: Callers, client: Client, name: string): void {
   };
 
   let last = 0;
-  callers.repeat(async (number) => {
+  callers.repeatAside(300, async (number) => {
     const holder = `${name}-${number}`;
     const token = await acquire(holder);
     last = token || last;
     if (token > 0 || (last > 0 && callers.random.next() < 0.5)) await write(last);
     if (token > 0 && callers.random.next() < 0.75) await release(holder, token);
-    await sleep(400 * callers.random.next() + 100);
   });
 }
 
 /** Asks any coordinator who holds the lock `recorded`. */
 export function watchHolder(callers: Callers): void {
-  callers.repeat(async () => {
+  callers.repeatAside(100, async () => {
     const record = callers.history.begin();
     const told = await callers.fetch<LockHolding>("locks/recorded?at=orders", 1_000).catch(() => null);
     const call = { model: "lock", object: "recorded", kind: "read", answer: "done" } as const;
     if (told !== null) record({ ...call, holder: told.holder ?? "", token: told.token ?? 0 });
-    await sleep(100);
   });
 }

@@ -1,6 +1,5 @@
 /** Asks any coordinator about transactions and keys: mostly the newest, which are under way, and at times old ones. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../../../client/index.ts";
 import type { TransactionStatus } from "../../../service/index.ts";
 import type { Callers } from "./callers.ts";
@@ -31,10 +30,9 @@ export class Readers {
     this.callers = callers;
     const client = callers.connect();
     const follow = (known: readonly string[], pauseMs: number, read: (object: string) => Promise<unknown>): void =>
-      callers.repeat(async (number) => {
+      callers.repeatAside(pauseMs, async (number) => {
         const among = number % 4 === 0 ? known.length : Math.min(known.length, 3);
         if (among > 0) await read(known.at(-1 - Math.floor(callers.random.next() * among))!);
-        await sleep(pauseMs);
       });
     follow(this.transactions, 40, (id) => this.readTransaction(id));
     follow(this.transactions, 40, (id) => this.readTransaction(id));
