@@ -1,6 +1,6 @@
 /** The PostgreSQL in which the coordinators of a comparison share their journals. */
 
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { loadDriver } from "../../runtime/drivers/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { freePorts } from "../../runtime/process/index.ts";
@@ -10,6 +10,8 @@ import { SHARED_2PC } from "./contenders.ts";
 
 /** Its name in the network that faults cut. */
 export const STORE = "postgres";
+
+const REMOVALS = 5;
 
 /** @returns the folder with PostgreSQL's programs @throws NemconError DATABASE_UNUSABLE if server or driver is missing */
 export async function requirePostgres(): Promise<string> {
@@ -59,7 +61,9 @@ export class JournalStore {
   /** For a process that ends at once: PostgreSQL would outlive it. */
   private readonly release = (): void => {
     void this.server.stop();
-    rmSync(this.server.directory, { recursive: true, force: true, maxRetries: 20, retryDelay: 50 });
+    // A removal stops at a file that the server has just deleted itself.
+    for (let tries = 0; tries < REMOVALS && existsSync(this.server.directory); tries += 1)
+      rmSync(this.server.directory, { recursive: true, force: true, maxRetries: 20, retryDelay: 50 });
   };
 
   async close(): Promise<void> {
