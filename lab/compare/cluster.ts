@@ -15,7 +15,7 @@ import {
 import type { Bank } from "../index.ts";
 import { usage } from "../../runtime/errors/index.ts";
 import type { JournalKind } from "./contenders.ts";
-import { JournalStore, STORE } from "./journal-store.ts";
+import { SharedStore, STORE } from "./journal-store.ts";
 import { splitAtTakeovers } from "./takeovers.ts";
 
 export interface ComparedClusterOptions {
@@ -58,7 +58,7 @@ export class ComparedCluster {
   readonly disk: SmallDisk | null;
 
   /** null: each coordinator has its journal on its own disk. */
-  private readonly store: JournalStore | null;
+  private readonly store: SharedStore | null;
   /** Removes the directory, if it is a temporary one. */
   private readonly discard: () => void;
 
@@ -68,7 +68,7 @@ export class ComparedCluster {
     proxies: LinkProxies,
     disk: SmallDisk | null,
     discard: () => void,
-    store: JournalStore | null = null,
+    store: SharedStore | null = null,
   ) {
     this.store = store;
     this.disk = disk;
@@ -190,9 +190,9 @@ export async function openCluster(options: ComparedClusterOptions, signal: Abort
     discard();
   };
   process.once("exit", abandon);
-  let store: JournalStore | null = null;
+  let store: SharedStore | null = null;
   try {
-    if (journal === "shared") store = await JournalStore.start(dirname(layout.directory));
+    if (journal === "shared") store = await SharedStore.start(dirname(layout.directory));
     const journals = (await store?.addressesFor(replicas, proxies)) ?? null;
     const events = { died, back: () => undefined };
     const supervisor = await startCluster(layout, allowUnsafe, events, signal, argumentsFor, journals);

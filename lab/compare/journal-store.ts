@@ -25,7 +25,7 @@ export async function requirePostgres(): Promise<string> {
   return programs;
 }
 
-export class JournalStore {
+export class SharedStore {
   private readonly server: PostgresProcess;
 
   private constructor(server: PostgresProcess) {
@@ -34,9 +34,9 @@ export class JournalStore {
   }
 
   /** @param parent the folder in which its own is made @throws NemconError DATABASE_UNUSABLE */
-  static async start(parent: string): Promise<JournalStore> {
+  static async start(parent: string): Promise<SharedStore> {
     const [port = 0] = await freePorts(1);
-    const store = new JournalStore(new PostgresProcess(await requirePostgres(), port, parent));
+    const store = new SharedStore(new PostgresProcess(await requirePostgres(), port, parent));
     try {
       await store.server.start();
     } catch (cause) {
