@@ -207,12 +207,14 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
   const members = new Members(host.replicas, () =>
     [...coordinator.engine.cluster.allPeers()]
       .filter(([peer]) => isNeeded(peer) && !coordinator.engine.services.isRetired(peer))
-      .map(([peer, { role }]) => ({
-        name: coordinator.engine.services.serviceOf(peer),
-        role,
-        address: operated.addressOf(peer),
-        up: linked.has(peer),
-      })),
+      .map(([peer, { role }]) => {
+        const {
+          address = "",
+          holder = "",
+          zone = "",
+        } = host.links.peers().find((each) => each.node === peer && each.up) ?? {};
+        return { name: coordinator.engine.services.serviceOf(peer), role, address, holder, zone, up: linked.has(peer) };
+      }),
   );
   const listMembers = unary((request: MembersRequest) =>
     members.list({ leftMs: request.waitMs, signal: null }, request),

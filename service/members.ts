@@ -22,6 +22,9 @@ export interface MemberPeer {
   readonly role: string;
   /** Empty: it has no link. */
   readonly address: string;
+  /** Of a participant whose journal is in another store: its active replica. Otherwise empty. */
+  readonly holder: string;
+  readonly zone: string;
   readonly up: boolean;
 }
 

@@ -32,7 +32,14 @@ export async function listMembers(
     output.document({
       version,
       members: members.map((member) => ({ ...member })),
-      peers: peers.map(({ name, role, address: at, up }) => ({ name, role, address: at, up })),
+      peers: peers.map(({ name, role, address: at, holder, zone, up }) => ({
+        name,
+        role,
+        address: at,
+        holder,
+        zone,
+        up,
+      })),
     });
   else {
     const rows = [...members, ...peers].map((each) =>

@@ -13,6 +13,9 @@ export interface PeerIdentity extends NodeHello {
   readonly software: string;
   /** The address of the node's own API; empty: other nodes can't reach it. */
   readonly address: string;
+  /** Of a replica, for people: who holds the name, and where. */
+  readonly holder?: string;
+  readonly zone?: string;
 }
 
 export interface HandshakeRefusal {
@@ -127,17 +130,27 @@ export function refusal(reason: Reason, message: string): HandshakeRefusal {
 }
 
 function readHello(hello: proto.Hello__Output): PeerIdentity | null {
-  const { cluster, node, log, software, address, service } = hello;
+  const { cluster, node, log, software, address, service, holder, zone } = hello;
   const role = roles.find((name) => name === hello.role);
   const sequence = Number(hello.sequence);
   const starts = readStarts(hello.starts);
-  const texts = [cluster, log, software, address];
+  const texts = [cluster, log, software, address, holder, zone];
   if (role === undefined || !NODE.test(node) || log === "" || starts === null) return null;
   if (!Number.isSafeInteger(sequence) || texts.some((text) => text.length > TEXT_LIMIT)) return null;
   if (hello.versions.length > VERSIONS_LIMIT) return null;
   // This address is passed on to other nodes, which connect to it.
   if (address !== "" && !isAddress(address)) return null;
-  const peer = { cluster, node, role, log, sequence, starts, software, address };
+  const peer = {
+    cluster,
+    node,
+    role,
+    log,
+    sequence,
+    starts,
+    software,
+    address,
+    ...(holder !== "" && { holder, zone }),
+  };
   if (service === "") return peer;
   const sinceMs = Number(hello.serviceSinceMs);
   const isDate = !Number.isNaN(new Date(sinceMs).getTime());

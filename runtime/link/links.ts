@@ -23,6 +23,9 @@ export interface PeerStatus {
   /** The address of the peer's own API; empty: other nodes can't reach it. */
   readonly address: string;
   readonly software: string;
+  /** Of a replica; otherwise absent. */
+  readonly holder?: string;
+  readonly zone?: string;
   /** Bytes that wait to be sent to the peer. */
   readonly queuedBytes: number;
   /** Messages dropped since this process started because a queue was full. */
@@ -135,12 +138,13 @@ export class Links implements Network {
   peers(): PeerStatus[] {
     const nowMs = performance.now();
     return [...this.known.values()]
-      .map(({ hello: { node, role, address, software }, session, changedMs, shedBefore }) => ({
+      .map(({ hello: { node, role, address, software, holder, zone = "" }, session, changedMs, shedBefore }) => ({
         node,
         role,
         up: session !== null,
         address,
         software,
+        ...(holder !== undefined && { holder, zone }),
         queuedBytes: session?.queuedBytes ?? 0,
         shed: shedBefore + (session?.shed ?? 0),
         sinceMs: nowMs - changedMs,
@@ -204,7 +208,7 @@ export class Links implements Network {
     this.known.set(peer.node, { hello: peer, session: null, changedMs: performance.now(), shedBefore });
     if (this.closed) return;
     const { node, role } = peer;
-    this.options.log.warn(
+    this.options.log[why.reason === "SHUTTING_DOWN" ? "info" : "warn"](
       { peer: node, peerRole: role, reason: why.reason },
       `Link with ${role} ${node} is down: ${why.message}`,
     );

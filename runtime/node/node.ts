@@ -22,7 +22,7 @@ import type { WaitingTransaction } from "../operator/index.ts";
 import { openNode, type NodeFile, type OpenNode } from "./opening.ts";
 import { loggedObserver, openLinks, type LinkedNode } from "./peering.ts";
 import { exitWith, Readiness, type Misconfiguration } from "./serving.ts";
-import type { Claimed, WatchedHead } from "../shared/index.ts";
+import { shortHolder, type Claimed, type WatchedHead } from "../shared/index.ts";
 import { openSpans } from "../spans/index.ts";
 import { schedulerUntilClosed, systemClock, systemRandom } from "./system.ts";
 
@@ -312,6 +312,10 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
       accepts: parts.accepts,
       dials: parts.dials,
       software,
+      replica:
+        shared === undefined
+          ? null
+          : { holder: shortHolder(shared.claimed.holder.id), zone: "zone" in config ? config.zone : "" },
       opening,
       journal,
       address,

@@ -48,6 +48,8 @@ export interface PeeringOptions {
   readonly accepts: readonly PeerRole[];
   readonly dials: readonly PeerRole[];
   readonly software: string;
+  /** null: its journal is a local one. */
+  readonly replica: { readonly holder: string; readonly zone: string } | null;
   /** The opened journal, with the node's name in it. */
   readonly opening: Pick<OpenNode, "node" | "succession" | "logId" | "disk" | "refused">;
   readonly journal: { readonly durableSequence: number; readonly starts: readonly IncarnationStart[] };
@@ -79,6 +81,7 @@ export function openLinks(options: PeeringOptions): Links {
       node,
       role,
       software,
+      ...options.replica,
       log: logId,
       starts: journal.starts,
       ...(succession === null ? {} : { succession }),

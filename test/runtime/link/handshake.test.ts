@@ -34,6 +34,8 @@ const hello: proto.Hello__Output = {
   address: "",
   service: "",
   serviceSinceMs: "0",
+  holder: "",
+  zone: "",
 };
 
 const start = (incarnation: number, sequence: number): proto.Hello__Output["starts"][number] => ({

@@ -125,6 +125,7 @@ test.skipIf(isMissing("postgres") || isMissing("mariadb"))(
       store.urlOf("shop"),
       "--coordinators",
       coordinator.address,
+      "--zone=east",
     ];
     const both = [await group.add("a", ...args), await group.add("b", ...args)];
     await Promise.all(group.all.map((each) => each.start()));
@@ -138,8 +139,15 @@ test.skipIf(isMissing("postgres") || isMissing("mariadb"))(
       );
     await order("before");
     const paused = await group.activeOf(both);
+    const listed = async () => {
+      const answer = await fetch(`http://${coordinator.address}/v1/members`);
+      return ((await answer.json()) as { peers: { address: string; holder: string; zone: string }[] }).peers;
+    };
+    const [first] = await listed();
+    expect(first).toMatchObject({ address: paused.address, zone: "east", holder: expect.stringMatching(/^\w{12}$/) });
     paused.signal("SIGSTOP");
     await order("before");
+    expect(await listed()).toMatchObject([{ holder: expect.not.stringContaining(first!.holder) }]);
     const tx = await client.begin();
     await tx.on("shop").sql("INSERT INTO entry VALUES ('open')");
     paused.signal("SIGCONT");

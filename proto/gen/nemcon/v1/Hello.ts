@@ -16,6 +16,8 @@ export interface Hello {
   'address'?: (string);
   'service'?: (string);
   'serviceSinceMs'?: (number | string | Long);
+  'holder'?: (string);
+  'zone'?: (string);
 }
 
 export interface Hello__Output {
@@ -30,4 +32,6 @@ export interface Hello__Output {
   'address': (string);
   'service': (string);
   'serviceSinceMs': (string);
+  'holder': (string);
+  'zone': (string);
 }
