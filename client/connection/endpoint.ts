@@ -208,7 +208,7 @@ export class Endpoint {
     if (this.closed) throw closedError();
     let why = new NemconError(
       "COORDINATOR_UNREACHABLE",
-      `No connection to the coordinator at ${this.address}. Does it run?`,
+      `No connection to the coordinator at ${this.address}. Does it run? A load balancer has none to offer while the store of their journals is away.`,
       { details: { address: this.address } },
     );
     const open = await this.dialOnce(this.address, this.gone.signal).catch((thrown: unknown) => {

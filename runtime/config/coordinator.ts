@@ -111,7 +111,7 @@ export const coordinatorSchema = z
     address: ownAddress,
     zone,
     directory: path().describe(
-      "Where the journal lies, or its cache with `journal`; made if it is missing. Relative paths in a file start at the file.",
+      "Where the journal lies, or its cache with `journal`, which has a default; made if it is missing. Relative paths in a file start at the file.",
     ),
     journal: sharedJournal().describe(
       "postgres://…, where replicas keep their journals; then `node` and `directory` may be left out (docs/operate/replicas.md). Empty: in the directory.",

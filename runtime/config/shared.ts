@@ -15,7 +15,7 @@ export const cluster = nodeName()
   .describe("The cluster's name; nodes of different clusters never talk.");
 
 export const node = nodeName().describe(
-  "This node's name, unique in the cluster and never given to another node: journals and transaction ids carry it.",
+  "This node's name, unique in the cluster and never given to another node: journals and transaction ids carry it. A coordinator with `journal` needs none.",
 );
 
 export function listen(standard: string): z.ZodDefault<z.ZodString> {

@@ -531,8 +531,8 @@ const table = {
     retryable: true,
   },
   NOT_AVAILABLE: {
-    meaning: "This build does not have the part that was asked for.",
-    remedy: "Leave it out, or use a build that has it.",
+    meaning: "This server or this build does not have the part that was asked for.",
+    remedy: "Ask the server that the message names, leave it out, or use a build that has it.",
     code: code.unimplemented,
     exit: exit.failed,
     retryable: false,

@@ -41,7 +41,7 @@ export function errorOf(error: ServiceError, { address, option }: Called): Nemco
     if ((error.code as number) === code.cancelled)
       return new NemconError("DEADLINE_EXCEEDED", "Interrupted before the answer came.", options);
     const texts: Partial<Record<Reason, string>> = {
-      COORDINATOR_UNREACHABLE: `No connection to a ${what} at ${address} (${message}). Check that it runs, or name another one with ${option}.`,
+      COORDINATOR_UNREACHABLE: `No connection to a ${what} at ${address} (${message}). Check that it runs, or name another one with ${option}. If it uses TLS, set NEMCON_TLS_CERTIFICATE, NEMCON_TLS_KEY and NEMCON_TLS_AUTHORITY.`,
       DEADLINE_EXCEEDED: `The ${what} at ${address} did not answer in time.`,
       NOT_AVAILABLE: `The server at ${address} does not offer this: ${message}.`,
     };

@@ -164,11 +164,13 @@ function read({ certificate, key, authority }: TlsFiles, nodes: readonly OwnNode
   const missing = nodes.filter(({ node, role }) => !isOfNode(shown, node, role));
   if (missing.length === 0) return context;
   const hasRoles = rolesIn(shown).length > 0;
-  const own = missing.map(({ node, role }) => (hasRoles && role !== undefined ? `the ${role} ${node}` : node));
-  const flags = missing.map(({ node, role = "node" }) => `--${role}s ${node}`);
+  const own = [
+    ...new Set(missing.map(({ node, role }) => (hasRoles && role !== undefined ? `the ${role} ${node}` : node))),
+  ];
+  const flags = [...new Set(missing.map(({ node, role = "node" }) => `--${role}s ${node}`))];
   throw new NemconError(
     "CERTIFICATE_MISMATCH",
-    `${certificate} is the certificate of ${ownerOf(shown) ?? "a caller, and not of a node"}, and this is ${own.join(" and ")}. Make it again with nemcon certificates (--config cluster.yaml for nemcon serve, otherwise ${flags.join(" ")}), and copy it and its key here.`,
+    `${certificate} is the certificate of ${ownerOf(shown) ?? "a caller, and not of a node"}, and this is ${own.join(" and ")}. Give it its own, or make one with nemcon certificates (--config cluster.yaml for nemcon serve, otherwise ${flags.join(" ")}), and copy it and its key here.`,
   );
 }
 

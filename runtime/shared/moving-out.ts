@@ -38,7 +38,11 @@ interface LastRow {
 export async function moveOut(options: MoveOutOptions): Promise<void> {
   const { url, cluster, name, directory, leaseMs } = options;
   const file = journalFile(directory);
-  if (!isEmpty(file)) throw new NemconError("USAGE", `${directory} has a journal already. Name another directory.`);
+  if (!isEmpty(file))
+    throw new NemconError(
+      "USAGE",
+      `${directory} has a journal already. If an earlier move-out has put it there, nothing is left to do. Otherwise name another directory.`,
+    );
   const { leaving } = movedFiles(file);
   const note = `${leaving}.json`;
   const store = PostgresStore.at(url, cluster);

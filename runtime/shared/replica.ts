@@ -255,8 +255,10 @@ export class Replica {
     const follower =
       this.followers.get(name) ?? new Follower({ store: this.store, name, file: this.cache.fileOf(name), onLostRows });
     this.followers.set(name, follower);
+    const wasFollowing = follower.last.base > 0;
     await follower.catchUp();
     const isStored = follower.last.base > 0;
+    if (act === "follow" && isStored && !wasFollowing) log.info({ name }, `This replica follows ${name}`);
     if (isStored && this.local?.compare(this.cache.fileOf(name)) === "moved") this.noteMoved();
     if (!isStored && head?.state === "moving" && this.local === null)
       return this.tellOnce(
@@ -341,9 +343,13 @@ export class Replica {
     // First, since the node tells its peers the trouble.
     this.noteFailed(name, { kind, detail });
     held.node?.close();
-    const why =
-      kind === "away" ? `the store is not available: ${detail}` : "another replica has it, or the store has lost rows";
-    this.options.log.warn({ name, why: kind }, `This replica no longer holds ${name}: ${why}`);
+    const isHandedBack = kind === "fenced" && !wasOwn;
+    const taken = isHandedBack ? "a new replica has it" : "another replica has it, or the store has lost rows";
+    const why = kind === "away" ? `the store is not available: ${detail}` : taken;
+    this.options.log[isHandedBack ? "info" : "warn"](
+      { name, why: kind },
+      `This replica no longer holds ${name}: ${why}`,
+    );
     const [next] = this.held.values();
     if (wasOwn && next !== undefined && next.node !== null) next.holder.describe({ state: "active" });
     this.options.onLook();
