@@ -56,6 +56,7 @@ for (const kind of serverKinds)
         journal,
         start: (changed = {}) => closing(new SqlDatabase(optionsWith(changed))),
         claim: (changed = {}) => closing(new Ownership(optionsWith(changed))),
+        replica: (incarnation: number) => closing(new Ownership({ ...optionsWith({}), incarnation })),
         /** A session as a process leaves it whose machine is gone. */
         leftOver: async () => closing(new ServerConnection(await newServer().connect("branches"))),
         generation: async () => Number(await own(`SELECT generation FROM ${nodes}`)),
@@ -90,6 +91,17 @@ for (const kind of serverKinds)
       const first = await claim().connect("branches");
       await expect(claim().check()).rejects.toThrow("another process serves a");
       expect((await first.run(statement("SELECT 1"))).rows).toHaveLength(1);
+    });
+
+    test("an earlier replica that wakes is refused, and ends no session of its successor", async () => {
+      const { replica } = participant();
+      const [paused, successor] = [replica(1), replica(2)];
+      await paused.check();
+      await until("the successor has the lock", () => successor.held().then(Boolean, () => false));
+      const session = await successor.connect("branches");
+      await expect(paused.check()).rejects.toThrow(/./);
+      await expect(paused.check()).rejects.toThrow("a later replica of a has served it");
+      expect((await session.run(statement("SELECT 1"))).rows).toHaveLength(1);
     });
 
     test("sessions of an earlier process are ended first: one of them could still prepare or commit", async () => {
