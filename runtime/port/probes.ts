@@ -1,11 +1,12 @@
 /** A port for health probes alone. It has no TLS, since a kubelet or a load balancer has no certificate. */
 
 import { once } from "node:events";
+import type { Socket } from "node:net";
 import { createServer, hostOf, portOf } from "../net/index.ts";
 
-/** Anybody who reaches the port can open connections. */
+/** Anybody who reaches the port can open connections. The oldest gives way, so that slow ones keep no probe out. */
 const MOST_CONNECTIONS = 64;
-const SLOWEST_MS = 5_000;
+const SILENT_MS = 5_000;
 
 /** @throws Error EADDRINUSE and others of the system */
 export async function serveProbes(address: string, isServing: () => boolean): Promise<{ close(): void }> {
@@ -16,7 +17,11 @@ export async function serveProbes(address: string, isServing: () => boolean): Pr
     const [status, text] = path === "/readyz" ? ready : other;
     response.writeHead(status, { "Content-Type": "text/plain", Connection: "close" }).end(`${text}\n`);
   });
-  server.maxConnections = MOST_CONNECTIONS;
-  await once(server.setTimeout(SLOWEST_MS).listen(portOf(address), hostOf(address)), "listening");
+  const open = new Set<Socket>();
+  server.on("connection", (socket: Socket) => {
+    const [oldest] = open.add(socket.once("close", () => open.delete(socket)));
+    if (oldest !== undefined && open.size > MOST_CONNECTIONS && open.delete(oldest)) oldest.destroy();
+  });
+  await once(server.setTimeout(SILENT_MS).listen(portOf(address), hostOf(address)), "listening");
   return { close: () => server.close().closeAllConnections() };
 }
