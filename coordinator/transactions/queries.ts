@@ -119,6 +119,8 @@ export class Queries {
   /** The status with the participant names that clients use. */
   private statusNow(id: TransactionId): TransactionStatus | null {
     const status = this.statusByNode(id);
+    // An older copy of the journal presumes an abort where it lacks the commit.
+    if ((status?.state === "aborting" || status?.state === "aborted") && !this.engine.mayTell(id)) return null;
     return status && { ...status, participants: this.engine.services.names(status.participants) };
   }
 

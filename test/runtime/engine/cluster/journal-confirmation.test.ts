@@ -112,3 +112,20 @@ test("a participant knows how far another one was when it voted, and refuses an 
   await world.run(3_000);
   expect(world.host("P1").wasRefused).toBe(true);
 });
+
+test("a list has no abort that is only presumed, until the journal is confirmed", async () => {
+  const world = new World({ protocol: "2pc-presumed-commit" });
+  world.startAll();
+  await world.run(50);
+  const { rule } = world.network;
+  world.network.rule = (sending) => (sending.envelope?.body.kind === "vote" ? [] : rule(sending));
+  const id = world.submit(work);
+  await world.run(50);
+  for (const name of ["C", "P2"]) world.host(name).crash("kept");
+  world.coordinator.start();
+  await world.run(100);
+  const listed = () => world.coordinator.coordinator.queries.openNow().map((each) => [each.transaction, each.state]);
+  expect(listed()).toEqual([]);
+  await world.run(6_000);
+  expect(listed()).toEqual([[id, "aborting"]]);
+});
