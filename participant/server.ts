@@ -241,11 +241,13 @@ function partsOf(
   return {
     open: (replayed) => participant.open(replayed),
     onControl: (from, item) => {
+      // A relayed call runs under the name of any caller.
+      if (participant.engine.cluster.peer(from)?.role !== "coordinator") return;
       if (item.kind === "watermark") {
         participant.onWatermark(from, item.below, item.except);
         // Again, since the server's settings are known only after a connection to it.
         reportDatabase(from);
-      } else if (item.kind === "roster" && participant.engine.cluster.peer(from)?.role === "coordinator") {
+      } else if (item.kind === "roster") {
         neighbours.take(from, item.members);
         coordinators.take(item.members);
       } else if (item.kind === "retirement") neighbours.drop(participant.onRetirement(from, item));

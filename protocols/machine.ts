@@ -224,6 +224,7 @@ export type IgnoredMessage =
   | "late-promise"
   | "late-acceptance"
   | "outbid"
+  | "wrong-role"
   | "already-decided"
   | "decision-pending"
   | "no-such-branch"

@@ -117,12 +117,14 @@ export function mayBeNode(certificate: PeerCertificate, node: string): boolean {
  * - `participant`: its certificate is for participants alone.
  * - `none`: there is no TLS, so anybody who reaches a port can be there.
  */
-export type Trust = "full" | "participant" | "none";
+export type Trust =
+  | { readonly kind: "full" | "none" }
+  | { readonly kind: "participant"; /** The same under each of the certificate's names. */ readonly owner: string };
 
 /** @param isConfigured whether this node has connected to an address from its own or a coordinator's configuration */
 export function trustOf(certificate: PeerCertificate | undefined, isConfigured: boolean): Trust {
-  if (certificate === undefined) return isConfigured ? "full" : "none";
-  return isOfParticipants(certificate) ? "participant" : "full";
+  if (certificate === undefined) return { kind: isConfigured ? "full" : "none" };
+  return isOfParticipants(certificate) ? { kind: "participant", owner: ownerOf(certificate) ?? "" } : { kind: "full" };
 }
 
 export function refusal(reason: Reason, message: string): HandshakeRefusal {

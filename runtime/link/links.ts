@@ -68,7 +68,7 @@ export class Links implements Network {
       tuning: this.tuning,
       admit: (peer, trust) => (this.closed ? this.stopping() : options.admit(peer, trust)),
       open: (wire, peer, version, trust) => this.open(wire, peer, version, trust),
-      refused: (refused, trust = "none") => this.refused(refused, trust),
+      refused: (refused, trust = { kind: "none" }) => this.refused(refused, trust),
     };
   }
 

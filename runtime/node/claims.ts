@@ -13,7 +13,7 @@ export class Claims {
   private known: ReadonlySet<string> = new Set();
   /** Of the peers that have linked since this start, by their latest link. */
   private readonly linked = new Map<string, Trust>();
-  /** Services whose certificates are for participants alone, and which dispute this node's journal. */
+  /** The owners of certificates for participants alone who dispute this node's journal. */
   private readonly disputing = new Set<string>();
   private loggedMs = Number.NEGATIVE_INFINITY;
 
@@ -22,19 +22,20 @@ export class Claims {
     this.known = new Set(known);
   }
 
-  /** To be called when a link is up: the peer has accepted this node's journal. @param service the name in its certificate */
-  onUp(node: string, service: string, trust: Trust): void {
+  /** To be called when a link is up: the peer has accepted this node's journal. */
+  onUp(node: string, trust: Trust): void {
     this.linked.set(node, trust);
-    this.disputing.delete(service);
+    if (trust.kind === "participant") this.disputing.delete(trust.owner);
   }
 
-  trustOf(node: string): Trust {
-    return this.linked.get(node) ?? "full";
+  /** @param node null: this node itself has found the contradiction */
+  trustOf(node: string | null): Trust {
+    return this.linked.get(node ?? "") ?? { kind: "full" };
   }
 
   /** @param node null: it has not said its name */
   isBelieved(node: string | null, trust: Trust): boolean {
-    return trust === "full" || (trust === "none" && node !== null && this.known.has(node));
+    return trust.kind === "full" || (trust.kind === "none" && node !== null && this.known.has(node));
   }
 
   /**
@@ -43,9 +44,9 @@ export class Claims {
    * @returns whether this node must stop: the peer is believed, or a second participant says the same, or no other node
    * relies on this one
    */
-  dispute(node: string | null, service: string | null, trust: Trust): boolean {
+  dispute(node: string | null, trust: Trust): boolean {
     if (this.isBelieved(node, trust)) return true;
-    if (trust === "participant" && service !== null && this.disputing.add(service).size > 1) return true;
+    if (trust.kind === "participant" && this.disputing.add(trust.owner).size > 1) return true;
     return this.linked.size === 0 && [...this.known].every((each) => each === node);
   }
 

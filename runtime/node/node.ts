@@ -241,8 +241,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
       const { engine } = parts.core;
       // A replica that was paused looks like an older copy to its peers, and they to it. It only has to give its name up.
       journal.later?.confirm();
-      if (claims.dispute(from, from && engine.services.serviceOf(from), trust))
-        return engine.durability.after(() => onFatal(error));
+      if (claims.dispute(from, trust)) return engine.durability.after(() => onFatal(error));
       // Coordinators check the journals of all others. A participant may be the only one who knows a coordinator's.
       if (role === "coordinator") engine.disputeJournal();
       if (!claims.isNews(performance.now())) return;
@@ -260,9 +259,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
         lastWrite: journal.lastCommit,
         stateOf: (id) => parts.core.engine.live(id)?.view.state,
       });
-    const logged = loggedObserver(log, tracing, (error, from) =>
-      onContradiction(error, from, from === null ? "full" : claims.trustOf(from)),
-    );
+    const logged = loggedObserver(log, tracing, (error, from) => onContradiction(error, from, claims.trustOf(from)));
     const parts: Parts = build(
       {
         callers,

@@ -99,7 +99,7 @@ export function openLinks(options: PeeringOptions): Links {
     heard: () => member.engine.cluster.peers.positionsForFrame(),
     latestBegin: () => member.engine.begins.latestHeard,
     admit: (hello, trust) =>
-      trust === "none" && replacesLinked(hello, member.engine, links)
+      trust.kind === "none" && replacesLinked(hello, member.engine, links)
         ? refusal(
             "NODE_NAME_TAKEN",
             `${hello.node} would replace ${hello.succession?.service}, which is linked with ${node}. Stop that one first.`,
@@ -118,7 +118,7 @@ export function openLinks(options: PeeringOptions): Links {
       },
       onControl: options.onControl,
       onUp: (peer, trust) => {
-        claims.onUp(peer.node, member.engine.services.serviceOf(peer.node), trust);
+        claims.onUp(peer.node, trust);
         options.onLinked(peer, true);
         member.onUp(peer.node);
       },
@@ -175,5 +175,9 @@ function replacesLinked({ node, succession }: NodeHello, { services }: LinkedNod
   if (succession === undefined) return false;
   const { service, sinceMs } = succession;
   const serving = services.nodeOf(service);
-  return serving !== node && sinceMs > (services.current(service)?.sinceMs ?? 0) && links.isUp(serving);
+  return (
+    serving !== node &&
+    sinceMs > (services.current(service)?.sinceMs ?? Number.NEGATIVE_INFINITY) &&
+    links.isUp(serving)
+  );
 }

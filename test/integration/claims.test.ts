@@ -11,8 +11,9 @@ import { makeCertificates } from "../../cli/certificates/make.ts";
 import { connect } from "../../client/index.ts";
 import { serveCoordinator } from "../../coordinator/index.ts";
 import { serveParticipant } from "../../participant/index.ts";
-import { transactionId } from "../../protocols/index.ts";
+import { BALLOT_ZERO, transactionId } from "../../protocols/index.ts";
 import type * as proto from "../../proto/gen/index.ts";
+import type { Envelope } from "../../runtime/engine/index.ts";
 import { fromServiceError, OperatorStub } from "../../runtime/grpc/index.ts";
 import { silentLog } from "../../runtime/logs/index.ts";
 import { securityOf, type NodeRole } from "../../runtime/net/index.ts";
@@ -144,9 +145,33 @@ describe.each([
     expect(cluster.engine().cluster.peer("bank")?.sequence).toBeLessThan(1_000);
   });
 
-  test("does not replace a participant that serves", async () => {
+  test("neither decides for a coordinator, nor votes for another participant", async () => {
     const cluster = await start(hasTls);
-    const hello = { node: "bank-00000000", service: "bank", serviceSinceMs: Date.now() };
+    const acceptor = await cluster.startAcceptor();
+    const [atBank, atAcceptor] = [cluster.stranger(cluster.bank.address), cluster.stranger(acceptor.address)];
+    expect([await atBank.link(), await atAcceptor.link()]).toEqual([null, null]);
+    const [forged, own] = [transactionId("c1", 9, 1), transactionId("c1", 9, 2)];
+    atBank.say([
+      { transaction: forged, protocol: "2pc", body: { kind: "decision", decision: "abort" } },
+      { transaction: own, protocol: "3pc", body: { kind: "decision", decision: "abort" } },
+    ]);
+    const membership = { coordinator: "c1", participants: ["bank", "liar"], group: { version: 1, acceptors: ["a1"] } };
+    const vote = (transaction: string, participant: string): Envelope => {
+      const proposals = [{ participant, value: "prepared" }] as const;
+      const body = { kind: "phase-2a", ballot: BALLOT_ZERO, membership, proposals, words: [], begins: false } as const;
+      return { transaction, protocol: "paxos-commit", body };
+    };
+    atAcceptor.say([vote(forged, "bank"), vote(own, "liar")]);
+    for (const { engine } of [cluster.bank.participant, acceptor.acceptor]) {
+      const isKnown = (id: string) => engine.isLive(id) || engine.outcomes.get(id) !== undefined;
+      await expect.poll(() => isKnown(own)).toBe(true);
+      expect(isKnown(forged)).toBe(false);
+    }
+  });
+
+  test.each([0, Date.now()])("does not replace a participant that serves", async (serviceSinceMs) => {
+    const cluster = await start(hasTls);
+    const hello = { node: "bank-00000000", service: "bank", serviceSinceMs };
     const reason = await cluster.stranger(cluster.address, hello, "liar").link();
     expect(reason).toBe(hasTls ? "CERTIFICATE_MISMATCH" : "NODE_NAME_TAKEN");
     expect(await cluster.submit()).toMatchObject({ kind: "committed" });

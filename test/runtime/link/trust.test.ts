@@ -12,5 +12,5 @@ test.each([
   [[], "full"],
 ] as const)("a certificate with the roles %j has the trust %s", (roles, trust) => {
   const subjectaltname = roles.map((role, at) => `URI:${roleUri({ node: `node-${at}`, role })}`).join(", ");
-  for (const isConfigured of [false, true]) expect(trustOf({ subjectaltname }, isConfigured)).toBe(trust);
+  for (const isConfigured of [false, true]) expect(trustOf({ subjectaltname }, isConfigured).kind).toBe(trust);
 });

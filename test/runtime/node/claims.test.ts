@@ -4,10 +4,12 @@ import { expect, test } from "vitest";
 import { JournalConfirmation } from "../../../runtime/engine/cluster/journal-confirmation.ts";
 import { Claims } from "../../../runtime/node/claims.ts";
 
+const keyOf = (owner: string) => ({ kind: "participant", owner }) as const;
+
 function claimsOf(known: string[], linked: string[] = []): Claims {
   const claims = new Claims();
   claims.begin(known);
-  for (const node of linked) claims.onUp(node, node, "participant");
+  for (const node of linked) claims.onUp(node, keyOf(node));
   return claims;
 }
 
@@ -18,15 +20,15 @@ test.each([
   ["a journal that knows another peer", ["p1", "p2"], [], false],
   ["a new journal that another peer has accepted", [], ["p2"], false],
 ])("one participant against %s", (_what, known, linked, stops) => {
-  expect(claimsOf(known, linked).dispute("p1", "p1", "participant")).toBe(stops);
+  expect(claimsOf(known, linked).dispute("p1", keyOf("p1"))).toBe(stops);
 });
 
 test("one key is one voice under any name, strangers have none, and a link takes a voice back", () => {
   const claims = claimsOf(["p1", "p2"]);
-  const dispute = (node: string, service = node) => claims.dispute(node, service, "participant");
+  const dispute = (node: string, owner = node) => claims.dispute(node, keyOf(owner));
   expect([dispute("p1"), dispute("p1-0b9c5a5e", "p1")]).toEqual([false, false]);
-  expect(["s1", "s2"].map((node) => claims.dispute(node, node, "none"))).toEqual([false, false]);
-  claims.onUp("p1", "p1", "participant");
+  expect(["s1", "s2"].map((node) => claims.dispute(node, { kind: "none" }))).toEqual([false, false]);
+  claims.onUp("p1", keyOf("p1"));
   expect([dispute("p2"), dispute("p1")]).toEqual([false, true]);
 });
 
