@@ -36,7 +36,7 @@ test("files that can't be used are told once, in words", async () => {
   expect(told.slice(1)).toEqual([expect.stringMatching(/: one of them is no complete PEM file\.$/)]);
   copyFileSync(join(directory, "c2.pem"), join(directory, "c1.pem"));
   look();
-  expect(told.slice(2)).toEqual([expect.stringMatching(/c1\.pem is the certificate of c2, and this is c1\. Make it /)]);
+  expect(told.slice(2)).toEqual([expect.stringMatching(/c1\.pem is the certificate of c2, and this is c1\. Give it /)]);
   await makeCertificates(directory, holders, { days: 1, renew: true });
   look();
   expect(told.slice(3)).toEqual([null]);
