@@ -22,7 +22,7 @@ test("a machine of a cluster, its callers, and servers one by one", async () => 
   expect(await machine.run(security("--renew"))).toContain("anna");
 
   const single = new Terminal();
-  await single.run(`${tables("payments")}\n${deployment("--nodes")}`);
+  await single.run(`${tables("payments")}\n${deployment("--participants")}`);
   await single.run("export NEMCON_TLS_CERTIFICATE=certs/shop.pem NEMCON_TLS_KEY=certs/shop.key");
   await single.until(`nemcon tx submit --coordinator 10.0.0.1:7410 --on payments ${INSERT}`, "committed");
 });
