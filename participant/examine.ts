@@ -18,7 +18,7 @@ import { HttpApplication } from "./resources/http/index.ts";
 import { Refusal } from "./sql/refusal.ts";
 
 /** Without the keys that programs of earlier releases do not give. */
-type ExaminedConfig = Omit<ParticipantConfig, "names" | "journal" | "address" | "zone" | "times"> & {
+type ExaminedConfig = Omit<ParticipantConfig, "names" | "journal" | "address" | "zone" | "probes" | "times"> & {
   readonly times: Omit<ParticipantConfig["times"], "leaseMs">;
 };
 

@@ -1412,7 +1412,6 @@ definitions:
       (item): "@Finding"
     cannotPrepare: null | string
   ExaminedConfig:
-    probes: string
     links:
       pingMs: number
       pingTimeoutMs: number
