@@ -97,8 +97,10 @@ export class SqliteTables implements StoredTables {
   private load(): void {
     if (!hasTables(this.database)) return;
     const state = this.database.prepare<[], [number, number]>("SELECT age, last_lost_number FROM main.nemcon_state");
-    [this.firstAgeMs, this.lastLostNumber] = state.raw().get() ?? [0, 0];
-    this.savedAgeMs = this.firstAgeMs;
+    [this.savedAgeMs, this.lastLostNumber] = state.raw().get() ?? [0, 0];
+    // The saved age lags. From before a lock's last change, a lock that was given back would count as held.
+    const granted = this.database.prepare<[], number | null>("SELECT max(granted) FROM main.nemcon_locks");
+    this.firstAgeMs = Math.max(this.savedAgeMs, granted.pluck().get() ?? 0);
     for (const held of this.topics.heldKeys()) this.order.wasHeld(held, held.rank);
   }
 

@@ -90,6 +90,20 @@ test("after a restart a lease lasts no longer than its whole time, and tokens go
   expect(ask(bench, lease("b", 1_000))).toBe(2);
 });
 
+test("a crash soon after a start neither revives a lock that was given back nor lengthens one that is held", () => {
+  const bench = open();
+  // Too soon for the participant's age to be written.
+  bench.nowMs = 900;
+  expect([ask(bench, lease("a", 500)), ask(bench, lease("a", 0, 1))]).toEqual([1, 1]);
+  bench.restart();
+  expect(ask(bench, lease("b", 500))).toBe(2);
+  bench.restart();
+  bench.nowMs = 1_399;
+  expect(ask(bench, lease("c", 500))).toBe("LOCK_HELD");
+  bench.nowMs = 1_400;
+  expect(ask(bench, lease("c", 500))).toBe(3);
+});
+
 test("a lease that was in doubt over a restart lasts for its time after it was decided", () => {
   const bench = open();
   // Much longer than anything in the file tells.
