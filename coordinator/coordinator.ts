@@ -5,6 +5,7 @@ import {
   unlinked,
   type AbortReason,
   type AcceptorGroup,
+  type MessageKind,
   type NodeId,
   type ProtocolName,
   type Times,
@@ -56,6 +57,8 @@ import { Submits } from "./transactions/submits.ts";
 import type { KeyedSubmits } from "./transactions/keyed.ts";
 import { TransactionRunner, type TransactionSpans } from "./transactions/runner.ts";
 import { Sessions } from "./transactions/sessions.ts";
+import { ConvoyNotices } from "./convoys/notices.ts";
+import { ConvoyPromises } from "./convoys/promises.ts";
 import { ClosedIds } from "./ids/closed-ids.ts";
 import type { EarlierIds } from "./ids/earlier-ids.ts";
 
@@ -107,6 +110,8 @@ const RESEND_WORK_MS = 500;
 /** Reasons for a no after the branch has waited for another transaction, perhaps one whose coordinator is down. */
 const afterWaiting: ReadonlySet<AbortReason> = new Set<AbortReason>(["KEY_IN_PROGRESS", "CONFLICT"]);
 
+const ownMessages = new Set<MessageKind>(["worked", "work-failed", "applied", "convoy-noted", "convoy-promise"]);
+
 export class Coordinator {
   readonly engine: Engine;
   readonly sessions: Sessions;
@@ -124,6 +129,8 @@ export class Coordinator {
   private readonly up = new Set<NodeId>();
   readonly resources = new ResourceKinds();
   readonly applied: AppliedAnswers;
+  readonly notices: ConvoyNotices;
+  readonly promises: ConvoyPromises;
   readonly runner: TransactionRunner;
   readonly submits: Submits;
   readonly interactive: InteractiveTransactions;
@@ -161,6 +168,7 @@ export class Coordinator {
         changed: (ids) => {
           this.queries.changed(ids);
           this.applied.changed(ids);
+          this.promises.changed(ids);
         },
       },
       retention,
@@ -178,6 +186,8 @@ export class Coordinator {
     // The first acceptors of a group get the votes, so those with a full disk are put last.
     const mayAccept = (peer: NodeId): boolean => isUp(peer) && !this.disks.isFull(peer);
     this.protocolSelector = new ProtocolSelector({ ...options, groups: this.groups, isUp: mayAccept });
+    this.notices = new ConvoyNotices({ engine: this.engine, groups: this.groups, network, scheduler, mayAccept });
+    this.promises = new ConvoyPromises(this.engine);
     this.closed = new ClosedIds({
       node,
       incarnation,
@@ -186,6 +196,7 @@ export class Coordinator {
       ids: this.ids,
       scheduler,
       held: () => [...this.sessions.all()].map((session) => session.id),
+      neededBy: (open) => this.notices.neededBy(open),
       up: () => this.up,
       send: (to, below, except) => {
         this.engine.durability.after(() => network.sendWatermark(to, below, except));
@@ -241,7 +252,7 @@ export class Coordinator {
       downNodes,
       disks,
       applied: this.applied,
-      convoys: { after: options.convoyAfter ?? 0, resources, scheduler },
+      convoys: { after: options.convoyAfter ?? 0, resources, scheduler, notices: this.notices },
     };
     const running = { node, times, clock, spans: options.spans ?? null, ...parts };
     this.runner = new TransactionRunner(running);
@@ -335,13 +346,21 @@ export class Coordinator {
         }
     }
     let others = envelopes;
-    if (envelopes.some(isWorkAnswer)) {
-      others = envelopes.filter((envelope) => !isWorkAnswer(envelope));
-      for (const { transaction, body } of envelopes)
-        if (body.kind === "worked" || body.kind === "work-failed") this.sessions.answer(from, transaction, body);
+    if (!envelopes.every(isForMachine)) {
+      others = envelopes.filter(isForMachine);
+      for (const envelope of envelopes) this.onOwnMessage(from, envelope);
     }
     if (this.resources.isExternal(from)) others = withLostResults(this.engine, from, others);
     if (others.length > 0) this.engine.deliver(from, others);
+  }
+
+  /** Handles a message that is not for a machine. */
+  private onOwnMessage(from: NodeId, envelope: Envelope): void {
+    const { transaction, body } = envelope;
+    if (body.kind === "worked" || body.kind === "work-failed") this.sessions.answer(from, transaction, body);
+    else if (body.kind === "convoy-noted") this.notices.noted(from, transaction);
+    else if (body.kind === "convoy-promise" && this.engine.cluster.peer(from)?.role === "acceptor")
+      this.promises.take(from, { ...envelope, body });
   }
 
   /** The ids of earlier incarnations and of replaced coordinators that are not closed yet. */
@@ -498,6 +517,6 @@ function coordinatorMachine(protocol: ProtocolName): AnyMachine {
   return protocols[protocol].coordinator;
 }
 
-function isWorkAnswer({ body }: Envelope): boolean {
-  return body.kind === "worked" || body.kind === "work-failed";
+function isForMachine({ body }: Envelope): boolean {
+  return !ownMessages.has(body.kind);
 }

@@ -9,4 +9,5 @@ export * from "./transaction.ts";
 export * from "./registry.ts";
 export { decisionOfRow, isForced, isLost, reportersOf, withRemark } from "./heuristic.ts";
 export { convoyMemberText, didOf, endedConvoyRemark, purposeOf, READ_DETAIL, reportText } from "./stored-texts.ts";
+export { promiseAfter, type ConvoyPromise } from "./paxos-commit/convoy.ts";
 export { sharedFor } from "./shared.ts";

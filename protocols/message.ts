@@ -2,7 +2,7 @@
 
 import type { Ballot, AcceptedProposal, Proposal } from "./ballot.ts";
 import type { Membership } from "./quorum.ts";
-import type { AbortReason, BranchToken, Decision, Election, NodeId } from "./transaction.ts";
+import type { AbortReason, BranchToken, Decision, Election, NodeId, TransactionId } from "./transaction.ts";
 
 /**
  * Details that a branch sends with its vote under Paxos Commit: its rows, or why it votes no. Not part of the value
@@ -50,6 +50,8 @@ export type Message =
       readonly decision: Decision;
       /** what the branch did instead; null: it followed */ readonly heuristic: string | null;
     }
+  /** The branch's database has committed it, and the ACK follows with the participant's next write (§A.15-2). */
+  | { readonly kind: "applied" }
   | { readonly kind: "inquire" }
   | { readonly kind: "pending" }
   | { readonly kind: "not-mine" }
@@ -152,6 +154,12 @@ export type Message =
   | { readonly kind: "close"; readonly decision: Decision }
   /** An acceptor's answer about a closed transaction. One such answer is enough to know the outcome (§C.5). */
   | { readonly kind: "forgotten"; readonly decision: Decision | null }
+  // Convoys under Paxos Commit (§C.10). These messages have the id of a member.
+  /** To an acceptor: this transaction may commit as a part of `convoy`. */
+  | { readonly kind: "convoy-notice"; readonly convoy: TransactionId }
+  | { readonly kind: "convoy-noted" }
+  /** In place of a phase 1b without any value. It is a promise only for a leader that knows that `convoy` has aborted. */
+  | { readonly kind: "convoy-promise"; readonly ballot: Ballot; readonly convoy: TransactionId }
   // Three-phase commit (§B.1, §B.3, §B.8, §B.9). PRECOMMIT and PREABORT are called attempts.
   | { readonly kind: "precommit"; readonly election: Election }
   | { readonly kind: "preabort"; readonly election: Election }

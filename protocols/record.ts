@@ -2,7 +2,7 @@
 
 import type { Ballot, Proposal } from "./ballot.ts";
 import type { Membership } from "./quorum.ts";
-import type { AbortReason, BranchToken, Decision, Election, NodeId } from "./transaction.ts";
+import type { AbortReason, BranchToken, Decision, Election, NodeId, TransactionId } from "./transaction.ts";
 
 export type CoordinatorRecord =
   /** Presumed commit: forced before PREPARE. Without it, a crash before the decision would be answered "commit". */
@@ -77,6 +77,8 @@ export type TerminationRecord =
 /** What an acceptor stores: the highest promised ballot, and each branch's value of the highest accepted one (§C.4). */
 export type AcceptorRecord =
   | { readonly kind: "promise"; readonly ballot: Ballot }
+  /** The transaction may commit as a part of this convoy (§C.10). */
+  | { readonly kind: "in-convoy"; readonly convoy: TransactionId }
   | {
       readonly kind: "accept";
       readonly ballot: Ballot;

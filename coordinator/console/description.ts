@@ -13,7 +13,7 @@ import {
 } from "../../runtime/operator/index.ts";
 import type { TransactionStatus } from "../../service/index.ts";
 import type { Coordinator } from "../coordinator.ts";
-import { convoyIn } from "../transactions/convoys.ts";
+import { convoyIn } from "../convoys/outcomes.ts";
 import type { DecisionTotals } from "../transactions/decision-counts.ts";
 import { isIn } from "../transactions/pages.ts";
 

@@ -26,6 +26,8 @@ export interface ClosedIdsOptions {
   readonly scheduler: Scheduler;
   /** Ids of transactions that have begun but are not in the engine yet. */
   readonly held: () => Iterable<TransactionId>;
+  /** Ids that have ended, and have to stay open as long as these are. */
+  readonly neededBy: (open: readonly TransactionId[]) => readonly TransactionId[];
   /** Nodes that have a link now. */
   readonly up: () => ReadonlySet<NodeId>;
   readonly send: (to: NodeId, below: TransactionId, except: readonly string[]) => void;
@@ -69,9 +71,10 @@ export class ClosedIds {
 
   /** The coordinator's own ids that have not ended. It does not report on ids of others. */
   open(): TransactionId[] {
-    const { node, engine, held } = this.options;
+    const { node, engine, held, neededBy } = this.options;
     const prefix = `${node}.`;
-    return [...engine.openIds().filter((id) => id.startsWith(prefix)), ...held()];
+    const open = [...engine.openIds().filter((id) => id.startsWith(prefix)), ...held()];
+    return [...open, ...neededBy(open)];
   }
 
   /** Whether there are no acceptors. Then the coordinator's own journal knows every transaction that has not ended. */

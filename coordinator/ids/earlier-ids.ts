@@ -26,6 +26,7 @@ import {
   type IdRange,
 } from "../../runtime/engine/index.ts";
 import { unknownAfter } from "./closed-ids-report.ts";
+import { keepMemberOutcomes } from "../convoys/outcomes.ts";
 import type { Groups } from "../cluster/groups.ts";
 
 export interface EarlierIdsOptions {
@@ -135,6 +136,7 @@ export class EarlierIds {
     // Transactions that are being recovered here get an outcome of their own first.
     if (engine.openIds().some(isMeant)) return;
     this.keepRecovered(isMeant);
+    keepMemberOutcomes(engine, isMeant);
     // If a participant was replaced or retired, outcomes that only it knew are lost.
     const last = ids.ranges.at(-1)?.last;
     if (last !== undefined && this.silent().length > 0)

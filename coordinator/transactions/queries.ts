@@ -4,7 +4,7 @@ import { purposeOf, type NodeId, type TransactionId } from "../../protocols/inde
 import { missingFor, type Engine } from "../../runtime/engine/index.ts";
 import type { Page, TransactionStatus } from "../../service/index.ts";
 import type { RequestChecks } from "./checks.ts";
-import { convoyIn } from "./convoys.ts";
+import { convoyIn } from "../convoys/outcomes.ts";
 import { pageOf, type Listing } from "./pages.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
 import type { RecentTransactions } from "./recent.ts";

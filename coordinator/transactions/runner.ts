@@ -23,7 +23,7 @@ import type { Ids } from "../ids/ids.ts";
 import type { AppliedAnswers } from "./applied-answers.ts";
 import type { SubmitCall } from "./calls.ts";
 import type { RequestChecks } from "./checks.ts";
-import { CONVOY_PROTOCOL, Convoys, type ConvoysOptions, type StartedConvoy } from "./convoys.ts";
+import { Convoys, type ConvoysOptions, type StartedConvoy } from "../convoys/convoys.ts";
 import { DecisionCounts } from "./decision-counts.ts";
 import type { WorkFirstSubmit } from "./enlistment.ts";
 import { type OnOutcome } from "./enlistment.ts";
@@ -68,7 +68,7 @@ export interface RunnerOptions {
   readonly downNodes: DownNodes;
   readonly disks: FullDisks;
   readonly applied: AppliedAnswers;
-  readonly convoys: Pick<ConvoysOptions, "after" | "resources" | "scheduler">;
+  readonly convoys: Pick<ConvoysOptions, "after" | "resources" | "scheduler" | "notices">;
   /** null: they cost nothing. */
   readonly spans: TransactionSpans | null;
 }
@@ -100,7 +100,13 @@ export class TransactionRunner {
     this.checks = options.checks;
     this.admission = options.admission;
     const { engine, clock } = options;
-    this.convoys = new Convoys({ ...options.convoys, engine, clock, start: (convoy) => this.startConvoy(convoy) });
+    this.convoys = new Convoys({
+      ...options.convoys,
+      engine,
+      clock,
+      newId: (protocol) => this.ids.next(this.protocolSelector.groupNameFor(protocol)),
+      start: (convoy) => this.startConvoy(convoy),
+    });
   }
 
   /** Refuses new transactions from now on. */
@@ -243,17 +249,16 @@ export class TransactionRunner {
     throw new NemconError("ACCEPTOR_UNREACHABLE", `${missing}. Nothing was begun.`, { retryAfterMs: RETRY_MS });
   }
 
-  private startConvoy({ caller, branches, timeoutMs, hooks, decided }: StartedConvoy): TransactionId {
-    const transaction = this.ids.next();
+  private startConvoy({ caller, cancelled, hooks, decided, ...request }: StartedConvoy): void {
+    const { transaction, branches, timeoutMs } = request;
     this.options.recent.begun(transaction, caller, "");
+    if (cancelled !== null) return this.engine.start(this.descriptor(request), true, cancelled, decided, 0, hooks);
     const participants = branches.map(({ participant }) => participant);
     this.admission.begin(transaction, participants, 0, timeoutMs, caller);
     const told = (answer: Answer): void => {
       this.admission.end(transaction);
-      decided(answer, transaction);
+      decided(answer);
     };
-    const request = { transaction, protocol: CONVOY_PROTOCOL, branches, timeoutMs } as const;
-    this.startInEngine(request, told, hooks(transaction));
-    return transaction;
+    this.startInEngine(request, told, hooks);
   }
 }

@@ -5,7 +5,7 @@
  * 2. Retry. A used id gets the outcome of its transaction, also while new work is refused.
  * 3. Checks. What can't succeed is refused, or aborted if a participant is down, before it counts as load.
  * 4. Admission. Only an admitted request has its work packed, and uses its id.
- * 5. Convoy. Submits for the same database servers may share one transaction (convoys.ts).
+ * 5. Convoy. Submits for the same database servers may share one transaction (../convoys/).
  * 6. Engine. The protocol runs (runner.ts).
  */
 
@@ -26,7 +26,6 @@ import type { Admission } from "../admission/admission.ts";
 import type { Ids } from "../ids/ids.ts";
 import type { SubmitCall } from "./calls.ts";
 import type { RequestChecks } from "./checks.ts";
-import { CONVOY_PROTOCOL } from "./convoys.ts";
 import { WorkFirstSubmit, type OnOutcome } from "./enlistment.ts";
 import { KeyedSubmits, type KeyedCall, type KeyedOptions, type KeyedSubmission } from "./keyed.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
@@ -116,7 +115,7 @@ export class Submits {
     const started = { transaction, protocol, branches, timeoutMs, began, answerWhen };
     if (!protocols[protocol].oneShot) this.enlist(started, onOutcome);
     // Participants have no spans of a member. A submit that has had a conflict needs its own age.
-    else if (protocol === CONVOY_PROTOCOL && !isTraced && ageMs === 0 && this.runner.convoys.serves(participants))
+    else if (!isTraced && ageMs === 0 && this.runner.convoys.serves(participants))
       this.offerToConvoy(started, request, onOutcome);
     else this.runner.start(started, onOutcome);
     return transaction;
@@ -136,9 +135,10 @@ export class Submits {
     { caller = "", key }: SubmitCall & Partial<KeyedCall>,
     onOutcome: OnOutcome,
   ): void {
-    const { transaction, branches, timeoutMs } = request;
+    const { transaction, protocol, branches, timeoutMs } = request;
     this.runner.convoys.submit({
       transaction,
+      protocol,
       caller,
       branches,
       hasKey: key !== undefined,
@@ -146,7 +146,7 @@ export class Submits {
       // It begins now: only a younger transaction may wait for the rows of its convoy, which is being rolled back.
       runAlone: (leftMs, decided) =>
         this.runner.start({ ...request, timeoutMs: leftMs, began: this.engine.begins.next() }, onOutcome, decided),
-      committed: (answer, convoy) => {
+      ended: (answer, convoy) => {
         const nowMs = this.options.clock.nowMs();
         for (const { participant } of branches) this.admission.answered(transaction, participant, nowMs);
         this.runner.decided(request, answer, onOutcome, convoy);

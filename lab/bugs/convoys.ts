@@ -1,7 +1,7 @@
-/** Planted bugs of convoys: each breaks one rule of protocols §A.17. */
+/** Planted bugs of convoys: each breaks one rule of protocols §A.17 or §C.10. */
 
 import type { TableChange } from "../../participant/tables/index.ts";
-import type { TransactionId } from "../../protocols/index.ts";
+import { promiseAfter, type TransactionId } from "../../protocols/index.ts";
 import { FakeResource } from "../simulate/world/resource.ts";
 import type { SimulatedTables } from "../simulate/world/tables.ts";
 import type { Bug } from "./bug.ts";
@@ -51,5 +51,26 @@ export const convoyBugs: readonly Bug[] = [
     what: "a convoy stores only the key of its first member",
     ports: { resource: FirstKeyOnly },
     seenBy: ["whole work"],
+  },
+  {
+    ...ofConvoys,
+    protocol: "paxos-commit",
+    name: "member-forgets-convoy",
+    what: "a leader that is asked for a member does not look for the decision of its convoy",
+    ports: {
+      changeCoordinator: ({ engine, promises }) => {
+        promises.take = (from, promise) =>
+          engine.deliver(from, [{ ...promise, body: promiseAfter(promise.body, "abort") }]);
+      },
+    },
+    seenBy: ["client truth"],
+  },
+  {
+    ...ofConvoys,
+    protocol: "paxos-commit",
+    name: "members-not-stored",
+    what: "a coordinator's journal does not name the members of a convoy that acceptors decide",
+    ports: { changeCoordinator: ({ engine }) => void (engine.keepConvoy = () => undefined) },
+    seenBy: ["client truth"],
   },
 ];

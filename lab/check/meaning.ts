@@ -58,6 +58,7 @@ export function meaningOf(message: Fields): Meaning | null {
     case "phase-2b":
       return { says: "acceptance" };
     case "phase-1b":
+    case "convoy-promise":
       return { says: "promise" };
     case "commit-one-phase":
       return { says: "alone" };

@@ -37,6 +37,8 @@ export interface State {
   /** One for each branch. */
   readonly casts: readonly AcceptedProposal[];
   readonly star: Ballot | null;
+  /** The convoy in which the transaction may commit (§C.10); null: none was noted here. */
+  readonly convoy: TransactionId | null;
   /** Votes of ballot 0 that are not in the journal yet. */
   readonly buffered: readonly Proposal[];
   /** Kept in memory only: leaders are told, but do not need it to decide. */
@@ -68,6 +70,7 @@ function init(_env: Env, id: TransactionId): State {
     membership: null,
     casts: [],
     star: null,
+    convoy: null,
     buffered: [],
     words: [],
     attempt: 0,
@@ -111,6 +114,8 @@ function machine(fast: boolean): Machine<State, AcceptorRecord> {
       case "phase-2a":
         if (body.membership === null) return onStar(state, from, body.ballot);
         return onPhase2a(env, state, from, body, body.membership);
+      case "convoy-notice":
+        return onNotice(state, from, body.convoy);
       case "close":
         return { state: null, closed: { outcome: tombstone(body.decision), force: false } };
       case "pending":
@@ -242,6 +247,9 @@ function machine(fast: boolean): Machine<State, AcceptorRecord> {
           default:
             return unreachable(absence);
         }
+      case "convoy-notice":
+        if (absence.kind !== "fresh") return { state: null, ignored: "already-decided" };
+        return onNotice(init(env, id), from, body.convoy);
       case "close":
         // A message that is still on its way must not open the transaction again.
         if (absence.kind !== "fresh") return { state: null, ignored: "late-decision" };
@@ -263,6 +271,19 @@ function machine(fast: boolean): Machine<State, AcceptorRecord> {
   return { init, step, restore, stepWithoutState, view };
 }
 
+/** Notes a convoy only before any promise: the leader that has one may rely on there being no convoy. */
+function onNotice(state: State, from: NodeId, convoy: TransactionId): AcceptorStep {
+  const sends: Send[] = [{ to: from, body: { kind: "convoy-noted" } }];
+  if (state.convoy === convoy) return { state, sends };
+  if (!isEmpty(state)) return { state, ignored: "outbid" };
+  return {
+    state: { ...state, convoy },
+    records: [{ record: { kind: "in-convoy", convoy }, force: true }],
+    sends,
+    timers: [HELD],
+  };
+}
+
 /** Accepts `*`, "aborted" for every branch. Values accepted earlier stay stored; a later value does not delete `*`. */
 function onStar(state: State, from: NodeId, ballot: Ballot): AcceptorStep {
   if (compareBallots(ballot, state.promised) < 0 || isSameBallot(ballot, BALLOT_ZERO))
@@ -281,6 +302,10 @@ function onStar(state: State, from: NodeId, ballot: Ballot): AcceptorStep {
 function restore(env: Env, id: TransactionId, records: readonly AcceptorRecord[]): AcceptorStep {
   let state = init(env, id);
   for (const record of records) {
+    if (record.kind === "in-convoy") {
+      state = { ...state, convoy: record.convoy };
+      continue;
+    }
     const { ballot } = record;
     const promised = compareBallots(ballot, state.promised) > 0 ? ballot : state.promised;
     state = { ...state, promised };
@@ -298,8 +323,9 @@ function restore(env: Env, id: TransactionId, records: readonly AcceptorRecord[]
 }
 
 /** Whether the state holds nothing that must be kept. */
-function isEmpty({ promised, casts, star, buffered }: State): boolean {
-  return isSameBallot(promised, BALLOT_ZERO) && casts.length === 0 && star === null && buffered.length === 0;
+function isEmpty({ promised, casts, star, convoy, buffered }: State): boolean {
+  const hasValue = casts.length > 0 || star !== null || buffered.length > 0;
+  return isSameBallot(promised, BALLOT_ZERO) && !hasValue && convoy === null;
 }
 
 /** The value that a branch proposed in ballot 0, whether in the journal already or not; null: none. */
@@ -351,7 +377,10 @@ function starred(ballot: Ballot, to: NodeId): Send[] {
   return [{ to, body: { kind: "phase-2b", ballot, membership: null, accepted: [], words: [] } }];
 }
 
-function phase1b({ promised, membership, casts, star, words }: State, to: NodeId): Send {
+/** A member has a value of its own only once its convoy can't commit any more. */
+function phase1b({ promised, membership, casts, star, convoy, words }: State, to: NodeId): Send {
+  if (convoy !== null && membership === null && star === null)
+    return { to, body: { kind: "convoy-promise", ballot: promised, convoy } };
   return { to, body: { kind: "phase-1b", ballot: promised, membership, casts, star, words } };
 }
 

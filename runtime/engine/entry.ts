@@ -38,6 +38,8 @@ export type Entry =
       /** Single ids, or ranges of them (ranges.ts). */
       readonly except: readonly string[];
     }
+  /** The members of a convoy that acceptors decide (protocols §C.10). None: each member has an outcome of its own. */
+  | { readonly kind: "convoy"; readonly transaction: TransactionId; readonly members: readonly TransactionId[] }
   /** Outcomes of this coordinator's ids up to `through` may no longer be kept. */
   | ({ readonly kind: "forgotten" } & ForgottenIds)
   /** The last known position of a peer's journal. A peer that comes back with less was restored from an older copy. */
@@ -72,6 +74,7 @@ export type Entry =
       readonly reason: string;
     } & Succession);
 
+export type ConvoyEntry = Entry & { readonly kind: "convoy" };
 export type GroupEntry = Entry & { readonly kind: "group" };
 export type ServiceEntry = Entry & { readonly kind: "service" };
 /** A service entry by which an operator retired a participant, as coordinators tell it to other participants. */

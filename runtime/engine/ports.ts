@@ -5,6 +5,7 @@ import type {
   IgnoredMessage,
   LogRecord,
   Message,
+  MessageKind,
   NodeId,
   ProtocolName,
   ResourceRequest,
@@ -142,6 +143,8 @@ export interface Envelope {
 export interface Network {
   /** Sends all messages of a turn for a peer as one frame. Never blocks or throws; what can't be sent is lost. */
   send(to: NodeId, envelopes: readonly Envelope[]): void;
+  /** false: the peer has no link, or its release does not know such messages. Absent: all peers know them. */
+  takes?(to: NodeId, kind: MessageKind): boolean;
 }
 
 export interface ResourceCall {

@@ -52,6 +52,9 @@ export function replay({ instances, outcomes, cluster, clock }: ReplayedState, e
     case "watermark":
       outcomes.note(entry.coordinator, entry.below, entry.except, sequence);
       return;
+    case "convoy":
+      outcomes.noteConvoy(entry, sequence);
+      return;
     case "forgotten":
       outcomes.noteForgotten(entry.through, entry.byAcceptors);
       return;

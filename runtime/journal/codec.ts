@@ -33,8 +33,11 @@ import {
 } from "../engine/index.ts";
 import { FrameReader, FrameWriter, numbered, Reader, UnreadableBytes } from "../packing/index.ts";
 
-/** The newest format. 3 adds an entry, and 4 the reason NOT_JOINED. Only rows that need one are written in it. */
-export const ROW_FORMAT = 4;
+/**
+ * The newest format. 3 adds an entry, 4 the reason NOT_JOINED, and 5 the entry and the record of convoys. Only rows that
+ * need one are written in it.
+ */
+export const ROW_FORMAT = 5;
 const OLDEST_FORMAT = 2;
 const CHECKSUM_AT = 1;
 const HEADER_BYTES = 5;
@@ -59,6 +62,7 @@ const entryTags = {
   group: 7,
   service: 8,
   heard: 9,
+  convoy: 11,
 } as const satisfies Record<Entry["kind"], number>;
 /** Format 3: the id `unnamedBelow`, then the fields of a group. */
 const GROUP_OF_UNNAMED = 10;
@@ -75,6 +79,7 @@ const recordTags = {
   "paxos-prepare": 20,
   promise: 21,
   accept: 22,
+  "in-convoy": 23,
   precommit: 10,
   preabort: 11,
   elected: 12,
@@ -116,6 +121,11 @@ export class RowWriter {
         return this.closed(entry.outcome);
       case "dropped":
         out.id(entry.transaction);
+        return;
+      case "convoy":
+        this.format = 5;
+        out.id(entry.transaction).varint(entry.members.length);
+        for (const member of entry.members) out.id(member);
         return;
       case "watermark":
         out.nodeName(entry.coordinator);
@@ -205,6 +215,10 @@ export class RowWriter {
         return;
       case "promise":
         return this.ballot(record.ballot);
+      case "in-convoy":
+        this.format = 5;
+        out.id(record.convoy);
+        return;
       case "accept":
         this.ballot(record.ballot);
         out.byte(record.membership === null ? 0 : 1);
@@ -237,7 +251,7 @@ export class RowWriter {
   }
 
   private codeOf(reason: OutcomeRow["reason"]): number {
-    if (reason === "NOT_JOINED") this.format = 4;
+    if (reason === "NOT_JOINED") this.format = Math.max(this.format, 4);
     return reason === null ? 0 : reasonNumbers.code[reason];
   }
 
@@ -349,6 +363,8 @@ export class EntryReader {
         return this.closed();
       case entryTags.dropped:
         return { kind: "dropped", transaction: from.id() };
+      case entryTags.convoy:
+        return { kind: "convoy", transaction: from.id(), members: from.list(() => from.id()) };
       case entryTags.watermark:
         return {
           kind: "watermark",
@@ -432,6 +448,8 @@ export class EntryReader {
         };
       case recordTags.promise:
         return { kind: "promise", ballot: this.ballot() };
+      case recordTags["in-convoy"]:
+        return { kind: "in-convoy", convoy: from.id() };
       case recordTags.accept: {
         const ballot = this.ballot();
         if (from.byte() === 0) return { kind: "accept", ballot, membership: null, proposals: [] };

@@ -211,6 +211,7 @@ class CopyReader {
         this.outcomes.noteForgotten(entry.through, entry.byAcceptors);
         return;
       case "heard":
+      case "convoy":
         return;
       default:
         entry satisfies never;

@@ -49,6 +49,8 @@ export function entryText(entry: InspectedJson<Entry>): string {
       return `${entry.transaction}  dropped`;
     case "watermark":
       return `watermark  ${entry.coordinator} closed all below ${entry.below}${entry.except.length === 0 ? "" : ` but ${entry.except.join(" ")}`}`;
+    case "convoy":
+      return `convoy  ${entry.transaction} ${entry.members.length === 0 ? "is decided" : `of ${entry.members.join(", ")}`}`;
     case "forgotten":
       return `forgotten  through ${entry.through}${entry.byAcceptors ? ", of those that acceptors decided" : ""}`;
     case "peer":
@@ -98,6 +100,8 @@ function recordText(record: Extract<InspectedJson<Entry>, { kind: "record" }>["r
     }
     case "promise":
       return `promise  ballot ${ballotText(record.ballot)}`;
+    case "in-convoy":
+      return `in-convoy  ${record.convoy}`;
     case "accept": {
       const { ballot, membership, proposals } = record;
       if (membership === null) return `accept  ballot ${ballotText(ballot)} * aborted`;

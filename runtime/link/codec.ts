@@ -46,8 +46,18 @@ import { FrameReader, FrameWriter, type LastRead, numbered, UnreadableBytes } fr
 import { packTraceContext, unpackTraceContext, type TraceContext } from "../trace-context/index.ts";
 import type { CallMethod, ControlMessage } from "./items.ts";
 
-/** The layouts that this version reads and writes, best first. 2 adds the reason NOT_JOINED, 3 the call "operator" and `tracestate`. */
-export const frameVersions: readonly number[] = [3, 2, 1];
+/**
+ * The layouts that this version reads and writes, best first. 2 adds the reason NOT_JOINED, 3 the call "operator" and
+ * `tracestate`, 4 the messages below.
+ */
+export const frameVersions: readonly number[] = [4, 3, 2, 1];
+
+const ofVersion4: ReadonlySet<MessageKind> = new Set(["applied", "convoy-notice", "convoy-noted", "convoy-promise"]);
+
+/** Whether frames of this version have such messages. Others are left out, as if they were lost. */
+export function hasKind(version: number, kind: MessageKind): boolean {
+  return version >= 4 || !ofVersion4.has(kind);
+}
 
 /** Limits of a frame: when one is reached, the next item starts a new frame, so that the receiver accepts each one. */
 export const frameBytes = 4 * 1024 * 1024;
@@ -85,6 +95,7 @@ const tags = {
   "decision-reply": 15,
   forget: 16,
   "last-work": 17,
+  applied: 18,
   "paxos-prepare": 36,
   "begin-commit": 37,
   "phase-1a": 38,
@@ -96,6 +107,9 @@ const tags = {
   close: 44,
   forgotten: 45,
   "paxos-last-work": 46,
+  "convoy-notice": 47,
+  "convoy-noted": 48,
+  "convoy-promise": 49,
   watermark: 64,
   call: 65,
   return: 66,
@@ -156,6 +170,7 @@ export function encodeEnvelopes(envelopes: readonly Envelope[], version = Math.m
   let items = 0;
   begin();
   for (const envelope of envelopes) {
+    if (!hasKind(version, envelope.body.kind)) continue;
     if (out.sizeBytes >= frameBytes || items === frameItems) {
       frames.push(out.take());
       items = 0;
@@ -300,6 +315,15 @@ function writeBody(body: Message): void {
       writeElection(body.attempt);
       out.flag(body.restarted);
       return;
+    case "convoy-notice":
+      out.id(body.convoy);
+      return;
+    case "convoy-promise":
+      writeBallot(body.ballot);
+      out.id(body.convoy);
+      return;
+    case "convoy-noted":
+    case "applied":
     case "inquire":
     case "pending":
     case "not-mine":
@@ -440,6 +464,14 @@ function readBody(from: MessageReader, tag: number): Message {
       const decision = decisionNumbers.name(from.byte());
       return from.flag() ? { kind: "ack", decision, heuristic: from.text() } : plainAcks[decision];
     }
+    case tags.applied:
+      return { kind: "applied" };
+    case tags["convoy-notice"]:
+      return { kind: "convoy-notice", convoy: from.id() };
+    case tags["convoy-noted"]:
+      return { kind: "convoy-noted" };
+    case tags["convoy-promise"]:
+      return { kind: "convoy-promise", ballot: from.ballot(), convoy: from.id() };
     case tags.inquire:
       return { kind: "inquire" };
     case tags.pending:

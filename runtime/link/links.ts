@@ -1,11 +1,11 @@
 /** The links of a node to its peers: the engine's network, and the calls and control messages between nodes. */
 
-import type { NodeId } from "../../protocols/index.ts";
+import type { MessageKind, NodeId } from "../../protocols/index.ts";
 import { seenOf, type Envelope, type Network, type PeerRole } from "../engine/index.ts";
 import { NemconError, shorten } from "../errors/index.ts";
 import { accept } from "./accept.ts";
 import { Calls } from "./calls.ts";
-import type { DecodedFrame } from "./codec.ts";
+import { hasKind, type DecodedFrame } from "./codec.ts";
 import { Dialer } from "./dial.ts";
 import { refusal, type PeerIdentity, type HandshakeRefusal, type Trust } from "./handshake.ts";
 import type { LinkHost } from "./host.ts";
@@ -107,6 +107,12 @@ export class Links implements Network {
   /** Sends one frame. It is lost if the link is down, and partly dropped if the peer is too slow. Never throws. */
   send(to: NodeId, envelopes: readonly Envelope[]): void {
     this.sessionOf(to)?.send(envelopes);
+  }
+
+  /** Whether a peer has a link, and its release reads messages of this kind. */
+  takes(to: NodeId, kind: MessageKind): boolean {
+    const session = this.sessionOf(to);
+    return session !== null && hasKind(session.version, kind);
   }
 
   /** Sends a control message in a frame of its own. Returns false if it was lost or dropped. */

@@ -163,7 +163,7 @@ export type WorkHeading =
   | { readonly kind: "value"; readonly value: string }
   /** What the transaction with this key did here, if there was one. */
   | ({ readonly kind: "recall" } & TransactionKey)
-  /** To run several transactions as one (coordinator/transactions/convoys.ts): `counts` says how many operations are each one's. */
+  /** To run several transactions as one (coordinator/convoys/convoys.ts): `counts` says how many operations are each one's. */
   | {
       readonly kind: "convoy";
       readonly counts: readonly number[];

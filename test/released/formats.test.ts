@@ -171,4 +171,25 @@ describe("as released", () => {
     expect(readEntries(Buffer.from(golden, "hex"))).toEqual([unnamed]);
     expect(formatOf(pack(group))).toBe(2);
   });
+
+  test("a row is in format 5 if it has a convoy's entry or record", () => {
+    const [convoy, member] = ["c.0001.00000003-0a1b2c3d", "c.0001.00000001-0a1b2c3d"];
+    const entries: Entry[] = [
+      { kind: "convoy", transaction: convoy, members: [member] },
+      { kind: "record", transaction: member, protocol: "paxos-commit", record: { kind: "in-convoy", convoy } },
+    ];
+    const rows = entries.map((entry) => {
+      const writer = new RowWriter();
+      writer.begin({ sequence: 1, incarnation: 1, chain: 0 });
+      writer.add(entry);
+      return writer.finish().body;
+    });
+    expect(rows.map((row) => row.toString("hex"))).toMatchInlineSnapshot(`
+      [
+        "05400eaba10101000b010001630108306131623263336403010201",
+        "0516adb4bc0101000101000163010830613162326333640106170203",
+      ]
+    `);
+    expect([rows.map(formatOf), rows.flatMap(readEntries)]).toEqual([[5, 5], entries]);
+  });
 });

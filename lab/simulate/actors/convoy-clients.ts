@@ -85,17 +85,18 @@ export class ConvoyClients implements Probe {
     this.ids.set(id, request);
     for (let left = random.pick([0, 0, 1, 2]); left > 0; left -= 1) {
       const what = random.chance(0.1) ? "abort" : "ask";
-      this.world.timeline.after(random.next() ** 6 * LATEST_QUESTION_MS, () => this.ask(id, request, what));
+      this.world.timeline.after(random.next() ** 6 * LATEST_QUESTION_MS, () => this.ask(id, request, what, left === 2));
     }
   }
 
-  /** At the transaction's own coordinator, or while that is down at another one that has its acceptors. */
-  private ask(id: TransactionId, request: KeyedRequest, what: "ask" | "abort"): void {
+  /** At the transaction's own coordinator, or at another one that has its acceptors. */
+  private ask(id: TransactionId, request: KeyedRequest, what: "ask" | "abort", mayBeOther = false): void {
     const { world, rules } = this;
     const own = world.coordinatorOf(id);
-    const at = own.isAlive
-      ? own
-      : world.coordinators.find((each) => each.isAlive && each.coordinator.groups.of(id) !== null);
+    const isOther = (each: CoordinatorHost): boolean =>
+      each !== own && each.isAlive && each.coordinator.groups.of(id) !== null;
+    const other = mayBeOther || !own.isAlive ? world.coordinators.find(isOther) : undefined;
+    const at = other ?? (own.isAlive ? own : undefined);
     at?.inTime(() => {
       if (!at.isAlive || !at.engine.mayTell(id)) return;
       const { engine, interactive, protocolSelector } = at.coordinator;

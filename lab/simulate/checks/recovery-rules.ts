@@ -137,6 +137,8 @@ export class RecoveryRules implements Probe {
         return;
       // Positions of other nodes' journals are compared by the `peer` entries.
       case "heard":
+      // world/remembered.ts compares these.
+      case "convoy":
         return;
       case "watermark":
       case "forgotten":

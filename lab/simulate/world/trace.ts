@@ -146,6 +146,8 @@ function recordText(record: LogRecord): string {
       return `one-phase(${record.participant})`;
     case "promise":
       return `promise(${ballotText(record.ballot)})`;
+    case "in-convoy":
+      return `in-convoy(${record.convoy})`;
     case "accept":
       return `accept(${ballotText(record.ballot)}: ${proposalsText(record.membership === null ? "*" : record.proposals)})`;
     case "precommit":
@@ -229,6 +231,14 @@ function messageText(body: Message): string {
       return `RESULT_1P ${body.outcome}`;
     case "phase-1a":
       return `1A(${ballotText(body.ballot)})`;
+    case "convoy-notice":
+      return `NOTICE(${body.convoy})`;
+    case "convoy-noted":
+      return "NOTED";
+    case "convoy-promise":
+      return `1B(${ballotText(body.ballot)}: in ${body.convoy})`;
+    case "applied":
+      return "APPLIED";
     case "phase-1b": {
       const star = body.star === null ? [] : [`* aborted in ${ballotText(body.star)}`];
       const casts = body.casts.map(

@@ -1,4 +1,4 @@
-/** The statements of several transactions in one branch (coordinator/transactions/convoys.ts). After a no vote each runs by itself. */
+/** The statements of several transactions in one branch (coordinator/convoys/convoys.ts). After a no vote each runs by itself. */
 
 import type { OperationResult } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";

@@ -21,6 +21,9 @@ const ofOthers: ReadonlySet<MessageKind> = new Set([
   "nack",
   "close",
   "forgotten",
+  "convoy-notice",
+  "convoy-noted",
+  "convoy-promise",
 ]);
 
 /** @param protocol that of the transaction at the receiver, which the sender may state wrongly */

@@ -5,7 +5,7 @@
 
 import { sequenceEndOf, type NodeId, type OutcomeRow, type TransactionId } from "../../../protocols/index.ts";
 import { SequenceMap } from "../../packing/index.ts";
-import type { ForgottenIds, StoredOutcome } from "../entry.ts";
+import type { ConvoyEntry, ForgottenIds, StoredOutcome } from "../entry.ts";
 import type { Archive } from "../ports.ts";
 import { IdRanges, rangeOf } from "./ranges.ts";
 
@@ -28,6 +28,8 @@ export interface Watermark {
 const LAST = "\u{10ffff}";
 
 export class Outcomes {
+  /** Convoys whose outcome is also that of members without one here. `row` is the journal row that holds the entry. */
+  readonly convoys = new Map<TransactionId, { readonly entry: ConvoyEntry; row: number }>();
   /** In the order of the journal rows that hold them, since a map keeps the order in which its keys were set. */
   private readonly kept = new SequenceMap<TransactionId, StoredOutcome>();
   private readonly archive: Archive | null;
@@ -94,6 +96,11 @@ export class Outcomes {
     if (last === null) return ids;
     const place = ids.indexOf(last);
     return place < 0 ? [] : ids.slice(place + 1);
+  }
+
+  noteConvoy(entry: ConvoyEntry, row: number): void {
+    if (entry.members.length === 0) this.convoys.delete(entry.transaction);
+    else this.convoys.set(entry.transaction, { entry, row });
   }
 
   drop(id: TransactionId): void {

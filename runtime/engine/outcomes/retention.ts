@@ -148,7 +148,7 @@ function carryRest(
     });
     peer.row = next;
   }
-  for (const kept of [...groups.values(), ...services.kept()]) {
+  for (const kept of [...groups.values(), ...services.kept(), ...outcomes.convoys.values()]) {
     if (kept.row >= low) continue;
     entries.push(kept.entry);
     kept.row = next;

@@ -8,6 +8,7 @@ import { byTier, firstSeed } from "../../support/counts.ts";
 test.each([
   ["2pc", "external-databases"],
   ["2pc", "shared-journals"],
+  ["paxos-commit", "external-databases"],
   ["mixed", "external-databases"],
 ] as const)("%s over %s: the rules hold under all faults", async (protocol, storage) => {
   const started: Coordinator[] = [];

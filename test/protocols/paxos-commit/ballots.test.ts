@@ -25,6 +25,7 @@ const quick: readonly Size[] = [
   [{ branches: 1, ballots: 2, informed: true }, 9357],
   [{ branches: 1, ballots: 1, closes: true }, 1487],
   [{ branches: 2, ballots: 1, closes: true }, 24_264],
+  [{ branches: 1, ballots: 1, notices: 2 }, 1632],
 ];
 
 const long: readonly Size[] = [
@@ -32,12 +33,23 @@ const long: readonly Size[] = [
   [{ branches: 2, ballots: 2 }, 163_963],
   [{ branches: 1, ballots: 2, closes: true }, 113_898],
   [{ branches: 1, ballots: 3, informed: true }, 455_548],
+  [{ branches: 1, ballots: 2, notices: 2 }, 75_506],
+  [{ branches: 1, ballots: 1, notices: 2, closes: true }, 10_987],
 ];
 
 test.each([...quick, ...(inSoak ? long : [])])("no state breaks a rule: %j", async (model, distinct) => {
   const exploration = await explore(new CompetingBallots(model));
   expect(exploration).toMatchObject({ distinct, complete: true, violations: [] });
 });
+
+const shipped = protocols["paxos-commit"].acceptor as AcceptorMachine;
+const notedAfterPromise: AcceptorMachine = {
+  ...shipped,
+  step: (env, state, input) =>
+    input.kind === "message" && input.body.kind === "convoy-notice"
+      ? { state: { ...state, convoy: input.body.convoy }, sends: [{ to: input.from, body: { kind: "convoy-noted" } }] }
+      : shipped.step(env, state, input),
+};
 
 const one = { branches: 1, ballots: 1 } as const;
 const two = { branches: 1, ballots: 2 } as const;
@@ -71,6 +83,15 @@ describe("is found:", () => {
   test.each([...planted, ...(inSoak ? plantedLong : [])])("%s", async (_what, model, steps) => {
     const { violations } = await explore(new CompetingBallots(model), { untilBroken: true });
     expect(violations[0]).toMatchObject({ rule: "one value a branch", trace: { length: steps + 1 } });
+  });
+
+  test.each([
+    ["a convoy begins when one acceptor has noted its members", { ...one, notices: 1 }],
+    ["a leader does not wait for the convoy", { ...one, notices: 2, ignoresConvoy: true }],
+    ["a member is noted after a promise", { ...one, notices: 2, acceptor: notedAfterPromise }],
+  ])("%s", async (_what, model) => {
+    const { violations } = await explore(new CompetingBallots(model), { untilBroken: true });
+    expect(violations[0]?.rule).toBe("no member of a running convoy is decided alone");
   });
 
   test("what takes three leaders, not with two", async () => {
@@ -125,6 +146,6 @@ function messageOf(body: Message | undefined): { kind: "message"; from: string; 
 }
 
 test("a cast never takes * back: one that did would let both values of another branch be chosen", () => {
-  expect(afterOneCast(protocols["paxos-commit"].acceptor as AcceptorMachine)).toBe("aborted");
+  expect(afterOneCast(shipped)).toBe("aborted");
   expect(afterOneCast(erasingStar())).toBe("prepared");
 });

@@ -10,6 +10,7 @@
 
 import {
   BALLOT_ZERO,
+  promiseAfter,
   protocols,
   type AcceptorRecord,
   type Ballot,
@@ -46,6 +47,10 @@ export interface BallotModel {
   readonly proposesTwice?: boolean;
   /** A closed acceptor counts as one that promises and has accepted nothing. */
   readonly forgottenPromises?: boolean;
+  /** The transaction is a member of a convoy, which begins when so many acceptors have noted that. Absent: of none. */
+  readonly notices?: number;
+  /** A leader takes the convoy for aborted. */
+  readonly ignoresConvoy?: boolean;
 }
 
 const ID = "C.0001.00000001";
@@ -74,6 +79,7 @@ interface Past {
   readonly said: readonly (Message | null)[];
   /** `participant ballot value`, once each. */
   readonly accepted: readonly string[];
+  readonly hasNoted: boolean;
 }
 
 interface Branch {
@@ -85,7 +91,7 @@ interface Branch {
 }
 
 /**
- * Numbers: the past of each acceptor; the last message of each leader; the vote of each branch. A message is never
+ * Numbers: the past of each acceptor; the last message of each leader; the vote of each branch; the convoy. A message is never
  * removed, so a leader that has proposed still asks for promises, too.
  */
 type State = readonly number[];
@@ -93,6 +99,8 @@ type State = readonly number[];
 const NOTHING = 0;
 const FIRST_LEADER = acceptors.length;
 const MOST_PASTS = 2 ** 17;
+/** A convoy that is running may commit, so it counts as one that has. Branches vote only after the abort. */
+const convoy = { new: 0, running: 1, aborted: 2 } as const;
 
 export class CompetingBallots implements System<State> {
   readonly invariants = {
@@ -104,6 +112,8 @@ export class CompetingBallots implements System<State> {
       const chosen = this.chosenIn(state);
       return this.branches.every(({ name, at, prepared }) => !chosen.has(`${name} prepared`) || state[at] === prepared);
     },
+    "no member of a running convoy is decided alone": (state: State) =>
+      state.at(-1) !== convoy.running || this.chosenIn(state).size === 0,
   };
   readonly stepInvariants = {};
   private readonly model: BallotModel;
@@ -116,6 +126,7 @@ export class CompetingBallots implements System<State> {
   /** By leader: its phase 1a. */
   private readonly asks: readonly number[];
   private readonly flush: number;
+  private readonly notice: number;
   private readonly close: Readonly<Record<"commit" | "abort", number>>;
   /** One state, as numbers and as their bytes. */
   private readonly numbers: Uint32Array;
@@ -130,10 +141,11 @@ export class CompetingBallots implements System<State> {
     this.machine = model.acceptor ?? shipped;
     const participants = Array.from({ length: model.branches }, (_, at) => `P${at + 1}`);
     this.membership = { coordinator: LEADER, participants, group: { version: 1, acceptors } };
-    this.numbers = new Uint32Array(FIRST_LEADER + model.ballots + model.branches);
+    this.numbers = new Uint32Array(FIRST_LEADER + model.ballots + model.branches + 1);
     this.bytes = new Uint8Array(this.numbers.buffer);
     this.inputs.of("nothing", () => null);
     this.flush = this.input({ kind: "timeout", timer: "flush" });
+    this.notice = this.message({ kind: "convoy-notice", convoy: "C.0001.00000002" });
     this.close = {
       commit: this.message({ kind: "close", decision: "commit" }),
       abort: this.message({ kind: "close", decision: "abort" }),
@@ -148,14 +160,20 @@ export class CompetingBallots implements System<State> {
   }
 
   initial(): State[] {
-    const { ballots, branches } = this.model;
-    const past = this.past({ state: null, closed: null, said: Array(ballots).fill(null), accepted: [] });
-    return [[past, past, past, ...Array<number>(ballots + branches).fill(NOTHING)]];
+    const { ballots, branches, notices } = this.model;
+    const said = Array(ballots).fill(null);
+    const past = this.past({ state: null, closed: null, said, accepted: [], hasNoted: false });
+    const first = notices === undefined ? convoy.aborted : convoy.new;
+    return [[past, past, past, ...Array<number>(ballots + branches).fill(NOTHING), first]];
   }
 
   successors(state: State, next: (label: string, successor: State) => void): void {
+    const noted = state.slice(0, FIRST_LEADER).filter((past) => this.pasts.at(past).hasNoted).length;
+    if (state.at(-1) === convoy.new && noted >= (this.model.notices ?? 0))
+      next("the convoy begins", state.with(-1, convoy.running));
+    if (state.at(-1) !== convoy.aborted) next("the convoy aborts", state.with(-1, convoy.aborted));
     for (const { name, at, prepared, aborted } of this.branches) {
-      if (state[at] !== NOTHING) continue;
+      if (state[at] !== NOTHING || state.at(-1) !== convoy.aborted) continue;
       next(`${name} prepares`, state.with(at, prepared));
       next(`${name} aborts`, state.with(at, aborted));
     }
@@ -221,7 +239,8 @@ export class CompetingBallots implements System<State> {
 
   /** All that may reach an acceptor next. */
   private inputsIn(state: State): number[] {
-    const sent = state.slice(FIRST_LEADER).filter((input) => input !== NOTHING);
+    const sent = state.slice(FIRST_LEADER, -1).filter((input) => input !== NOTHING);
+    if (this.model.notices !== undefined) sent.push(this.notice);
     const asked = this.asks.filter((_, leader) => state[FIRST_LEADER + leader] !== NOTHING);
     const decision = this.model.closes === true ? this.decisionIn(state) : null;
     return [...new Set([this.flush, ...asked, ...sent, ...(decision === null ? [] : [this.close[decision]])])];
@@ -247,8 +266,11 @@ export class CompetingBallots implements System<State> {
   /** What a leader may propose: the shipped machine is told the promises of each quorum that has answered. */
   private proposalsOf(state: State, leader: number): readonly number[] {
     const pasts = state.slice(0, FIRST_LEADER);
-    return kept(this.proposals, numberOf([leader, ...pasts]), () => {
-      const promises = pasts.map((past) => this.pasts.at(past).said[leader] ?? null);
+    const waits = state.at(-1) !== convoy.aborted && this.model.ignoresConvoy !== true;
+    return kept(this.proposals, (waits ? -1 : 1) * (1 + numberOf([leader, ...pasts])), () => {
+      const promises = pasts
+        .map((past) => this.pasts.at(past).said[leader] ?? null)
+        .map((said) => (said?.kind !== "convoy-promise" ? said : waits ? null : promiseAfter(said, "abort")));
       return (this.model.promises === 1 ? singles : pairs)
         .map((quorum) => quorum.flatMap((at) => promises[at] ?? []))
         .map((heard) => (heard.length < (this.model.promises ?? 2) ? NOTHING : this.propose(leader, heard)))
@@ -293,13 +315,14 @@ export class CompetingBallots implements System<State> {
         : this.machine.step(env, past.state, input);
     if (step.ignored !== undefined) return number;
     const answers = (step.sends ?? []).map((send) => send.body);
-    const promise = answers.find(({ kind }) => kind === "phase-1b" || kind === "forgotten");
+    const promise = answers.find(({ kind }) => ["phase-1b", "convoy-promise", "forgotten"].includes(kind));
     const accepted = answers.flatMap((answer) => (answer.kind === "phase-2b" ? this.acceptedIn(answer) : []));
     return this.past({
       state: step.state,
       closed: step.state === null ? (step.closed?.outcome ?? past.closed) : null,
       said: past.said.map((said, leader) => said ?? (given === this.asks[leader] ? (promise ?? null) : null)),
       accepted: [...new Set([...past.accepted, ...accepted])].sort(),
+      hasNoted: past.hasNoted || answers.some(({ kind }) => kind === "convoy-noted"),
     });
   }
 

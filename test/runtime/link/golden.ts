@@ -57,6 +57,7 @@ const bodies: { readonly [K in MessageKind]: readonly Extract<Message, { kind: K
     answer,
   })),
   forget: [{ kind: "forget" }],
+  applied: [{ kind: "applied" }],
   inquire: [{ kind: "inquire" }],
   pending: [{ kind: "pending" }],
   "not-mine": [{ kind: "not-mine" }],
@@ -132,6 +133,11 @@ const bodies: { readonly [K in MessageKind]: readonly Extract<Message, { kind: K
   forgotten: [
     { kind: "forgotten", decision: "abort" },
     { kind: "forgotten", decision: null },
+  ],
+  "convoy-notice": [{ kind: "convoy-notice", convoy: "c1.0001.00000009-0a1b2c3d" }],
+  "convoy-noted": [{ kind: "convoy-noted" }],
+  "convoy-promise": [
+    { kind: "convoy-promise", ballot: { counter: 2, node: "c2", incarnation: 3 }, convoy: "c1.0001.00000009-0a1b2c3d" },
   ],
   precommit: [{ kind: "precommit", election: { round: 1, node: "c1" } }],
   preabort: [{ kind: "preabort", election: { round: 300, node: "bank-a" } }],

@@ -100,7 +100,7 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
       process.stdout.write(
         `${protocol}: ${load.committed.length} commits, ${inConvoys} of the first ${statuses.length} in convoys, ${kills} kills of MariaDB, prepared for at most ${Math.round(longestMs)} ms after a start\n`,
       );
-      expect(inConvoys > 0).toBe(protocol === "2pc");
+      expect(inConvoys).toBeGreaterThan(0);
 
       expect(load.unknown).toEqual([]);
       expect(external.map(({ stderr }) => stderr).join()).not.toContain("alarm");

@@ -4,6 +4,7 @@
  *
  * - If it commits, the outcomes of its members are in the same journal row as its decision. So after a crash either all
  *   of them are committed, or the convoy and its members are presumed aborted.
+ * - Where acceptors decide, they and the journal have the members before the convoy begins (notices.ts).
  * - If it aborts, for whatever reason, each member runs alone under its own id. No member is aborted for another's sake.
  * - Requests with idempotency keys have convoys of their own. Participants store each key with its member's id and results,
  *   and refuse the convoy if one is used or held.
@@ -11,82 +12,72 @@
  */
 
 import {
-  convoyMemberText,
   endedConvoyRemark,
-  purposeOf,
+  parseTransactionId,
+  protocols,
   withRemark,
   type AbortReason,
   type Answer,
   type BranchPlan,
+  type Cause,
   type NodeId,
-  type OutcomeRow,
+  type ProtocolName,
   type TransactionId,
 } from "../../protocols/index.ts";
 import type { Clock, Engine, Scheduler, WriteHooks } from "../../runtime/engine/index.ts";
-import { UnreadableBytes } from "../../runtime/packing/index.ts";
-import {
-  limits,
-  packResults,
-  packWork,
-  unpackResults,
-  unpackWork,
-  withCaller,
-  withHeading,
-  type BranchOperation,
-  type BranchWork,
-  type MemberKey,
-} from "../../runtime/values/index.ts";
 import type { ResourceKinds } from "../cluster/resource-kinds.ts";
-
-/** The only protocol with convoys: its coordinator alone decides, by a forced write. */
-export const CONVOY_PROTOCOL = "2pc";
-
-/** The convoy in which a transaction with this outcome has committed; null: it ran alone. */
-export function convoyIn(closed: OutcomeRow | undefined): TransactionId | null {
-  const purpose = closed && purposeOf(closed.outcome, closed.detail);
-  return purpose?.kind === "convoy-member" ? purpose.convoy : null;
-}
+import type { ConvoyNotices } from "./notices.ts";
+import { memberOutcome } from "./outcomes.ts";
+import { branchOf, MEMBERS, resultsOf, worksOf, type MemberWork } from "./work.ts";
 
 export interface ConvoySubmit {
   readonly transaction: TransactionId;
+  readonly protocol: ProtocolName;
   readonly caller: string;
   readonly branches: readonly BranchPlan[];
   readonly hasKey: boolean;
   readonly timeoutMs: number;
   /** Starts the transaction by itself. @param decided to be called at its decision */
   runAlone(leftMs: number, decided: () => void): void;
-  /** The transaction has committed in a convoy, and that is durable. */
-  committed(answer: Answer, convoy: TransactionId): void;
+  /** The transaction has committed in a convoy, and that is durable; or this coordinator can't tell any more. */
+  ended(answer: Answer, convoy: TransactionId): void;
 }
 
 export interface StartedConvoy {
+  readonly transaction: TransactionId;
+  readonly protocol: ProtocolName;
   readonly caller: string;
   readonly branches: readonly BranchPlan[];
   readonly timeoutMs: number;
-  readonly hooks: (convoy: TransactionId) => WriteHooks;
-  readonly decided: (answer: Answer, convoy: TransactionId) => void;
+  /** Why it aborts before any participant hears of it; null: it does not. */
+  readonly cancelled: Cause | null;
+  readonly hooks: WriteHooks;
+  readonly decided: (answer: Answer) => void;
 }
 
 export interface ConvoysOptions {
   /** How many transactions over the same databases may be under way without convoys; 0: there are no convoys. */
   readonly after: number;
-  readonly engine: Pick<Engine, "reserve" | "keepOutcome" | "operate">;
+  readonly engine: Pick<Engine, "reserve" | "endReservation" | "keepOutcome" | "operate">;
+  readonly notices: ConvoyNotices;
   readonly resources: ResourceKinds;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Starts a transaction under a new id. */
-  readonly start: (convoy: StartedConvoy) => TransactionId;
+  readonly newId: (protocol: ProtocolName) => TransactionId;
+  readonly start: (convoy: StartedConvoy) => void;
 }
 
-interface Member {
+interface Member extends MemberWork {
   readonly submit: ConvoySubmit;
-  readonly works: ReadonlyMap<NodeId, BranchWork>;
   readonly deadlineMs: number;
 }
 
-/** The submits of one caller over the same databases, either with keys or without. */
+/** The submits of one caller over the same databases and under the same protocol, either with keys or without. */
 interface Route {
   readonly name: string;
+  readonly protocol: ProtocolName;
+  /** The name of its acceptors; "": it has none. */
+  readonly group: string;
   readonly caller: string;
   readonly participants: readonly NodeId[];
   /** Convoys and single transactions that are not decided, and how many submits those are. */
@@ -101,10 +92,6 @@ interface Route {
   lastSkipped: number;
 }
 
-const MEMBERS = { least: 2, most: 64 } as const;
-/** With these bounds for a member, the largest convoy is within the limits of a branch. */
-const MEMBER_OPERATIONS = Math.floor(limits.operationsPerBranch / MEMBERS.most);
-const MEMBER_BYTES = 16 * 1024;
 /** On a busy route, submits wait while so many convoys are under way: one can run while the other commits. */
 const AT_ONCE = 2;
 /** The longest wait for others, in milliseconds: a slow transaction must not hold up those behind it. */
@@ -116,6 +103,11 @@ const GROWTH = 8;
 const SKIPPED = { least: 16, most: 4_096 } as const;
 /** Reasons for an abort that a smaller convoy would have had, too. Convoys must not stay small after an outage. */
 const OUTAGES = new Set<AbortReason>(["RESOURCE_FAILED", "PARTICIPANT_UNREACHABLE", "BRANCH_LOST", "DISK_FULL"]);
+const NOT_NOTED: Cause = {
+  reason: "RESOURCE_FAILED",
+  detail: "the acceptors did not note its members",
+  participant: null,
+};
 /** Idle routes are forgotten when there are more. */
 const ROUTES = 1_024;
 
@@ -125,7 +117,7 @@ export class Convoys {
   private readonly options: ConvoysOptions;
   private readonly routes = new Map<string, Route>();
   /** By member: its convoy, until that is decided. */
-  private readonly convoyOf = new Map<TransactionId, TransactionId>();
+  private readonly convoyOf = new Map<TransactionId, Pick<StartedConvoy, "transaction" | "protocol">>();
   /** By convoy: its members, until it has ended. */
   private readonly membersOf = new Map<TransactionId, readonly TransactionId[]>();
   private isClosed = false;
@@ -149,7 +141,12 @@ export class Convoys {
       route.skipped = Math.max(0, route.skipped - 1);
       return this.runAlone(route, submit, submit.timeoutMs);
     }
-    route.waiting.push({ submit, works, deadlineMs: clock.nowMs() + submit.timeoutMs });
+    route.waiting.push({
+      submit,
+      transaction: submit.transaction,
+      works,
+      deadlineMs: clock.nowMs() + submit.timeoutMs,
+    });
     if (route.waiting.length >= Math.floor(route.size)) this.depart(route);
     // Not at once: more submits may have come in the same message.
     else if (route.waiting.length === 1) scheduler.soon(() => this.departIfFree(route));
@@ -158,7 +155,7 @@ export class Convoys {
   /** Makes a transaction run alone, so that it can be aborted. If its convoy is decided already, it is too late. */
   separate(member: TransactionId): void {
     const convoy = this.convoyOf.get(member);
-    if (convoy !== undefined) this.options.engine.operate(convoy, CONVOY_PROTOCOL, "cancel", "", null);
+    if (convoy !== undefined) this.options.engine.operate(convoy.transaction, convoy.protocol, "cancel", "", null);
     for (const route of this.routes.values()) {
       const at = route.waiting.findIndex(({ submit }) => submit.transaction === member);
       if (at >= 0) this.runEach(route, route.waiting.splice(at, 1));
@@ -167,12 +164,14 @@ export class Convoys {
 
   close(): void {
     this.isClosed = true;
+    this.options.notices.close();
     for (const { timer } of this.routes.values()) timer?.cancel();
   }
 
-  private routeOf({ caller, branches, hasKey }: ConvoySubmit): Route {
+  private routeOf({ transaction, protocol, caller, branches, hasKey }: ConvoySubmit): Route {
     const participants = branches.map(({ participant }) => participant).toSorted();
-    const name = `${participants.join()} ${hasKey} ${caller}`;
+    const group = parseTransactionId(transaction)?.group ?? "";
+    const name = `${participants.join()} ${protocol} ${group} ${hasKey} ${caller}`;
     let route = this.routes.get(name);
     if (route !== undefined) return route;
     if (this.routes.size >= ROUTES)
@@ -181,6 +180,8 @@ export class Convoys {
     const size = MEMBERS.most;
     route = {
       name,
+      protocol,
+      group,
       caller,
       participants,
       started: 0,
@@ -219,30 +220,48 @@ export class Convoys {
   }
 
   private depart(route: Route): void {
-    const { clock, start } = this.options;
-    const { caller, participants, waiting: members } = route;
+    const { engine, notices, newId } = this.options;
+    const { protocol, group, waiting: members } = route;
     route.timer?.cancel();
     [route.timer, route.waiting] = [null, []];
     if (members.length < MEMBERS.least || !this.isBusy(route, members)) return this.runEach(route, members);
+    const acceptors = protocols[protocol].acceptor === null ? [] : notices.acceptorsOf(group);
+    if (acceptors === null) return this.runEach(route, members);
     route.underWay += members.length;
     route.started += 1;
-    const convoy = start({
+    const convoy = { transaction: newId(protocol), protocol };
+    const ids = members.map(({ transaction }) => transaction);
+    for (const id of ids) this.convoyOf.set(id, convoy);
+    this.membersOf.set(convoy.transaction, ids);
+    if (acceptors.length === 0) return this.start(convoy.transaction, route, members, null);
+    engine.reserve(convoy.transaction);
+    notices.send({ ...convoy, members: ids, acceptors }, (isNoted) =>
+      this.start(convoy.transaction, route, members, isNoted ? null : NOT_NOTED),
+    );
+  }
+
+  private start(convoy: TransactionId, route: Route, members: readonly Member[], cancelled: Cause | null): void {
+    const { clock, notices, start } = this.options;
+    const { protocol, caller, participants } = route;
+    const leftMs = Math.min(...members.map(({ deadlineMs }) => deadlineMs)) - clock.nowMs();
+    start({
+      transaction: convoy,
+      protocol,
       caller,
-      branches: participants.map((participant) => branchOf(participant, caller, members)),
+      branches: cancelled === null ? participants.map((participant) => branchOf(participant, caller, members)) : [],
       // The other half is for the members by themselves.
-      timeoutMs: Math.max(
-        1,
-        Math.floor((Math.min(...members.map(({ deadlineMs }) => deadlineMs)) - clock.nowMs()) / 2),
-      ),
-      hooks: (id) => this.hooksOf(id, route, members),
-      decided: (answer, id) => {
-        for (const { submit } of members) this.convoyOf.delete(submit.transaction);
-        if (answer.outcome === "committed") this.committed(id, route, members, answer.results);
-        else this.aborted(route, members, answer);
+      timeoutMs: Math.max(1, Math.floor(leftMs / 2)),
+      cancelled,
+      hooks: this.hooksOf(convoy, route, members),
+      decided: (answer) => {
+        for (const { transaction } of members) this.convoyOf.delete(transaction);
+        if (answer.outcome === "committed") this.committed(convoy, route, members, answer.results);
+        else if (answer.outcome === "aborted") this.aborted(route, members, answer);
+        else this.lost(convoy, members, answer);
+        notices.decided(convoy, answer);
         this.decided(route, members.length);
       },
     });
-    for (const { submit } of members) this.convoyOf.set(submit.transaction, convoy);
   }
 
   private runEach(route: Route, members: readonly Member[]): void {
@@ -252,10 +271,6 @@ export class Convoys {
 
   private hooksOf(convoy: TransactionId, route: Route, members: readonly Member[]): WriteHooks {
     let isKept = false;
-    this.membersOf.set(
-      convoy,
-      members.map(({ submit }) => submit.transaction),
-    );
     return {
       committing: () => {
         if (!isKept) this.keepOutcomes(convoy, route, members);
@@ -278,7 +293,7 @@ export class Convoys {
     readonly convoy: TransactionId | null;
     readonly members: readonly TransactionId[];
   } {
-    return { convoy: this.convoyOf.get(id) ?? null, members: this.membersOf.get(id) ?? [] };
+    return { convoy: this.convoyOf.get(id)?.transaction ?? null, members: this.membersOf.get(id) ?? [] };
   }
 
   /** The members of a convoy that has not ended, as text for people; "": the id is of no such convoy. */
@@ -287,19 +302,11 @@ export class Convoys {
     return members === undefined ? "" : `a convoy of ${members.join(", ")}`;
   }
 
-  private keepOutcomes(convoy: TransactionId, { participants }: Route, members: readonly Member[]): void {
+  private keepOutcomes(convoy: TransactionId, { protocol, participants }: Route, members: readonly Member[]): void {
     const { engine, clock } = this.options;
-    const detail = convoyMemberText(convoy);
-    const row: OutcomeRow = {
-      outcome: "committed",
-      reason: null,
-      detail,
-      result: null,
-      participants,
-      until: "retention",
-    };
+    const row = memberOutcome(convoy, participants);
     const atMs = clock.calendarMs();
-    for (const { submit } of members) engine.keepOutcome(submit.transaction, CONVOY_PROTOCOL, row, atMs);
+    for (const { submit } of members) engine.keepOutcome(submit.transaction, protocol, row, atMs);
   }
 
   private committed(
@@ -312,63 +319,26 @@ export class Convoys {
     this.counts.members += members.length;
     route.size = Math.min(MEMBERS.most, route.size + members.length / GROWTH);
     route.lastSkipped = Math.floor(route.lastSkipped / 2);
-    const left = [...packed].map(([participant, bytes]) => ({
-      participant,
-      results: readable(unpackResults, bytes)?.slice() ?? null,
-    }));
-    for (const { submit, works } of members) {
-      const results = new Map<NodeId, Uint8Array>();
-      for (const { participant, results: all } of left)
-        if (all !== null)
-          results.set(participant, packResults(all.splice(0, works.get(participant)?.operations.length)));
-      submit.committed({ outcome: "committed", results, heuristic: false }, convoy);
+    const results = resultsOf(members, packed);
+    for (const [at, { submit }] of members.entries())
+      submit.ended({ outcome: "committed", results: results[at] ?? new Map(), heuristic: false }, convoy);
+  }
+
+  /** A later process of this coordinator has closed the ids. The convoy may have committed, so no member runs again. */
+  private lost(convoy: TransactionId, members: readonly Member[], answer: Answer): void {
+    this.membersOf.delete(convoy);
+    for (const { submit, transaction } of members) {
+      this.options.engine.endReservation(transaction);
+      submit.ended(answer, convoy);
     }
   }
 
-  private aborted(route: Route, members: readonly Member[], answer: Answer): void {
+  private aborted(route: Route, members: readonly Member[], { reason }: Cause): void {
     this.counts.aborted += 1;
-    if (answer.outcome === "aborted" && OUTAGES.has(answer.reason)) return this.runEach(route, members);
+    if (OUTAGES.has(reason)) return this.runEach(route, members);
     if (route.size < 2 * MEMBERS.least)
       route.skipped = route.lastSkipped = Math.min(SKIPPED.most, Math.max(SKIPPED.least, 2 * route.lastSkipped));
     route.size = Math.max(MEMBERS.least, Math.min(route.size, members.length) / 2);
     this.runEach(route, members);
-  }
-}
-
-/** A submit's work by participant; null: it can't be in a convoy. Messages and locks bear their transaction's id. */
-function worksOf({ branches, hasKey }: ConvoySubmit): Member["works"] | null {
-  const all = new Map<NodeId, BranchWork>();
-  for (const { participant, work: bytes } of branches) {
-    const work = bytes === null || bytes.length > MEMBER_BYTES ? null : readable(unpackWork, bytes);
-    if (work?.heading.kind !== (hasKey ? "key" : "none")) return null;
-    const { operations } = work;
-    if (operations.length === 0 || operations.length > MEMBER_OPERATIONS) return null;
-    if (!operations.every(({ kind }) => kind === "sql" || kind === "call")) return null;
-    all.set(participant, work);
-  }
-  return all;
-}
-
-function branchOf(participant: NodeId, caller: string, members: readonly Member[]): BranchPlan {
-  const operations: BranchOperation[] = [];
-  const counts: number[] = [];
-  const keys: MemberKey[] = [];
-  for (const { submit, works } of members) {
-    const { heading, operations: own } = works.get(participant) as BranchWork;
-    operations.push(...own);
-    counts.push(own.length);
-    if (heading.kind === "key") keys.push({ ...heading, transaction: submit.transaction, resultCount: own.length });
-  }
-  const work = withHeading({ kind: "convoy", counts, ...(keys.length > 0 && { keys }) }, packWork(operations));
-  return { participant, token: null, workCount: 0, work: withCaller(caller, work) };
-}
-
-/** @returns null: the bytes can't be read */
-function readable<Value>(unpack: (bytes: Uint8Array) => Value, bytes: Uint8Array): Value | null {
-  try {
-    return unpack(bytes);
-  } catch (thrown) {
-    if (thrown instanceof UnreadableBytes) return null;
-    throw thrown;
   }
 }

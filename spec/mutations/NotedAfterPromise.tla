@@ -1,0 +1,7 @@
+-------------------------- MODULE NotedAfterPromise -------------------------
+(* Planted error: an acceptor notes a member although it has promised a    *)
+(* ballot for it.                                                          *)
+EXTENDS PaxosConvoy
+
+Always(a) == TRUE
+=============================================================================
