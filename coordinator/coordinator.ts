@@ -236,6 +236,7 @@ export class Coordinator {
       protocolSelector,
       isUp,
       membersOf: (id) => this.runner.convoys.describe(id),
+      whenSettled: (id, run) => this.applied.whenSettled(id, run),
     });
     const { queries, checks, admission, downNodes, disks, resources } = this;
     this.applied = new AppliedAnswers({ engine, scheduler, resources });
@@ -358,6 +359,7 @@ export class Coordinator {
   private onOwnMessage(from: NodeId, envelope: Envelope): void {
     const { transaction, body } = envelope;
     if (body.kind === "worked" || body.kind === "work-failed") this.sessions.answer(from, transaction, body);
+    else if (body.kind === "applied") this.applied.noteApplied(transaction, from);
     else if (body.kind === "convoy-noted") this.notices.noted(from, transaction);
     else if (body.kind === "convoy-promise" && this.engine.cluster.peer(from)?.role === "acceptor")
       this.promises.take(from, { ...envelope, body });

@@ -277,6 +277,8 @@ export interface View {
   readonly others?: readonly NodeId[];
   /** What the transaction waits for, as text for people; absent: nothing is known to be missing. */
   readonly waitingFor?: string;
+  /** Of a coordinator's commit that no branch has contradicted: the branches whose ACK is missing. */
+  readonly unacknowledged?: readonly NodeId[] | undefined;
   /** Of a heuristic branch: what it did, and its report for people. */
   readonly heuristic?: { readonly did: Decision; readonly report: string };
 }

@@ -1,9 +1,10 @@
 /**
  * Holds back the answer "committed" until all participants have committed their branches. An external database commits
  * a round trip after the decision, and an application that read its rows in between would see the old ones.
+ * A participant says so with its ACK or, if that waits for its next write, with `applied` (protocols §A.15-2).
  */
 
-import type { Answer, TransactionId } from "../../protocols/index.ts";
+import type { Answer, NodeId, TransactionId } from "../../protocols/index.ts";
 import type { Engine, Scheduler } from "../../runtime/engine/index.ts";
 import type { AnswerWhen } from "../../service/index.ts";
 import { convoyIn } from "../convoys/outcomes.ts";
@@ -22,6 +23,13 @@ interface Held {
   readonly timer: { cancel(): void };
 }
 
+/** A live transaction of which participants have said `applied`. */
+interface Applying {
+  readonly participants: NodeId[];
+  /** What waits for its end. */
+  readonly waiting: Set<() => void>;
+}
+
 /** The longest wait, in milliseconds: a participant that has died after its vote must not keep the outcome from callers. */
 const APPLY_MS = 1_000;
 const UNAPPLIED = "a participant has not confirmed its commit yet, and a read there may still see the old rows";
@@ -29,6 +37,7 @@ const UNAPPLIED = "a participant has not confirmed its commit yet, and a read th
 export class AppliedAnswers {
   private readonly options: AppliedAnswersOptions;
   private readonly held = new Map<TransactionId, Held>();
+  private readonly applying = new Map<TransactionId, Applying>();
 
   constructor(options: AppliedAnswersOptions) {
     this.options = options;
@@ -66,8 +75,36 @@ export class AppliedAnswers {
     this.pass(convoy ?? id, answer, when ?? (mayBeExternal === true ? "applied" : undefined), leftMs, onAnswer);
   }
 
+  noteApplied(id: TransactionId, participant: NodeId): void {
+    if (!this.options.engine.isLive(id)) return;
+    const applying = this.applying.get(id) ?? { participants: [], waiting: new Set() };
+    this.applying.set(id, applying);
+    if (!applying.participants.includes(participant)) applying.participants.push(participant);
+    if (this.isApplied(id)) this.release(id);
+  }
+
+  /** Calls `run` now or, if a commit lacks nothing but ACKs, after them: who was told that it is applied must not see "committing". */
+  whenSettled(id: TransactionId, run: () => void): void {
+    const applying = this.applying.get(id);
+    if (applying === undefined || !this.isApplied(id)) return run();
+    const once = (): void => {
+      timer.cancel();
+      applying.waiting.delete(once);
+      run();
+    };
+    const timer = this.options.scheduler.after(APPLY_MS, once);
+    applying.waiting.add(once);
+  }
+
+  private isApplied(id: TransactionId): boolean {
+    const applied = this.applying.get(id)?.participants;
+    if (applied === undefined) return false;
+    return this.options.engine.live(id)?.view.unacknowledged?.every((each) => applied.includes(each)) === true;
+  }
+
   private hasToWait(id: TransactionId, when: AnswerWhen | undefined): boolean {
     const { engine, resources } = this.options;
+    if (this.applying.size > 0 && this.isApplied(id)) return false;
     if (when !== undefined) return when === "applied" && engine.isLive(id);
     if (!resources.areAnyExternal) return false;
     return engine.live(id)?.view.participants.some((each) => resources.isExternal(each)) === true;
@@ -75,13 +112,20 @@ export class AppliedAnswers {
 
   /** A committed transaction ends in the engine with its last acknowledgement. */
   changed(ids: readonly TransactionId[]): void {
-    if (this.held.size === 0) return;
-    for (const id of ids) if (!this.options.engine.isLive(id)) this.release(id);
+    if (this.held.size === 0 && this.applying.size === 0) return;
+    for (const id of ids) {
+      const hasEnded = !this.options.engine.isLive(id);
+      if (hasEnded || (this.held.has(id) && this.isApplied(id))) this.release(id);
+      if (!hasEnded) continue;
+      for (const run of this.applying.get(id)?.waiting ?? []) run();
+      this.applying.delete(id);
+    }
   }
 
   /** Answers all callers now. */
   releaseAll(): void {
     for (const id of this.held.keys()) this.release(id);
+    for (const { waiting } of this.applying.values()) for (const run of waiting) run();
   }
 
   private release(id: TransactionId): void {
@@ -91,7 +135,7 @@ export class AppliedAnswers {
     this.held.delete(id);
     held.timer.cancel();
     const news = engine.isLive(id)
-      ? { detail: UNAPPLIED }
+      ? !this.isApplied(id) && { detail: UNAPPLIED }
       : engine.outcomes.recent(id)?.closed.outcome === "heuristic" && { heuristic: true };
     for (const { answer, onAnswer } of held.callers) onAnswer(news === false ? answer : { ...answer, ...news });
   }

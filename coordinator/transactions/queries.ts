@@ -20,6 +20,8 @@ export interface QueriesOptions {
   readonly isUp: (node: NodeId) => boolean;
   /** The members of a convoy, as text; "": the id is of none. */
   readonly membersOf: (id: TransactionId) => string;
+  /** Waits for the last ACKs of a transaction whose client may have been told that it is applied. */
+  readonly whenSettled: (id: TransactionId, run: () => void) => void;
 }
 
 export class Queries {
@@ -48,11 +50,12 @@ export class Queries {
         if (answer.outcome === "unknown" || (answer.outcome === "not-mine" && this.checks.isMine(id)))
           reject(unknownTransaction(id));
         else if (answer.outcome === "not-mine") reject(this.checks.notMine(id));
-        else {
-          // Later turns may have changed the status since the answer.
-          const status = this.statusNow(id) ?? statusOfAnswer(id, answer);
-          this.engine.durability.after(() => resolve(status));
-        }
+        else
+          this.options.whenSettled(id, () => {
+            // Later turns may have changed the status since the answer.
+            const status = this.statusNow(id) ?? statusOfAnswer(id, answer);
+            this.engine.durability.after(() => resolve(status));
+          });
       });
     });
   }

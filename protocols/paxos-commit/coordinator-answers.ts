@@ -94,5 +94,6 @@ export function view(state: State): View {
   } as const;
   const waitingFor = isDecided(state) || state.missing === null ? {} : { waitingFor: state.missing };
   const others = isDecided(state) ? [] : (state.membership?.group.acceptors ?? state.acceptors);
-  return { state: shown[state.phase], participants, coordinator: null, others, ...waitingFor };
+  const unacknowledged = state.phase === "committing" && state.reports.length === 0 ? state.unacknowledged : undefined;
+  return { state: shown[state.phase], participants, coordinator: null, others, unacknowledged, ...waitingFor };
 }

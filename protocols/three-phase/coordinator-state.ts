@@ -100,7 +100,7 @@ export function closedAs(
   return { outcome, reason, detail, result: null, participants, until: "retention" };
 }
 
-export function view({ phase, participants, doubt, announcement }: State): View {
+export function view({ phase, participants, doubt, announcement, reports }: State): View {
   const shown = {
     init: "active",
     beginning: "preparing",
@@ -108,7 +108,13 @@ export function view({ phase, participants, doubt, announcement }: State): View 
     doubt: isOnCourse(doubt) ? "preparing" : "in-doubt",
     announcing: announcement?.decision === "abort" ? "aborting" : "committing",
   } as const;
-  return { state: shown[phase], participants, coordinator: null };
+  const isClean = announcement?.decision === "commit" && reports.length === 0;
+  return {
+    state: shown[phase],
+    participants,
+    coordinator: null,
+    unacknowledged: isClean ? announcement.unacknowledged : undefined,
+  };
 }
 
 /** Whether the coordinator leads its own first attempt, without a restart or another election since. */

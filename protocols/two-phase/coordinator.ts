@@ -605,5 +605,6 @@ function view(state: State): View {
     aborting: "aborting",
     "one-phase": "preparing",
   } as const;
-  return { state: shown[state.phase], participants, coordinator: null };
+  const unacknowledged = state.phase === "committing" && state.reports.length === 0 ? state.unacknowledged : undefined;
+  return { state: shown[state.phase], participants, coordinator: null, unacknowledged };
 }

@@ -175,6 +175,11 @@ export type ResourceAnswer = ResourceResult | Blocked | Later;
 export interface ResourceHost {
   /** The call of this branch that was answered with `Later` has a result now. */
   ready(transaction: TransactionId): void;
+  /**
+   * As `ready`, for a commit that is complete without the journal: the branch holds no locks any more. The coordinator
+   * hears of it at once, and the engine takes the result with its next write (protocols §A.15-2).
+   */
+  committed(transaction: TransactionId): void;
   /** Whether the journal says that the branch has committed. It says so until the id is closed. */
   hasCommitted(transaction: TransactionId): boolean;
   /** false: the journal may be an older copy, so that a missing record proves nothing (journal-confirmation.ts). */

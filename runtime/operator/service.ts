@@ -6,7 +6,7 @@
  */
 
 import type * as proto from "../../proto/gen/index.ts";
-import type { NodeId, OperatorAct, TransactionId } from "../../protocols/index.ts";
+import { parseTransactionId, type NodeId, type OperatorAct, type TransactionId } from "../../protocols/index.ts";
 import { listAcceptors, reconfigure, type OperatedGroups } from "./acceptor-groups.ts";
 import type { OperatorCalls } from "./calls.ts";
 import { listCommitted, type AskedNode } from "./committed.ts";
@@ -184,10 +184,13 @@ async function resolve(
 /** The members of an aborted convoy run again, so a forced commit could apply them twice. @throws NemconError */
 function checkConvoy({ engine, isConvoy }: OperatedNode, transaction: TransactionId): void {
   const coordinator = engine.live(transaction)?.view.coordinator ?? "";
-  if (isConvoy?.(transaction) !== true || engine.services.isRetired(coordinator)) return;
+  // Only the process that has formed a convoy runs its members again.
+  const hasRestarted =
+    (engine.cluster.peer(coordinator)?.incarnation ?? 0) > (parseTransactionId(transaction)?.incarnation ?? 0);
+  if (isConvoy?.(transaction) !== true || hasRestarted || engine.services.isRetired(coordinator)) return;
   throw new NemconError(
     "INVALID_REQUEST",
-    `${transaction} is a convoy. If ${coordinator} aborts it, its members run again, and a forced commit would apply them twice. Wait for ${coordinator}, or force an abort. If it is lost, restore it first (docs/operate/recovery.md): then a commit can be forced.`,
+    `${transaction} is a convoy. If ${coordinator} aborts it, its members run again, and a forced commit would apply them twice. Wait for ${coordinator}, or force an abort. If its acceptors are lost, restart it; if it is lost itself, restore it (docs/operate/recovery.md): then a commit can be forced.`,
   );
 }
 

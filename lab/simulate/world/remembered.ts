@@ -33,6 +33,7 @@ const passing: Readonly<Record<string, ReadonlySet<string>>> = {
     "closed",
     "row",
     "timers",
+    "late",
     "replies",
     "alarms",
     "changed",

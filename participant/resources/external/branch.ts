@@ -71,6 +71,11 @@ export function newBranch({ transaction, began }: BeginRecord): ExternalBranch {
   };
 }
 
+/** Whether the journal has no keys, messages or locks of it. */
+export function isOnlyInDatabase({ changes, locks }: ExternalBranch): boolean {
+  return changes.length === 0 && locks.size === 0;
+}
+
 export function isInTheWay({ locks: held }: ExternalBranch, wanted: readonly RowLock[]): boolean {
   return wanted.some(({ table, key, mode }) => {
     const other = held.get(`${table} ${key}`);

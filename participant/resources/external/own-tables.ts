@@ -36,6 +36,7 @@ import {
 } from "../../tables/index.ts";
 import {
   isInTheWay,
+  isOnlyInDatabase,
   newBranch,
   packBranch,
   precedes,
@@ -91,7 +92,14 @@ export class WithOwnTables implements Resource {
 
   attach(host: ResourceHost): void {
     this.host = host;
-    this.options.external.attach(host);
+    this.options.external.attach({
+      ...host,
+      committed: (transaction) => {
+        const branch = this.branches.get(transaction);
+        if (branch !== undefined && isOnlyInDatabase(branch)) host.committed(transaction);
+        else host.ready(transaction);
+      },
+    });
   }
 
   execute(calls: readonly ResourceCall[]): (ResourceAnswer | null)[] {

@@ -281,7 +281,9 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     else if (branch.isOnePhase && ending.isPartial !== true)
       branch.result = { kind: "applied", outcome: "aborted", ...(ending.failure ?? LOST) };
     else branch.result = { kind: "applied", outcome: "damaged", detail: endedByHand(transaction, ending) };
-    this.host?.ready(transaction);
+    // The result of a one-phase commit is the coordinator's decision.
+    if (ending.did === "commit" && !branch.isOnePhase) this.host?.committed(transaction);
+    else this.host?.ready(transaction);
   }
 
   /** Runs for as long as the participant does: MariaDB, for one, may list a rolled-back branch again after a crash. */

@@ -57,7 +57,14 @@ export class ResourceRequests {
   /** Takes up the requests whose locks may be free, or whose answers have come. */
   resume(): void {
     this.executes.push(...this.ports.waits.retry());
-    if (!this.later.isEmpty) for (const pending of this.later.takeReady()) this.queueRequest(pending);
+    this.takeAnswers([]);
+  }
+
+  /** Takes up the requests whose answers have come, with those of these branches. */
+  takeAnswers(ready: readonly TransactionId[]): void {
+    if (this.later.isEmpty) return;
+    for (const transaction of ready) this.later.noteReady(transaction);
+    for (const pending of this.later.takeReady()) this.queueRequest(pending);
   }
 
   queueRequest(pending: PendingRequest): void {

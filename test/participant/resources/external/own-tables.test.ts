@@ -83,6 +83,7 @@ async function started(journal = newJournal(), redos: Readonly<Record<string, Ui
     afterDurable: (run) => run(),
     confirm: () => undefined,
     ready: (transaction) => void seen.ready.push(transaction),
+    committed: (transaction) => void seen.ready.push(transaction),
     hasCommitted: () => false,
     isJournalConfirmed: () => true,
     openIds: () => state.open,

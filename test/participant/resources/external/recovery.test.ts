@@ -43,6 +43,7 @@ function opened() {
     afterDurable: (run) => (journal.waiting === null ? run() : void journal.waiting.push(run)),
     confirm: () => undefined,
     ready: (transaction) => void seen.ready.push(transaction),
+    committed: (transaction) => void seen.ready.push(transaction),
     hasCommitted: (transaction) => journal.committed.includes(transaction),
     isJournalConfirmed: () => journal.isConfirmed,
     openIds: () => journal.open,
