@@ -13,12 +13,13 @@ import { askDecision, decisionIn } from "./decisions.ts";
 import type { DefinedOperations } from "./operations/defined-operations.ts";
 import type { Messaging } from "./messaging/messaging.ts";
 import type { ReadOptions } from "./reads.ts";
+import { newBranch, packBranch } from "./resources/external/branch.ts";
 import { EarlierBranches } from "./resources/external/earlier-branches.ts";
 import { readInheritance } from "./resources/external/inheritance.ts";
 import { JournalTables } from "./resources/external/journal-tables.ts";
 import { logLostCommits } from "./resources/external/lost-commits.ts";
 import { WithOwnTables } from "./resources/external/own-tables.ts";
-import { ExternalResource, type BranchFailure } from "./resources/external/resource.ts";
+import { ExternalResource, PLAIN_REDO, type BranchFailure } from "./resources/external/resource.ts";
 import { WithTickets } from "./resources/external/tickets.ts";
 import { SqlDatabase } from "./resources/sql-server/database.ts";
 import type { SqlServer, SqlServerOptions } from "./resources/sql-server/server.ts";
@@ -27,6 +28,7 @@ import { HttpApplication } from "./resources/http/index.ts";
 import * as mariadb from "./resources/mariadb/index.ts";
 import * as postgres from "./resources/postgres/index.ts";
 import { openSqliteResource, QueryProcesses, StatementWatch, type SqliteResource } from "./resources/sqlite/index.ts";
+import { UnforcedVotes } from "./unforced-votes.ts";
 
 export interface OpenResource {
   readonly resource: Resource &
@@ -40,6 +42,8 @@ export interface OpenResource {
   readonly outage: () => { readonly why: string; readonly forMs: number } | null;
   /** null: the database is no SQL server. */
   readonly server: Pick<SqlDatabase, "capacity" | "locksOf"> | null;
+  /** Absent: the database is no SQL server. */
+  readonly votes?: UnforcedVotes | undefined;
 }
 
 type Hooks = ReturnType<typeof hooksOf>;
@@ -162,8 +166,10 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
   let askedSinceMs: number | null = null;
   /** Since when the database has not answered; null: it does. */
   let downSinceMs: number | null = null;
+  const votes = database instanceof SqlDatabase ? unforcedVotes(host) : undefined;
   const external = closing(
     new ExternalResource({
+      votes,
       database: store === null ? database : closing(new WithTickets({ database, store, scheduler })),
       scheduler,
       onOutsideWrite: hooks.onOutsideWrite,
@@ -190,7 +196,22 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
       return why === null ? null : { why, forMs: downSinceMs === null ? 0 : performance.now() - downSinceMs };
     },
     server: database instanceof SqlDatabase ? database : null,
+    votes,
   };
+}
+
+function unforcedVotes({ journal }: NodeHost): UnforcedVotes {
+  return new UnforcedVotes({
+    flag: {
+      get isSet() {
+        return journal.mayLackVotes;
+      },
+      set: (isSet) => journal.setMayLackVotes(isSet),
+    },
+    // The append of a vote also shows that no other replica has taken over (protocols §A.19-4).
+    isAllowed: journal.later === undefined,
+    redo: packBranch({ ...newBranch({ transaction: "", began: 0 }), phase: "voted" }, PLAIN_REDO),
+  });
 }
 
 function externalDatabase(

@@ -22,11 +22,14 @@ import {
   type Retirement,
   type Scheduler,
 } from "../runtime/engine/index.ts";
+import type { UnforcedVotes } from "./unforced-votes.ts";
 import { UnsentRefusals } from "./unsent-refusals.ts";
 
 export interface ParticipantOptions extends EngineHostOptions {
   readonly lockWaitMs: number;
   readonly resource: Resource;
+  /** Absent: the resource lists no branches, and every vote is forced. */
+  readonly votes?: UnforcedVotes | undefined;
 }
 
 /** A branch that is open here. */
@@ -58,6 +61,7 @@ export const UNLINKED_MS = 3_000;
 export class Participant extends EngineHost {
   private readonly scheduler: Scheduler;
   private readonly refusals: UnsentRefusals;
+  readonly votes: UnforcedVotes | undefined;
   /** From its begin on no new branch begins. Messages that arrived earlier may still prepare one. */
   private readonly draining: Drain;
   /** For each coordinator without a link, the timer that aborts its unprepared branches. */
@@ -71,6 +75,8 @@ export class Participant extends EngineHost {
       { machines: (protocol) => protocols[protocol].participant, resource, lockWaitMs },
     );
     this.refusals = refusals;
+    this.votes = options.votes;
+    this.votes?.attach(this.engine, options.network);
     this.scheduler = scheduler;
     this.draining = new Drain(scheduler, () => this.prepared > 0 || this.engine.queuedCount > 0);
   }
@@ -110,6 +116,7 @@ export class Participant extends EngineHost {
     this.draining.close();
     for (const end of this.unlinked.values()) end.cancel();
     super.close();
+    this.votes?.close();
   }
 
   override onUp(node: NodeId): void {
@@ -132,7 +139,9 @@ export class Participant extends EngineHost {
       opening.has(body.kind) &&
       ((transaction < first && transaction.startsWith(`${from}.`)) ||
         (this.draining.hasBegun && !this.engine.isLive(transaction)));
-    super.onEnvelopes(from, envelopes.some(isLate) ? envelopes.filter((each) => !isLate(each)) : envelopes);
+    const timely = envelopes.some(isLate) ? envelopes.filter((each) => !isLate(each)) : envelopes;
+    const mayTell = this.engine.cluster.peer(from)?.role === "coordinator" && !this.engine.services.isRetired(from);
+    super.onEnvelopes(from, mayTell ? (this.votes?.screen(from, timely) ?? timely) : timely);
   }
 
   /**
@@ -140,6 +149,7 @@ export class Participant extends EngineHost {
    * replaced.
    */
   onBranchesRequest(from: NodeId, request: BranchesRequest): BranchesReport {
+    if (this.votes?.areMissing === true) return { isOpen: true, committed: [], isLast: false, participants: [] };
     return reportBranches(this.engine, from, request);
   }
 

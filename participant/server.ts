@@ -159,6 +159,7 @@ export function prepareParticipant(
         },
         network: host.network({}),
         resource,
+        votes: opened.votes,
       }),
     );
     // Another replica ends them at once.
@@ -228,6 +229,7 @@ function partsOf(
     addressOf: (peer) => linked(peer)?.address ?? "",
     past: () => host.journal.entries(),
     hasDroppedRows: () => host.journal.size.firstSequence > 1,
+    lacksVotes: () => participant.votes?.areMissing === true,
     locks: (transaction) => resource.locks(transaction),
     isConvoy: (transaction) => resource.isConvoy?.(transaction) === true,
     missing: (transaction) => {

@@ -4,7 +4,7 @@
  * This happens after each start: a participant links with its coordinator before it learns where the acceptors are.
  */
 
-import type { NodeId } from "../protocols/index.ts";
+import type { MessageKind, NodeId } from "../protocols/index.ts";
 import type { Envelope, Network } from "../runtime/engine/index.ts";
 
 /** For each acceptor. Older votes are dropped. */
@@ -24,6 +24,10 @@ export class UnsentRefusals implements Network {
     const refusals = this.isUp(to) ? [] : envelopes.filter(isRefusal);
     if (refusals.length > 0) this.unsent.set(to, [...(this.unsent.get(to) ?? []), ...refusals].slice(-KEPT));
     this.network.send(to, envelopes);
+  }
+
+  takes(to: NodeId, kind: MessageKind): boolean {
+    return this.network.takes?.(to, kind) !== false;
   }
 
   onUp(node: NodeId): void {

@@ -10,4 +10,5 @@ export * from "./registry.ts";
 export { decisionOfRow, isForced, isLost, reportersOf, withRemark } from "./heuristic.ts";
 export { convoyMemberText, didOf, endedConvoyRemark, purposeOf, READ_DETAIL, reportText } from "./stored-texts.ts";
 export { promiseAfter, type ConvoyPromise } from "./paxos-commit/convoy.ts";
+export { recordsOfFound } from "./two-phase/found-branch.ts";
 export { sharedFor } from "./shared.ts";

@@ -111,6 +111,8 @@ export type ResourceResult =
        * with this process: a `commit` after a restart must commit nothing, and only tell how the branch has ended.
        */
       readonly isLast?: true;
+      /** All of the branch is in a database that lists it, so a restart finds it there without a record (§A.20). */
+      readonly isListed?: true;
     }
   | { readonly kind: "prepared"; readonly vote: "read-only"; readonly result: Uint8Array }
   | { readonly kind: "prepared"; readonly vote: "no"; readonly reason: AbortReason; readonly detail: string }

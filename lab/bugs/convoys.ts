@@ -65,12 +65,4 @@ export const convoyBugs: readonly Bug[] = [
     },
     seenBy: ["client truth"],
   },
-  {
-    ...ofConvoys,
-    protocol: "paxos-commit",
-    name: "members-not-stored",
-    what: "a coordinator's journal does not name the members of a convoy that acceptors decide",
-    ports: { changeCoordinator: ({ engine }) => void (engine.keepConvoy = () => undefined) },
-    seenBy: ["client truth"],
-  },
 ];

@@ -38,6 +38,7 @@ import {
   reportedAgain,
   restoreEffects,
 } from "../heuristic-branch.ts";
+import { FOUND_VOTE, isFound } from "./found-branch.ts";
 import { stepWithoutState } from "./participant-without-state.ts";
 import { onTold } from "./participant-heuristic.ts";
 import {
@@ -192,6 +193,7 @@ function onPrepare(
         : refuse(from, WORK_MISSING, participantsForTombstone(env, next));
     }
     case "prepared":
+      if (isFound(env, state)) return { state, sends: [{ to: from, body: FOUND_VOTE }] };
       return { state, sends: [{ to: from, body: { kind: "vote", vote: "yes", result: state.result } }] };
     case "last":
       return { state, sends: [{ to: from, body: { kind: "vote", vote: "last", result: state.result } }] };
@@ -296,7 +298,9 @@ function onResource(rules: Presumption, env: Env, state: State, result: Resource
     case "worked":
       return onWorked(env, state, result);
     case "prepared":
-      return state.phase === "preparing" ? onPrepared(env, state, result) : { state, ignored: "late-resource-result" };
+      return state.phase === "preparing"
+        ? onPrepared(rules, env, state, result)
+        : { state, ignored: "late-resource-result" };
     case "applied":
       if (state.onePhase && result.outcome === "aborted")
         return abortOnePhase(state.coordinator, result.reason, result.detail, true);
@@ -308,7 +312,12 @@ function onResource(rules: Presumption, env: Env, state: State, result: Resource
   }
 }
 
-function onPrepared(env: Env, state: State, result: ResourceResult & { kind: "prepared" }): ParticipantStep {
+function onPrepared(
+  rules: Presumption,
+  env: Env,
+  state: State,
+  result: ResourceResult & { kind: "prepared" },
+): ParticipantStep {
   const { coordinator, participants, token, onePhase, neverRestarted } = state;
   switch (result.vote) {
     case "yes": {
@@ -328,7 +337,7 @@ function onPrepared(env: Env, state: State, result: ResourceResult & { kind: "pr
           sends: [{ to: coordinator, body: { kind: "vote", vote: "last", result: result.result } }],
           timers: [{ set: "idle", minMs: env.times.idleMs, maxMs: env.times.idleMs }],
         };
-      const prepared = { record, force: true };
+      const prepared = { record, force: result.isListed !== true || rules.forcesListed || onePhase };
       // An external resource commits outside the journal. Without a record before that, a crash would leave a commit
       // that this node takes for an abort (§A.15). The record of a one-phase commit names no participants.
       if (onePhase)

@@ -2,7 +2,7 @@
  * What a missing record means, and which records each presumption needs: the table of protocols §A.2, one constant for
  * each column. The machines of this folder differ in nothing else.
  *
- * All three force the prepare record before YES, do not force the abort record before NO, and force a commit at the
+ * All three make a branch durable before YES, do not force the abort record before NO, and force a commit at the
  * coordinator before anyone hears of it. Beyond that table, the outcome row is forced where all branches voted
  * read-only, since a presumption is for prepared participants, never for clients.
  */
@@ -40,6 +40,8 @@ export interface Presumption {
    * lost could be told to commit (§A.2 b, §A.11-m7).
    */
   readonly needsSharedLog: boolean;
+  /** Whether the prepare record is forced also for a branch that its database lists (§A.20). */
+  readonly forcesListed: boolean;
 }
 
 export const presumedNothing: Presumption = {
@@ -53,6 +55,7 @@ export const presumedNothing: Presumption = {
   oneShot: false,
   unsolicited: true,
   needsSharedLog: false,
+  forcesListed: true,
 };
 
 export const presumedAbort: Presumption = {
@@ -65,6 +68,7 @@ export const presumedAbort: Presumption = {
   oneShot: true,
   unsolicited: true,
   needsSharedLog: false,
+  forcesListed: false,
 };
 
 /** Safe only where the prepare record and the redo share one log (§A.2 b). */
@@ -78,4 +82,5 @@ export const presumedCommit: Presumption = {
   oneShot: false,
   unsolicited: false,
   needsSharedLog: true,
+  forcesListed: true,
 };

@@ -26,7 +26,7 @@ import {
   writeFailed,
 } from "./errors.ts";
 import { replayOf, type ReplayedRow } from "./load.ts";
-import { MetaWriter, type Meta } from "./meta.ts";
+import { JOURNAL_FORMAT, LACKING_FORMAT, MetaWriter, type Meta } from "./meta.ts";
 import type { RowSizes } from "./sizes.ts";
 import type { Space } from "./space.ts";
 import { rowsOf, type LastRow } from "./verify.ts";
@@ -197,6 +197,20 @@ export class SqliteJournal implements Journal {
 
   get shortage(): Shortage | null {
     return this.parts.space.shortage;
+  }
+
+  get mayLackVotes(): boolean {
+    return this.meta.format === LACKING_FORMAT;
+  }
+
+  /** Writes it with the entries that wait. Nothing changes on a full disk, or after a failed write. */
+  setMayLackVotes(mayLack: boolean): void {
+    if (this.state !== "open" || this.shortage !== null || mayLack === this.mayLackVotes) return;
+    this.meta = { ...this.meta, format: mayLack ? LACKING_FORMAT : JOURNAL_FORMAT };
+    this.transact(() => {
+      this.metaWriter.write(this.meta);
+      return NOTHING;
+    });
   }
 
   /** Checks the free space; to be called at intervals, also when idle. If there is enough, the log is extended. */

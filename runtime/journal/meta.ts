@@ -16,6 +16,8 @@ import { damagedJournalError } from "./errors.ts";
  * has a format of its own (codec.ts).
  */
 export const JOURNAL_FORMAT = 1;
+/** The same tables, of a participant whose database may have votes that they lack (protocols §A.20). */
+export const LACKING_FORMAT = 2;
 
 export interface JournalIdentity {
   readonly cluster: string;

@@ -5,7 +5,7 @@ import type Database from "better-sqlite3";
 import type { Entry } from "../engine/index.ts";
 import { readEntries } from "./codec.ts";
 import { damagedJournalError, newerFormatError } from "./errors.ts";
-import { JOURNAL_FORMAT, metaOf, readMetaValues, TABLES, tablesOf, type Meta } from "./meta.ts";
+import { LACKING_FORMAT, metaOf, readMetaValues, TABLES, tablesOf, type Meta } from "./meta.ts";
 import { earlierFormats } from "./migrations/index.ts";
 
 export interface StoredJournal {
@@ -25,7 +25,7 @@ export function findJournal(database: Database.Database, file: string): StoredJo
   if (!TABLES.some((table) => tables.has(table))) return null;
   const values = tables.has("nemcon_meta") ? readMetaValues(database) : {};
   const format = Number(values["format"]);
-  if (format > JOURNAL_FORMAT) throw newerFormatError(file, "the journal", format, JOURNAL_FORMAT);
+  if (format > LACKING_FORMAT) throw newerFormatError(file, "the journal", format, LACKING_FORMAT);
   const earlier = earlierFormats.find((each) => each.metaValues(values) !== null);
   const missing = (earlier?.tables ?? TABLES).filter((table) => !tables.has(table));
   if (missing.length > 0) throw damagedJournalError(file, `its table ${missing.join(", ")} is missing`);

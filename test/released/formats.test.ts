@@ -49,7 +49,7 @@ describe("a newer format", () => {
     const { file } = options;
     tamper(file, (database) =>
       database.exec(
-        "DELETE FROM nemcon_meta; INSERT INTO nemcon_meta VALUES ('format', '2'); DROP TABLE nemcon_journal",
+        "DELETE FROM nemcon_meta; INSERT INTO nemcon_meta VALUES ('format', '3'); DROP TABLE nemcon_journal",
       ),
     );
     writeFileSync(`${file}-witness`, "another witness");

@@ -227,6 +227,12 @@ export class Cluster {
     return this.opened;
   }
 
+  /** The next use of `client` gets one with new ids. The earlier one must have no request under way. */
+  renewClient(): void {
+    this.opened?.close();
+    this.opened = null;
+  }
+
   /** Starts what is down and waits until every bank answers through the coordinator. */
   async start(): Promise<void> {
     const down = this.servers.filter((server) => !server.isAlive);

@@ -94,7 +94,7 @@ const figures: readonly FigurePlan[] = [
   ["alone-embedded", "p50", "embedded", "raw", 1, 1.6],
   ["interactive", "p50", "interactive", "raw", 1, 5],
   ["http", "cpu", "http", "convoys", 32, 5],
-  ["forced-writes", "writes", "convoys", null, 1, 7],
+  ["forced-writes", "writes", "convoys", null, 1, 5.5],
 ];
 
 /** Those whose ways were measured. A ratio is that of two measurements of the same round. */

@@ -8,6 +8,8 @@ export interface ExploredDatabase {
   /** The request that is not answered yet. */
   readonly request: "prepare" | "work and prepare" | "commit" | null;
   readonly isOnePhase: boolean;
+  /** The journal may lack a vote (§A.20). missing: an earlier process has cast it, and the database is not read yet. */
+  readonly votes?: "unforced" | "missing" | undefined;
 }
 
 export const emptyDatabase: ExploredDatabase = { branch: "none", request: null, isOnePhase: false };
@@ -25,7 +27,7 @@ export function asked(database: ExploredDatabase, request: ResourceRequest): Exp
     case "commit":
       return { ...database, request: "commit" };
     case "abort":
-      return database.branch === "committed" ? database : emptyDatabase;
+      return database.branch === "committed" ? database : { ...emptyDatabase, votes: database.votes };
     case "adopt":
       // The abort of a last resource is not forced, so its record may come back without its branch.
       return request.redo[0] === LAST_REDO[0] ? { ...database, isOnePhase: true } : database;
@@ -34,10 +36,16 @@ export function asked(database: ExploredDatabase, request: ResourceRequest): Exp
   }
 }
 
-/** After a crash of the participant. @param isRecorded whether its journal has the branch, which is rolled back otherwise */
+/** After a crash of the participant. @param isRecorded whether its journal has the branch, which is rolled back otherwise unless votes are unforced */
 export function disconnected(database: ExploredDatabase, isRecorded: boolean): ExploredDatabase {
-  const isLost = database.branch === "open" || (database.branch === "prepared" && !isRecorded);
-  return { branch: isLost ? "none" : database.branch, request: null, isOnePhase: database.isOnePhase && isRecorded };
+  const votes = database.votes && "missing";
+  const isLost = database.branch === "open" || (database.branch === "prepared" && !isRecorded && votes === undefined);
+  return {
+    branch: isLost ? "none" : database.branch,
+    request: null,
+    isOnePhase: database.isOnePhase && isRecorded,
+    votes,
+  };
 }
 
 /** The answer to a commit; null: the database has yet to commit. */

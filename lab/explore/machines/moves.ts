@@ -7,7 +7,17 @@ import { descriptorOf, FIRST, ID, groupOf, isTimed, nodesOf, type Model, type No
 import { Letters, roundOf } from "./network.ts";
 import { normal, Register, textOf, type Counters } from "./normal.ts";
 import { crashed, siteOf, withBranch, written, type SiteFacts, type Site } from "./site.ts";
-import { noted, restarted, resultOf, turn, type Nature, type ExploredTurn, type Watch } from "./turn.ts";
+import {
+  lacksVote,
+  noted,
+  restarted,
+  resultOf,
+  scanned,
+  turn,
+  type Nature,
+  type ExploredTurn,
+  type Watch,
+} from "./turn.ts";
 
 type AnyStep = Parameters<Watch>[0];
 
@@ -121,7 +131,7 @@ export class Moves {
     const site = this.sites.at(number);
     const { from, body } = this.letters.at(letter);
     const input: Input = { kind: "message", from: this.name(from), body, expired: isLate };
-    const result = isCommitting(site) ? null : this.resultOf(site, this.turn(site, input));
+    const result = isCommitting(site) || lacksVote(site) ? null : this.resultOf(site, this.turn(site, input));
     row[key] = result;
     return result;
   }
@@ -214,6 +224,11 @@ export class Moves {
 
   private databaseMoves(site: Site, on: On, add: Add): void {
     const { database } = site;
+    if (database?.votes === "missing")
+      add(
+        `${this.name(site.node)} reads its database`,
+        this.resultOf(site, scanned(this.nature(site.node), site, this.watch)),
+      );
     if (database === null || database.request === null) return;
     const vote = site.vote === "last" && database.isOnePhase ? "yes" : site.vote;
     const name = `the database of ${this.name(site.node)}`;
@@ -226,9 +241,13 @@ export class Moves {
     const isYes = result.kind === "prepared" && result.vote === "yes";
     const isOnePhase = database.isOnePhase || vote === "last";
     const branch = !isYes ? database.branch : isOnePhase ? "open" : "prepared";
+    const answered = { ...database, branch, isOnePhase, request: null } as const;
+    add(`${name} answers`, on({ kind: "resource", result }, { ...site, database: answered }));
+    if (!isYes || isOnePhase || this.model.protocol !== "2pc" || database.votes === "missing") return;
+    const listed = { ...site, database: { ...answered, votes: "unforced" as const } };
     add(
-      `${name} answers`,
-      on({ kind: "resource", result }, { ...site, database: { branch, isOnePhase, request: null } }),
+      `${name} answers, and lists the branch`,
+      on({ kind: "resource", result: { ...result, isListed: true } }, listed),
     );
   }
 
@@ -274,7 +293,7 @@ export class Moves {
     if (this.role(site.node) !== "participant" || this.model.oneShot) return;
     const isActive = site.state !== null && this.nature(site.node).machine.view(site.state).state === "active";
     if (isActive) add(`${name} hears that ${FIRST} is back`, on({ kind: "closed" }), { needs: "reborn", node: 0 });
-    add(`a late copy of its work reaches ${name}`, on(this.workFor()), { costs: "duplicate" });
+    if (!lacksVote(site)) add(`a late copy of its work reaches ${name}`, on(this.workFor()), { costs: "duplicate" });
   }
 
   private suspicions(site: Site, about: Node, on: On, add: Add): void {
@@ -370,7 +389,7 @@ export class Moves {
       isUp,
       isReborn: isUp && life > 1,
       isLive,
-      isArmed: timers.length > 0 || (site.database?.request ?? null) !== null,
+      isArmed: timers.length > 0 || (site.database?.request ?? null) !== null || site.database?.votes === "missing",
       isForgotten: disk.isForgotten,
       saysClosed: node === 0 && isUp && isBegun && !isLive && tail.length === 0 && knows,
       facts,

@@ -75,7 +75,8 @@ export function crashed(site: Site, kept: number): Site {
   // Work is lost if nothing about it is in the journal. If no work had begun, a later request may still start it.
   // A request to prepare that brings all the work may come again, too.
   const hasWork = site.state !== null && site.database?.request !== "work and prepare";
-  const isUndone = branch === "prepared" ? !hasPrepared(disk) : branch === "working" && hasWork;
+  const isListed = database?.votes !== undefined && database.branch !== "none";
+  const isUndone = branch === "prepared" ? !hasPrepared(disk) && !isListed : branch === "working" && hasWork;
   const isRolledBack = site.database?.branch === "prepared" && database?.branch === "none";
   return isUndone || isRolledBack ? { ...down, facts: withBranch(site.facts, "aborted") } : down;
 }

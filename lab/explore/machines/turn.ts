@@ -5,6 +5,7 @@
 
 import {
   AssertionError,
+  recordsOfFound,
   type NoStateReason,
   type OutcomeRow,
   type Effect,
@@ -21,10 +22,10 @@ import {
 } from "../../../protocols/index.ts";
 import { otherIdKnowledge, Outcomes, type IdKnowledge } from "../../../runtime/engine/index.ts";
 import { coordinatorIdKnowledge, Ids } from "../../../coordinator/coordinator.ts";
-import { asked, LAST_REDO } from "./database.ts";
+import { asked, emptyDatabase, LAST_REDO } from "./database.ts";
 import { replayedAll, type ExploredRow } from "./disk.ts";
 import { END, FIRST, ID, type ExploredRole, type Vote } from "./model.ts";
-import { branchAfter, decisionAfter, written, type Site } from "./site.ts";
+import { branchAfter, decisionAfter, withBranch, written, type Site } from "./site.ts";
 
 export type ExploredMachine = Machine<unknown, LogRecord>;
 
@@ -112,6 +113,26 @@ export function restarted(nature: Nature, down: Site, life: number, watch: Watch
   const step = nature.machine.restore(nature.envOf(site), ID, records);
   watch?.(step);
   return wrote(taken(nature, site, step, gathered, []), gathered);
+}
+
+/** Whether the node may have voted, and acts on no message until it has read its database (participant/unforced-votes.ts). */
+export function lacksVote(site: Site): boolean {
+  if (site.database?.votes !== "missing" || site.state !== null) return false;
+  const { row, isForgotten } = written(site);
+  return row === null && !isForgotten;
+}
+
+/** The first scan of the database after a crash with unforced votes. */
+export function scanned(nature: Nature, site: Site, watch: Watch | null = null): ExploredTurn {
+  const database = { ...emptyDatabase, ...site.database, votes: undefined };
+  if (lacksVote(site) && database.branch !== "none") {
+    const records = recordsOfFound(nature.name, ID, new Uint8Array(1));
+    const found = records.reduce((now, record) => noted(now, { kind: "record", record }, true), site);
+    return restarted(nature, { ...found, database }, site.life, watch);
+  }
+  const isOrphan = site.state === null && database.branch === "prepared";
+  const after = isOrphan ? { database: emptyDatabase, facts: withBranch(site.facts, "aborted") } : { database };
+  return wrote({ ...site, ...after }, nothing());
 }
 
 /** Adds an entry that the engine writes without a step of the machine. */

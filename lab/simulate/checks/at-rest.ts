@@ -39,6 +39,9 @@ const given: ReadonlySet<string> = new Set([
 
 /** Fields that keep their contents at rest by design. Nothing below them is checked. */
 const kept: ReadonlySet<string> = new Set([
+  // Why the database's first scan failed, and ports.
+  "votes.failure",
+  "votes.node",
   // Also in the journal.
   "engine.outcomes",
   "engine.cluster.peers.all",

@@ -122,6 +122,7 @@ export class Judges implements Probe {
   private incarnation: (id: TransactionId) => number = () => 0;
   /** Whether the transaction's coordinator has dropped outcomes up to this id. */
   private isDropped: (id: TransactionId) => boolean = () => false;
+  private isListed: (node: NodeId, id: TransactionId) => boolean = () => false;
   private diskOf: (node: NodeId) => Disk = () => new Disk("nobody's");
   private readonly closedIds = new ClosedRules((what) => this.violated("closed ids", what));
   private readonly histories = new Histories();
@@ -130,6 +131,7 @@ export class Judges implements Probe {
 
   watch(world: World): void {
     this.diskOf = (node) => world.host(node).disk;
+    this.isListed = (node, id) => world.participant(node).database?.lists(id) === true;
     this.nowMs = () => world.timeline.nowMs;
     this.nextTurnMs = (node) => {
       const { heldUpUntilMs, rate } = world.host(node);
@@ -543,7 +545,10 @@ export class Judges implements Probe {
     const rule = mustHave[body.kind] as
       | ((body: Message, plan: SchedulePlan, has: (what: string) => boolean) => readonly string[] | null)
       | undefined;
-    const has = (each: string): boolean => this.durable.has(`${node} ${id} ${each}`);
+    const has = (each: string): boolean =>
+      each === "listed"
+        ? plan.protocol === "2pc" && this.isListed(node, id)
+        : this.durable.has(`${node} ${id} ${each}`);
     const what = rule?.(body, plan, has) ?? null;
     if (what === null || what.some(has)) return;
     this.violated("write-ahead", `${node} sends ${body.kind} of ${id}, and has no durable ${what.join(" or ")}`);

@@ -53,6 +53,10 @@ export class SimulatedDatabase {
     return this.marks.values().some((id) => transactionOf(id) === transaction);
   }
 
+  lists(transaction: TransactionId): boolean {
+    return this.prepared.has(transaction) || this.marks.has(transaction);
+  }
+
   /** Whether the database has nothing of the branch: neither its locks, nor its commit. */
   lacks(transaction: TransactionId): boolean {
     return !this.open.has(transaction) && !this.prepared.has(transaction) && !this.marks.has(transaction);
@@ -68,6 +72,7 @@ export class SimulatedDatabase {
       end: (transaction, decision) =>
         this.request(scheduler, transaction, (answer) => answer(this.end(transaction, decision))),
       prepared: () => this.request(scheduler, "", (answer) => answer([...this.prepared, ...this.tickets.prepared()])),
+      committed: () => this.request(scheduler, "", (answer) => answer([...this.marks])),
       forget: (needed) => {
         const kept = needed();
         for (const id of this.marks) if (!kept.has(transactionOf(id))) this.marks.delete(id);
@@ -142,7 +147,7 @@ export class SimulatedDatabase {
       this.open.delete(transaction);
       if (isYes) this.prepared.add(transaction);
     }
-    answer(result);
+    answer(isYes && this.prepared.has(transaction) ? { ...result, isListed: true } : result);
   }
 
   private end(transaction: TransactionId, decision: Decision): BranchEnding {
@@ -181,6 +186,7 @@ export function withOperations(database: WithTickets, joinsInSql: boolean): Exte
     cancel: (transaction) => database.cancel(transaction),
     end: (transaction, decision) => database.end(transaction, decision),
     prepared: () => database.prepared(),
+    committed: () => database.committed(),
     forget: (needed) => database.forget(needed),
   };
 }

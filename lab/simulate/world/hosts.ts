@@ -5,8 +5,9 @@ import { Acceptor } from "../../../acceptor/acceptor.ts";
 import { Coordinator } from "../../../coordinator/coordinator.ts";
 import { Deliveries } from "../../../participant/messaging/deliveries.ts";
 import { Participant } from "../../../participant/participant.ts";
-import { ExternalResource } from "../../../participant/resources/external/resource.ts";
+import { ExternalResource, PLAIN_REDO } from "../../../participant/resources/external/resource.ts";
 import { WithTickets } from "../../../participant/resources/external/tickets.ts";
+import { UnforcedVotes } from "../../../participant/unforced-votes.ts";
 import type { NodeId, ProtocolName, TransactionId } from "../../../protocols/index.ts";
 import type {
   BranchesReport,
@@ -188,6 +189,8 @@ export class ParticipantHost extends FollowerHost<Participant> {
   /** In front of its database; null: no service joins in this run. */
   withTickets: WithTickets | null = null;
   private external: ExternalResource | null = null;
+  /** A part of its journal, which is always written at once. */
+  private readonly votesFlag = { isSet: false, set: (isSet: boolean) => void (this.votesFlag.isSet = isSet) };
   private watched: WatchedResource | null = null;
   private reading: Deliveries | null = null;
 
@@ -251,15 +254,20 @@ export class ParticipantHost extends FollowerHost<Participant> {
       topics: storedTopics(tables),
     });
     const { lockWaitMs, storage } = this.world.options;
-    const resource = hasExternalDatabases(storage) ? this.connect() : (this.opened?.resource ?? this.resource);
+    const votes =
+      storage === "external-databases"
+        ? new UnforcedVotes({ flag: this.votesFlag, isAllowed: true, redo: PLAIN_REDO })
+        : undefined;
+    if (votes !== undefined) this.world.planted.changeVotes?.(votes);
+    const resource = hasExternalDatabases(storage) ? this.connect(votes) : (this.opened?.resource ?? this.resource);
     const times = { clock: options.clock, lockWaitMs, heldUpUntilMs: () => this.heldUpUntilMs };
     this.watched = new WatchedResource(resource, times, (what) =>
       this.tell((probe) => probe.violated?.("progress", `${this.name}: ${what}`)),
     );
-    return new Participant({ ...options, lockWaitMs, resource: this.watched });
+    return new Participant({ ...options, lockWaitMs, resource: this.watched, votes });
   }
 
-  private connect(): ExternalResource {
+  private connect(votes: UnforcedVotes | undefined): ExternalResource {
     const { random, options } = this.world;
     const loses = (): boolean => this.world.losesDatabase();
     const canPrepare = options.withoutPrepare?.includes(this.name) !== true;
@@ -279,6 +287,7 @@ export class ParticipantHost extends FollowerHost<Participant> {
           ? this.database.connect(scheduler)
           : withOperations(this.withTickets, options.withoutJoin?.includes(this.name) !== true),
       scheduler,
+      votes,
       onOutsideWrite: (id, detail) => this.tell((probe) => probe.alarm?.(this.name, id, "outside-write", detail)),
     });
     return this.external;

@@ -155,7 +155,10 @@ export class WithOwnTables implements Resource {
     branch.vote = this.lastVote;
     this.tables.order.voted(call.transaction, branch.changes, branch.vote);
     const isLast = answer !== null && "isLast" in answer && answer.isLast;
-    return { kind: "prepared", vote: "yes", redo: packBranch(branch, databaseRedo), result, ...(isLast && { isLast }) };
+    // An operator has to know that a branch is a convoy's, and many members share its write.
+    const isListed = answer !== null && "isListed" in answer && isOnlyInDatabase(branch) && !branch.isConvoy;
+    const redo = packBranch(branch, databaseRedo);
+    return { kind: "prepared", vote: "yes", redo, result, ...(isLast && { isLast }), ...(isListed && { isListed }) };
   }
 
   /** Runs a call's operations on nemcon's own tables, and takes their locks. @returns an answer if it can't go on now */

@@ -4,7 +4,7 @@
  * - Requests leave when their turn is durable, one at a time for each branch.
  * - A commit or an abort is repeated until the database has confirmed it.
  * - A branch that the database lists as prepared and the journal does not know has never voted, or was aborted: it is
- *   rolled back.
+ *   rolled back. After a crash with unforced votes the journal is completed first (../../unforced-votes.ts).
  */
 
 import {
@@ -16,6 +16,7 @@ import {
 } from "../../../protocols/index.ts";
 import type { Later, Resource, ResourceCall, ResourceHost, Scheduler } from "../../../runtime/engine/index.ts";
 import { shorten } from "../../../runtime/errors/index.ts";
+import type { UnforcedVotes } from "../../unforced-votes.ts";
 
 export interface BranchFailure {
   readonly reason: AbortReason;
@@ -45,6 +46,8 @@ export interface ExternalDatabase<Call extends ResourceCall = ResourceCall> {
   end(transaction: TransactionId, decision: Decision): Promise<BranchEnding>;
   /** This participant's prepared branches. */
   prepared(): Promise<readonly TransactionId[]>;
+  /** Its committed branches that were not forgotten. Absent: the database can't tell, and no vote is `isListed`. */
+  committed?(): Promise<readonly TransactionId[]>;
   /** Deletes what `end` needs to answer again, except for the branches that `needed` returns afterwards. */
   forget(needed: () => ReadonlySet<TransactionId>): Promise<void>;
 }
@@ -52,6 +55,8 @@ export interface ExternalDatabase<Call extends ResourceCall = ResourceCall> {
 export interface ExternalResourceOptions<Call extends ResourceCall> {
   readonly database: ExternalDatabase<Call>;
   readonly scheduler: Pick<Scheduler, "after">;
+  /** Default: every vote is forced. */
+  readonly votes?: Pick<UnforcedVotes, "areMissing" | "allow" | "found" | "failed"> | undefined;
   /** The database contradicts the journal about a branch that has ended. */
   readonly onOutsideWrite: (transaction: TransactionId, detail: string) => void;
   /** The database has stopped answering, and why; null: it answers again. */
@@ -245,9 +250,18 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     } catch (error) {
       branch.result = refusal(next, { reason: "RESOURCE_FAILED", detail: unavailable(error) });
     }
+    branch.result = this.asAllowed(next, branch.result);
     branch.isUnderWay = false;
     if (branch.isDetached) return this.sendNext(transaction, branch);
     this.host?.ready(transaction);
+  }
+
+  /** Leaves a vote `isListed` only under two-phase commit, and once the journal says that it may lack votes. */
+  private asAllowed({ request }: Call, result: ResourceResult): ResourceResult {
+    if (!("isListed" in result)) return result;
+    const isTwoPhase = request.act === "prepare" && request.mayBeLast === true;
+    const { isListed: _, ...forced } = result;
+    return isTwoPhase && this.options.votes?.allow() === true ? result : forced;
   }
 
   private async end(
@@ -288,13 +302,16 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
 
   /** Runs for as long as the participant does: MariaDB, for one, may list a rolled-back branch again after a crash. */
   private async scan(): Promise<void> {
-    const { database, onAvailability, onScan } = this.options;
+    const { database, votes, onAvailability, onScan } = this.options;
     let why: string | null = null;
     try {
       this.endedLately.clear();
       onScan?.(true);
       const prepared = await database.prepared();
+      // In this order, a branch that somebody commits meanwhile is in one of the two.
+      const committed = votes?.areMissing === true ? await database.committed?.() : undefined;
       if (this.isClosed) return;
+      if (committed !== undefined) votes?.found([...prepared, ...committed]);
       for (const transaction of prepared)
         if (!this.branches.has(transaction) && !this.endedLately.has(transaction)) this.endOrphan(transaction);
       this.wakeEarlyBranches();
@@ -302,6 +319,7 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
       if (this.unavailable !== null) for (const repeat of this.repeated.values()) repeat();
     } catch (error) {
       why = unavailable(error);
+      votes?.failed(why);
       this.wakeEarlyBranches();
     }
     onScan?.(false);
@@ -359,6 +377,9 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     this.timers.add(timer);
   }
 }
+
+/** The redo of a vote that the database gave without any. */
+export const PLAIN_REDO = Uint8Array.of(0);
 
 /** The redo that the database gave with its vote. The byte before it says whether the branch commits in one phase. */
 export function redoOfDatabase(redo: Uint8Array): Uint8Array {

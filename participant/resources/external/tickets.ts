@@ -160,7 +160,7 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
     branch.phase = request.work === null ? "voted" : "voted-at-once";
     const why = await this.whyUnprepared(branch, "with advice");
     if (why !== null) return refusal(call, { reason: "NOT_JOINED", detail: why });
-    return { ...own, redo: packParts(branch) };
+    return { kind: "prepared", vote: "yes", redo: packParts(branch), result: own.result };
   }
 
   private async whyUnprepared({ parts }: JoinedBranch, how: "briefly" | "with advice"): Promise<string | null> {
@@ -268,6 +268,10 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
   async prepared(): Promise<TransactionId[]> {
     this.listed = Map.groupBy(await this.options.database.prepared(), transactionOf);
     return [...this.listed.keys()];
+  }
+
+  async committed(): Promise<TransactionId[]> {
+    return ((await this.options.database.committed?.()) ?? []).filter((id) => id === transactionOf(id));
   }
 
   async forget(needed: () => ReadonlySet<TransactionId>): Promise<void> {

@@ -79,7 +79,8 @@ export class SqlBranch implements LockHolder {
       this.checkStopped();
       if (request.act === "work") return { kind: "worked", item: request.item, ok: true, result };
       this.phase = "work" in request && request.work !== null ? "voted-at-once" : "voted";
-      return { kind: "prepared", vote: "yes", redo: new Uint8Array(0), result, ...(this.isLast && { isLast: true }) };
+      const vote = { kind: "prepared", vote: "yes", redo: new Uint8Array(0), result } as const;
+      return { ...vote, ...(this.isLast && { isLast: true }), ...(this.state === "prepared" && { isListed: true }) };
     } catch (error) {
       if (this.stopped !== null) return refusal(call, this.stopped);
       if (!(error instanceof Refusal)) throw error;

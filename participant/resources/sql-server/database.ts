@@ -208,12 +208,20 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
         );
   }
 
-  async forget(needed: () => ReadonlySet<TransactionId>): Promise<void> {
+  async committed(): Promise<TransactionId[]> {
     const { server, owner } = this.options;
+    const { rows } = await this.ownership.run(
+      statement(`SELECT id FROM ${server.tables.marks} WHERE owner = '${owner}'`),
+    );
+    return rows.map(([id]) => String(id));
+  }
+
+  async forget(needed: () => ReadonlySet<TransactionId>): Promise<void> {
+    const { server } = this.options;
     const { run } = this.ownership;
-    const { rows } = await run(statement(`SELECT id FROM ${server.tables.marks} WHERE owner = '${owner}'`));
+    const marks = await this.committed();
     const kept = needed();
-    const over = rows.map(([id]) => String(id)).filter((id) => !kept.has(transactionOf(id)));
+    const over = marks.filter((id) => !kept.has(transactionOf(id)));
     if (over.length > 0 || !this.ownership.hasAdvanced) await this.ownership.advance();
     for (let at = 0; at < over.length; at += MARKS_AT_ONCE)
       await run(server.deleteMarks(over.slice(at, at + MARKS_AT_ONCE)));

@@ -15,8 +15,14 @@ const short: readonly Row[] = [
   ["3pc", 1, { participants: 1 }],
   ["paxos-commit", 1, { participants: 1, acceptors: 1 }],
   ["2pc", 1, { votes: ["read-only", "last"] }],
+  // A single branch would commit in one phase, and cast no vote.
+  ["2pc", 1, { votes: ["yes"] }],
 ];
-const long: readonly Row[] = [["2pc", 1, { participants: 2, votes: ["yes", "last"] }]];
+const long: readonly Row[] = [
+  ["2pc", 1, { participants: 2, votes: ["yes", "last"] }],
+  ["2pc", 2, { votes: ["yes"] }],
+  ["2pc", 1, { votes: ["yes"], oneShot: false }],
+];
 
 test.each([...short, ...(inSoak ? long : [])])(
   "%s holds with %i crashes and %j",

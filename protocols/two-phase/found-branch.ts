@@ -1,0 +1,31 @@
+/**
+ * A branch that its database lists and the journal lacks (protocols §A.20). It may have voted yes, so it is in doubt. It
+ * may also have been cut off before its vote, with keys or messages that are lost, so it never votes yes again.
+ */
+
+import type { Env } from "../machine.ts";
+import type { Message } from "../message.ts";
+import type { ParticipantRecord } from "../record.ts";
+import { parseTransactionId, type NodeId, type TransactionId } from "../transaction.ts";
+import type { State } from "./participant-state.ts";
+
+export const FOUND_VOTE: Message = {
+  kind: "vote",
+  vote: "no",
+  reason: "BRANCH_LOST",
+  detail: "the participant has restarted",
+};
+
+/** Its records name no other participant: it asks no peer, and is no witness for one. */
+export function recordsOfFound(self: NodeId, id: TransactionId, redo: Uint8Array): readonly ParticipantRecord[] {
+  const coordinator = parseTransactionId(id)?.coordinator ?? "";
+  return [
+    { kind: "prepare", coordinator, participants: [self], token: null, redo, result: new Uint8Array(0) },
+    { kind: "prepared-after-restart" },
+  ];
+}
+
+/** Also true of a transaction's only branch that was prepared after a restart, which loses nothing by a no. */
+export function isFound(env: Env, { participants, neverRestarted }: State): boolean {
+  return !env.sharesLog && !neverRestarted && participants.length === 1;
+}
