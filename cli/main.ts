@@ -17,6 +17,19 @@ function cacheFolder(): string | null {
   return folder ? join(folder, "nemcon") : null;
 }
 
+/**
+ * Each replica of an application has a sidecar, so its memory counts more than its CPU time: the young generation keeps
+ * its first size, and the old one is collected after a small growth. A size that the user names goes before.
+ */
+function keepHeapSmall(): void {
+  if (/semi[-_]space/.test([...process.execArgv, process.env["NODE_OPTIONS"]].join())) return;
+  const { setFlagsFromString } = process.getBuiltinModule("node:v8");
+  setFlagsFromString("--semi-space-growth-factor=1");
+  setFlagsFromString("--heap-growing-percent=15");
+}
+
+// First: loading the modules grows the heap, and the compile cache is one for each set of flags.
+if (process.argv[2] === "sidecar") keepHeapSmall();
 const folder = cacheFolder();
 // A folder that can't be written, or NODE_DISABLE_COMPILE_CACHE, leaves the cache off without an error.
 if (folder !== null) enableCompileCache(folder);

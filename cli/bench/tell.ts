@@ -29,10 +29,10 @@ export function postgresText(output: Output, report: PostgresReport): string {
     heading(report),
     ...postgresTables(report).map(({ head, rows }) => table(head, rows)),
     report.figures.map(({ name, meaning }) => `${name}: ${meaning}`).join("\n"),
-    verdict(
-      output,
-      report.measurements.map((each) => ({ ...each, name: each.way })),
-    ),
+    verdict(output, [
+      ...report.measurements.map((each) => ({ ...each, name: each.way })),
+      ...report.sidecar.map((each) => ({ ...each, name: "sidecar" })),
+    ]),
   ].join("\n\n");
 }
 

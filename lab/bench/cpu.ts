@@ -1,4 +1,4 @@
-/** CPU time of processes and of the whole machine, as Linux reports it; NaN on other systems. */
+/** CPU time and memory of processes, and CPU time of the whole machine, as Linux reports it; NaN on other systems. */
 
 import { readFileSync } from "node:fs";
 
@@ -11,6 +11,11 @@ export function processCpuMs(pid: number): number {
   // The command's name is in parentheses, and may itself contain any characters.
   const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) * MS_PER_TICK;
+}
+
+/** The resident memory of a process, with its share of files, in MiB. */
+export function processMiB(pid: number): number {
+  return Number(/^VmRSS:\s*(\d+) kB$/m.exec(read(`/proc/${pid}/status`))?.[1]) / 1024;
 }
 
 /**

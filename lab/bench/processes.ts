@@ -3,9 +3,10 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { appendFileSync, closeSync, openSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { serverNode } from "../../runtime/process/index.ts";
+import { commandFile, serverNode } from "../../runtime/process/index.ts";
 import { how, launch } from "../cluster/index.ts";
 import { BenchCaller, type WorkerRole } from "./calls.ts";
 import { profiling } from "./profile.ts";
@@ -87,6 +88,18 @@ export class Processes {
     this.watch(child, log);
     const address = await Promise.race([ready, this.lost]);
     return { name, pid: child.pid ?? 0, address };
+  }
+
+  /** Starts `nemcon sidecar` as users do, without flags of Node. @returns it, with the address for its application */
+  async sidecar(name: string, args: readonly string[]): Promise<StartedServer> {
+    this.checkRuns();
+    const log = logFile(this.directory, name);
+    const all = ["sidecar", "--local", "127.0.0.1:0", ...args, "--", "sh", "-c", 'echo "$NEMCON_URL"; read -r _'];
+    const child = spawn(process.execPath, [commandFile, ...all], { env: environment, detached: true });
+    child.stderr.on("data", (text: Buffer) => appendFileSync(log, text));
+    this.watch(child, log);
+    const url = new Promise<string>((resolve) => createInterface({ input: child.stdout }).once("line", resolve));
+    return { name, pid: child.pid ?? 0, address: new URL(await Promise.race([url, this.lost])).host };
   }
 
   /** Starts one of the benchmark's own processes: a server with the same Node options as nemcon's, or a client. */

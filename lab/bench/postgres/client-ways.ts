@@ -1,5 +1,6 @@
 /** Transfers whose statements the caller sends to a coordinator in another way than by the library's `submit`. */
 
+import { Agent, request, type IncomingMessage } from "node:http";
 import { connect } from "../../../client/index.ts";
 import type { OneShot } from "../../index.ts";
 import type { Way, WayAnswer } from "../ways/way.ts";
@@ -27,12 +28,25 @@ export function interactiveWay(address: string): Way {
   });
 }
 
+/** Not by `fetch`: it takes more CPU time than the servers, whose convoys then stay small. */
 export function httpWay(address: string): Way {
-  const headers = { "content-type": "application/json" };
+  const url = new URL(`http://${address}/v1/transactions`);
+  const options = {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    agent: new Agent({ keepAlive: true }),
+  };
+  const post = (body: string): Promise<string> =>
+    new Promise((resolve, reject) => {
+      const onResponse = (response: IncomingMessage): void => {
+        let text = "";
+        response.setEncoding("utf8").on("data", (part: string) => (text += part));
+        response.on("end", () => resolve(text)).on("error", reject);
+      };
+      request(url, options, onResponse).on("error", reject).end(body);
+    });
   return wayBy(async ({ branches }) => {
-    const body = JSON.stringify({ branches });
-    const response = await fetch(`http://${address}/v1/transactions`, { method: "POST", headers, body });
-    const { outcome } = (await response.json()) as { readonly outcome?: string };
+    const { outcome } = JSON.parse(await post(JSON.stringify({ branches }))) as { readonly outcome?: string };
     return outcome === "committed" || outcome === "aborted" ? outcome : "unknown";
   });
 }

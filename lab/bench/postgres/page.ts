@@ -19,13 +19,13 @@ export function postgresTables(report: PostgresReport): readonly PrintedTable[] 
     median(all, 0, ({ machineCpuMs, committed }) => (1_000 * machineCpuMs) / committed),
   ]);
   const head = ["way", "under way", "tx/s", "min – max", "p50 ms", "p99 ms", "% aborted", "µs of CPU"];
-  return [{ head, rows }, figureTable(report)];
+  return [...(rows.length === 0 ? [] : [{ head, rows }]), figureTable(report)];
 }
 
 /** @param command the command that repeats the run */
 export function postgresPageOf(report: PostgresReport & { readonly nemcon: string }, command: string): string {
-  const { measurements, figures, rounds, seconds, verdict } = report;
-  const compared = measurements.reduce((sum, each) => sum + each.compared, 0);
+  const { measurements, sidecar, figures, rounds, seconds, verdict } = report;
+  const compared = [...measurements, ...sidecar].reduce((sum, each) => sum + each.compared, 0);
   return `${[
     "# Benchmarks with PostgreSQL",
     `Each transaction updates a random row on each of two PostgreSQL servers, which force their writes. With services it is one HTTP call to each, which runs three statements. Medians of ${rounds} rounds of ${seconds} s.`,

@@ -5,6 +5,7 @@ import { basename, join } from "node:path";
 import { Processes, type StartedServer, type StartedWorker } from "../processes.ts";
 import { within, type BenchOptions, type BenchReport } from "../run.ts";
 import type { TransferRequest, TransferResult } from "./load.ts";
+import { measureSidecar, sidecarFigures, type SidecarMeasurement } from "./sidecar.ts";
 import {
   CONCURRENCIES,
   transferFigures,
@@ -21,6 +22,7 @@ export interface PostgresReport extends Pick<
 > {
   readonly figures: readonly TransferFigure[];
   readonly measurements: readonly TransferMeasurement[];
+  readonly sidecar: readonly SidecarMeasurement[];
 }
 
 export interface PostgresBenchOptions extends Omit<BenchOptions, "profile" | "plant"> {
@@ -42,7 +44,7 @@ type Target = Pick<TransferRequest, "way" | "servers">;
 export async function benchPostgres(options: PostgresBenchOptions): Promise<PostgresReport> {
   const { rounds, seconds, only } = options;
   const ways = (Object.keys(transferWays) as TransferWay[]).filter((way) => only.has(way));
-  const { result: measurements, ...run } = await withServers(options, (servers, directory) =>
+  const { result, ...run } = await withServers(options, (servers, directory) =>
     within(options, new Processes(directory), async (processes) => {
       const urls = Object.fromEntries(servers.map(({ url }, at) => [`bank-${at + 1}`, url]));
       const load = processes.worker("load", "postgres");
@@ -60,16 +62,26 @@ export async function benchPostgres(options: PostgresBenchOptions): Promise<Post
       };
       const commits = [...new Set(ways.map((way) => transferWays[way].commit))];
       const targets = new Map(await Promise.all(commits.map(async (each) => [each, await targetOf(each)] as const)));
-      return allRounds(options, load, ways, targets);
+      const more = only.has("sidecar") ? rounds : 0;
+      let steps = 0;
+      const progress: BenchOptions["progress"] = (step, all, what) =>
+        options.progress(step, (steps = all) + more, what);
+      const measurements = await allRounds({ ...options, progress }, load, ways, targets);
+      const onRound = (number: number): void =>
+        progress(steps + number, steps, `round ${number} of ${rounds}: a sidecar`);
+      const ofSidecar = { processes, load, directory: join(directory, "sidecar"), urls, rounds, seconds, onRound };
+      return { measurements, sidecar: more === 0 ? [] : await measureSidecar(ofSidecar) };
     }),
   );
+  const { measurements, sidecar } = result;
   return {
-    verdict: measurements.every(({ violations }) => violations.length === 0) ? "valid" : "invalid",
+    verdict: [...measurements, ...sidecar].every(({ violations }) => violations.length === 0) ? "valid" : "invalid",
     ...run,
     rounds,
     seconds,
-    figures: transferFigures(measurements),
+    figures: [...transferFigures(measurements), ...sidecarFigures(sidecar, seconds)],
     measurements,
+    sidecar,
   };
 }
 

@@ -41,9 +41,10 @@ export const transferWays = {
 export type TransferWay = keyof typeof transferWays;
 
 /** What `--only` takes. */
-export const postgresParts: ReadonlyMap<string, string> = new Map(
-  Object.entries(transferWays).map(([name, { title }]) => [name, title]),
-);
+export const postgresParts: ReadonlyMap<string, string> = new Map([
+  ...Object.entries(transferWays).map(([name, { title }]) => [name, title] as const),
+  ["sidecar", "the memory of a sidecar"],
+]);
 
 export interface TransferMeasurement extends TransferResult {
   readonly way: TransferWay;

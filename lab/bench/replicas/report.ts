@@ -16,7 +16,7 @@ export interface ReplicaResults {
   readonly log: LogGrowth | null;
 }
 
-export interface ReplicasReport extends Omit<PostgresReport, "measurements">, ReplicaResults {}
+export interface ReplicasReport extends Omit<PostgresReport, "measurements" | "sidecar">, ReplicaResults {}
 
 /**
  * A holder begins a copy when the log has twice the journal's size and 2 MiB, and deletes rows after the copy. A fourth

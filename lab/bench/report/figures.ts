@@ -29,7 +29,7 @@ export interface Goal {
 
 export interface Figure extends Goal {
   readonly name: FigureName;
-  readonly unit: "ratio" | "µs" | "ms" | "writes";
+  readonly unit: "ratio" | "µs" | "ms" | "writes" | "MiB";
   /** A sentence that says what is divided by what. */
   readonly meaning: string;
   /** The value in each round in which it could be computed. */

@@ -170,8 +170,8 @@ export class CompetingBallots implements System<State> {
   successors(state: State, next: (label: string, successor: State) => void): void {
     const noted = state.slice(0, FIRST_LEADER).filter((past) => this.pasts.at(past).hasNoted).length;
     if (state.at(-1) === convoy.new && noted >= (this.model.notices ?? 0))
-      next("the convoy begins", state.with(-1, convoy.running));
-    if (state.at(-1) !== convoy.aborted) next("the convoy aborts", state.with(-1, convoy.aborted));
+      next("the convoy begins", state.with(state.length - 1, convoy.running));
+    if (state.at(-1) !== convoy.aborted) next("the convoy aborts", state.with(state.length - 1, convoy.aborted));
     for (const { name, at, prepared, aborted } of this.branches) {
       if (state[at] !== NOTHING || state.at(-1) !== convoy.aborted) continue;
       next(`${name} prepares`, state.with(at, prepared));

@@ -33,6 +33,7 @@ const isFirst = name === "55c67ae";
 const earliest = isFirst || name === "c4ef35d" ? null : await releaseOf("55c67ae");
 const keyEnding = earliest === null || name === "0.2.0" ? "" : READING;
 const hasTickets = !/^(55c67ae|c4ef35d|0\.[2-5]\.)/.test(name);
+const hasPaxosConvoys = !/^(55c67ae|c4ef35d|0\.\d\.)/.test(name);
 const PROTOCOLS = ["2pc", "2pc-presumed-nothing", "2pc-presumed-commit", "3pc", "paxos-commit", "paxos-commit-fast"];
 const LONG_MS = 600_000;
 const DAY_MS = 86_400_000;
@@ -143,6 +144,7 @@ async function outcomes(): Promise<void> {
     });
   }
   if (!isFirst) await Promise.all(Array.from({ length: 6 }, () => end(submit("2pc", serverKinds))));
+  if (hasPaxosConvoys) await Promise.all(Array.from({ length: 6 }, () => end(submit("paxos-commit", serverKinds))));
 }
 
 /** An operator aborts a branch whose transaction then commits. */
@@ -200,6 +202,9 @@ async function leaveInDoubt(): Promise<void> {
     await cluster.until(`${subject} has prepared`, async () => (await preparedAt(subject)).length === length);
   }
   signal("SIGSTOP", ...subjects);
+  // Coordinator and acceptors store the members of this convoy, and no participant hears of it.
+  const members = Array.from({ length: hasPaxosConvoys ? 6 : 0 }, () => submit("paxos-commit", serverKinds));
+  const toldMembers = members.map(({ send }) => send());
   signal("SIGCONT", "early");
   // Three-phase commit has no quorum for its second phase.
   await Promise.all(told.filter((_, at) => all[at]?.voter === "early" && all[at].plan.protocol !== "3pc"));
@@ -219,6 +224,8 @@ async function leaveInDoubt(): Promise<void> {
     const state = kind === "committed" || isChosen ? "committed" : voter === "early" ? null : "aborted";
     transactions.push({ ...plan, id: transaction!, was: "in doubt", state });
   }
+  for (const [at, { plan }] of members.entries())
+    transactions.push({ ...plan, id: (await toldMembers[at]!).transaction!, was: "in doubt", state: "aborted" });
 }
 
 try {

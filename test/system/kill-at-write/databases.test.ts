@@ -155,7 +155,9 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
         const send = (hasKey: boolean) => {
           const id = told.size;
           const request = { branches: [add("a", id), add("b", id)], timeoutMs: 60_000 };
-          return told.set(id, cluster.client.submit(hasKey ? { ...request, key: `key ${id}` } : request)).get(id);
+          const outcome = cluster.client.submit(hasKey ? { ...request, key: `key ${id}` } : request);
+          told.set(id, outcome);
+          return outcome;
         };
         let kills = 0;
         for (let write = 1, isKilled = true; isKilled; write += inSoak ? 1 : 3) {
