@@ -3,7 +3,7 @@
 import { readdirSync } from "node:fs";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { transactionId } from "../../../protocols/index.ts";
+import { BALLOT_ZERO, transactionId } from "../../../protocols/index.ts";
 import type { Envelope } from "../../../runtime/engine/index.ts";
 import { decodeFrame, encodeEnvelopes, encodeControl, frameBytes, frameItems } from "../../../runtime/link/codec.ts";
 import { FrameReader, FrameWriter, recentIdsOf, UnreadableBytes } from "../../../runtime/packing/index.ts";
@@ -188,6 +188,18 @@ test("a peer of frame version 1 is told NOT_JOINED as a reason that it knows", (
     }) as const;
   expect(decodeAll(encodeEnvelopes([vote("NOT_JOINED")], 1))).toEqual([vote("VOTED_NO")]);
   expect(decodeAll(encodeEnvelopes([vote("NOT_JOINED")], 2))).toEqual([vote("NOT_JOINED")]);
+});
+
+test.each<Envelope["body"]>([
+  { kind: "applied" },
+  { kind: "convoy-notice", convoy: "c.0001.00000002" },
+  { kind: "convoy-noted" },
+  { kind: "convoy-promise", ballot: BALLOT_ZERO, convoy: "c.0001.00000002" },
+])("peers before frame version 4 get no $kind, which they could not read, and all messages around it", (body) => {
+  const old = { transaction: "c.0001.00000001", protocol: "2pc", body: { kind: "inquire" } } as const;
+  const all = [old, { ...old, body }, old];
+  for (const version of [1, 2, 3]) expect(encodeEnvelopes(all, version)).toEqual(encodeEnvelopes([old, old], version));
+  expect(decodeAll(encodeEnvelopes(all, 4))).toEqual(all);
 });
 
 test("peers before frame version 3 get the bytes of a trace context without its tracestate", () => {

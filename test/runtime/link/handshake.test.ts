@@ -45,9 +45,9 @@ const start = (incarnation: number, sequence: number): proto.Hello__Output["star
 });
 
 test("a hello is read with all that it says", () => {
-  expect(checkHello(self, ["participant"], { ...hello, versions: [4, 3, 2, 1] })).toEqual({
+  expect(checkHello(self, ["participant"], { ...hello, versions: [5, 4, 3, 2, 1] })).toEqual({
     ok: true,
-    version: 3,
+    version: 4,
     peer: {
       cluster: "test",
       node: "p1",
@@ -65,8 +65,8 @@ test("a hello is read with all that it says", () => {
 });
 
 test.each<[what: string, changed: Partial<proto.Hello__Output>, reason: string]>([
-  ["no version in common", { versions: [4, 5] }, "VERSION_MISMATCH"],
-  ["a newer version with a role that is none yet", { versions: [4], role: "king" }, "VERSION_MISMATCH"],
+  ["no version in common", { versions: [5, 6] }, "VERSION_MISMATCH"],
+  ["a newer version with a role that is none yet", { versions: [5], role: "king" }, "VERSION_MISMATCH"],
   ["no version at all", { versions: [] }, "VERSION_MISMATCH"],
   ["another cluster", { cluster: "" }, "CLUSTER_MISMATCH"],
   ["our own name", { node: "c1" }, "NODE_NAME_TAKEN"],
@@ -185,6 +185,17 @@ describe("a stranger on the wire", () => {
     await stranger.link();
     await c.next("up");
     await expect(c.links.call("p1", "operator", new Uint8Array(), 1)).rejects.toMatchObject({ reason });
+  });
+
+  test.each([
+    [3, false],
+    [4, true],
+  ])('takes "applied" only while it is linked, from version 4 on: with %i, %s', async (version, takes) => {
+    const { c, stranger } = await connect(60_000, [version]);
+    expect(c.links.takes("p1", "applied")).toBe(false);
+    await stranger.link();
+    await c.next("up");
+    expect([c.links.takes("p1", "applied"), c.links.takes("p1", "ack")]).toEqual([takes, true]);
   });
 
   test.each([
