@@ -66,6 +66,7 @@ const counted = (...counts: number[]) => counts.map((rowsAffected) => ({ rowsAff
 const yes = (...counts: number[]): Message => ({ kind: "vote", vote: "yes", result: packResults(counted(...counts)) });
 const NO: Message = { kind: "vote", vote: "no", reason: "CONSTRAINT", detail: "" };
 const ACK: Message = { kind: "ack", decision: "commit", heuristic: null };
+const APPLIED: Message = { kind: "applied" };
 const sizes = (): number[] => prepares.splice(0).map(({ statements }) => statements.length);
 const firstId = (): TransactionId => prepares[0]?.id ?? "";
 const stateOf = async (id: TransactionId): Promise<string> => {
@@ -326,6 +327,35 @@ describe("a commit is answered", () => {
     expect(answers).toHaveLength(early);
     await world.run(500);
     expect(answers).toEqual([{ outcome: "committed", results: expect.any(Map), heuristic: false }]);
+  });
+
+  test.each([
+    ["all have said applied", APPLIED, APPLIED],
+    ["one has said applied, and the other then acknowledges", APPLIED, ACK],
+    ["one has acknowledged, and the other then says applied", ACK, APPLIED],
+  ])("when %s, and not after the first", async (_, ofFirst, ofSecond) => {
+    const { id, answers } = submit("s");
+    await world.run(1);
+    await say(id, yes(1));
+    await say(id, ofFirst, ["P1", "P1"]);
+    expect(answers).toEqual([]);
+    await say(id, ofSecond, ["P2"]);
+    expect(answers).toEqual([{ outcome: "committed", results: expect.any(Map), heuristic: false }]);
+  });
+
+  test.each([
+    ["committed", BOTH],
+    ["committing", ["P1"]],
+  ])("as applied, and its status then waits a while for the ACKs: %s after those of %j", async (state, from) => {
+    const { id } = submit("s");
+    await world.run(1);
+    await say(id, yes(1));
+    await say(id, APPLIED);
+    const status = coordinator().queries.status(id);
+    await world.run(200);
+    await say(id, ACK, from);
+    await world.run(1_000);
+    expect(await status).toMatchObject({ state });
   });
 
   test("before a coordinator that stops has drained", async () => {
