@@ -24,7 +24,7 @@ import {
 import { newJournal, sendersIn } from "./journal.ts";
 
 const sql = (statement: string): BranchOperation => ({ kind: "sql", statement, parameters: [], expectRows: null });
-const [WRITE, READ, FAIL] = [sql("write"), sql("read"), sql("fail")];
+const [WRITE, READ, FAIL, LISTED] = [sql("write"), sql("read"), sql("fail"), sql("listed")];
 const MESSAGE: BranchOperation = { kind: "message", topic: "news", key: "k", body: "1", delayMs: 0 };
 /** The first token of a lock elsewhere locks its row for one branch; once it is stored, branches share the row. */
 const fence = (token = 1): BranchOperation => ({ kind: "fence", lock: "l", at: "b", token });
@@ -44,6 +44,7 @@ function answerTo(call: DatabaseCall): ResourceResult {
   const result = packResults(operations.map(() => ROWS));
   if (request.act === "work") return { kind: "worked", item: request.item, ok: true, result };
   if (has("read")) return { kind: "prepared", vote: "read-only", result };
+  if (has("listed")) return { kind: "prepared", vote: "yes", redo: new Uint8Array(0), result, isListed: true };
   return { kind: "prepared", vote: "yes", redo: Uint8Array.of(7), result, ...(has("last") && { isLast: true }) };
 }
 
@@ -65,8 +66,11 @@ async function started(journal = newJournal(), redos: Readonly<Record<string, Ui
       forget: () => Promise.resolve(),
     },
     scheduler: { after: () => ({ cancel: () => undefined }) },
+    votes: { areMissing: false, allow: () => true, found: () => undefined, failed: () => undefined },
     onOutsideWrite: () => undefined,
   });
+  /** The commits whose outcome rows may wait. */
+  const late: string[] = [];
   const tables = new JournalTables(journal, () => 0, "a");
   const resource = new WithOwnTables({
     external,
@@ -83,7 +87,7 @@ async function started(journal = newJournal(), redos: Readonly<Record<string, Ui
     afterDurable: (run) => run(),
     confirm: () => undefined,
     ready: (transaction) => void seen.ready.push(transaction),
-    committed: (transaction) => void seen.ready.push(transaction),
+    committed: (transaction) => void (seen.ready.push(transaction), late.push(transaction)),
     hasCommitted: () => false,
     isJournalConfirmed: () => true,
     openIds: () => state.open,
@@ -105,8 +109,11 @@ async function started(journal = newJournal(), redos: Readonly<Record<string, Ui
   };
   const work = (transaction: string, work: Work, mayWait = true) =>
     execute(callOf(transaction, { act: "work", item: 0, work: packed(work) }, mayWait));
-  const prepare = (transaction: string, work: Work | null, more: { holds?: true } = {}) =>
-    execute(callOf(transaction, { act: "prepare", work: work && packed(work), ...more }));
+  const prepare = (
+    transaction: string,
+    work: Work | null,
+    more: { holds?: true; mayBeLast?: true; isOnePhase?: true } = {},
+  ) => execute(callOf(transaction, { act: "prepare", work: work && packed(work), ...more }));
   const redoOf = async (transaction: string, work: Work) =>
     ((await prepare(transaction, work)) as { redo: Uint8Array }).redo;
   /** One turn of the engine. */
@@ -122,7 +129,22 @@ async function started(journal = newJournal(), redos: Readonly<Record<string, Ui
   const confirm = (transaction: string, did: BranchEnding["did"] = "commit") =>
     sent(commits.get(transaction)?.({ did }));
   const senders = () => sendersIn(journal);
-  return { ...seen, state, journal, tables, external, resource, callOf, work, prepare, redoOf, end, confirm, senders };
+  return {
+    ...seen,
+    late,
+    state,
+    journal,
+    tables,
+    external,
+    resource,
+    callOf,
+    work,
+    prepare,
+    redoOf,
+    end,
+    confirm,
+    senders,
+  };
 }
 
 test("a message is stored when the database has committed, and not before", async () => {
@@ -408,4 +430,40 @@ test("a branch keeps its locks until a journal transaction with its commit has l
   expect(resource.hasReleased()).toBe(true);
   await end("commit");
   expect(resource.hasReleased()).toBe(false);
+});
+
+test.each<[string, Work, boolean]>([
+  ["nothing but statements", [LISTED], true],
+  ["a message", [LISTED, MESSAGE], false],
+  ["a key", keyed(Uint8Array.of(1), LISTED), false],
+  ["a lock", [fence(), LISTED], false],
+])("only a branch that is all in the database votes and ends without a write of its own: %s", async (_, work, is) => {
+  const { prepare, end, confirm, late } = await started();
+  const vote = await prepare("t", work, { mayBeLast: true });
+  expect(vote).toMatchObject({ vote: "yes" });
+  await end("commit", "t");
+  await confirm("t");
+  expect(["isListed" in vote!, late.includes("t")]).toEqual([is, is]);
+});
+
+test.each([
+  ["of a convoy", withHeading({ kind: "convoy", counts: [1, 1] }, packWork([LISTED, LISTED])), { mayBeLast: true }],
+  ["outside of two-phase commit", [LISTED], {}],
+] as const)("the vote of a branch %s is forced, though the database lists it", async (_, work, more) => {
+  const { prepare } = await started();
+  const vote = await prepare("t", work instanceof Uint8Array ? work : [...work], more);
+  expect(vote).toMatchObject({ vote: "yes" });
+  expect(vote).not.toHaveProperty("isListed");
+});
+
+test.each([
+  ["in one phase", { isOnePhase: true }, "commit"],
+  ["that was rolled back by hand", {}, "abort"],
+] as const)("the commit of a branch %s is not reported as applied before its outcome row", async (_, more, did) => {
+  const { prepare, end, confirm, ready, late } = await started();
+  await prepare("t", [WRITE], more);
+  await end("commit", "t");
+  ready.length = 0;
+  await confirm("t", did);
+  expect([ready, late]).toEqual([["t"], []]);
 });

@@ -1,0 +1,116 @@
+/** A participant whose crash has taken the record of its vote, in a simulated cluster (protocols §A.20). */
+
+import { beforeEach, expect, test } from "vitest";
+import type { ParticipantHost } from "../../lab/simulate/world/hosts.ts";
+import { World } from "../../lab/simulate/world/world.ts";
+import type { Message, TransactionId } from "../../protocols/index.ts";
+
+let world: World;
+let host: ParticipantHost;
+let id: TransactionId;
+/** What P1 has sent since its crash. */
+let sent: Message[];
+let alarms: string[];
+
+/** P1 has voted yes and crashed. From now on no message arrives: the test speaks for the coordinator. */
+beforeEach(async () => {
+  [sent, alarms] = [[], []];
+  world = new World({ storage: "external-databases" }, [
+    {
+      sent: (from, _to, { body }) => void (from === "P1" && sent.push(body)),
+      alarm: (_node, _id, alarm) => void alarms.push(alarm),
+    },
+  ]);
+  host = world.participant("P1");
+  world.startAll();
+  await world.run(2_000);
+  world.network.rule = ({ envelope }) => (envelope === null || envelope.body.kind === "prepare" ? [1] : []);
+  id = world.submit({ P1: ["add x 5"], P2: ["add y 5"] }, 60_000) ?? "";
+  await world.run(100, () => sent.length > 0);
+  expect(sent).toMatchObject([{ kind: "vote", vote: "yes" }]);
+  world.network.rule = ({ envelope }) => (envelope === null ? [1] : []);
+  crash();
+});
+
+function crash(): void {
+  host.crash("lost");
+  sent = [];
+}
+
+async function start(isDatabaseAway = false): Promise<void> {
+  world.losesDatabase = () => isDatabaseAway;
+  host.start();
+  await world.run(100);
+}
+
+async function say(body: Message): Promise<void> {
+  host.participant.onEnvelopes("C", [{ transaction: id, protocol: "2pc", body }]);
+  await world.run(100);
+}
+
+const COMMIT: Message = { kind: "decision", decision: "commit" };
+const PREPARE: Message = { kind: "prepare", participants: ["P1", "P2"], token: null, workCount: 0, work: null };
+const state = () => host.engine.live(id)?.view.state ?? host.engine.outcomes.get(id)?.closed.outcome;
+const votes = () => sent.flatMap((body) => (body.kind === "vote" ? body.vote : []));
+const x = () => host.image.values.get("x") ?? 0;
+
+test.each([
+  ["commit", "committed", 5],
+  ["abort", "aborted", 0],
+] as const)(
+  "a branch that only the database has is in doubt, and follows the decision to %s",
+  async (decision, outcome, value) => {
+    host.start();
+    expect(state()).toBeUndefined();
+    await world.run(3_000);
+    expect(state()).toBe("in-doubt");
+    await say({ kind: "decision", decision });
+    expect([state(), x(), alarms]).toEqual([outcome, value, []]);
+  },
+);
+
+test.each([1, 2])("it votes no and stays in doubt, after %i restarts", async (restarts) => {
+  for (let count = 0; count < restarts; count += 1) {
+    crash();
+    await start();
+  }
+  await say(PREPARE);
+  expect([votes(), state()]).toEqual([["no"], "in-doubt"]);
+});
+
+test("one that the database has committed is found by its mark, so that an abort can't pass for its outcome", async () => {
+  await start(true);
+  world.losesDatabase = () => false;
+  void host.database?.connect({ after: (_, run) => (run(), { cancel: () => undefined }) }).end(id, "commit");
+  await world.run(3_000);
+  expect([state(), x()]).toEqual(["in-doubt", 5]);
+  await say(COMMIT);
+  expect([state(), x(), alarms]).toEqual(["committed", 5, []]);
+});
+
+test("while the database is away, a PREPARE is refused without a record, and a COMMIT waits", async () => {
+  await start(true);
+  await say(PREPARE);
+  await say(COMMIT);
+  expect([sent, state()]).toMatchObject([[{ kind: "vote", vote: "no", reason: "RESOURCE_FAILED" }], undefined]);
+  world.losesDatabase = () => false;
+  await world.run(3_000);
+  expect([state(), x(), alarms]).toEqual(["committed", 5, []]);
+});
+
+test("a clean stop before the database was read leaves the reading to the next process", async () => {
+  await start(true);
+  host.stop();
+  crash();
+  await start();
+  expect(state()).toBe("in-doubt");
+});
+
+test("a clean stop after it does not, so that earlier releases can open the journal", async () => {
+  await start();
+  expect(host.participant.votes?.allow()).toBe(true);
+  host.stop();
+  crash();
+  await start(true);
+  expect([host.participant.votes?.areMissing, state()]).toEqual([false, "in-doubt"]);
+});
