@@ -111,6 +111,28 @@ test("a restarted coordinator keeps the members' commits when it closes their id
   expect(first.engine.outcomes.convoys.size).toBe(0);
 });
 
+test("and gives the members of an aborted convoy no commit", async () => {
+  lose((kind) => kind === "paxos-prepare");
+  const members = submitAll();
+  await dieUndecided();
+  const convoys = () => [...first.engine.outcomes.convoys.keys()];
+  first.start();
+  const [convoy = ""] = convoys();
+  expect(await outcomesAt(first, [{ id: convoy }])).toEqual(["aborted"]);
+  await world.run(10_000);
+  expect([convoys(), await outcomesAt(first, members), effects()]).toEqual([[], ["aborted"], all(0)]);
+});
+
+test("an acceptor has a member's convoy on its disk before it says that it has noted it", async () => {
+  lose((kind) => kind === "paxos-prepare");
+  const [member] = submitAll();
+  await world.run(100, () => prepared.size > 0);
+  const noted = world.acceptors.filter(({ engine }) => engine.isLive(member!.id));
+  for (const acceptor of noted) acceptor.crash("lost");
+  for (const acceptor of noted) acceptor.start();
+  expect(noted.map(({ engine }) => engine.isLive(member!.id))).toEqual([true, true]);
+});
+
 test("if an acceptor does not note the members, they run alone and no participant hears of the convoy", async () => {
   lose((kind, to) => kind === "convoy-notice" && to === world.acceptors[1]?.name);
   const members = submitAll();
