@@ -28,6 +28,8 @@ export interface PostgresReport extends Pick<
 export interface PostgresBenchOptions extends Omit<BenchOptions, "profile" | "plant"> {
   /** A free port for each of the two servers. */
   readonly ports: readonly number[];
+  /** Measures something else on the same databases, in turns with the rounds. */
+  readonly afterRound?: (urls: readonly string[]) => Promise<void>;
 }
 
 const WARM_UP_PART = 0.25;
@@ -66,7 +68,7 @@ export async function benchPostgres(options: PostgresBenchOptions): Promise<Post
       let steps = 0;
       const progress: BenchOptions["progress"] = (step, all, what) =>
         options.progress(step, (steps = all) + more, what);
-      const measurements = await allRounds({ ...options, progress }, load, ways, targets);
+      const measurements = await allRounds({ ...options, progress }, load, ways, targets, Object.values(urls));
       const onRound = (number: number): void =>
         progress(steps + number, steps, `round ${number} of ${rounds}: a sidecar`);
       const ofSidecar = { processes, load, directory: join(directory, "sidecar"), urls, rounds, seconds, onRound };
@@ -112,10 +114,11 @@ async function startCluster(
 }
 
 async function allRounds(
-  { rounds, seconds, warmUpSeconds, progress }: PostgresBenchOptions,
+  { rounds, seconds, warmUpSeconds, progress, afterRound }: PostgresBenchOptions,
   load: StartedWorker,
   ways: readonly TransferWay[],
   targets: ReadonlyMap<string, Target>,
+  urls: readonly string[],
 ): Promise<TransferMeasurement[]> {
   const warmed = warmUpSeconds > 0 ? ways : [];
   const round = CONCURRENCIES.flatMap((concurrency) =>
@@ -135,11 +138,13 @@ async function allRounds(
     await run(way, "warm-up", { concurrency: 32, first: Math.ceil(count * Math.min(1, warmUpSeconds)) });
   }
   const measurements: TransferMeasurement[] = [];
-  for (let number = 1; number <= rounds; number += 1)
+  for (let number = 1; number <= rounds; number += 1) {
     for (const { way, concurrency } of round) {
       const result = await run(way, `round ${number} of ${rounds}`, { concurrency });
       const perSecond = (result.committed * 1_000) / result.windowMs;
       measurements.push({ ...result, way, concurrency, round: number, perSecond });
     }
+    await afterRound?.(urls);
+  }
   return measurements;
 }

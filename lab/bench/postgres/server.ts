@@ -52,7 +52,7 @@ export class PostgresProcess {
       listen_addresses: "127.0.0.1",
       unix_socket_directories: "",
       max_prepared_transactions: 1024,
-      max_connections: 300,
+      max_connections: 500,
       ...settings,
     };
     // A setting that is null is left to the server's files.

@@ -1,0 +1,127 @@
+/**
+ * `node tools/jta.ts [ROUNDS]`: the transfers of `nemcon bench --databases postgres` by Narayana and Atomikos, in turns
+ * with nemcon's on the same servers. It needs a JDK and Maven, and prints the table of docs/reference/benchmarks.md.
+ */
+
+import { execFileSync, spawn } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import pg from "pg";
+import { benchPostgres } from "../lab/bench/index.ts";
+import { spreadOf } from "../lab/index.ts";
+import { freePorts } from "../runtime/process/ports.ts";
+
+const MANAGERS = ["narayana", "narayana-journal", "atomikos"];
+const WAYS = ["raw", "convoys", "embedded", "keyed", "http", "interactive", "paxos", "paxos-keyed"];
+const UNDER_WAY = [1, 32];
+const [ROWS, SECONDS] = [100_000, 2];
+/** Time for the JVM's compiler, before the first round. */
+const WARM_MS = 15_000;
+
+const rounds = Number(process.argv[2] ?? 5);
+const here = fileURLToPath(new URL("jta", import.meta.url));
+const directory = mkdtempSync(join(tmpdir(), "nemcon-jta-"));
+const classPathFile = join(directory, "classpath");
+const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath";
+execFileSync("mvn", ["-q", "-B", "-f", join(here, "pom.xml"), goal, `-Dmdep.outputFile=${classPathFile}`], {
+  stdio: "inherit",
+});
+
+interface Manager {
+  /** @returns transactions a second, and their p50 in milliseconds */
+  measure(underWay: number, warmUpMs: number, measureMs: number): Promise<readonly [number, number]>;
+  close(): void;
+}
+
+async function sumsAt(urls: readonly string[]): Promise<number[]> {
+  const sums: number[] = [];
+  for (const url of urls) {
+    const client = new pg.Client(url);
+    await client.connect();
+    const { rows } = await client
+      .query<{ sum: string }>("SELECT sum(balance) FROM account")
+      .finally(() => client.end());
+    sums.push(Number(rows[0]?.sum));
+  }
+  return sums;
+}
+
+function start(name: string, urls: readonly string[]): Manager {
+  const cwd = join(directory, name);
+  mkdirSync(cwd);
+  const addresses = urls
+    .map((url) => new URL(url))
+    .map((url) => `jdbc:postgresql://${url.host}${url.pathname}?user=${url.username}`);
+  const args = [
+    "-cp",
+    readFileSync(classPathFile, "utf8"),
+    join(here, "Transfers.java"),
+    name,
+    String(ROWS),
+    ...addresses,
+  ];
+  const child = spawn("java", args, { cwd, stdio: ["pipe", "pipe", "inherit"] });
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  return {
+    close: () => void child.stdin.end(),
+    measure: async (underWay, warmUpMs, measureMs) => {
+      const before = await sumsAt(urls);
+      child.stdin.write(`${underWay} ${warmUpMs} ${measureMs}\n`);
+      let line = await lines.next();
+      while (line.done !== true && !line.value.startsWith("measured ")) line = await lines.next();
+      if (line.done === true) throw new Error(`${name} has ended in the middle.`);
+      const [, committed, perSecond = 0, p50 = 0] = line.value.split(" ").map(Number);
+      const moved = (await sumsAt(urls)).map((sum, at) => Math.abs(sum - (before[at] ?? 0)));
+      if (moved.some((cents) => cents !== committed))
+        throw new Error(`${name} committed ${committed}, and moved ${moved.join(" and ")}.`);
+      return [perSecond, p50];
+    },
+  };
+}
+
+const managers = new Map<string, Manager>();
+const results: { way: string; concurrency: number; perSecond: number; p50: number }[] = [];
+try {
+  const report = await benchPostgres({
+    directory: null,
+    rounds,
+    seconds: SECONDS,
+    warmUpSeconds: 1,
+    workload: { seed: 1, records: ROWS, valueBytes: 0 },
+    only: new Set(WAYS),
+    ports: await freePorts(2),
+    signal: new AbortController().signal,
+    progress: (step, steps, what) => void process.stderr.write(`${step} of ${steps}  ${what}\n`),
+    afterRound: async (urls) => {
+      for (const way of MANAGERS) {
+        const manager = managers.get(way) ?? start(way, urls);
+        if (!managers.has(way)) await managers.set(way, manager).get(way)?.measure(32, WARM_MS, 500);
+        for (const concurrency of UNDER_WAY) {
+          const [perSecond, p50] = await manager.measure(concurrency, 250 * SECONDS, 1_000 * SECONDS);
+          results.push({ way, concurrency, perSecond, p50 });
+        }
+      }
+    },
+  });
+  if (report.verdict !== "valid") throw new Error("nemcon's answers contradict the databases.");
+  results.push(...report.measurements.map((each) => ({ ...each, p50: each.latencyMs.p50 })));
+} finally {
+  for (const manager of managers.values()) manager.close();
+  rmSync(directory, { recursive: true, force: true });
+}
+
+const median = (values: readonly number[]): number => spreadOf(values)?.median ?? Number.NaN;
+const of = (way: string, underWay: number) =>
+  results.filter((each) => each.way === way && each.concurrency === underWay);
+for (const way of [...MANAGERS, ...WAYS]) {
+  const cells = UNDER_WAY.map((underWay) => {
+    const [own, base] = [of(way, underWay), of("narayana", underWay)];
+    const share = median(own.map(({ perSecond }, at) => perSecond / (base[at]?.perSecond ?? Number.NaN)));
+    const [rate, p50] = [median(own.map(({ perSecond }) => perSecond)), median(own.map((each) => each.p50))];
+    return `${Math.round(rate).toLocaleString("en-US")} (${p50.toFixed(1)}) | ${share.toFixed(2)}`;
+  });
+  process.stdout.write(`| ${way} | ${cells.join(" | ")} |\n`);
+}
