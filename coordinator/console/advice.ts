@@ -229,7 +229,7 @@ function manualEnd(sightings: readonly Sighting[], inDoubt: readonly Sighting[])
       manual.did,
     ];
   const convoy = inDoubt.some(({ isConvoy, waiting }) => isConvoy && waiting?.replacedBy === "")
-    ? " It is a convoy of several transactions, which can be committed manually only after its coordinator was restored."
+    ? " It is a convoy of several transactions, which nemcon operator resolve commits only after its coordinator was restarted or restored."
     : "";
   return [
     `Only if nobody can know the decision, end it manually and the same way at ${where}. DECISION is commit if its client was told committed, and otherwise abort.${convoy}`,

@@ -64,6 +64,7 @@ const allowed: Readonly<Record<string, Row>> = {
     packages: any,
     entries: [
       "participant.ts",
+      "unforced-votes.ts",
       "tables/index.ts",
       "messaging/*",
       "resources/external/{resource,tickets,parts}.ts",

@@ -31,6 +31,7 @@ const [SUBMITS, IDLE_MS] = [1_500, 2_500];
 export async function measureSidecar(run: SidecarRun): Promise<SidecarMeasurement[]> {
   const { processes, load, directory, rounds, seconds } = run;
   const [own, ...others] = Object.entries(run.urls);
+  if (own === undefined) return [];
   mkdirSync(directory);
   const common = (name: string) => [
     "--cluster",
@@ -50,7 +51,7 @@ export async function measureSidecar(run: SidecarRun): Promise<SidecarMeasuremen
   ];
   for (const other of others) await processes.server(directory, other[0], ["participant", ...argsOf(other)]);
   const measurements: SidecarMeasurement[] = [];
-  for (let number = 1; own !== undefined && number <= rounds; number += 1) {
+  for (let number = 1; number <= rounds; number += 1) {
     run.onRound(number);
     const { pid, address } = await processes.sidecar("sidecar", ["--node", own[0], ...argsOf(own)]);
     await setTimeout(IDLE_MS * seconds);

@@ -187,6 +187,7 @@ export function withOperations(database: WithTickets, joinsInSql: boolean): Exte
     end: (transaction, decision) => database.end(transaction, decision),
     prepared: () => database.prepared(),
     committed: () => database.committed(),
+    hasParts: (transaction) => database.hasParts(transaction),
     forget: (needed) => database.forget(needed),
   };
 }

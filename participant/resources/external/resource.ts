@@ -48,6 +48,8 @@ export interface ExternalDatabase<Call extends ResourceCall = ResourceCall> {
   prepared(): Promise<readonly TransactionId[]>;
   /** Its committed branches that were not forgotten. Absent: the database can't tell, and no vote is `isListed`. */
   committed?(): Promise<readonly TransactionId[]>;
+  /** Whether the last `prepared` has listed parts of a branch (tickets.ts). The vote of such a branch is forced. */
+  hasParts?(transaction: TransactionId): boolean;
   /** Deletes what `end` needs to answer again, except for the branches that `needed` returns afterwards. */
   forget(needed: () => ReadonlySet<TransactionId>): Promise<void>;
 }
@@ -311,7 +313,7 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
       // In this order, a branch that somebody commits meanwhile is in one of the two.
       const committed = votes?.areMissing === true ? await database.committed?.() : undefined;
       if (this.isClosed) return;
-      if (committed !== undefined) votes?.found([...prepared, ...committed]);
+      if (committed !== undefined) votes?.found([...prepared.filter((id) => !database.hasParts?.(id)), ...committed]);
       for (const transaction of prepared)
         if (!this.branches.has(transaction) && !this.endedLately.has(transaction)) this.endOrphan(transaction);
       this.wakeEarlyBranches();

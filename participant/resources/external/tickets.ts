@@ -229,8 +229,8 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
 
   /** A branch with parts that the journal does not know; null: the last scan has listed none of this transaction. */
   private orphan(transaction: TransactionId): JoinedBranch | null {
+    if (!this.hasParts(transaction)) return null;
     const ids = this.listed.get(transaction) ?? [];
-    if (ids.every((id) => id === transaction)) return null;
     const branch = this.open({ transaction, began: 0 });
     branch.hasOwn ||= ids.includes(transaction);
     for (const id of ids) if (id !== transaction) branch.parts.set(id, "");
@@ -268,6 +268,10 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
   async prepared(): Promise<TransactionId[]> {
     this.listed = Map.groupBy(await this.options.database.prepared(), transactionOf);
     return [...this.listed.keys()];
+  }
+
+  hasParts(transaction: TransactionId): boolean {
+    return this.listed.get(transaction)?.some((id) => id !== transaction) === true;
   }
 
   async committed(): Promise<TransactionId[]> {

@@ -1,5 +1,5 @@
 /**
- * `node tools/jta.ts [ROUNDS]`: the transfers of `nemcon bench --databases postgres` by Narayana and Atomikos, in turns
+ * `node test/jta/run.ts [ROUNDS]`: the transfers of `nemcon bench --databases postgres` by Narayana and Atomikos, in turns
  * with nemcon's on the same servers. It needs a JDK and Maven, and prints the table of docs/reference/benchmarks.md.
  */
 
@@ -10,9 +10,9 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import pg from "pg";
-import { benchPostgres } from "../lab/bench/index.ts";
-import { spreadOf } from "../lab/index.ts";
-import { freePorts } from "../runtime/process/ports.ts";
+import { benchPostgres } from "../../lab/bench/index.ts";
+import { spreadOf } from "../../lab/index.ts";
+import { freePorts } from "../../runtime/process/ports.ts";
 
 const MANAGERS = ["narayana", "narayana-journal", "atomikos"];
 const WAYS = ["raw", "convoys", "embedded", "keyed", "http", "interactive", "paxos", "paxos-keyed"];
@@ -22,7 +22,7 @@ const [ROWS, SECONDS] = [100_000, 2];
 const WARM_MS = 15_000;
 
 const rounds = Number(process.argv[2] ?? 5);
-const here = fileURLToPath(new URL("jta", import.meta.url));
+const here = fileURLToPath(new URL(".", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "nemcon-jta-"));
 const classPathFile = join(directory, "classpath");
 const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath";
@@ -41,9 +41,8 @@ async function sumsAt(urls: readonly string[]): Promise<number[]> {
   for (const url of urls) {
     const client = new pg.Client(url);
     await client.connect();
-    const { rows } = await client
-      .query<{ sum: string }>("SELECT sum(balance) FROM account")
-      .finally(() => client.end());
+    const { rows } = await client.query<{ sum: string }>("SELECT sum(balance) FROM account");
+    await client.end();
     sums.push(Number(rows[0]?.sum));
   }
   return sums;
