@@ -10,7 +10,7 @@ import type { ConfigInputs } from "../runtime/config/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import { joinServices, type ServedService } from "../runtime/grpc/index.ts";
 import { openLog, type Log } from "../runtime/logs/index.ts";
-import { serveNodes, type RunningPort, type ServeOptions } from "../runtime/node/index.ts";
+import { exitWith, serveNodes, type RunningPort, type ServeOptions } from "../runtime/node/index.ts";
 import { databaseKindOf } from "../runtime/values/index.ts";
 
 /** A participant's configuration. `operations` is a file, as there, or the functions themselves. */
@@ -32,12 +32,14 @@ export interface EmbedOptions extends Pick<ServeOptions, "log" | "onFatal"> {
 export type EmbeddedClient = Omit<Client, "close"> & {
   /** `host:port` of the coordinator: for the console, commands and other clients. */
   readonly address: string;
-  /** Ends the client's calls, lets transactions under way finish, and closes the journals. */
+  /** Waits for the submits under way, ends the client's other calls, and closes the journals. */
   close(): Promise<void>;
 };
 
 const COORDINATOR = "coordinator-1";
 const listen = "127.0.0.1:0";
+/** How long the start waits for a database server, in milliseconds. One that is only down does not fail the start. */
+const DATABASE_MS = 3_000;
 
 /**
  * Starts a coordinator and a participant for each database, and resolves when all are ready.
@@ -49,9 +51,16 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
   check(options);
   const refused = Promise.withResolvers<never>();
   refused.promise.catch(() => undefined);
+  let isStarting = true;
   const root = log ?? openLog({ level: "warn", bindings: {} }).log;
   const serving = (role: string, node: string, level: string | undefined): ServeOptions & { readonly log: Log } => ({
-    ...(onFatal && { onFatal }),
+    onFatal: (error) => {
+      // Such an error comes from a first connection, which takes the throw as its failure.
+      if (!isStarting || error.reason !== "DATABASE_UNUSABLE")
+        return (onFatal ?? exitWith(root.child({ role, node })))(error);
+      refused.reject(error);
+      throw error;
+    },
     log: root.child({ role, node }, level === undefined ? {} : { level }),
     onNotReady: ({ reason, message }) => refused.reject(NemconError.fromWire(reason, message)),
   });
@@ -64,6 +73,8 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
   const { address } = running;
   const started: RunningPort[] = [];
   const participantLogs: Log[] = [];
+  /** The participants of database servers. */
+  const servers: string[] = [];
   const waiting = new Set<() => void>();
   const stop = async (): Promise<void> => {
     // They would warn that their links end.
@@ -88,21 +99,42 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
       };
       const own = serving("participant", name, input.log?.level);
       participantLogs.push(own.log);
+      if (["postgres", "mariadb"].includes(databaseKindOf(config.database ?? ""))) servers.push(name);
       started.push(await serveParticipant(input, { ...own, ...(typeof operations === "object" && { operations }) }));
     }
     await Promise.race([Promise.all([running, ...started].map(({ ready }) => ready)), refused.promise]);
     const client = directClient(address, clientOptions, joinServices(nodes), waiting);
-    const closeClient = client.close.bind(client);
-    let stopped: Promise<void> | null = null;
-    const close = (): Promise<void> => {
-      closeClient();
-      return (stopped ??= stop());
-    };
-    return Object.assign(client as Omit<Client, "close">, { address, close });
+    const reached = servers.map((name) => client.query(name, "SELECT 1", [], { timeoutMs: DATABASE_MS }));
+    await Promise.race([refused.promise, Promise.allSettled(reached)]).catch((thrown: unknown) => {
+      client.close();
+      throw thrown;
+    });
+    isStarting = false;
+    return withClose(client, address, stop);
   } catch (thrown) {
     await stop();
     throw thrown;
   }
+}
+
+/** Nobody could ask for the outcome of a submit afterwards, so `close` waits for those under way. */
+function withClose(client: Client, address: string, stop: () => Promise<void>): EmbeddedClient {
+  const [closeClient, send] = [client.close.bind(client), client.submit.bind(client)];
+  const underWay = new Set<Promise<unknown>>();
+  const submit: Client["submit"] = (...request) => {
+    const outcome = send(...request);
+    const end = (): void => void underWay.delete(outcome);
+    underWay.add(outcome);
+    void outcome.then(end, end);
+    return outcome;
+  };
+  let stopped: Promise<void> | null = null;
+  const close = async (): Promise<void> => {
+    if (underWay.size > 0) await Promise.allSettled(underWay);
+    closeClient();
+    return (stopped ??= stop());
+  };
+  return Object.assign(client as Omit<Client, "close">, { address, submit, close });
 }
 
 /** @throws NemconError CONFIG_INVALID */

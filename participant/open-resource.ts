@@ -243,6 +243,7 @@ function externalDatabase(
     journal,
     incarnation: host.replicas === null ? undefined : host.incarnation,
     reached: { owner: ownerOf(reached.journal), generation: reached.generation },
+    isRestored: journals.length > 0,
     listLost: (copy) => logLostCommits({ journal: host.journal, isRestored: journals.length > 0, log: host.log }, copy),
     onMisconfigured: host.onFatal,
   });

@@ -163,7 +163,8 @@ export function prepareParticipant(
       }),
     );
     // Another replica ends them at once.
-    if (host.replicas === null) host.closing({ close: () => warnOfPrepared(host.log, participant.prepared) });
+    if (host.replicas === null)
+      host.closing({ close: () => warnOfPrepared(host.log, participant.prepared, opened.external === null) });
     return {
       core: participant,
       // Who connects as a coordinator is none, whatever its certificate says: participants connect to coordinators.
@@ -293,11 +294,15 @@ function partsOf(
 }
 
 /** An operator may stop a server in order to change its tables. */
-function warnOfPrepared(log: Log, prepared: number): void {
+function warnOfPrepared(log: Log, prepared: number, isSqlite: boolean): void {
   if (prepared === 0) return;
   log.warn(
     { prepared },
-    `${prepared} prepared branches have not heard their decision, and may be committed: they end after the next start. Until then rename no column or table, change no type and drop no table, or they can't be applied. New columns do no harm (docs/use/sqlite.md).`,
+    `${prepared} prepared branches have not heard their decision, and may be committed: they end after the next start. ${
+      isSqlite
+        ? "Until then rename no column or table, change no type and drop no table, or they can't be applied. New columns do no harm (docs/use/sqlite.md)."
+        : "Until then they keep their locks in the database."
+    }`,
   );
 }
 

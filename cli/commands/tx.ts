@@ -210,7 +210,10 @@ function defineEnds(parent: Command, shell: Shell): void {
 
 function defineShow(parent: Command, shell: Shell): void {
   subcommand(parent, "show <id>", "Shows the state or the outcome of a transaction.", [
-    ["nemcon tx show coordinator-1.0001.00000001", "exit code 0: committed, 1: aborted, 2: not known"],
+    [
+      "nemcon tx show coordinator-1.0001.00000001",
+      "exit code 0: committed, 1: aborted or an error such as NOT_MINE, 2: not known",
+    ],
     ["nemcon tx show coordinator-1.0001.00000001 --json", "as JSON"],
   ]).action(async (id: string, { coordinator }: Common) => (await actions()).show(shell, coordinator, id));
 }

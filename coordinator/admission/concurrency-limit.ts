@@ -55,7 +55,7 @@ export class ConcurrencyLimit {
   private askedBefore = new Shares();
   private answered = 0;
   private answeredBefore = 0;
-  private hasAnswered = false;
+  private firstAnswers = 0;
   /** Moving averages: the response time, its minimum, and how many transactions were under way before each. */
   private answerMs = 0;
   private shortestMs = 0;
@@ -139,8 +139,10 @@ export class ConcurrencyLimit {
     this.places.add(caller, -1);
     if (tookMs !== null) this.answered += 1;
     if (tookMs === null || (mayHaveWaited && tookMs > this.answerMs)) return;
-    if (!this.hasAnswered) this.answerMs = this.shortestMs = tookMs;
-    this.hasAnswered = true;
+    // The very first answer has waited for connections and for the compiler. That would count as the cost of each place.
+    if (this.firstAnswers === 0 || (this.firstAnswers === 1 && tookMs < this.shortestMs))
+      this.answerMs = this.shortestMs = tookMs;
+    this.firstAnswers = Math.min(2, this.firstAnswers + 1);
     this.answerMs += (tookMs - this.answerMs) * NEWEST;
     this.before += (number - this.before) * NEWEST;
     // It adapts to a participant that becomes slower. Behind many others an answer takes long in any case.

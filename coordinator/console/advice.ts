@@ -155,7 +155,7 @@ export function nextStepsOf(findings: Findings): Step[] {
   if (state === "unknown")
     return [
       step(
-        `No node that answers knows it. Bring back ${listed(unanswered.map(({ node }) => node))}, and look again.`,
+        `No node that answers knows it. Bring back ${listed(unanswered.map(({ node }) => node))}, and look again. This also asks the acceptors, if it has any:`,
         ...show,
       ),
     ];

@@ -120,7 +120,7 @@ export class RequestChecks {
         ? `which alone can tell its outcome: the id names no acceptors`
         : this.options.groups.of(id) === null
           ? `and ${node} has never had the acceptors that decide it`
-          : `which is linked to its acceptors, or keeps an outcome that they have forgotten`;
+          : `which is either linked to its acceptors, or alone keeps an outcome that they have forgotten`;
     return new NemconError("NOT_MINE", `${id} belongs to the coordinator ${coordinator}, ${why}. Ask there.`);
   }
 

@@ -84,7 +84,10 @@ function faultsOf(
         : {
             at: entry?.at ?? file ?? "",
             key: name,
-            message: expectedText(name, wanted, entry?.written ?? entry?.value),
+            message:
+              issue.code === "unrecognized_keys"
+                ? `there is ${wanted}${name === "" ? "" : ` in ${name}`} (docs/reference/configuration.md)`
+                : expectedText(name, wanted, entry?.written ?? entry?.value),
           };
     faults.set(`${name} ${wanted}`, fault);
   }

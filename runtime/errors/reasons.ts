@@ -379,7 +379,8 @@ const table = {
   JOURNAL_FORMAT: {
     meaning:
       "A newer version wrote the journal, or nemcon's tables on a database server, in a format that this one does not read.",
-    remedy: "Run the version that wrote it, or a later one. Nothing is damaged, and nothing needs to be restored.",
+    remedy:
+      "Run the version that wrote it, or a later one. Nothing is damaged, and nothing needs to be restored. docs/operate/upgrading.md says when and how you can go back.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,

@@ -58,17 +58,17 @@ test("it commits without a socket, and others reach it at its address", async ()
   expect(counts()).toEqual([3, 3]);
 });
 
-test("close ends open transactions, and leaves no submit half done", async () => {
+test("close ends open transactions, and answers the submits under way", async () => {
   const { options, counts } = twoShops();
   const client = await embed(options);
   const open = await client.begin();
   await open.on("east").sql("INSERT INTO item VALUES (0)");
   const outcomes = Array.from({ length: 200 }, (_, at) => client.submit({ branches: insert(at + 1) }));
   await outcomes[0];
-  await Promise.all([client.close(), client.close(), Promise.allSettled(outcomes)]);
-  const [east, west] = counts();
-  expect(east).toBeGreaterThan(0);
-  expect(west).toBe(east);
+  await Promise.all([client.close(), client.close()]);
+  const kinds = (await Promise.all(outcomes)).map(({ kind }) => kind);
+  const { length } = kinds.filter((kind) => kind === "committed");
+  expect([length > 0, kinds.includes("unknown"), counts()]).toEqual([true, false, [length, length]]);
   await expect(client.submit({ branches: insert(0) })).rejects.toMatchObject({ reason: "CLIENT_CLOSED" });
 });
 

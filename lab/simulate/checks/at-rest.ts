@@ -93,7 +93,7 @@ const kept: ReadonlySet<string> = new Set([
   ...[
     "mostUnderway",
     "peak",
-    "hasAnswered",
+    "firstAnswers",
     "answerMs",
     "shortestMs",
     "before",

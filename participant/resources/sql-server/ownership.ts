@@ -27,6 +27,8 @@ export interface OwnershipOptions {
   readonly listLost: (copy: DatabaseCopy) => string;
   /** The generation that the journal had when it was restored, and the owner under which the database had reached it. */
   readonly reached: { readonly owner: string; readonly generation: number };
+  /** Whether the journal was restored from a copy. Default: false. */
+  readonly isRestored?: boolean;
   /** The first connection has failed in a way that waiting does not mend. */
   readonly onMisconfigured: (error: NemconError) => void;
 }
@@ -258,8 +260,13 @@ export class Ownership {
    * than that copy. @returns the generation
    */
   private async register(run: RunStatements): Promise<number> {
-    const { server, owner, service, reached } = this.options;
+    const { server, owner, service, reached, isRestored = false, warn } = this.options;
     const generation = Math.min(reached.generation, (await this.numberOf(run, reached.owner)) ?? 0);
+    const { rows } = await run(statement(`SELECT 1 FROM ${server.tables.nodes} WHERE participant = '${service}'`));
+    if (rows.length > 0 && !isRestored)
+      warn(
+        `${service} has served this database with another journal, or in another cluster. This journal is new, and knows none of the keys, messages and locks of that one. If that is a mistake, stop, and start with the earlier directory.`,
+      );
     await run(statement(`INSERT INTO ${server.tables.nodes} VALUES ('${owner}', '${service}', ${generation})`));
     return generation;
   }

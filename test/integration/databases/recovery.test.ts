@@ -1,6 +1,9 @@
 /** What can go wrong between a journal and a database server that commits outside of it (protocols §A.15). */
 
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { embed } from "../../../embedded/index.ts";
+import { silentLog } from "../../../runtime/logs/index.ts";
 import { inSoak } from "../../support/counts.ts";
 import {
   allServerKinds,
@@ -98,6 +101,7 @@ for (const kind of allServerKinds.filter((each) => inSoak || each !== "newest-po
       const { cluster, bank, name, decide } = await stoppedInDoubt();
       const anew = await ExternalCluster.start();
       await anew.serve("a", { database: bank.url });
+      await anew.logs("a has served this database with another journal");
       await anew.logs(`${name} was prepared by a with another journal`);
       expect(await anew.client.submit({ branches: [add("a", 1, 2)] })).toMatchObject({
         kind: "committed",
@@ -170,6 +174,14 @@ for (const kind of allServerKinds.filter((each) => inSoak || each !== "newest-po
         expect(await alone).toMatchObject({ kind: "committed" });
         expect(await bank.balances()).toEqual([101, 100]);
       });
+
+    test("embed rejects a wrong database, and starts while the right one is down", async () => {
+      const { directory } = await ExternalCluster.start();
+      const over = (a: string) =>
+        embed({ directory: join(directory, "embedded"), participants: { a }, log: silentLog() });
+      await expect(over(server.urlOf("missing"))).rejects.toMatchObject({ reason: "DATABASE_UNUSABLE" });
+      await (await over(server.urlOf("missing").replace(`:${server.port}`, ":9"))).close();
+    });
 
     test("a wrong database ends the participant with the server's reason", async () => {
       const cluster = await ExternalCluster.start();
