@@ -197,7 +197,8 @@ export class Client {
       if (answer.kind === "unknown" && key !== "") {
         // The key makes sure that the work is done once, whatever became of this try.
         failures += 1;
-        unanswered = unknown(answer.transaction, answer.detail);
+        // This try may commit, whatever an earlier one was told, and whatever later ones can't send.
+        if (answer.transaction !== null) [unanswered, last] = [unknown(answer.transaction, answer.detail), null];
         if (await sleptOrCancelled(deadline, pauseMs(failures, null, this.time.random()))) continue;
       }
       // Another try costs a coordinator nothing that is down, such as while it restarts.
@@ -218,7 +219,8 @@ export class Client {
       }
       // The abort before it tells more than a try that was never sent.
       if (last !== null && answer.kind === "unknown" && answer.transaction === null) return last;
-      if (answer.kind === "refused" && unanswered !== null) return unanswered;
+      const isUnsent = answer.kind === "refused" || (answer.kind === "unknown" && answer.transaction === null);
+      if (isUnsent && unanswered !== null) return unanswered;
       // Nothing was sent in time, and the error before it says why.
       if (answer.kind === "unknown" && answer.transaction === null && refused !== null) throw refused;
       if (answer.kind === "refused") throw answer.error;

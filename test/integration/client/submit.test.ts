@@ -221,20 +221,23 @@ describe("a lost connection", () => {
     await expectTrue([before, await submit]);
   });
 
-  test("that stays lost: what was sent is unknown at its deadline, and its id tells later", async () => {
-    const proxy = await cluster.proxy();
-    const cuttable = cluster.client({}, proxy.address);
-    const before = await cuttable.submit({ branches: entry(0) });
-    proxy.silence();
-    const committed = cluster.changed((state, id) => state === "committing" && id !== before.transaction);
-    const submit = cuttable.submit({ branches: entry(1), timeoutMs: 1_000 });
-    const transaction = await committed;
-    proxy.refuse();
-    const outcome = await submit;
-    expect(outcome).toMatchObject({ kind: "unknown", transaction });
-    expect(outcome.kind === "unknown" && outcome.howToAsk).toContain(transaction);
-    expect(await client.transaction(transaction)).toMatchObject({ state: done });
-  });
+  test.each([{}, { key: "k" }])(
+    "that stays lost: %j is unknown at its deadline, and its id tells later",
+    async (key) => {
+      const proxy = await cluster.proxy();
+      const cuttable = cluster.client({}, proxy.address);
+      const before = await cuttable.submit({ branches: entry(0) });
+      proxy.silence();
+      const committed = cluster.changed((state, id) => state === "committing" && id !== before.transaction);
+      const submit = cuttable.submit({ branches: entry(1), timeoutMs: 1_000, ...key });
+      const transaction = await committed;
+      proxy.refuse();
+      const outcome = await submit;
+      expect(outcome).toMatchObject({ kind: "unknown", transaction });
+      expect(outcome.kind === "unknown" && outcome.howToAsk).toContain(transaction);
+      expect(await client.transaction(transaction)).toMatchObject({ state: done });
+    },
+  );
 });
 
 describe("a deadline", () => {
