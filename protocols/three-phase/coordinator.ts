@@ -157,6 +157,8 @@ function requests(
 
 function onMessage(env: Env, rules: Rules, state: State, from: NodeId, body: Message): CoordinatorStep {
   if (body.kind === "vote") return onVote(env, rules, state, from, body);
+  // Of a branch that was found in its database, and does not know its protocol. It never votes yes (§A.20-4).
+  if (body.kind === "inquire") return { state, ignored: "decision-pending" };
   switch (state.phase) {
     case "init":
     case "beginning":

@@ -9,12 +9,17 @@ import type { ParticipantRecord } from "../record.ts";
 import { parseTransactionId, type NodeId, type TransactionId } from "../transaction.ts";
 import type { State } from "./participant-state.ts";
 
-export const FOUND_VOTE: Message = {
+export const FOUND_VOTE = {
   kind: "vote",
   vote: "no",
   reason: "BRANCH_LOST",
   detail: "the participant has restarted",
-};
+} as const satisfies Message;
+
+/** Whether a message is of a way to commit in which a branch has a forced record before anybody relies on it. */
+export function provesNoVote({ kind }: Message): boolean {
+  return kind === "commit-one-phase" || kind === "resolve-one-phase" || kind === "state-request" || kind === "preabort";
+}
 
 /** Its records name no other participant: it asks no peer, and is no witness for one. */
 export function recordsOfFound(self: NodeId, id: TransactionId, redo: Uint8Array): readonly ParticipantRecord[] {
@@ -26,6 +31,7 @@ export function recordsOfFound(self: NodeId, id: TransactionId, redo: Uint8Array
 }
 
 /** Also true of a transaction's only branch that was prepared after a restart, which loses nothing by a no. */
-export function isFound(env: Env, { participants, neverRestarted }: State): boolean {
-  return !env.sharesLog && !neverRestarted && participants.length === 1;
+export function isFound(env: Env, { phase, participants, neverRestarted }: State): boolean {
+  const isWaiting = phase === "prepared" || phase === "heuristic";
+  return isWaiting && !env.sharesLog && !neverRestarted && participants.length === 1;
 }

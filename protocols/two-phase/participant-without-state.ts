@@ -146,8 +146,11 @@ function outcomeRow(absence: NoStateReason, to: NodeId): ParticipantStep | null 
   if (absence.kind === "fresh") return null;
   if (absence.kind !== "closed") return { state: null, ignored: "late-prepare" };
   const { outcome, reason, detail, result } = absence.closed;
+  const did = outcome === "heuristic" ? didOf(detail) : null;
+  if (did === "mixed" || did === "unknown")
+    return { state: null, sends: [{ to, body: { kind: "one-phase-result", outcome: "unknown", report: detail } }] };
   const body: Message =
-    outcome === "aborted"
+    outcome === "aborted" || did === "rolled back"
       ? { kind: "one-phase-result", outcome: "aborted", reason: reason ?? "VOTED_NO", detail }
       : { kind: "one-phase-result", outcome: "committed", result: result ?? NO_RESULT };
   return { state: null, sends: [{ to, body }] };

@@ -38,7 +38,7 @@ import {
   reportedAgain,
   restoreEffects,
 } from "../heuristic-branch.ts";
-import { FOUND_VOTE, isFound } from "./found-branch.ts";
+import { FOUND_VOTE, isFound, provesNoVote } from "./found-branch.ts";
 import { stepWithoutState } from "./participant-without-state.ts";
 import { onTold } from "./participant-heuristic.ts";
 import {
@@ -143,6 +143,7 @@ function ended(env: Env, state: State, input: Input & { kind: "operator" }): Par
 }
 
 function onMessage(rules: Presumption, env: Env, state: State, from: NodeId, body: Message): ParticipantStep {
+  if (isFound(env, state) && provesNoVote(body)) return onNeverVoted(env, state, from, body);
   switch (body.kind) {
     case "work":
       return onWork(env, state, from, body);
@@ -177,6 +178,18 @@ function onMessage(rules: Presumption, env: Env, state: State, from: NodeId, bod
     default:
       return { state, effects: [impossible(from, body)] };
   }
+}
+
+/** A branch that was found in the database was begun in one phase, or under three-phase commit (§A.20-4). */
+function onNeverVoted(env: Env, state: State, from: NodeId, body: Message): ParticipantStep {
+  const isOnePhase = body.kind === "commit-one-phase" || body.kind === "resolve-one-phase";
+  const { reason, detail } = FOUND_VOTE;
+  if (state.phase === "prepared")
+    return isOnePhase ? abortOnePhase(from, reason, detail, true) : undo(env, state, reason, detail, true);
+  if (!isOnePhase) return { state, ignored: "nothing-to-do" };
+  // The branch decides alone, so an operator's act is the decision.
+  const hasCommitted = state.did === "commit" && state.damage === "";
+  return hasCommitted ? onePhaseCommitted(state, state.result) : abortOnePhase(from, "CANCELLED", state.reason, true);
 }
 
 function onPrepare(
