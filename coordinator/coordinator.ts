@@ -272,6 +272,7 @@ export class Coordinator {
    */
   open(rows: Iterable<{ readonly sequence: number; readonly entries: readonly Entry[] }>): GroupEntry | null {
     this.engine.restore(rows);
+    this.runner.convoys.restored();
     for (const participant of namesOf(this.engine.cluster, "participant"))
       if (!this.engine.services.isRetired(participant)) this.downNodes.begin(participant, RETURN_MS);
     const staying = this.groups.configure(this.options.acceptors, this.ids.end);

@@ -21,6 +21,7 @@ import {
   type BranchPlan,
   type Cause,
   type NodeId,
+  type OutcomeRow,
   type ProtocolName,
   type TransactionId,
 } from "../../protocols/index.ts";
@@ -58,7 +59,7 @@ export interface StartedConvoy {
 export interface ConvoysOptions {
   /** How many transactions over the same databases may be under way without convoys; 0: there are no convoys. */
   readonly after: number;
-  readonly engine: Pick<Engine, "reserve" | "endReservation" | "keepOutcome" | "operate">;
+  readonly engine: Pick<Engine, "reserve" | "endReservation" | "keepOutcome" | "operate" | "outcomes" | "hook">;
   readonly notices: ConvoyNotices;
   readonly resources: ResourceKinds;
   readonly clock: Clock;
@@ -276,16 +277,23 @@ export class Convoys {
         if (!isKept) this.keepOutcomes(convoy, route, members);
         isKept = true;
       },
-      closing: (outcome) => {
-        // An operator who repairs data has to know the members. Otherwise they would only take space.
-        const remark =
-          outcome.outcome === "heuristic"
-            ? this.describe(convoy)
-            : endedConvoyRemark(members.length, outcome.outcome === "aborted");
-        this.membersOf.delete(convoy);
-        return withRemark(outcome, remark);
-      },
+      closing: (outcome) => this.closing(convoy, outcome, outcome.outcome === "aborted"),
     };
+  }
+
+  /** To be called after the replay: the convoys of an earlier process may be recovered from the acceptors. */
+  restored(): void {
+    const { engine } = this.options;
+    for (const convoy of engine.outcomes.convoys.keys())
+      engine.hook(convoy, { closing: (outcome) => this.closing(convoy, outcome, false) });
+  }
+
+  private closing(convoy: TransactionId, outcome: OutcomeRow, runsAgain: boolean): OutcomeRow {
+    const { length } = this.relativesOf(convoy).members;
+    // An operator who repairs data has to know the members. Otherwise they would only take space.
+    const remark = outcome.outcome === "heuristic" ? this.describe(convoy) : endedConvoyRemark(length, runsAgain);
+    this.membersOf.delete(convoy);
+    return withRemark(outcome, remark);
   }
 
   /** The undecided convoy of a member, and the members of a convoy that has not ended. */
@@ -293,13 +301,14 @@ export class Convoys {
     readonly convoy: TransactionId | null;
     readonly members: readonly TransactionId[];
   } {
-    return { convoy: this.convoyOf.get(id)?.transaction ?? null, members: this.membersOf.get(id) ?? [] };
+    const members = this.membersOf.get(id) ?? this.options.engine.outcomes.convoys.get(id)?.entry.members ?? [];
+    return { convoy: this.convoyOf.get(id)?.transaction ?? null, members };
   }
 
   /** The members of a convoy that has not ended, as text for people; "": the id is of no such convoy. */
   describe(id: TransactionId): string {
-    const members = this.membersOf.get(id);
-    return members === undefined ? "" : `a convoy of ${members.join(", ")}`;
+    const { members } = this.relativesOf(id);
+    return members.length === 0 ? "" : `a convoy of ${members.join(", ")}`;
   }
 
   private keepOutcomes(convoy: TransactionId, { protocol, participants }: Route, members: readonly Member[]): void {

@@ -34,6 +34,7 @@ export function keepMemberOutcomes(engine: Engine, isOver: (convoy: TransactionI
       const row = memberOutcome(convoy, kept.closed.participants);
       for (const member of entry.members) engine.keepOutcome(member, kept.protocol, row, kept.atMs);
     }
+    engine.hook(convoy, null);
     engine.keepConvoy(convoy, []);
   }
 }

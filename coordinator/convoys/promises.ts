@@ -12,11 +12,12 @@ import {
   type TransactionId,
 } from "../../protocols/index.ts";
 import type { Engine, Envelope } from "../../runtime/engine/index.ts";
+import { memberOutcome } from "./outcomes.ts";
 
 type HeldPromise = Envelope & { readonly body: ConvoyPromise };
 
 export class ConvoyPromises {
-  private readonly engine: Pick<Engine, "ask" | "live" | "outcomes" | "deliver">;
+  private readonly engine: Pick<Engine, "ask" | "live" | "isLive" | "outcomes" | "deliver" | "hook">;
   /** By convoy, and by acceptor and member: the latest promise. */
   private readonly held = new Map<TransactionId, Map<string, readonly [NodeId, HeldPromise]>>();
 
@@ -60,6 +61,14 @@ export class ConvoyPromises {
   }
 
   private pass(acceptor: NodeId, promise: HeldPromise, ofConvoy: Decision): void {
-    this.engine.deliver(acceptor, [{ ...promise, body: promiseAfter(promise.body, ofConvoy) }]);
+    const { engine } = this;
+    const { transaction: member, body } = promise;
+    if (ofConvoy === "commit" && engine.isLive(member)) {
+      // By this its callers wait for the convoy's branches, and hear of their damage.
+      const { participants } = engine.live(body.convoy)?.view ?? engine.outcomes.get(body.convoy)?.closed ?? {};
+      const row = memberOutcome(body.convoy, participants ?? []);
+      engine.hook(member, { closing: ({ until }) => ({ ...row, until }) });
+    }
+    engine.deliver(acceptor, [{ ...promise, body: promiseAfter(body, ofConvoy) }]);
   }
 }

@@ -36,7 +36,7 @@ export const convoyBugs: readonly Bug[] = [
           start(
             request,
             (answer) => {
-              if (answer.outcome === "committed") hooks?.committing();
+              if (answer.outcome === "committed") hooks?.committing?.();
               told(answer);
             },
             hooks && { closing: (outcome) => hooks.closing(outcome), committing: () => undefined },

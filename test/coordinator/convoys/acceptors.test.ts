@@ -76,6 +76,11 @@ test("another coordinator answers for the members of a committed convoy, with on
   world.acceptors[0]?.crash("lost");
   await world.run(1_000);
   expect([await outcomesAt(second, members), effects()]).toEqual([["committed"], all(1)]);
+  const [convoy] = prepared;
+  expect(second.coordinator.queries.statusNow(members[0]!.id)).toMatchObject({
+    detail: `in the convoy ${convoy}`,
+    participants: BOTH,
+  });
 });
 
 test("and finishes the convoy itself, if no branch has asked for it yet", async () => {
@@ -131,6 +136,24 @@ test("an acceptor has a member's convoy on its disk before it says that it has n
   for (const acceptor of noted) acceptor.crash("lost");
   for (const acceptor of noted) acceptor.start();
   expect(noted.map(({ engine }) => engine.isLive(member!.id))).toEqual([true, true]);
+});
+
+test("after a restart a member's retry hears of its convoy's damage, and the convoy names its members", async () => {
+  lose((kind) => kind === "phase-2b");
+  const members = submitAll();
+  await world.run(100);
+  first.crash("lost");
+  lose((kind, to) => kind === "outcome-request" && to === second.name);
+  const [convoy = ""] = prepared;
+  world.participant("P2").engine.operate(convoy, "paxos-commit", "force-abort", "a test", null);
+  await world.run(100);
+  first.start();
+  await world.run(3_000);
+  const answers: Answer[] = [];
+  first.coordinator.runner.answerRetry(members[0]!.id, "", 0, (answer) => answers.push(answer));
+  await world.run(1_000);
+  expect(answers).toMatchObject([{ outcome: "committed", heuristic: true }]);
+  expect(first.coordinator.queries.statusNow(convoy)?.detail).toContain(members[5]!.id);
 });
 
 test("if an acceptor does not note the members, they run alone and no participant hears of the convoy", async () => {
