@@ -42,6 +42,8 @@ export interface OpenResource {
   readonly outage: () => { readonly why: string; readonly forMs: number } | null;
   /** null: the database is no SQL server. */
   readonly server: Pick<SqlDatabase, "capacity" | "locksOf"> | null;
+  /** Absent: the database commits with the journal. */
+  readonly wasCommitted?: ExternalResource["wasCommitted"];
   /** Absent: the database is no SQL server. */
   readonly votes?: UnforcedVotes | undefined;
 }
@@ -196,6 +198,7 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
       return why === null ? null : { why, forMs: downSinceMs === null ? 0 : performance.now() - downSinceMs };
     },
     server: database instanceof SqlDatabase ? database : null,
+    wasCommitted: (transaction) => external.wasCommitted(transaction),
     votes,
   };
 }

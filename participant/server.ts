@@ -187,6 +187,7 @@ function partsOf(
     external,
     outage,
     server,
+    wasCommitted = () => false,
     messaging,
     http: clientServices,
   }: OpenResource & {
@@ -233,8 +234,10 @@ function partsOf(
     lacksVotes: () => participant.votes?.areMissing === true,
     locks: (transaction) => resource.locks(transaction),
     isConvoy: (transaction) => resource.isConvoy?.(transaction) === true,
+    wasCommitted,
     missing: (transaction) => {
       const { state, others = [] } = participant.engine.live(transaction)?.view ?? {};
+      if (state === "in-doubt" && wasCommitted(transaction)) return "its database has committed it already";
       if (state !== "in-doubt" || others.length === 0) return "";
       const group = { version: 0, acceptors: others };
       return missingFor(

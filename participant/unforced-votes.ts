@@ -94,7 +94,7 @@ export class UnforcedVotes {
     const refusal = failure === null ? null : refusalOf(body, failure);
     if (refusal !== null) node.network.send(from, [{ transaction, protocol, body: refusal }]);
     if (refusal?.kind === "work-failed") return [];
-    // A branch in one phase has a forced record before its commit, and casts no vote.
+    // A branch in one phase has a forced record before its commit. Without one it may be aborted.
     if (body.kind === "commit-one-phase" || body.kind === "resolve-one-phase") return [envelope];
     if (!waiting.has(transaction) && node.engine.reserve(transaction)) waiting.add(transaction);
     if (isCommit(envelope)) this.toCommit.add(transaction);

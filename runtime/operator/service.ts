@@ -30,6 +30,8 @@ export interface OperatedNode extends AskedNode {
   readonly missing: (transaction: TransactionId) => string;
   /** Whether a branch here is that of a convoy. Default: none is. */
   readonly isConvoy?: (transaction: TransactionId) => boolean;
+  /** Whether the database has committed a branch that is in doubt here. Default: none. */
+  readonly wasCommitted?: (transaction: TransactionId) => boolean;
   readonly groups: OperatedGroups | null;
   /**
    * Retires a participant, by the name that clients use, that never comes back (retirement.ts). null: this node is not a
@@ -171,7 +173,13 @@ async function resolve(
   const act = decision === "DECISION_COMMIT" ? "force-commit" : "force-abort";
   const before = stateOf(operated, transaction);
   const isStuck = operated.role === "coordinator" ? operated.engine.isLive(transaction) : before === "in-doubt";
-  if (isStuck && act === "force-commit") checkConvoy(operated, transaction);
+  const wasCommitted = isStuck && operated.wasCommitted?.(transaction) === true;
+  if (wasCommitted && act === "force-abort")
+    throw new NemconError(
+      "INVALID_REQUEST",
+      `The database of ${operated.node} has committed ${transaction} already, so it can't be rolled back. Commit it here, and at its other participants.`,
+    );
+  if (isStuck && !wasCommitted && act === "force-commit") checkConvoy(operated, transaction);
   const after = isStuck ? await operate(operated, transaction, act, reason) : before;
   if (after === before)
     throw new NemconError(

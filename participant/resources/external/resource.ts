@@ -107,6 +107,8 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
    * recording it, and its coordinator may ask for the same branch again.
    */
   private beforeScan: TransactionId[] | null = [];
+  /** Open branches that the database had committed before this process started. */
+  private readonly committedBefore = new Set<TransactionId>();
   /** Why the last scan got no list; null: it got one. */
   private unavailable: string | null = null;
   /** The branches whose commit or abort has failed, each with what repeats it at once. */
@@ -125,6 +127,11 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
   /** Why the database takes no work; null: it does. */
   get outage(): string | null {
     return this.whyClosed() ?? (this.beforeScan === null ? null : "The database has not answered yet.");
+  }
+
+  /** Whether the database has the commit of a branch that the journal still holds as prepared. */
+  wasCommitted(transaction: TransactionId): boolean {
+    return this.committedBefore.has(transaction);
   }
 
   attach(host: ResourceHost): void {
@@ -311,9 +318,11 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
       onScan?.(true);
       const prepared = await database.prepared();
       // In this order, a branch that somebody commits meanwhile is in one of the two.
-      const committed = votes?.areMissing === true ? await database.committed?.() : undefined;
+      const isWanted = this.beforeScan !== null && (votes?.areMissing === true || this.branches.size > 0);
+      const committed = isWanted && database.committed !== undefined ? await database.committed() : [];
       if (this.isClosed) return;
-      if (committed !== undefined) votes?.found([...prepared.filter((id) => !database.hasParts?.(id)), ...committed]);
+      if (votes?.areMissing === true) votes.found([...prepared.filter((id) => !database.hasParts?.(id)), ...committed]);
+      for (const transaction of committed) if (this.branches.has(transaction)) this.committedBefore.add(transaction);
       for (const transaction of prepared)
         if (!this.branches.has(transaction) && !this.endedLately.has(transaction)) this.endOrphan(transaction);
       this.wakeEarlyBranches();
@@ -367,6 +376,7 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
 
   private remove(transaction: TransactionId): void {
     this.branches.delete(transaction);
+    this.committedBefore.delete(transaction);
     this.endedLately.add(transaction);
   }
 

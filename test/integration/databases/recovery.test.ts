@@ -1,8 +1,10 @@
 /** What can go wrong between a journal and a database server that commits outside of it (protocols §A.15). */
 
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { embed } from "../../../embedded/index.ts";
+import { OperatorStub } from "../../../runtime/grpc/index.ts";
 import { silentLog } from "../../../runtime/logs/index.ts";
 import { inSoak } from "../../support/counts.ts";
 import {
@@ -63,9 +65,15 @@ for (const kind of allServerKinds.filter((each) => inSoak || each !== "newest-po
     });
 
     test("a commit whose answer was lost is found by its mark", async () => {
-      const { cluster, bank, byHand, decide } = await stoppedInDoubt();
+      const { cluster, bank, id, byHand, decide } = await stoppedInDoubt();
       await byHand("COMMIT");
       await cluster.serve("a");
+      const operator = new OperatorStub(cluster.running.get("a")!.address);
+      onTestFinished(() => operator.close());
+      const waiting = async () => JSON.stringify(await promisify(operator.ListInDoubt.bind(operator))({}));
+      await until("an operator is told", async () => (await waiting()).includes("has committed it already"));
+      const abort = { transaction: id, decision: "DECISION_ABORT", reason: "a test" } as const;
+      await expect(promisify(operator.Resolve.bind(operator))(abort)).rejects.toThrow("can't be rolled back");
       // The mark of a later transaction is deleted, and that of the branch in doubt has to stay.
       const { transaction } = await cluster.client.submit({ branches: [add("a", 1, 2)] });
       await until(
