@@ -66,6 +66,8 @@ export class SimulatedServer {
   /** The statements that `Ownership` writes itself. */
   private runSql(session: SimulatedSession, text: string): number[] {
     if (text === "SELECT 1") return [1];
+    // No participant has had another journal.
+    if (text.startsWith("SELECT 1 FROM")) return [];
     const [, owner = ""] = /'([^']+)'/.exec(text) ?? [];
     const generation = this.nodes.get(owner);
     if (text.startsWith("SELECT generation FROM")) {

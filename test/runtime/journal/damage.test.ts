@@ -61,10 +61,10 @@ function spoilSlots(file: string, slots: readonly number[]): void {
 }
 
 /** A row as a newer version would write it: whole, and of a format that is not known here. */
-function asFormat5(body: Buffer): Buffer {
+function asFormat6(body: Buffer): Buffer {
   const newer = Buffer.from(body);
-  newer[0] = 5;
-  newer.writeUInt32LE(crc32(newer.subarray(5), 5), 1);
+  newer[0] = 6;
+  newer.writeUInt32LE(crc32(newer.subarray(5), 6), 1);
   return newer;
 }
 
@@ -170,23 +170,23 @@ const damages: readonly {
   },
   {
     name: "a newer format",
-    damage: inSql("UPDATE nemcon_meta SET value = '2' WHERE key = 'format'"),
+    damage: inSql("UPDATE nemcon_meta SET value = '3' WHERE key = 'format'"),
     reason: "JOURNAL_FORMAT",
-    says: /format 2, and this version reads 1/,
+    says: /format 3, and this version reads /,
   },
   {
     name: "a newer format with other tables and keys",
     damage: inSql(
-      "UPDATE nemcon_meta SET value = '2' WHERE key = 'format'; DELETE FROM nemcon_meta WHERE key = 'log'; DROP TABLE nemcon_outcomes",
+      "UPDATE nemcon_meta SET value = '3' WHERE key = 'format'; DELETE FROM nemcon_meta WHERE key = 'log'; DROP TABLE nemcon_outcomes",
     ),
     reason: "JOURNAL_FORMAT",
-    says: /format 2, and this version reads 1/,
+    says: /format 3, and this version reads /,
   },
   {
     name: "a row of a newer format",
-    damage: (file) => replaceBody(file, ROWS, asFormat5(bodyOf(file, ROWS))),
+    damage: (file) => replaceBody(file, ROWS, asFormat6(bodyOf(file, ROWS))),
     reason: "JOURNAL_FORMAT",
-    says: /row 5 has format 5/,
+    says: /row 5 has format 6/,
   },
   {
     name: "a table dropped",
