@@ -448,7 +448,9 @@ export class Judges implements Probe {
       if (is !== was) this.violated("whole work", `${node} ${id}: applied "${is}", not "${was}"`);
     }
     const no = !isLost && [...firstVotes.values()].includes("no");
-    if (decided?.decision === "abort" && !excused && !no && ![...plan.work.values()].flat().some(isRefusal))
+    // A retired participant stays down when all faults stop.
+    const hasFailed = excused || (this.retired !== null && plan.work.has(this.retired));
+    if (decided?.decision === "abort" && !hasFailed && !no && ![...plan.work.values()].flat().some(isRefusal))
       this.violated("abort validity", `${id} aborted though nobody refused and nothing failed`);
   }
 
