@@ -8,6 +8,12 @@ test("a repeated request may stay unknown where its only participant is retired 
   expect((await runSchedule(schedule)).violations).toEqual([]);
 });
 
+test("a transaction may abort for a retired participant after all faults have stopped", async () => {
+  const schedule = drawSchedule("2pc", 314_336_715, { workload: "messages" });
+  expect(schedule.faults).toContainEqual(expect.objectContaining({ kind: "retired", node: "P3" }));
+  expect((await runSchedule(schedule)).violations).toEqual([]);
+});
+
 test("a key stays free of an aborted branch whose records the journal carries forward", async () => {
   const schedule = drawSchedule("3pc", 848_230_760, { workload: "messages" });
   expect(schedule.setup.journalBytes).toBeGreaterThan(0);
