@@ -163,7 +163,7 @@ test.skipIf(disk === null)(
         }
         return last.startsWith(start);
       };
-      expect(await says("committed"), last).toBe(true);
+      expect(await cluster.client.submit(transfer("2pc", 1))).toMatchObject({ kind: "committed" });
       disk?.fill();
       await eventually(
         () => `refused for bank-a, and not: ${last}`,
