@@ -36,7 +36,7 @@ test.each([
   const worker = async (_: unknown, number: number): Promise<void> => {
     for (let count = 0; !over.signal.aborted; count += 1) {
       const order = `${number}-${count}`;
-      const outcome = await client.submit({
+      const submit = client.submit({
         branches: [
           {
             participant: "bank-a",
@@ -47,6 +47,11 @@ test.each([
             operations: [{ sql: "UPDATE checking SET balance = balance - 1 WHERE customer = ?", parameters: [number] }],
           },
         ],
+      });
+      // A busy machine may refuse an order, which must then be missing like an aborted one.
+      const outcome = await submit.catch((error: unknown) => {
+        expect(error).toMatchObject({ reason: "OVERLOADED" });
+        return { kind: "aborted", reason: "OVERLOADED", detail: "" } as const;
       });
       if (outcome.kind === "committed" || outcome.kind === "aborted") told[outcome.kind].add(order);
       if (outcome.kind === "aborted") expect(outcome.reason, outcome.detail).not.toBe("STATEMENT_FAILED");
