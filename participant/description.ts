@@ -5,6 +5,7 @@ import type * as proto from "../proto/gen/index.ts";
 import { didOf, type TransactionId } from "../protocols/index.ts";
 import type { Metric, Sample } from "../runtime/metrics/index.ts";
 import {
+  hasOutlivedCoordinator,
   KeptAnswer,
   MOST_DESCRIBED,
   type DescribedRole,
@@ -141,7 +142,7 @@ export class ParticipantDescription implements DescribedRole {
 
   /** @param wanted a key that is looked for */
   private open(transaction: TransactionId, wanted = ""): FoundTransaction | null {
-    const { engine, node, isConvoy } = this.operated;
+    const { engine, node, isConvoy, wasCommitted } = this.operated;
     const live = engine.live(transaction);
     if (live === undefined) return null;
     const { state, participants, heuristic } = live.view;
@@ -157,6 +158,8 @@ export class ParticipantDescription implements DescribedRole {
       did: heuristic?.did ?? "",
       detail: heuristic?.report ?? "",
       isConvoy: isConvoy?.(transaction) === true,
+      wasCommitted: state === "in-doubt" && wasCommitted?.(transaction) === true,
+      hasOutlivedCoordinator: hasOutlivedCoordinator(engine, transaction),
     };
   }
 

@@ -28,12 +28,28 @@ const DECIDED: Readonly<Record<string, Decision>> = {
 };
 
 /** A participant's abort may be older than the work that others have voted on, so only its commit proves the decision. */
-function decisionIn(sightings: readonly Sighting[]): { readonly decision: Decision; readonly by: string } | null {
+function decisionIn(sightings: readonly Sighting[]): { readonly decision: Decision; readonly proof: string } | null {
   const found = sightings.find(
     ({ state, at }) => DECIDED[state] === "commit" || (state in DECIDED && at.role === "coordinator"),
   );
   const decision = DECIDED[found?.state ?? ""];
-  return found === undefined || decision === undefined ? null : { decision, by: found.at.node };
+  if (found !== undefined && decision !== undefined)
+    return { decision, proof: `${found.at.node} knows that the decision is ${decision}` };
+  const committed = sightings.find(({ wasCommitted }) => wasCommitted);
+  return committed === undefined
+    ? null
+    : { decision: "commit", proof: `The database of ${committed.at.service} has committed it` };
+}
+
+/**
+ * Whether a participant would end its branch this way. It commits no convoy whose members may run again. Before 0.10.1 it
+ * reports only a restore of the coordinator, by `replacedBy`.
+ */
+function accepts(branch: Sighting, decision: Decision): boolean {
+  if (branch.wasCommitted) return decision === "commit";
+  return (
+    decision === "abort" || !branch.isConvoy || branch.hasOutlivedCoordinator || Boolean(branch.waiting?.replacedBy)
+  );
 }
 
 function inDoubtOf(sightings: readonly Sighting[]): Sighting[] {
@@ -61,8 +77,7 @@ export function actsOf({ sightings, unanswered, summary }: Findings): ActView[] 
   const silent = unanswered.filter(({ node }) => summary.participants.includes(node)).map(({ node }) => node);
   const resolves = (each: Sighting, waiting: NonNullable<Sighting["waiting"]>): ActView[] =>
     (known === null ? (["abort", "commit"] as const) : [known.decision])
-      // The participant refuses it: the members of an aborted convoy run again.
-      .filter((decision) => decision === "abort" || !each.isConvoy || waiting.replacedBy !== "")
+      .filter((decision) => accepts(each, decision))
       .map((decision) => ({
         act: "resolve",
         node: each.at.node,
@@ -217,20 +232,17 @@ function withoutCoordinator(
 function manualEnd(sightings: readonly Sighting[], inDoubt: readonly Sighting[]): [text: string, decision: string] {
   const where = listed(inDoubt.map(({ at }) => at.service));
   const known = decisionIn(sightings);
+  const convoy = inDoubt.every((each) => accepts(each, known?.decision ?? "commit") || !each.isConvoy)
+    ? ""
+    : " It is a convoy of several transactions, which nemcon operator resolve commits only after its coordinator was restarted or restored.";
   if (known !== null)
-    return [
-      `${known.by} knows that the decision is ${known.decision}. If the locks at ${where} can't wait, end the branch that way.`,
-      known.decision,
-    ];
+    return [`${known.proof}. If the locks at ${where} can't wait, end the branch that way.${convoy}`, known.decision];
   const manual = sightings.find(({ did }) => did !== "");
   if (manual !== undefined)
     return [
       `${manual.at.service} was ended manually as ${manual.did}. Unless the coordinator comes back, end ${where} the same way.`,
       manual.did,
     ];
-  const convoy = inDoubt.some(({ isConvoy, waiting }) => isConvoy && waiting?.replacedBy === "")
-    ? " It is a convoy of several transactions, which nemcon operator resolve commits only after its coordinator was restarted or restored."
-    : "";
   return [
     `Only if nobody can know the decision, end it manually and the same way at ${where}. DECISION is commit if its client was told committed, and otherwise abort.${convoy}`,
     "DECISION",

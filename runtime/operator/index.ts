@@ -25,6 +25,7 @@ export { KeptAnswer } from "./kept.ts";
 export { checkReason } from "./reason.ts";
 export {
   acceptorOperatorService,
+  hasOutlivedCoordinator,
   operatorService,
   waitingTransactions,
   type OperatedNode,

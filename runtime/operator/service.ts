@@ -189,13 +189,19 @@ async function resolve(
   return { state: after };
 }
 
-/** The members of an aborted convoy run again, so a forced commit could apply them twice. @throws NemconError */
-function checkConvoy({ engine, isConvoy }: OperatedNode, transaction: TransactionId): void {
+/** Whether the coordinator of a live transaction was restarted or restored since it began. */
+export function hasOutlivedCoordinator(engine: OperatedNode["engine"], transaction: TransactionId): boolean {
   const coordinator = engine.live(transaction)?.view.coordinator ?? "";
-  // Only the process that has formed a convoy runs its members again.
   const hasRestarted =
     (engine.cluster.peer(coordinator)?.incarnation ?? 0) > (parseTransactionId(transaction)?.incarnation ?? 0);
-  if (isConvoy?.(transaction) !== true || hasRestarted || engine.services.isRetired(coordinator)) return;
+  return hasRestarted || engine.services.isRetired(coordinator);
+}
+
+/** The members of an aborted convoy run again, so a forced commit could apply them twice. @throws NemconError */
+function checkConvoy({ engine, isConvoy }: OperatedNode, transaction: TransactionId): void {
+  // Only the process that has formed a convoy runs its members again.
+  if (isConvoy?.(transaction) !== true || hasOutlivedCoordinator(engine, transaction)) return;
+  const coordinator = engine.live(transaction)?.view.coordinator ?? "";
   throw new NemconError(
     "INVALID_REQUEST",
     `${transaction} is a convoy. If ${coordinator} aborts it, its members run again, and a forced commit would apply them twice. Wait for ${coordinator}, or force an abort. If its acceptors are lost, restart it; if it is lost itself, restore it (docs/operate/recovery.md): then a commit can be forced.`,

@@ -2,8 +2,10 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { Client, credentials } from "@grpc/grpc-js";
 import type { Page } from "playwright-core";
 import { expect } from "vitest";
+import { channelOptions, services } from "../../runtime/grpc/index.ts";
 import type { ClusterOverview, ListView, TransactionView } from "../../service/http/index.ts";
 
 export class ConsoleApi {
@@ -36,6 +38,17 @@ export class ConsoleApi {
       status: response.status,
     };
   }
+}
+
+/** What one node tells the console of a transaction. */
+export function seenAt(address: string, transaction: string): Promise<unknown> {
+  const { path, requestSerialize, responseDeserialize } = services.console.FindTransactions;
+  const client = new Client(address, credentials.createInsecure(), channelOptions);
+  return new Promise((resolve, reject) =>
+    client.makeUnaryRequest(path, requestSerialize, responseDeserialize, { transaction }, (error, answer) =>
+      error ? reject(error) : resolve(answer?.transactions[0]),
+    ),
+  ).finally(() => client.close());
 }
 
 const axe = readFileSync(new URL(import.meta.resolve("axe-core/axe.min.js")), "utf8");

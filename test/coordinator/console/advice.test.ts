@@ -16,6 +16,7 @@ function findings(sightings: readonly Sighting[], dead: readonly string[] = []):
 }
 
 const inDoubt = seen("a", "in-doubt");
+const committedAtB = seen("b", "in-doubt", { wasCommitted: true });
 const paxos = { protocol: "paxos-commit" };
 const both = ["Roll back at a", "Commit at a"];
 
@@ -26,6 +27,23 @@ test.each<[string, Sighting[], string[]]>([
   ["only commit, if the coordinator commits", [seen("c", "committing"), inDoubt], ["Commit at a"]],
   ["only rollback, if the coordinator aborts", [seen("c", "aborting"), inDoubt], ["Roll back at a"]],
   ["only rollback for a convoy", [seen("a", "in-doubt", { isConvoy: true })], ["Roll back at a"]],
+  [
+    "both ends for a convoy whose coordinator has restarted",
+    [seen("a", "in-doubt", { isConvoy: true, hasOutlivedCoordinator: true })],
+    both,
+  ],
+  [
+    "both ends for a convoy whose coordinator was restored",
+    [seen("a", "in-doubt", { isConvoy: true, waiting: { state: "in-doubt", replacedBy: "c2" } })],
+    both,
+  ],
+  ["only commit, if a database has committed", [inDoubt, committedAtB], ["Commit at a", "Commit at b"]],
+  ["only commit for a convoy that its database has committed", [{ ...committedAtB, isConvoy: true }], ["Commit at b"]],
+  [
+    "no rollback of a branch that was committed against the decision",
+    [seen("c", "aborting"), inDoubt, committedAtB],
+    ["Roll back at a"],
+  ],
   ["only abort, while a coordinator of 2PC has not decided", [seen("c", "preparing"), inDoubt], ["Abort"]],
   [
     "abort and both ends under Paxos Commit, whose abort needs acceptors",
@@ -54,6 +72,7 @@ test("an act warns of a branch that was ended the other way, and of a participan
 
 test.each<[string, Sighting[], string, string]>([
   ["as a committed branch proves", [seen("b", "committed")], "b knows that the decision is commit", "commit"],
+  ["as a database proves", [committedAtB], "The database of b has committed it", "commit"],
   ["as one was committed manually", [seen("b", "heuristic", { did: "commit" })], "manually as commit", "commit"],
   ["as one was rolled back manually", [seen("b", "heuristic", { did: "abort" })], "manually as abort", "abort"],
   ["as a last resort, if nothing is known", [], "Only if nobody can know", "DECISION"],
@@ -98,4 +117,12 @@ test("a coordinator that refuses the caller is not called dead", () => {
 
 test("the advice on a convoy says that it is one", () => {
   expect(nextStepsOf(findings([seen("a", "in-doubt", { isConvoy: true })], ["c"])).at(-1)?.text).toContain("a convoy");
+});
+
+test("the advice to commit a convoy says when its participant does that", () => {
+  const advice = (hasOutlivedCoordinator: boolean) =>
+    nextStepsOf(findings([seen("a", "in-doubt", { isConvoy: true, hasOutlivedCoordinator }), committedAtB], ["c"]))[1]
+      ?.text;
+  expect(advice(false)).toContain("only after its coordinator was restarted");
+  expect(advice(true)).not.toContain("convoy");
 });

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { embed } from "../../../embedded/index.ts";
 import { OperatorStub } from "../../../runtime/grpc/index.ts";
 import { silentLog } from "../../../runtime/logs/index.ts";
+import { seenAt } from "../../support/console.ts";
 import { inSoak } from "../../support/counts.ts";
 import {
   allServerKinds,
@@ -74,6 +75,10 @@ for (const kind of allServerKinds.filter((each) => inSoak || each !== "newest-po
       await until("an operator is told", async () => (await waiting()).includes("has committed it already"));
       const abort = { transaction: id, decision: "DECISION_ABORT", reason: "a test" } as const;
       await expect(promisify(operator.Resolve.bind(operator))(abort)).rejects.toThrow("can't be rolled back");
+      expect(await seenAt(cluster.running.get("a")!.address, id)).toMatchObject({
+        wasCommitted: true,
+        hasOutlivedCoordinator: false,
+      });
       // The mark of a later transaction is deleted, and that of the branch in doubt has to stay.
       const { transaction } = await cluster.client.submit({ branches: [add("a", 1, 2)] });
       await until(

@@ -4,7 +4,7 @@ import { rmSync, copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { nemcon } from "../../cli/nemcon.ts";
-import { ConsoleApi } from "../../support/console.ts";
+import { ConsoleApi, seenAt } from "../../support/console.ts";
 import { Cluster, type ClusterOptions } from "../processes.ts";
 
 async function started(options: ClusterOptions) {
@@ -40,6 +40,9 @@ test("a restored coordinator is not called dead, and a manual commit is advised 
     .poll(async () => (await api.overview()).problems)
     .toMatchObject([{ kind: "in-doubt", why: expect.stringContaining("older copy") }]);
   const id = (await api.overview()).inDoubt[0]!.transaction;
+  await expect
+    .poll(() => seenAt(participants[0]!.address, id))
+    .toMatchObject({ wasCommitted: false, hasOutlivedCoordinator: true });
   expect(await api.transaction(id)).toMatchObject({
     unanswered: [],
     next: [

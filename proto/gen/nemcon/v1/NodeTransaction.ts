@@ -26,6 +26,8 @@ export interface NodeTransaction {
   'waitingSessions'?: (string)[];
   'locksUnknown'?: (string);
   'isConvoy'?: (boolean);
+  'wasCommitted'?: (boolean);
+  'hasOutlivedCoordinator'?: (boolean);
 }
 
 export interface NodeTransaction__Output {
@@ -50,4 +52,6 @@ export interface NodeTransaction__Output {
   'waitingSessions': (string)[];
   'locksUnknown': (string);
   'isConvoy': (boolean);
+  'wasCommitted': (boolean);
+  'hasOutlivedCoordinator': (boolean);
 }
