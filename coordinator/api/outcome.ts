@@ -57,9 +57,9 @@ export function unpacked(outcome: TransactionOutcome<Uint8Array>): TransactionOu
     results[participant] = own ?? [];
     if (own === null) unread.push(participant);
   }
-  return unread.length === 0
-    ? { ...outcome, results }
-    : { ...outcome, results, detail: `what ${unread.join(", ")} returned can't be read` };
+  if (unread.length === 0) return { ...outcome, results };
+  const details = [`what ${unread.join(", ")} returned can't be read`, outcome.detail];
+  return { ...outcome, results, detail: details.filter(Boolean).join("; ") };
 }
 
 /** @throws NemconError INTERNAL */

@@ -1,6 +1,6 @@
 /** TransactionService for callers in the coordinator's own process. */
 
-import type { NodeId, TransactionId } from "../../protocols/index.ts";
+import type { Answer, NodeId, TransactionId } from "../../protocols/index.ts";
 import type { Scheduler } from "../../runtime/engine/index.ts";
 import { aborts, NemconError } from "../../runtime/errors/index.ts";
 import {
@@ -167,13 +167,13 @@ export class LocalTransactions implements TransactionService {
     if (ownKey !== null && keyAt === "") {
       const linked = this.coordinator.linkedParticipants().map((node) => engine.services.serviceOf(node));
       const used = await this.keySearch.find(ownKey, linked);
-      if (used !== null) return notBegun(used);
+      if (used !== null) return notBegun(await this.committedWith(caller, used));
     }
     const options = { openMs: openTimeoutMs, key: ownKey, keyAt, traceContext, caller: identity ?? "" };
     const begun = interactive.begin(protocol, { ...request, ...options });
     const { id, idleMs, began } = begun;
     const used = ownKey === null || keyAt === "" ? null : await this.takeKey(caller, id, ownKey, keyAt);
-    if (used !== null) return notBegun(used);
+    if (used !== null) return notBegun(await this.committedWith(caller, used));
     return {
       transaction: id,
       protocol: begun.protocol,
@@ -352,11 +352,24 @@ export class LocalTransactions implements TransactionService {
     if (before === null || outcome.kind !== "aborted" || outcome.reason === "CONFLICT") return outcome;
     try {
       const used = await this.recall(caller, before.key, before.participants);
-      return used === null ? outcome : committedWith(used);
+      return used === null ? outcome : await this.committedWith(caller, used);
     } catch (thrown) {
       if (!NemconError.is(thrown)) throw thrown;
       return aborted(outcome.transaction, "KEY_IN_PROGRESS", thrown.message);
     }
+  }
+
+  /** The outcome of an earlier transaction with the key. One participant knows it, and others may not have committed yet. */
+  private async committedWith(
+    { leftMs }: Caller,
+    { transaction, results, value }: UsedKey,
+  ): Promise<TransactionOutcome> {
+    const committed = { outcome: "committed", results, heuristic: false } as const;
+    const answer = await new Promise<Answer>((resolve) =>
+      this.coordinator.applied.passAgain(transaction, committed, undefined, leftMs / 2, resolve),
+    );
+    const outcome = unpacked(outcomeOf(transaction, answer));
+    return value === "" || outcome.kind !== "committed" ? outcome : { ...outcome, returned: value };
   }
 
   async commit(caller: Caller, { transaction, timeoutMs, value }: CommitRequest): Promise<TransactionOutcome> {
@@ -507,13 +520,8 @@ function keyOf({ caller }: Pick<TransactionKey, "caller">, key: string): Transac
   return { caller, key };
 }
 
-function notBegun(used: UsedKey): Begun {
-  return { transaction: "", protocol: "", idleTimeoutMs: 0, began: 0, used: committedWith(used) };
-}
-
-function committedWith({ transaction, results, value }: UsedKey): TransactionOutcome {
-  const outcome = unpacked(outcomeOf(transaction, { outcome: "committed", results, heuristic: false }));
-  return value === "" || outcome.kind !== "committed" ? outcome : { ...outcome, returned: value };
+function notBegun(used: TransactionOutcome): Begun {
+  return { transaction: "", protocol: "", idleTimeoutMs: 0, began: 0, used };
 }
 
 /** In a retry, libraries before 0.3.0 ask for a lock with every statement, and do not say that they can do without. */

@@ -32,7 +32,7 @@ interface Applying {
 
 /** The longest wait, in milliseconds: a participant that has died after its vote must not keep the outcome from callers. */
 const APPLY_MS = 1_000;
-const UNAPPLIED = "a participant has not confirmed its commit yet, and a read there may still see the old rows";
+export const UNAPPLIED = "a participant has not confirmed its commit yet, and a read there may still see the old rows";
 
 export class AppliedAnswers {
   private readonly options: AppliedAnswersOptions;

@@ -23,6 +23,7 @@ import {
   withPackedHeading,
   type TransactionKey,
 } from "../../runtime/values/index.ts";
+import { UNAPPLIED } from "./applied-answers.ts";
 import type { OnOutcome } from "./enlistment.ts";
 import type { InteractiveTransactions } from "./interactive.ts";
 import type { SubmitCall } from "./calls.ts";
@@ -138,6 +139,8 @@ export class KeyedSubmits {
     );
   }
 }
+
+type Committed = Answer & { readonly outcome: "committed" };
 
 interface KeyedCaller {
   readonly call: KeyedCall;
@@ -324,8 +327,9 @@ class KeyedRequest implements KeyedSubmission {
     });
   }
 
-  /** The request was carried out; a participant that has not answered may have more results. */
-  private waitForResults({ isDown }: MissingAnswer, known: Answer, id: TransactionId, run: () => void): void {
+  /** The request was carried out. A participant that has not answered may have more results, and may not have committed yet. */
+  private waitForResults({ isDown }: MissingAnswer, answer: Committed, id: TransactionId, run: () => void): void {
+    const known = this.call.answerWhen === "decided" ? answer : { ...answer, detail: UNAPPLIED };
     if (isDown && this.options.clock.nowMs() - this.sinceMs >= RESULTS_MS) this.onOutcome(known, id);
     else this.again(known, id, run);
   }
@@ -433,7 +437,7 @@ export function together([first, ...others]: readonly UsedKey[]): UsedKey | null
   return { ...first, results: new Map([first, ...others].flatMap(({ results }) => [...results])) };
 }
 
-function committedWith({ results }: UsedKey, known: Partial<Answer & { readonly outcome: "committed" }> = {}): Answer {
+function committedWith({ results }: UsedKey, known: Partial<Committed> = {}): Committed {
   const { heuristic = false, results: earlier = [] } = known;
   return { outcome: "committed", results: new Map([...results, ...earlier]), heuristic };
 }

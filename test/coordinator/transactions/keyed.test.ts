@@ -34,13 +34,14 @@ function send(
   sent: SimulatedWork = work,
   timeoutMs = TIMEOUT_MS,
   protocol = "2pc",
+  answerWhen?: "decided",
 ): Told[] {
   const told: Told[] = [];
   const branches = Object.entries(sent).map(([participant, items]) => ({
     participant,
     work: () => packedWork(items.join("; ")),
   }));
-  const call = { id, protocol, timeoutMs, patienceMs: timeoutMs, branches, key: { caller: "", key: "k" } };
+  const call = { id, protocol, timeoutMs, patienceMs: timeoutMs, answerWhen, branches, key: { caller: "", key: "k" } };
   const host = world.coordinators.find(({ name }) => name === at);
   host?.guard(() => host.coordinator.keyed.submit(call, (answer, transaction) => told.push({ answer, transaction })));
   return told;
@@ -109,6 +110,14 @@ test("a participant that is down does not make a request undone that was carried
   await world.run(1_000);
   const { answer, transaction } = await answered(send("C2"));
   expect([answer.outcome, transaction]).toEqual(["committed", first.transaction]);
+});
+
+test("a repeated request says that a participant has not confirmed, unless it asks only for the decision", async () => {
+  await answered(send(C));
+  expect((await answered(send("C2"))).answer).not.toHaveProperty("detail");
+  world.participant("P2").crash("kept");
+  expect((await answered(send("C2"))).answer).toMatchObject({ detail: expect.stringContaining("has not confirmed") });
+  expect((await answered(send("C2", null, work, TIMEOUT_MS, "2pc", "decided"))).answer).not.toHaveProperty("detail");
 });
 
 test("a participant that does not know the key proves that the request was not carried out, while another is down", async () => {

@@ -172,6 +172,35 @@ test.each([
   expect(early).not.toMatchObject({ detail: expect.stringContaining(UNCONFIRMED) });
 });
 
+test("a submit that is repeated with its key says so, too, while the participant is down", async () => {
+  const { cluster, client } = await startUnconfirming();
+  const request = { branches: atBoth, key: "order-1" };
+  const { transaction } = await client.submit(request);
+  await cluster.stop("app");
+  expect(await client.submit(request)).toMatchObject({
+    kind: "committed",
+    transaction,
+    detail: expect.stringContaining(UNCONFIRMED),
+  });
+});
+
+test.each([
+  ["with a home", { keyAt: "other" }],
+  ["without a home", {}],
+])("an interactive transaction that is repeated with its key, %s, says so, too", async (_, home) => {
+  const { client } = await startUnconfirming();
+  const run = () =>
+    client.transact(
+      async (tx) => {
+        for (const { participant } of atBoth) await tx.on(participant).run(reserve);
+        return 7;
+      },
+      { key: "order-1", ...home },
+    );
+  const { transaction } = await run();
+  expect(await run()).toMatchObject({ transaction, value: 7, detail: expect.stringContaining(UNCONFIRMED) });
+});
+
 test.each([
   ["its document", "decided", [], false],
   ["--answer-when decided, whatever its document says", "applied", ["--answer-when", "decided"], false],
