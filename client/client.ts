@@ -2,19 +2,11 @@
 
 import { checkFunction, checkName, checkTime, NemconError } from "../runtime/errors/index.ts";
 import { parseJsonForProgram, toSqlOperation, type Parameters, type Result } from "../runtime/values/index.ts";
-import type { TlsFiles } from "../runtime/net/index.ts";
 import { hasTelemetry } from "../runtime/spans/index.ts";
 import type { TraceContext } from "../runtime/trace-context/index.ts";
 import { timeForServer } from "../service/grpc/index.ts";
-import {
-  answerWhenOf,
-  unknown,
-  type AbortReason,
-  type AnswerWhen,
-  type TransactionStatus,
-  withKeyHome,
-} from "../service/index.ts";
-import { defaultBudget, RetryBudget, type BudgetOptions } from "./connection/budget.ts";
+import { answerWhenOf, unknown, type AbortReason, type TransactionStatus, withKeyHome } from "../service/index.ts";
+import { defaultBudget, RetryBudget } from "./connection/budget.ts";
 import { Consumer, type ConsumeOptions, type ConsumerPorts, type Handler } from "./messaging/consume.ts";
 import { Coordinators } from "./connection/coordinators.ts";
 import { grpcDial, type Dial } from "./connection/connection.ts";
@@ -22,10 +14,17 @@ import { Deadline } from "./deadline.ts";
 import { closedError } from "./connection/endpoint.ts";
 import { joinWith, type JoinedTransaction } from "./join.ts";
 import { withLock, type HeldLock, type LockOptions, type LockSurroundings } from "./messaging/lock.ts";
+import {
+  warnOfUnknown,
+  type BeginOptions,
+  type ConnectOptions,
+  type SubmitOptions,
+  type TransactOptions,
+} from "./options.ts";
 import { outcomeOf, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
 import { activeTraceContext, inSpan } from "./spans.ts";
-import { resultReader, type ResultOptions, type ResultReader } from "./results.ts";
+import { resultReader, type ResultReader } from "./results.ts";
 import type { SubmissionResult } from "./submit/submission.ts";
 import { systemTime, type Time } from "./time.ts";
 import {
@@ -40,71 +39,9 @@ import {
   type Transacted,
 } from "./transact.ts";
 import { Transaction, type CallOptions } from "./transaction.ts";
-import { toBranchOperation, type Operation } from "./values.ts";
+import { toBranchOperation } from "./values.ts";
 import { watch } from "./watch.ts";
 import { workOf } from "./submit/work.ts";
-
-export interface ConnectOptions extends ResultOptions {
-  /** The timeout of calls without `timeoutMs`, in milliseconds. Default 10,000. */
-  readonly defaultTimeoutMs?: number;
-  /**
-   * PEM files for TLS. Default: the files that NEMCON_TLS_CERTIFICATE, NEMCON_TLS_KEY and NEMCON_TLS_AUTHORITY name. Without TLS
-   * only coordinators on this machine are used.
-   */
-  readonly tls?: Pick<TlsFiles, "authority"> & Partial<TlsFiles>;
-  /** Says who the caller is, in place of a certificate: then `tls` needs only the authority. Default: NEMCON_CALLER_TOKEN. */
-  readonly token?: string;
-  /** The protocol of transactions that name none. Default: the coordinator's. */
-  readonly protocol?: string;
-  /** How many retries a client may make. Default: 10 % of its requests, and a reserve of 10. */
-  readonly retryBudget?: BudgetOptions;
-  /** The most submits that wait for an answer of one coordinator; others wait in the client. Default 1,024. */
-  readonly inFlight?: number;
-}
-
-export interface SubmitOptions extends CallOptions {
-  readonly branches: readonly { readonly participant: string; readonly operations: readonly Operation[] }[];
-  /** Default: the coordinator's. */
-  readonly protocol?: string;
-  /**
-   * After a CONFLICT, submit the work again as a new transaction while there is time. It keeps its age, so it wins
-   * conflicts with transactions that began later. Default false.
-   */
-  readonly retryConflicts?: boolean;
-  /**
-   * An idempotency key: the name of this request. If a transaction with this key has committed, its outcome is
-   * returned, and nothing is done. Send a repeated request unchanged. A key is kept for 24 hours.
-   */
-  readonly key?: string;
-  /** A participant that holds the key even if it has no work, so that no other request with the key can commit. */
-  readonly keyAt?: string;
-  /**
-   * When a commit is answered. `decided`: as soon as it can't be lost. `applied`: when every participant has committed
-   * its branch, so that any later read sees it. Default: `applied` if a participant has an external database.
-   */
-  readonly answerWhen?: AnswerWhen;
-}
-
-export interface BeginOptions extends CallOptions {
-  /** An idempotency key, as for `submit`: see `AlreadyCommitted`. */
-  readonly key?: string;
-  /**
-   * The participant that holds the key, and alone is asked for it. Without it the key counts only where two runs change a
-   * common participant.
-   */
-  readonly keyAt?: string;
-  /** Default: the coordinator's. */
-  readonly protocol?: string;
-  /** The participant whose `last` statement also begins the commit, if the protocol allows it. */
-  readonly initiator?: string;
-}
-
-export interface TransactOptions extends BeginOptions {
-  /** The largest number of times that `work` runs. Default: no limit but the timeout. */
-  readonly attempts?: number;
-  /** Whether `work` runs again after a CONFLICT. Default true. */
-  readonly retryConflicts?: boolean;
-}
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 const IN_FLIGHT = 1_024;
@@ -135,6 +72,7 @@ export class Client {
     { dial, time }: Surroundings = { dial: grpcDial(), time: systemTime },
   ) {
     const { defaultTimeoutMs, retryBudget, inFlight, protocol = "" } = options;
+    warnOfUnknown.connect(options);
     this.time = time;
     this.budget = new RetryBudget(retryBudget ?? defaultBudget, () => time.nowMs());
     this.defaultTimeoutMs = defaultTimeoutMs ?? DEFAULT_TIMEOUT_MS;
@@ -164,6 +102,7 @@ export class Client {
 
   private async submitUnder(traceContext: TraceContext | undefined, request: SubmitOptions): Promise<Outcome> {
     const { protocol = this.protocol, retryConflicts = false, key = "" } = request;
+    warnOfUnknown.submit(request);
     if (request.key !== undefined) checkName(request.key, "An idempotency key");
     if (request.keyAt !== undefined) checkName(request.keyAt, "The option keyAt");
     const deadline = this.deadline(request, traceContext);
@@ -235,6 +174,7 @@ export class Client {
    * @throws NemconError DEADLINE_EXCEEDED, COORDINATOR_UNREACHABLE, OVERLOADED, …
    */
   async begin(options: BeginOptions = {}): Promise<Transaction> {
+    warnOfUnknown.begin(options);
     const deadline = this.deadline(options, await activeTraceContext());
     const { transaction } = await this.beginWithin(deadline, options, null, FIRST);
     return transaction;
@@ -257,6 +197,7 @@ export class Client {
     work: (transaction: Transaction) => Promise<T>,
     options: TransactOptions,
   ): Promise<Transacted<T>> {
+    warnOfUnknown.transact(options);
     const deadline = this.deadline(options, traceContext);
     const run = async (earlier: Earlier) => {
       const { transaction, began } = await this.beginWithin(deadline, options, deadline, earlier);
@@ -295,6 +236,7 @@ export class Client {
     work: (transaction: JoinedTransaction) => Promise<T>,
     options: CallOptions = {},
   ): Promise<T> {
+    warnOfUnknown.join(options);
     checkFunction(work, "What runs in the transaction");
     const { coordinators, time, defaultTimeoutMs, read } = this;
     const deadline = this.deadline(options, await activeTraceContext());
@@ -311,6 +253,7 @@ export class Client {
    */
   async lock<T>(name: string, options: LockOptions, work: (lock: HeldLock) => Promise<T>): Promise<T> {
     const { timeoutMs, signal } = options;
+    warnOfUnknown.lock(options);
     checkName(name, "The name of a lock");
     checkName(options.at, "The option at, the participant that keeps the lock,");
     checkFunction(work, "What runs under the lock");
@@ -334,6 +277,7 @@ export class Client {
     parameters: Parameters = [],
     options: CallOptions = {},
   ): Promise<Result> {
+    warnOfUnknown.query(options);
     checkName(participant, "The participant of a query");
     const deadline = this.deadline(options);
     const operation = toSqlOperation({ sql, parameters });
@@ -359,6 +303,7 @@ export class Client {
     const { coordinators, time, bodyOf, defaultTimeoutMs: connectMs } = this;
     const closed = this.closed.signal;
     if (closed.aborted) throw closedError();
+    warnOfUnknown.consume(options);
     checkName(topic, "The topic");
     checkName(options.at, "The option at, the participant with the topic,");
     checkName(options.as, "The option as, the name of the consumer,");

@@ -1,7 +1,8 @@
 /** Public API: what an application imports as "nemcon". */
 
 import { NemconError } from "../runtime/errors/index.ts";
-import { Client, type ConnectOptions } from "./client.ts";
+import { Client } from "./client.ts";
+import type { ConnectOptions } from "./options.ts";
 import { checkDial, checkToken, environmentSecurity, securityOf, type Security } from "../runtime/net/index.ts";
 import { grpcDial } from "./connection/connection.ts";
 import { systemTime } from "./time.ts";
@@ -48,8 +49,9 @@ export { NemconError } from "../runtime/errors/index.ts";
 export { Decimal, decimal, newKey, Real, real, Result } from "../runtime/values/index.ts";
 export type { Expectation, Parameter, Parameters, SqlStatement, Value } from "../runtime/values/index.ts";
 export type { BudgetOptions } from "./connection/budget.ts";
-export type { BeginOptions, Client, ConnectOptions, SubmitOptions, TransactOptions } from "./client.ts";
-export type { SubmitOptions as SubmitRequest } from "./client.ts";
+export type { Client } from "./client.ts";
+export type { BeginOptions, ConnectOptions, SubmitOptions, TransactOptions } from "./options.ts";
+export type { SubmitOptions as SubmitRequest } from "./options.ts";
 export type { ConsumeOptions, ConsumerNotice, HandlingFailure, ReceivedMessage } from "./messaging/consume.ts";
 export type { JoinedTransaction } from "./join.ts";
 export type { HeldLock, LockOptions } from "./messaging/lock.ts";

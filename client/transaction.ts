@@ -14,6 +14,7 @@ import { timeForServer } from "../service/grpc/index.ts";
 import { aborted, unknown, type TransactionOutcome, type TransactionService } from "../service/index.ts";
 import type { KnownCoordinator, Coordinators } from "./connection/coordinators.ts";
 import { Deadline } from "./deadline.ts";
+import { optionNames } from "./option-names.ts";
 import { FailedFetch, failureOf, fetchWith } from "./invite.ts";
 import { AlreadyCommitted, outcomeOf, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
@@ -28,6 +29,18 @@ import {
   type Operation,
   type Arguments,
 } from "./values.ts";
+
+const ofWork = { timeoutMs: true, signal: true, last: true } as const;
+const warnOfUnknown = {
+  sql: optionNames<CallOptions & LastOption & Pick<SqlStatement, "expect" | "forUpdate">>("sql", {
+    ...ofWork,
+    expect: true,
+    forUpdate: true,
+  }),
+  send: optionNames<CallOptions & LastOption & MessageOptions>("send", { ...ofWork, key: true, delayMs: true }),
+  call: optionNames<CallOptions & LastOption>("call", ofWork),
+  run: optionNames<CallOptions & LastOption>("run", ofWork),
+} as const;
 
 export interface CallOptions {
   /** In milliseconds. Default: the client's. */
@@ -196,7 +209,10 @@ export class Transaction {
       return result;
     };
     return {
-      run,
+      run: (operation, options = {}) => {
+        warnOfUnknown.run(options);
+        return run(operation, options);
+      },
       invite,
       fetch: async (url, init = {}, options = {}) => {
         // A redirect would take the ticket to another host.
@@ -205,12 +221,17 @@ export class Transaction {
         return invite((ticket) => fetchWith(ticket, request, deadline), options);
       },
       sql: (sql, parameters = [], { expect, forUpdate = false, ...options } = {}) => {
+        warnOfUnknown.sql(options);
         const statement = { sql, parameters, forUpdate, ...(expect && { expect }) };
         if (forUpdate || !this.context.forUpdate) return run(statement, options);
         return send(() => ({ ...toSqlOperation(statement), forUpdate: true, isLockOptional: true }), options);
       },
-      call: (operation, given = {}, options = {}) => run({ call: operation, arguments: given }, options),
+      call: (operation, given = {}, options = {}) => {
+        warnOfUnknown.call(options);
+        return run({ call: operation, arguments: given }, options);
+      },
       send: async (topic, body, { key = "", delayMs = 0, ...options } = {}) => {
+        warnOfUnknown.send(options);
         await run({ message: { topic, key, body, delayMs } }, options);
       },
       fence: async (lock, options) => {

@@ -18,6 +18,7 @@ import {
   type SqlStatement,
   type TakeOperation,
 } from "../runtime/values/index.ts";
+import { optionNames } from "./option-names.ts";
 
 /** What a branch does: a statement, or something with messages and locks (docs/use/messaging.md). */
 export type Operation = SqlStatement | DefinedCall | MessagingOperation | TicketRequest;
@@ -61,10 +62,25 @@ export interface MessageOptions {
   readonly delayMs?: number;
 }
 
+const warnOfUnknown = {
+  sql: optionNames<SqlStatement>("A statement", { sql: true, parameters: true, expect: true, forUpdate: true }),
+  call: optionNames<DefinedCall>("A call", { call: true, arguments: true }),
+  message: optionNames<Extract<Operation, { message: unknown }>["message"]>("A message", {
+    topic: true,
+    body: true,
+    key: true,
+    delayMs: true,
+  }),
+} as const;
+
 /** @throws NemconError INVALID_REQUEST */
 export function toBranchOperation(operation: Operation): BranchOperation {
-  if ("sql" in operation) return toSqlOperation(operation);
+  if ("sql" in operation) {
+    warnOfUnknown.sql(operation);
+    return toSqlOperation(operation);
+  }
   if ("call" in operation) {
+    warnOfUnknown.call(operation);
     const { call: name, arguments: given = {} } = operation;
     checkName(name, "The operation of a call");
     const values = Object.entries(given).map(([argument, value]) => [
@@ -74,6 +90,7 @@ export function toBranchOperation(operation: Operation): BranchOperation {
     return { kind: "call", name, arguments: Object.fromEntries(values) as Record<string, ParameterValue> };
   }
   if ("message" in operation) {
+    warnOfUnknown.message(operation.message);
     const { topic, key = "", body, delayMs = 0 } = operation.message;
     checkName(topic, "The topic of a message");
     checkTime(delayMs, "The option delayMs");

@@ -1,7 +1,8 @@
 /** Public API: `nemcon/embedded`, a coordinator, participants and their client in the application's process. */
 
 import { join } from "node:path";
-import { Client, type ConnectOptions } from "../client/client.ts";
+import { Client } from "../client/client.ts";
+import type { ConnectOptions } from "../client/index.ts";
 import { DirectConnection } from "../client/connection/direct.ts";
 import { systemTime } from "../client/time.ts";
 import { prepareCoordinator } from "../coordinator/index.ts";

@@ -36,5 +36,5 @@ export type {
   SimulatedClusterOptions,
 } from "./cluster.ts";
 // The client of a simulated cluster is the library's own, so these are second names of its types.
-export type { Client as SimulatedClient, SubmitOptions as SimulatedSubmit } from "../../client/client.ts";
+export type { Client as SimulatedClient, SubmitOptions as SimulatedSubmit } from "../../client/index.ts";
 export type { Branch as SimulatedBranch, Transaction as SimulatedTransaction } from "../../client/transaction.ts";
