@@ -18,6 +18,8 @@ execFileSync(process.execPath, [tsc, "--build", "--noCheck"], { cwd: root, stdio
 cpSync(join(root, "proto"), join(dist, "proto"), { recursive: true, filter: (file) => !file.endsWith(".ts") });
 
 const built = await joinModules(command, bundle);
-await built.write({ dir: bundle, format: "esm" });
+// V8 keeps the text of each file in memory, with two bytes for every character if one of them is not Latin-1.
+const minify = { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } };
+await built.write({ dir: bundle, format: "esm", comments: false, minify });
 await built.close();
 writeFileSync(command, 'import "../bundle/command.js";\n');

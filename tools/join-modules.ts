@@ -7,15 +7,12 @@
 import { isAbsolute, relative, sep } from "node:path";
 import { rolldown, type RolldownBuild } from "rolldown";
 
-/**
- * @param folder where the joined files will be
- * @param packages the packages to join, too; all other packages are imported when the command runs
- */
-export function joinModules(entry: string, folder: string, packages: readonly string[] = []): Promise<RolldownBuild> {
+/** Packages are not joined, but imported when the command runs. @param folder where the joined files will be */
+export function joinModules(entry: string, folder: string): Promise<RolldownBuild> {
   return rolldown({
     input: entry,
     platform: "node",
-    external: (id) => !id.startsWith(".") && !isAbsolute(id) && !packages.includes(id),
+    external: (id) => !id.startsWith(".") && !isAbsolute(id),
     plugins: [
       {
         name: "keep import.meta.url",

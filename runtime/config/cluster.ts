@@ -1,7 +1,6 @@
 /** One file for a whole cluster, which every machine reads: which nodes run where. Who connects to whom follows from it. */
 
 import { dirname, join, resolve } from "node:path";
-import { isMap, isNode, isScalar } from "yaml";
 import { z } from "zod";
 import { NemconError, suggestion } from "../errors/index.ts";
 import { acceptorSchema } from "./acceptor.ts";
@@ -16,7 +15,7 @@ import type { ConfigInputs, Configs, Role } from "./roles.ts";
 import { isUrl } from "../values/index.ts";
 import { callers, cluster, links, log, plaintext, probes, tls, wal } from "./shared.ts";
 import type { Environment } from "./variables.ts";
-import type { YamlFile } from "./yaml.ts";
+import { yaml, type YamlFile } from "./yaml.ts";
 
 /** Keys of a node that follow from the rest of the file. */
 const derived = [
@@ -362,9 +361,11 @@ function placeOf(at: readonly string[], { document, place }: YamlFile): string {
   let node: unknown = document.contents;
   let offset = 0;
   for (const name of at) {
-    const pair = isMap(node) ? node.items.find(({ key }) => isScalar(key) && String(key.value) === name) : undefined;
+    const pair = yaml().isMap(node)
+      ? node.items.find(({ key }) => yaml().isScalar(key) && String(key.value) === name)
+      : undefined;
     if (pair === undefined) break;
-    offset = (isNode(pair.key) ? pair.key.range?.[0] : undefined) ?? offset;
+    offset = (yaml().isNode(pair.key) ? pair.key.range?.[0] : undefined) ?? offset;
     node = pair.value;
   }
   return place(offset);

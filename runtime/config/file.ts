@@ -1,13 +1,13 @@
 /** Reads configuration values from a YAML file, each with its line and column, and collects all faults. */
 
 import { statSync } from "node:fs";
-import { isAlias, isMap, isScalar, type Document, type Node, type YAMLMap } from "yaml";
+import type { Document, Node, YAMLMap } from "yaml";
 import { checkFileFormat, NemconError, suggestion } from "../errors/index.ts";
 import type { Key } from "./keys.ts";
 import type { ConfigValue, ConfigFault, Layer } from "./layer.ts";
 import { show } from "./layer.ts";
 import { meaningOf, type Environment } from "./variables.ts";
-import { parseYamlFile, type YamlFile } from "./yaml.ts";
+import { parseYamlFile, yaml, type YamlFile } from "./yaml.ts";
 
 /** A larger file is certainly no configuration. */
 const LARGEST_FILE_BYTES = 1024 * 1024;
@@ -47,12 +47,12 @@ class FileReader {
   }
 
   private resolved(node: unknown): unknown {
-    return isAlias(node) ? node.resolve(this.document) : node;
+    return yaml().isAlias(node) ? node.resolve(this.document) : node;
   }
 
   map(map: YAMLMap, prefix: string): void {
     for (const { key, value } of map.items) {
-      const name = prefix + (isScalar(key) ? String(key.value) : String(key));
+      const name = prefix + (yaml().isScalar(key) ? String(key.value) : String(key));
       const node = this.resolved(value);
       if (this.names.includes(name)) this.leaf(name, node, value ?? key);
       else if (this.names.some((known) => known.startsWith(`${name}.`))) this.group(name, node, value ?? key);
@@ -66,7 +66,7 @@ class FileReader {
   }
 
   private group(name: string, node: unknown, where: unknown): void {
-    if (isMap(node)) return this.map(node, `${name}.`);
+    if (yaml().isMap(node)) return this.map(node, `${name}.`);
     const value: unknown = (node as Node | null)?.toJS(this.document) ?? null;
     // A group whose keys are all commented out counts as absent.
     if (value === null) return;
@@ -109,8 +109,8 @@ export function readConfigFile(file: string, keys: readonly Key[], environment: 
     keys.map((key) => key.name),
   );
   const contents: unknown = document.contents;
-  if (isMap(contents)) reader.map(contents, "");
-  else if (contents !== null && !(isScalar(contents) && contents.value === null)) {
+  if (yaml().isMap(contents)) reader.map(contents, "");
+  else if (contents !== null && !(yaml().isScalar(contents) && contents.value === null)) {
     const message = `expected keys with values, got ${show(document.toJS())}`;
     reader.faults.push({ at: place(0), key: "", message });
   }

@@ -1,18 +1,25 @@
 /** Parses files of YAML. No message quotes a line of one, since it may hold a secret. */
 
-import { LineCounter, parseDocument, visit, type Document } from "yaml";
+import { createRequire } from "node:module";
+import type * as library from "yaml";
 import { readTextFile } from "../text/index.ts";
 
 export interface YamlFile {
-  readonly document: Document;
+  readonly document: library.Document;
   /** `bank.yaml:4:11`, for an offset in the file. */
   readonly place: (offset: number) => string;
   /** Why it is not YAML, each with its place. */
   readonly mistakes: readonly string[];
 }
 
+/** The parser is loaded with the first file, so that a server with only flags and variables stays smaller. */
+export function yaml(): typeof library {
+  return createRequire(import.meta.url)("yaml") as typeof library;
+}
+
 /** @throws WrongEncoding, and the errors of the file system */
 export function parseYamlFile(file: string): YamlFile {
+  const { LineCounter, parseDocument, visit } = yaml();
   const lines = new LineCounter();
   const document = parseDocument(readTextFile(file, scalarsOf), { lineCounter: lines, prettyErrors: false });
   const place = (offset: number): string => {
@@ -38,6 +45,7 @@ export function yamlContentOf(file: string): unknown {
 }
 
 function scalarsOf(text: string): string {
+  const { parseDocument, visit } = yaml();
   let all = "";
   visit(parseDocument(text), { Scalar: (_key, { value }) => void (all += String(value)) });
   return all;

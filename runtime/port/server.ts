@@ -1,9 +1,5 @@
 /** The gRPC server of every role: health, reflection, keepalive, limits, and a clear error if the port is taken. */
 
-import { ReflectionService } from "@grpc/reflection";
-import type { AnyDefinition, PackageDefinition } from "@grpc/proto-loader";
-import { join } from "node:path";
-import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import type { ServerHttp2Stream } from "node:http2";
 import { setTimeout as pause } from "node:timers/promises";
@@ -17,7 +13,6 @@ import {
   refuseTooLarge,
   EndlessCalls,
   linkMessageBytes,
-  protoFolder,
   CallerChecks,
   type Authorize,
   type ServedService,
@@ -38,7 +33,7 @@ import { LinkConnections, type LinkTarget } from "./link-connections.ts";
 import { OnePort, type LoadHttp } from "./one-port.ts";
 import { serveProbes } from "./probes.ts";
 import { describePortHolder } from "./port-holder.ts";
-import { Reader } from "../packing/index.ts";
+import { addReflection } from "./reflection.ts";
 
 export interface GrpcServerOptions {
   /** `host:port`; port 0 picks any free one. */
@@ -120,7 +115,7 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
   const health = new HealthImplementation({});
   health.addToServer(server);
   const names = options.services.flatMap(({ definition }) => serviceName(definition));
-  reflectionService(names).addToServer(server);
+  addReflection(server, names);
   let isServing = false;
   /** When the server began to stop, in milliseconds. */
   let leftMs = 0;
@@ -281,25 +276,4 @@ function serviceName(definition: ServiceDefinition): string[] {
   return Object.values(definition)
     .slice(0, 1)
     .map(({ path }) => path.slice(1, path.lastIndexOf("/")));
-}
-
-/**
- * Describes the given services and the health service, from the descriptor set that `npm run generate` wrote. The
- * descriptors that proto-loader makes itself lack maps, reserved ranges and well-known imports.
- */
-export function reflectionService(services: readonly string[]): ReflectionService {
-  const fileDescriptorProtos = descriptorsIn(readFileSync(join(protoFolder, "gen/nemcon.binpb")));
-  const own = { nemcon: { fileDescriptorProtos } as unknown as AnyDefinition } satisfies PackageDefinition;
-  return new ReflectionService(own, { services: ["grpc.health.v1.Health", ...services] });
-}
-
-/** Reads the files in a `google.protobuf.FileDescriptorSet`, a message with one repeated field. */
-function descriptorsIn(set: Uint8Array): Buffer[] {
-  const from = new Reader(set);
-  const files: Buffer[] = [];
-  while (!from.done) {
-    from.varint();
-    files.push(Buffer.from(from.bytes()));
-  }
-  return files;
 }

@@ -31,9 +31,8 @@ import { checkListen, ownMachine } from "../../../runtime/net/index.ts";
 import { limits } from "../../../runtime/values/index.ts";
 
 const require = createRequire(import.meta.url);
-const reflectionProto = require
-  .resolve("@grpc/reflection")
-  .replace(/src.index\.js$/, "proto/grpc/reflection/v1/reflection.proto");
+const reflectionProto = (version: string) =>
+  require.resolve("@grpc/reflection").replace(/src.index\.js$/, `proto/grpc/reflection/${version}/reflection.proto`);
 
 /** Past what HTTP/2 takes as trailers, and each character is escaped. */
 const long = "é".repeat(100_000);
@@ -90,9 +89,13 @@ function ask(of: Client, method: string, request: object): Promise<Record<string
   });
 }
 
-async function reflect(request: object): Promise<Record<string, unknown>> {
+async function reflect(request: object, version = "v1"): Promise<Record<string, unknown>> {
   const { address } = await start();
-  const reflection = stub(reflectionProto, "grpc.reflection.v1.ServerReflection", address) as unknown as {
+  const reflection = stub(
+    reflectionProto(version),
+    `grpc.reflection.${version}.ServerReflection`,
+    address,
+  ) as unknown as {
     serverReflectionInfo(): ClientDuplexStream<object, Record<string, unknown>>;
   };
   const stream = reflection.serverReflectionInfo();
@@ -121,8 +124,8 @@ test("health follows the server's word, for the server and for each service", as
 });
 
 describe("reflection", () => {
-  test("lists the services that are served", async () => {
-    const { listServicesResponse } = await reflect({ listServices: "" });
+  test.each(["v1", "v1alpha"])("%s lists the services that are served", async (version) => {
+    const { listServicesResponse } = await reflect({ listServices: "" }, version);
     const { service } = listServicesResponse as { service: { name: string }[] };
     expect(service.map(({ name }) => name).sort()).toEqual(["grpc.health.v1.Health", "nemcon.v1.Coordinator"]);
   });
