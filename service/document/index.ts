@@ -178,9 +178,16 @@ function depthOf(item: ParameterValue): number {
   return 1 + item.items.reduce((most: number, each) => Math.max(most, depthOf(each)), 0);
 }
 
-const array = z
-  .array(z.lazy((): z.ZodType<ParameterValue> => parameter))
-  .transform((items): ParameterValue => ({ type: "array", items }));
+/** A parameter in a list. Not by `z.lazy`: zod compiles no schema with a cycle. */
+const listItem = z.unknown().transform((json, context): ParameterValue => {
+  const { data, error } = parameter.safeParse(json);
+  if (error === undefined) return data;
+  const { path, message } = faultOf(error.issues);
+  context.issues.push({ code: "custom", input: json, path: [...path], message });
+  return z.NEVER;
+});
+
+const array = z.array(listItem).transform((items): ParameterValue => ({ type: "array", items }));
 
 const parameter: z.ZodType<ParameterValue> = z
   .union([z.null(), z.boolean(), anyText, sqlNumber, oneKeyOf(typedParameters), array], {
@@ -382,6 +389,15 @@ function faultOf(issues: readonly z.core.$ZodIssue[]): Fault {
   return { path: [...path, ...(inner?.path ?? [])], message: inner?.message ?? message };
 }
 
+/** A schema as generated code, which is several times faster. It is made at the first use, and has the same errors. */
+function compiled<T>(schema: z.ZodType<T>): () => z.ZodType<T> {
+  let made: z.ZodType<T> | null = null;
+  return () => (made ??= z.compile(schema, { strict: true }));
+}
+
+const compiledTransaction = compiled(transaction);
+const compiledWork = compiled(work);
+
 function read<T>(schema: z.ZodType<T>, json: string, source: string, root: string): T {
   const refused = (place: string, why: string) => new NemconError("INVALID_REQUEST", `${place}: ${why}`);
   // Windows writes a byte order mark.
@@ -404,7 +420,7 @@ function read<T>(schema: z.ZodType<T>, json: string, source: string, root: strin
  * @throws INVALID_REQUEST, naming the place in the document
  */
 export function readTransaction(json: string, source: string): TransactionDocument {
-  return read(transaction, json, source, "");
+  return read(compiledTransaction(), json, source, "");
 }
 
 /** @throws INVALID_REQUEST */
@@ -414,7 +430,7 @@ export function readBegin(json: string, source: string): BeginDocument {
 
 /** @throws INVALID_REQUEST */
 export function readWork(json: string, source: string): WorkDocument {
-  return read(work, json, source, "");
+  return read(compiledWork(), json, source, "");
 }
 
 /** @throws INVALID_REQUEST */
@@ -454,9 +470,20 @@ export function readMessage(json: string, source: string): string {
   return read(message, json, source, source);
 }
 
+/** @param parameterPlace where the schema of a parameter is */
+function schemaOptions(parameterPlace: string): Pick<z.core.ToJSONSchemaParams, "io" | "unrepresentable" | "override"> {
+  return {
+    io: "input",
+    unrepresentable: "any",
+    override: ({ zodSchema, jsonSchema }) => {
+      if (zodSchema === listItem) jsonSchema.$ref = parameterPlace;
+    },
+  };
+}
+
 /** The JSON schema of a transaction. */
 export function transactionSchema(): Readonly<Record<string, unknown>> {
-  return z.toJSONSchema(transaction, { io: "input", unrepresentable: "any" });
+  return z.toJSONSchema(transaction, schemaOptions("#/$defs/parameter"));
 }
 
 /**
@@ -475,7 +502,7 @@ export function schemasOf(
 ): Readonly<Record<string, unknown>> {
   const schemas = z.registry<{ id: string }>();
   for (const [id, schema] of Object.entries(all)) schemas.add(schema, { id });
-  const made = z.toJSONSchema(schemas, { io: "input", unrepresentable: "any", uri: place }).schemas;
+  const made = z.toJSONSchema(schemas, { ...schemaOptions(place("parameter")), uri: place }).schemas;
   // Their place in the document is what names them.
   return Object.fromEntries(
     Object.entries(made).map(([name, { $id: _id, $schema: _schema, ...schema }]) => [name, schema]),

@@ -59,8 +59,10 @@ function keysWritten(text: string): number {
 /** How many keys the objects have, other than `__proto__`. */
 function keysIn(value: unknown): number {
   if (typeof value !== "object" || value === null) return 0;
-  const own = Array.isArray(value) ? 0 : Object.keys(value).length - Number(Object.hasOwn(value, "__proto__"));
-  return Object.values(value).reduce((sum: number, each) => sum + keysIn(each), own);
+  let count = 0;
+  if (Array.isArray(value)) for (const item of value) count += keysIn(item);
+  else for (const key of Object.keys(value)) count += Number(key !== "__proto__") + keysIn(value[key as keyof object]);
+  return count;
 }
 
 /** @returns the first mistake with its line and column; null: there is none */

@@ -17,7 +17,7 @@ export type AuthorizeRequest = (credentials: Credentials, needed: readonly Right
 
 /** Refuses callers without the right, and notes who the others are, for `callerOf`. */
 export function identifyCaller(authorize: AuthorizeRequest): MiddlewareHandler {
-  return async (context, next) => {
+  return (context, next) => {
     const { env, req } = context;
     const { incoming } = env as { readonly incoming: IncomingMessage };
     const { socket } = incoming;
@@ -27,7 +27,7 @@ export function identifyCaller(authorize: AuthorizeRequest): MiddlewareHandler {
     context.set("identity", check());
     // For answers that go on for long: callers may lose their rights meanwhile.
     context.set("checkAgain", check);
-    await next();
+    return next();
   };
 }
 
@@ -86,5 +86,5 @@ function rightsFor(method: string, path: string): readonly Right[] {
   const asked = `${method === "HEAD" ? "GET" : method} ${path}`;
   // Who asks for something else is told that there is no such thing, if it has any right to look around.
   const otherwise = asked.startsWith("POST /v1/cluster") ? operate : read;
-  return patterns.find(({ pattern }) => pattern.test(asked))?.needed ?? otherwise;
+  return rightsOfRoutes[asked] ?? patterns.find(({ pattern }) => pattern.test(asked))?.needed ?? otherwise;
 }
