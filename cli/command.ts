@@ -1,10 +1,12 @@
 /** One run of the command `nemcon`: its arguments, its output, its exit code. */
 
+import { claimProcess } from "../runtime/process/index.ts";
 import { leave, report, wantsJson } from "./exit.ts";
 import { Output } from "./output.ts";
 import { run } from "./program.ts";
 import { Shell } from "./shell.ts";
 
+claimProcess();
 const args = process.argv.slice(2);
 const { stdout, stderr, env: environment } = process;
 const output = new Output({ json: wantsJson(args), stdout, stderr, environment });

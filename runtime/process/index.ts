@@ -1,6 +1,7 @@
-/** Public API: starting child processes, and finding ports for them. */
+/** Public API: this process, starting child processes, and finding ports for them. */
 
 export { Child, codeOf, signalAtTheEnd } from "./child.ts";
 export { commandFile, serverNode } from "./command-line.ts";
+export { claimProcess, isOwnProcess } from "./own-process.ts";
 export { freePorts, whyTaken } from "./ports.ts";
 export { version } from "./version.ts";

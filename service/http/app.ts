@@ -1,7 +1,6 @@
 /** The routes of a server: whether it lives and is ready, and at a coordinator its transactions. */
 
 import type { RequestListener } from "node:http";
-import { getRequestListener } from "@hono/node-server";
 import type { Hono } from "hono";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { METRICS_TYPE } from "../../runtime/metrics/index.ts";
@@ -11,6 +10,7 @@ import { consoleRoutes, type ConsoleService } from "./console.ts";
 import { consoleStyle } from "./console-style.ts";
 import { answer } from "./exchange.ts";
 import { guarded } from "./guard.ts";
+import { listenerOf } from "./listener.ts";
 import { identifyCaller, type AuthorizeRequest } from "./rights.ts";
 import { messageRoutes } from "./messages.ts";
 import { methodsOf, openApi } from "./openapi.ts";
@@ -50,8 +50,7 @@ export interface HttpOptions {
 }
 
 export function httpListener(options: HttpOptions): RequestListener {
-  const listener = getRequestListener(appOf(options).fetch);
-  return (request, response) => void listener(request, response);
+  return listenerOf(appOf(options));
 }
 
 export function appOf({

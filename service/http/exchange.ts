@@ -28,9 +28,30 @@ export function checkAgain(context: Context): void {
   (context.get("checkAgain") as () => unknown)();
 }
 
+/**
+ * Reads a body of unknown length for `bodyOf`. Hono's `bodyLimit` works only where the global Request is Hono's own.
+ *
+ * @returns how many bytes have come; it stops when they are more than `mostBytes`
+ */
+export async function readChunks(context: Context, mostBytes: number): Promise<number> {
+  // One buffer that grows: a list of tiny chunks would take many times their size.
+  const bytes = new Uint8Array(new ArrayBuffer(0, { maxByteLength: mostBytes }));
+  const body: ReadableStream<Uint8Array> | null = context.req.raw.body;
+  // To cancel it would close the connection before the answer.
+  for await (const chunk of body?.values({ preventCancel: true }) ?? []) {
+    const sizeBytes = bytes.length + chunk.length;
+    if (sizeBytes > mostBytes) return sizeBytes;
+    bytes.buffer.resize(sizeBytes);
+    bytes.set(chunk, sizeBytes - chunk.length);
+  }
+  context.set("body", bytes.slice());
+  return bytes.length;
+}
+
 /** @throws NemconError INVALID_REQUEST */
-export async function bodyOf({ req }: Context): Promise<string> {
-  const bytes = new Uint8Array(await req.arrayBuffer());
+export async function bodyOf(context: Context): Promise<string> {
+  const { req } = context;
+  const bytes = (context.get("body") as Uint8Array | undefined) ?? new Uint8Array(await req.arrayBuffer());
   try {
     return decodeText(bytes, { charset: charsetOf(req.header("content-type")) });
   } catch (thrown) {

@@ -1,9 +1,9 @@
 /** A page with a server of its own, for the browsers of this machine. */
 
 import { createServer } from "node:http";
-import { getRequestListener } from "@hono/node-server";
 import type { Hono } from "hono";
 import { guarded } from "./guard.ts";
+import { listenerOf } from "./listener.ts";
 import { pageRoutes, type WebPage } from "./page.ts";
 
 export interface HttpSite {
@@ -15,8 +15,7 @@ export async function serveSite(port: number, page: WebPage, routes: Hono): Prom
   const app = guarded();
   app.route("/", pageRoutes({ "/": page }));
   app.route("/", routes);
-  const listener = getRequestListener(app.fetch);
-  const server = createServer((request, response) => void listener(request, response));
+  const server = createServer(listenerOf(app));
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject).listen(port, "127.0.0.1", () => resolve());
   });

@@ -36,6 +36,15 @@ const insert = (id: number) =>
     operations: [{ sql: "INSERT INTO item VALUES (?)", parameters: [id] }],
   }));
 
+test("it answers HTTP, and leaves the application's Request and Response as they are", async () => {
+  const client = await embed(twoShops().options);
+  onTestFinished(() => client.close());
+  const response = await fetch(`http://${client.address}/metrics`);
+  expect(await response.text()).toContain("nemcon_");
+  expect(response.constructor).toBe(Response);
+  expect(Object.getPrototypeOf(Request.prototype)).toBe(Object.prototype);
+});
+
 test("it commits without a socket, and others reach it at its address", async () => {
   const { options, counts } = twoShops();
   const connects = vi.spyOn(Socket.prototype, "connect");

@@ -52,7 +52,7 @@ const allowed: Readonly<Record<string, Row>> = {
   service: { folders: ["protocols", "leaf"], packages: none },
   "service/grpc": { folders: [...calls, "service"], packages: /^(node:|@grpc\/grpc-js$)/ },
   "service/document": { folders: ["leaf"], packages: /^(jsonc-parser|zod)$/ },
-  "service/http": { folders: ["leaf", "service", "service/document"], packages: any },
+  "service/http": { folders: ["leaf", "runtime/process", "service", "service/document"], packages: any },
   // Beside index.ts each role has its core, which knows no gRPC and no SQLite, so that the lab can run it.
   coordinator: {
     folders: server,

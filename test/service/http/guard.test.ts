@@ -1,0 +1,41 @@
+/** A body is whole and limited, whether it has a length or comes in chunks. */
+
+import { once } from "node:events";
+import { createServer, request, type IncomingMessage } from "node:http";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { limits } from "../../../runtime/values/index.ts";
+import { bodyOf } from "../../../service/http/exchange.ts";
+import { guarded } from "../../../service/http/guard.ts";
+import { listenerOf } from "../../../service/http/listener.ts";
+
+describe.each(["with a length", "in chunks"])("a body %s", (how) => {
+  async function echo(body: string, type = "application/json") {
+    const app = guarded();
+    app.post("/", async (context) => context.text(await bodyOf(context)));
+    const server = createServer(listenerOf(app)).listen(0, "127.0.0.1");
+    onTestFinished(() => server.close().closeAllConnections());
+    await once(server, "listening");
+    const bytes = Buffer.from(body);
+    const headers = { "content-type": type, ...(how === "with a length" && { "content-length": bytes.length }) };
+    const { port } = server.address() as AddressInfo;
+    const sent = request({ host: "127.0.0.1", port, method: "POST", headers }).on("error", () => undefined);
+    sent.write(bytes.subarray(0, 2));
+    const [response] = (await once(sent.end(bytes.subarray(2)), "response")) as [IncomingMessage];
+    return { status: response.statusCode, isWhole: (await text(response)) === body };
+  }
+
+  test("arrives whole, also if a character is split", async () => {
+    expect(await echo('"€ 5"', "Application/JSON; charset=utf-8")).toEqual({ status: 200, isWhole: true });
+  });
+
+  test("may be as large as the limit, and no larger", async () => {
+    expect(await echo("1".repeat(limits.messageBytes))).toEqual({ status: 200, isWhole: true });
+    expect(await echo("1".repeat(limits.messageBytes + 1))).toMatchObject({ status: 413 });
+  });
+
+  test("has to be JSON", async () => {
+    expect(await echo("{}", "text/plain")).toMatchObject({ status: 415 });
+  });
+});
