@@ -14,6 +14,8 @@ interface Scheduler {
 }
 
 const TICK_MS = 8;
+/** Node fires a longer timer at once, with a warning. */
+const LONGEST_ALARM_MS = 2 ** 31 - 1;
 
 /** A timer. Owners extend this class, so that setting a timer allocates nothing more. It is in one wheel at most. */
 export abstract class WheelTimer {
@@ -121,7 +123,8 @@ export class TimerWheel {
       return;
     }
     this.alarmTick = next;
-    this.alarm = this.scheduler.after(Math.max(0, next * TICK_MS - this.clock.nowMs()), () => this.expire());
+    const delayMs = Math.max(0, next * TICK_MS - this.clock.nowMs());
+    this.alarm = this.scheduler.after(Math.min(delayMs, LONGEST_ALARM_MS), () => this.expire());
   }
 
   private expire(): void {

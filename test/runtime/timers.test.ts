@@ -1,5 +1,5 @@
 /** The timer wheel: never early, at most a tick late, once; what is cancelled does not fire. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { TimerWheel } from "../../runtime/timers/index.ts";
 import { randomFor } from "../../lab/random.ts";
 import { Timeline } from "../../lab/simulate/world/timeline.ts";
@@ -30,6 +30,17 @@ test("a thousand timers, set at all times, fire once each, not early and at most
   expect(late).toHaveLength(1_000);
   expect(Math.min(...late)).toBeGreaterThan(-1e-6);
   expect(Math.max(...late)).toBeLessThan(TICK_MS + 1e-6);
+});
+
+test("a timer that is longer than Node's longest takes several of those", async () => {
+  const { timeline, timers } = wheel();
+  const [after, fire] = [vi.spyOn(timeline, "after"), vi.fn()];
+  timers.set(2 ** 31 + 800, fire);
+  await timeline.run(2 ** 31);
+  expect(fire).not.toHaveBeenCalled();
+  await timeline.run(2 ** 31 + 1_000);
+  expect(fire).toHaveBeenCalledOnce();
+  expect(after.mock.calls.map(([delayMs]) => delayMs)).toEqual([2 ** 31 - 1, 801]);
 });
 
 test("a sooner timer that is set later fires first", async () => {
