@@ -73,6 +73,7 @@ export class Client {
   ) {
     const { defaultTimeoutMs, retryBudget, inFlight, protocol = "" } = options;
     warnOfUnknown.connect(options);
+    warnOfUnknown.retryBudget(retryBudget);
     this.time = time;
     this.budget = new RetryBudget(retryBudget ?? defaultBudget, () => time.nowMs());
     this.defaultTimeoutMs = defaultTimeoutMs ?? DEFAULT_TIMEOUT_MS;
@@ -94,7 +95,9 @@ export class Client {
    * @throws NemconError if the request was refused or could not be sent: nothing was begun; the signal's reason if it
    * aborts before anything was sent
    */
-  submit(request: SubmitOptions): Promise<Outcome> {
+  submit(request: SubmitOptions): Promise<Outcome>;
+  submit(request: SubmitOptions, misplaced?: object): Promise<Outcome> {
+    if (typeof misplaced === "object") warnOfUnknown.afterSubmit(misplaced);
     // Without OpenTelemetry this costs nothing more.
     if (!hasTelemetry()) return this.submitUnder(undefined, request);
     return inSpan("client.submit", (traceContext) => this.submitUnder(traceContext, request));
@@ -106,7 +109,9 @@ export class Client {
     if (request.key !== undefined) checkName(request.key, "An idempotency key");
     if (request.keyAt !== undefined) checkName(request.keyAt, "The option keyAt");
     const deadline = this.deadline(request, traceContext);
-    const branches = request.branches.map(({ participant, operations }) => {
+    const branches = request.branches.map((branch) => {
+      const { participant, operations } = branch;
+      warnOfUnknown.branch(branch);
       checkName(participant, "The participant of a branch");
       return { participant, operations: operations.map(toBranchOperation) };
     });

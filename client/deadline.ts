@@ -47,6 +47,8 @@ export class Deadline implements Caller {
     if (!(timeoutMs > 0) || timeoutMs > LONGEST_MS) {
       throw new NemconError("INVALID_REQUEST", `A timeout is 1 to ${LONGEST_MS} milliseconds, not ${timeoutMs}.`);
     }
+    if (signal !== null && typeof signal.throwIfAborted !== "function")
+      throw new NemconError("INVALID_REQUEST", "The option signal must be an AbortSignal, such as controller.signal.");
     signal?.throwIfAborted();
     this.timeoutMs = timeoutMs;
     this.signal = signal;

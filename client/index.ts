@@ -2,7 +2,7 @@
 
 import { NemconError } from "../runtime/errors/index.ts";
 import { Client } from "./client.ts";
-import type { ConnectOptions } from "./options.ts";
+import { warnOfUnknown, type ConnectOptions } from "./options.ts";
 import { checkDial, checkToken, environmentSecurity, securityOf, type Security } from "../runtime/net/index.ts";
 import { grpcDial } from "./connection/connection.ts";
 import { systemTime } from "./time.ts";
@@ -30,6 +30,7 @@ export function connect(
 }
 
 function securityGiven({ tls, token }: ConnectOptions): Security {
+  warnOfUnknown.tls(tls);
   const usual = environmentSecurity();
   const { identity, plaintext } =
     tls === undefined ? usual : securityOf({ tls: { certificate: "", key: "", ...tls }, plaintext: "refused" });

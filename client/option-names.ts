@@ -10,6 +10,8 @@ const otherNames: ReadonlyMap<string, string> = new Map([
   ["idempotencyKey", "key"],
   ["params", "parameters"],
   ["values", "parameters"],
+  ["ca", "authority"],
+  ["cert", "certificate"],
   ["retries", "attempts"],
 ]);
 /** An object with data for names must not fill the log, or the memory. */
@@ -18,24 +20,31 @@ const MOST_WARNINGS = 16;
 /**
  * @param owner what takes the options, such as `submit`
  * @param known the compiler keeps it complete
+ * @param hint what to say if no name is close
  * @returns a function that warns once of each other name
  */
 export function optionNames<Options extends object>(
   owner: string,
   known: Readonly<Record<keyof Options, true>>,
-): (options: Options) => void {
+  hint: string = `It has ${Object.keys(known).join(", ")}.`,
+): (options: Options | undefined) => void {
   const names = Object.keys(known);
   const warned = new Set<string>();
+  const isFirst = (name: string): boolean => warned.size < MOST_WARNINGS && warned.size < warned.add(name).size;
   return (options) => {
+    if (typeof options !== "object") {
+      if (options !== undefined && isFirst(""))
+        warn(`${owner} ignores a ${typeof options} in place of an object. ${hint}`);
+      return;
+    }
     for (const name in options) {
-      if (Object.hasOwn(known, name) || warned.has(name) || warned.size === MOST_WARNINGS) continue;
-      warned.add(name);
+      if (Object.hasOwn(known, name) || !isFirst(name)) continue;
       const meant = suggestion(otherNames.get(name) ?? name, names);
-      const hint = meant === null ? `It has ${names.join(", ")}.` : `Did you mean ${meant}?`;
-      process.emitWarning(`${owner} has no option ${name}, and ignores it. ${hint}`, {
-        type: "NemconWarning",
-        code: "NEMCON_UNKNOWN_OPTION",
-      });
+      warn(`${owner} has no option ${name}, and ignores it. ${meant === null ? hint : `Did you mean ${meant}?`}`);
     }
   };
+}
+
+function warn(text: string): void {
+  process.emitWarning(text, { type: "NemconWarning", code: "NEMCON_UNKNOWN_OPTION" });
 }

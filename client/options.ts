@@ -86,12 +86,16 @@ export const warnOfUnknown = {
     tls: true,
     token: true,
   }),
+  tls: optionNames<Partial<TlsFiles>>("tls", { authority: true, certificate: true, key: true }),
+  retryBudget: optionNames<BudgetOptions>("retryBudget", { ratio: true, reserve: true }),
   submit: optionNames<SubmitOptions>("submit", {
     ...ofTransaction,
     branches: true,
     retryConflicts: true,
     answerWhen: true,
   }),
+  afterSubmit: optionNames<object>("The second argument of submit", {}, "Put options beside branches."),
+  branch: optionNames<SubmitOptions["branches"][number]>("A branch", { participant: true, operations: true }),
   begin: optionNames<BeginOptions>("begin", { ...ofTransaction, initiator: true }),
   transact: optionNames<TransactOptions>("transact", {
     ...ofTransaction,

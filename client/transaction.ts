@@ -39,6 +39,7 @@ const warnOfUnknown = {
   }),
   send: optionNames<CallOptions & LastOption & MessageOptions>("send", { ...ofWork, key: true, delayMs: true }),
   call: optionNames<CallOptions & LastOption>("call", ofWork),
+  commit: optionNames<CommitOptions>("commit", { timeoutMs: true, signal: true, value: true }),
   run: optionNames<CallOptions & LastOption>("run", ofWork),
 } as const;
 
@@ -222,7 +223,7 @@ export class Transaction {
       },
       sql: (sql, parameters = [], { expect, forUpdate = false, ...options } = {}) => {
         warnOfUnknown.sql(options);
-        const statement = { sql, parameters, forUpdate, ...(expect && { expect }) };
+        const statement = { sql, parameters, forUpdate, ...(expect !== undefined && { expect }) };
         if (forUpdate || !this.context.forUpdate) return run(statement, options);
         return send(() => ({ ...toSqlOperation(statement), forUpdate: true, isLockOptional: true }), options);
       },
@@ -247,7 +248,9 @@ export class Transaction {
    * @throws the error of a statement that nobody waited for; LAST_WORK_MISSING if the transaction has an initiator
    * whose last statement was not called or has failed. The transaction is aborted then
    */
-  async commit({ timeoutMs, signal, value }: CommitOptions = {}): Promise<Outcome> {
+  async commit(options: CommitOptions = {}): Promise<Outcome> {
+    const { timeoutMs, signal, value } = options;
+    warnOfUnknown.commit(options);
     this.ending ??= this.end(this.deadline(timeoutMs, signal), value);
     return this.ending;
   }

@@ -7,6 +7,7 @@ import {
   toSqlOperation,
   toParameterValue,
   type BranchOperation,
+  type Expectation,
   type FailOperation,
   type FenceOperation,
   type ForgetOperation,
@@ -64,6 +65,7 @@ export interface MessageOptions {
 
 const warnOfUnknown = {
   sql: optionNames<SqlStatement>("A statement", { sql: true, parameters: true, expect: true, forUpdate: true }),
+  expect: optionNames<Expectation>("expect", { rows: true }, "Write expect: { rows: 1 }."),
   call: optionNames<DefinedCall>("A call", { call: true, arguments: true }),
   message: optionNames<Extract<Operation, { message: unknown }>["message"]>("A message", {
     topic: true,
@@ -77,6 +79,7 @@ const warnOfUnknown = {
 export function toBranchOperation(operation: Operation): BranchOperation {
   if ("sql" in operation) {
     warnOfUnknown.sql(operation);
+    warnOfUnknown.expect(operation.expect);
     return toSqlOperation(operation);
   }
   if ("call" in operation) {

@@ -46,6 +46,7 @@ test.each<[what: string, call: () => Promise<unknown>, message: RegExp]>([
       }),
     /delayMs/,
   ],
+  ["a controller as signal", () => unchecked.submit({ branches, signal: new AbortController() }), /controller\.signal/],
   ["a consumer without options", () => unchecked.consume("orders", handler), /option at/],
   ["a consumer without a name", () => unchecked.consume("orders", { at: "shop" }, handler), /option as/],
   [

@@ -24,6 +24,21 @@ test("a warning comes once for a name, with the option that may be meant", () =>
   expect(warnings()).toHaveLength(16);
 });
 
+test("a key or an expectation that would be lost is warned of", async () => {
+  const warnings = listen();
+  const cluster = await simulatedCluster({ participants: { a: "CREATE TABLE t (id INTEGER PRIMARY KEY)" } });
+  onTestFinished(() => cluster.close());
+  const unchecked = cluster.client as { submit(...given: unknown[]): Promise<unknown> };
+  const operations = [1, { row: 1 }].map((rows) => ({ sql: "SELECT 1", expect: rows }));
+  await cluster.until(unchecked.submit({ branches: [{ participant: "a", operations, expect: 1 }] }, { key: "k" }));
+  expect(warnings()).toEqual([
+    "The second argument of submit has no option key, and ignores it. Put options beside branches.",
+    "A branch has no option expect, and ignores it. It has participant, operations.",
+    "expect ignores a number in place of an object. Write expect: { rows: 1 }.",
+    "expect has no option row, and ignores it. Did you mean rows?",
+  ]);
+});
+
 test.each([
   ["no call warns of its own options", {}, ""],
   [
