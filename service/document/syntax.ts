@@ -37,6 +37,7 @@ export function parseDocument(
     value = parse(text);
   } catch (thrown) {
     if (!(thrown instanceof SyntaxError)) throw thrown;
+    if (text.trim() === "") return { mistake: "it is empty; expected JSON" };
     return { mistake: syntaxMistake(text) ?? "this is not JSON" };
   }
   const mistake = keysIn(value) === keysWritten(text) ? null : syntaxMistake(text);

@@ -181,6 +181,7 @@ describe("a document is refused with its place:", () => {
     ],
     ['{"timeoutMs":1.5,"branches":[]}', /timeoutMs: expected a whole number/],
     ["{", /the document: line 1, column 2: expected a comma or \}/],
+    [" ", /the document: it is empty/],
     ['{"branches":[\n{},]}', /the document: line 2, column 4: expected a value; is there a comma too many/],
     ['{"branches":[],}', /line 1, column 16: expected a key in double quotes/],
     ["{branches:[]}", /line 1, column 2: /],
