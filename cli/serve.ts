@@ -13,12 +13,9 @@ import { forcedWrite } from "./arguments.ts";
 import type { Json } from "../service/index.ts";
 import type { Shell } from "./shell.ts";
 import { startTelemetry } from "./telemetry.ts";
-import { version } from "../runtime/process/index.ts";
 
 export interface ServeContext {
   readonly log: Log;
-  /** Name and version, which other nodes are told. */
-  readonly software: string;
   /** Called when the server is not ready because its peers refuse it. */
   readonly onNotReady: (why: Misconfiguration, address: string) => void;
 }
@@ -146,9 +143,6 @@ export function configFrom<R extends Role>(
   });
 }
 
-/** Name and version, which other nodes are told. */
-export const software = `nemcon ${version()}`;
-
 export interface RunServerOptions {
   readonly log: OpenLog;
   /** Whether it also stops when stdin ends. */
@@ -196,7 +190,7 @@ export async function serve<R extends Role>(service: Service<R>, command: Comman
   const onNotReady: ServeContext["onNotReady"] = ({ reason, message }, address) =>
     announce(address, { reason, message });
   await runServer(shell, { log: opened, stopsWithStdin: stopWithStdin, onReady: announce }, () =>
-    service.serve(config, { log, software, onNotReady }),
+    service.serve(config, { log, onNotReady }),
   );
 
   function announce(address: string, refused: Misconfiguration | null = null): void {

@@ -146,6 +146,8 @@ function check({ directory, participants, ...others }: EmbedOptions): void {
   };
   const unknown = Object.keys(others).find((key) => !["coordinator", "client", "log", "onFatal"].includes(key));
   if (unknown !== undefined) refuse(`embed has no option ${unknown}.`);
+  if (others.log && typeof others.log.child !== "function")
+    refuse('The option log takes a pino logger. A level goes to a node, as coordinator: { log: { level: "info" } }.');
   if (typeof directory !== "string" || directory === "") refuse("embed needs a directory for its journals.");
   if (typeof participants !== "object" || Array.isArray(participants) || Object.keys(participants ?? {}).length === 0)
     refuse("embed needs participants, by name.");

@@ -4,7 +4,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { loadCluster, type MachineNode } from "../../runtime/config/index.ts";
 import { openLog } from "../../runtime/logs/index.ts";
 import { serveNodes, type Misconfiguration, type PreparedNode, type ServeOptions } from "../../runtime/node/index.ts";
-import { runServer, software } from "../serve.ts";
+import { runServer } from "../serve.ts";
 import type { Shell } from "../shell.ts";
 
 export interface ServeMachineOptions {
@@ -34,7 +34,7 @@ export async function serveMachine(
       const { role, config } = each;
       const own = log.log.child({ role, node: config.node }, { level: config.log.level });
       const onNotReady: ServeOptions["onNotReady"] = (why) => announce(machine.address, { node: config.node, ...why });
-      nodes.push(await prepared(each, { log: own, software, keptWith, onNotReady }));
+      nodes.push(await prepared(each, { log: own, keptWith, onNotReady }));
     }
     const { running } = await serveNodes(nodes, { address: machine.address });
     return running;

@@ -9,7 +9,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { openLog } from "../../runtime/logs/index.ts";
 import type { ParticipantConfig } from "../../runtime/config/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
-import { Child, version } from "../../runtime/process/index.ts";
+import { Child } from "../../runtime/process/index.ts";
 import type { Shell } from "../shell.ts";
 import { startTelemetry } from "../telemetry.ts";
 import { securityOf } from "../../runtime/net/index.ts";
@@ -56,7 +56,6 @@ export async function runBeside(
   try {
     const server = await serveParticipant(config, {
       log,
-      software: `nemcon ${version()}`,
       isBesideApplication: true,
       localListen,
       http: { transactions: service, messages: service.messages },

@@ -14,6 +14,7 @@ import { resultOfCall, type Links, type Peer, type ControlMessage, type Trust } 
 import { services, type AddressedNode, type Authorize, type ServedService } from "../grpc/index.ts";
 import type { Security } from "../net/index.ts";
 import type { HttpHost, LoadHttp } from "../port/index.ts";
+import { version } from "../process/index.ts";
 import { openLog, type Log } from "../logs/index.ts";
 import type { Metric } from "../metrics/index.ts";
 import { nodeMetrics, type ActiveTransaction } from "./metrics.ts";
@@ -35,7 +36,7 @@ import { schedulerUntilClosed, systemClock, systemRandom } from "./system.ts";
 export interface ServeOptions {
   /** Default: JSON lines on stderr, from the level in the configuration on. */
   readonly log?: Log;
-  /** What peers are told that it runs. Default: nemcon. */
+  /** What peers are told that it runs. Default: nemcon and its version. */
   readonly software?: string;
   /** Trouble after which the process can't go on: a failed forced write, a journal that is an older copy. Default: it exits with the error's code. */
   readonly onFatal?: (error: NemconError) => never;
@@ -232,7 +233,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
     readonly build: (host: NodeHost, config: Configs[R]) => Parts;
   },
 ): Promise<OpenedNode<Parts>> {
-  const { software = "nemcon", keptWith = [] } = options;
+  const { software = `nemcon ${version()}`, keptWith = [] } = options;
   const opening = openNode(role, config, file, { log, onFatal });
   const { journal, journalPort, replayed, incarnation, node, tracing } = opening;
   const open: { close(): unknown }[] = [opening];

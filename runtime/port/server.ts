@@ -29,6 +29,7 @@ import {
   type TlsIdentity,
   type Security,
 } from "../net/index.ts";
+import { isOwnProcess } from "../process/index.ts";
 import { LinkConnections, type LinkTarget } from "./link-connections.ts";
 import { OnePort, type LoadHttp } from "./one-port.ts";
 import { serveProbes } from "./probes.ts";
@@ -93,7 +94,7 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
   const { address, keepalive = defaultKeepalive, security = ownMachine, takesTokens = () => false } = options;
   checkListen(address, security);
   // gRPC also prints its errors on stderr, where they would mix with the log. They are returned anyway.
-  if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
+  if (isOwnProcess() && process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
   const endless = new EndlessCalls();
   const checks = options.authorize === undefined ? null : new CallerChecks(options.authorize);
   const server = new Server({

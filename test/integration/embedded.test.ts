@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Server, ServerCredentials, setLogger } from "@grpc/grpc-js";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { connect } from "../../client/index.ts";
@@ -36,13 +37,24 @@ const insert = (id: number) =>
     operations: [{ sql: "INSERT INTO item VALUES (?)", parameters: [id] }],
   }));
 
-test("it answers HTTP, and leaves the application's Request and Response as they are", async () => {
+test("it answers HTTP, and leaves the application's Request, Response and gRPC log as they are", async () => {
   const client = await embed(twoShops().options);
   onTestFinished(() => client.close());
   const response = await fetch(`http://${client.address}/metrics`);
-  expect(await response.text()).toContain("nemcon_");
+  expect(await response.text()).toMatch(/^nemcon_info.*version="nemcon \d/m);
   expect(response.constructor).toBe(Response);
   expect(Object.getPrototypeOf(Request.prototype)).toBe(Object.prototype);
+
+  const logged = vi.fn();
+  setLogger({ error: logged });
+  onTestFinished(() => setLogger(console));
+  await new Promise((failed) => new Server().bindAsync(client.address, ServerCredentials.createInsecure(), failed));
+  expect(logged).toHaveBeenCalled();
+});
+
+test("a level in place of a logger is refused", async () => {
+  const options = { ...twoShops().options, log: { level: "info" } } as unknown as EmbedOptions;
+  await expect(embed(options)).rejects.toThrow("takes a pino logger");
 });
 
 test("it commits without a socket, and others reach it at its address", async () => {
