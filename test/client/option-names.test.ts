@@ -76,3 +76,11 @@ test.each([
       .join(", "),
   ).toBe(owners);
 });
+
+test("a warning has the code by which --disable-warning hides it", () => {
+  listen();
+  optionNames<object>("pay", {})({ stray: 1 });
+  expect(vi.mocked(process).emitWarning.mock.calls).toMatchObject([
+    [expect.any(String), { code: "NEMCON_UNKNOWN_OPTION" }],
+  ]);
+});
