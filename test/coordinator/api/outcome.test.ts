@@ -50,3 +50,11 @@ test("an outcome says both that results are lost and that a participant has not 
     detail: expect.stringMatching(/no longer known.*; not confirmed$/),
   });
 });
+
+test("an outcome says both that results can't be read and that a participant has not committed yet", () => {
+  const results = new Map([["bank-b", new Uint8Array([255, 255])]]);
+  const answer = { outcome: "committed", results, heuristic: false, detail: "not confirmed" } as const;
+  expect(unpacked(outcomeOf(id, answer))).toMatchObject({
+    detail: "what bank-b returned can't be read; not confirmed",
+  });
+});
