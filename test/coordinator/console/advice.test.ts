@@ -126,3 +126,10 @@ test("the advice to commit a convoy says when its participant does that", () => 
   expect(advice(false)).toContain("only after its coordinator was restarted");
   expect(advice(true)).not.toContain("convoy");
 });
+
+test("the advice to roll back an aborted convoy does not speak of its commit", () => {
+  const sightings = [seen("c", "forgotten"), seen("c2", "aborted"), seen("a", "in-doubt", { isConvoy: true })];
+  const advice = nextStepsOf(findings(sightings)).at(-1)?.text;
+  expect(advice).toContain("the decision is abort");
+  expect(advice).not.toContain("convoy");
+});
