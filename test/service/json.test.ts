@@ -232,3 +232,7 @@ test("docs/schema/transaction.schema.json is current", async () => {
   const file = new URL("../../docs/schema/transaction.schema.json", import.meta.url);
   await expect(schemaFile(transactionSchema())).toMatchFileSnapshot(file.pathname);
 });
+
+test("a mistake in a list of values is named with its whole place", () => {
+  expect(() => readParameters('[[[1],[2,3,{"blob":"AP8"}]]]', "value")).toThrow("value[0][1][2].blob: expected base64");
+});
