@@ -39,3 +39,13 @@ describe.each(["with a length", "in chunks"])("a body %s", (how) => {
     expect(await echo("{}", "text/plain")).toMatchObject({ status: 415 });
   });
 });
+
+test.each([
+  ["is taken if its length is 0", "", 200],
+  ["is refused with any other length, since any web page may send it", "{}", 415],
+])("a POST without a type %s", async (_rule, content, status) => {
+  const app = guarded().post("/", (context) => context.text(""));
+  const body = Buffer.from(content);
+  const headers = { host: "localhost", "content-length": String(body.length) };
+  expect((await app.request("/", { method: "POST", headers, body })).status).toBe(status);
+});
