@@ -45,7 +45,7 @@ test("it answers HTTP, and leaves the application's Request, Response and gRPC l
   expect(response.constructor).toBe(Response);
   expect(Object.getPrototypeOf(Request.prototype)).toBe(Object.prototype);
 
-  const logged = vi.fn();
+  const logged = vi.fn<() => void>();
   setLogger({ error: logged });
   onTestFinished(() => setLogger(console));
   await new Promise((failed) => new Server().bindAsync(client.address, ServerCredentials.createInsecure(), failed));

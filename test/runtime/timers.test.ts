@@ -34,7 +34,7 @@ test("a thousand timers, set at all times, fire once each, not early and at most
 
 test("a timer that is longer than Node's longest takes several of those", async () => {
   const { timeline, timers } = wheel();
-  const [after, fire] = [vi.spyOn(timeline, "after"), vi.fn()];
+  const [after, fire] = [vi.spyOn(timeline, "after"), vi.fn<() => void>()];
   timers.set(2 ** 31 + 800, fire);
   await timeline.run(2 ** 31);
   expect(fire).not.toHaveBeenCalled();
