@@ -158,7 +158,7 @@ export class ParticipantDescription implements DescribedRole {
       did: heuristic?.did ?? "",
       detail: heuristic?.report ?? "",
       isConvoy: isConvoy?.(transaction) === true,
-      wasCommitted: state === "in-doubt" && wasCommitted?.(transaction) === true,
+      wasCommitted: wasCommitted?.(transaction) === true,
       hasOutlivedCoordinator: hasOutlivedCoordinator(engine, transaction),
     };
   }
@@ -171,7 +171,17 @@ export class ParticipantDescription implements DescribedRole {
     const did = state === "heuristic" ? (MANUALLY[didOf(detail)] ?? "") : "";
     // A branch that was only told to abort does not know why.
     const why = reason === null || reason === "CANCELLED" ? "" : reason;
-    return { transaction, state, protocol: kept.protocol, endedAtMs: kept.atMs, reason: why, detail, did };
+    const wasCommitted = this.operated.wasCommitted?.(transaction) === true;
+    return {
+      transaction,
+      state,
+      protocol: kept.protocol,
+      endedAtMs: kept.atMs,
+      reason: why,
+      detail,
+      did,
+      wasCommitted,
+    };
   }
 
   private committedWith(key: string, transaction: TransactionId): FoundTransaction | null {

@@ -67,6 +67,16 @@ function toForget(sightings: readonly Sighting[]): Sighting[] {
   return coordinators.length > 0 ? coordinators : all;
 }
 
+/** A participant that has crashed learns only from its database whether it had committed its branch. */
+function unreadDatabases(sightings: readonly Sighting[]): string[] {
+  return sightings
+    .filter(({ at, state }) => at.database?.outage && (state === "in-doubt" || state === "heuristic"))
+    .map(
+      ({ at }) =>
+        `The database of ${at.service} can't be read, and may have committed its branch: bring it back first.`,
+    );
+}
+
 function resolveCommand({ transaction, at }: Sighting, decision: string): string[] {
   return ["operator", "resolve", transaction, "--at", placeOf(at), "--decision", decision];
 }
@@ -96,6 +106,7 @@ export function actsOf({ sightings, unanswered, summary }: Findings): ActView[] 
                 `The ${databaseName(each.at.database.kind)} of ${each.at.service} is down. The branch ends there when it is back.`,
               ]
             : []),
+          ...(known === null && decision === "abort" ? unreadDatabases(sightings) : []),
           ...(known === null && silent.length > 0
             ? [`${listed(silent)} gave no answer, and may have heard the other decision.`]
             : []),
@@ -112,7 +123,7 @@ export function actsOf({ sightings, unanswered, summary }: Findings): ActView[] 
       { act: "forget", node: at.node, decision: "", label: `Forget at ${at.node}`, risks, command: command(...words) },
     ];
   });
-  if (own === undefined || !["active", "preparing"].includes(own.state)) return manual;
+  if (own === undefined || known?.decision === "commit" || !["active", "preparing"].includes(own.state)) return manual;
   const abort: ActView = {
     act: "abort",
     node: own.at.node,
@@ -145,13 +156,11 @@ export function nextStepsOf(findings: Findings): Step[] {
     return [step(text, "tx", "abort", transaction, "--coordinator", own.at.address)];
   }
   const show = ["tx", "show", transaction, "--coordinator", own?.at.address ?? asking];
-  if (own?.state === "preparing" || own?.state === "in-doubt")
-    return [
-      step(
-        `It is not decided yet. ${missing ?? "It ends by itself: at its timeout, if a vote does not come."}`,
-        ...show,
-      ),
-    ];
+  if (own?.state === "preparing" || own?.state === "in-doubt") {
+    const proof = decisionIn(sightings)?.proof;
+    const open = proof === undefined ? "It is not decided yet." : `${proof}, which ${own.at.node} has not learned yet.`;
+    return [step(`${open} ${missing ?? "It ends by itself: at its timeout, if a vote does not come."}`, ...show)];
+  }
   if (state === "committing" || state === "aborting" || inDoubt.length > 0) {
     const known = decisionIn(sightings)?.decision;
     const ended =
@@ -218,7 +227,10 @@ function withoutCoordinator(
       : silent.length > 0
         ? `Bring back ${listed(silent)}, which may have committed, and then knows the decision.`
         : "";
-  const waits = [start, others, "This shows whether it still waits:"].filter((text) => text !== "").join(" ");
+  const unread = decisionIn(sightings) === null ? unreadDatabases(sightings) : [];
+  const waits = [start, others, ...unread, "This shows whether it still waits:"]
+    .filter((text) => text !== "")
+    .join(" ");
   const [last, decision] = manualEnd(sightings, inDoubt);
   return [
     step(waits, "operator", "in-doubt", "--at", placeOf(first.at)),
@@ -232,15 +244,16 @@ function withoutCoordinator(
 function manualEnd(sightings: readonly Sighting[], inDoubt: readonly Sighting[]): [text: string, decision: string] {
   const where = listed(inDoubt.map(({ at }) => at.service));
   const known = decisionIn(sightings);
-  const convoy = inDoubt.every((each) => accepts(each, known?.decision ?? "commit") || !each.isConvoy)
+  const manual = sightings.find(({ did }) => did !== "");
+  const way = known?.decision ?? (manual?.did === "abort" ? "abort" : "commit");
+  const convoy = inDoubt.every((each) => accepts(each, way) || !each.isConvoy)
     ? ""
     : " It is a convoy of several transactions, which nemcon operator resolve commits only after its coordinator was restarted or restored.";
   if (known !== null)
     return [`${known.proof}. If the locks at ${where} can't wait, end the branch that way.${convoy}`, known.decision];
-  const manual = sightings.find(({ did }) => did !== "");
   if (manual !== undefined)
     return [
-      `${manual.at.service} was ended manually as ${manual.did}. Unless the coordinator comes back, end ${where} the same way.`,
+      `${manual.at.service} was ended manually as ${manual.did}. Unless the coordinator comes back, end ${where} the same way.${convoy}`,
       manual.did,
     ];
   return [

@@ -204,7 +204,7 @@ function checkConvoy({ engine, isConvoy }: OperatedNode, transaction: Transactio
   const coordinator = engine.live(transaction)?.view.coordinator ?? "";
   throw new NemconError(
     "INVALID_REQUEST",
-    `${transaction} is a convoy. If ${coordinator} aborts it, its members run again, and a forced commit would apply them twice. Wait for ${coordinator}, or force an abort. If its acceptors are lost, restart it; if it is lost itself, restore it (docs/operate/recovery.md): then a commit can be forced.`,
+    `${transaction} is a convoy. If ${coordinator} aborts it, its members run again, and a forced commit would apply them twice. Wait for ${coordinator}, or force an abort if no other branch has committed. If its acceptors are lost, restart it; if it is lost itself, restore it (docs/operate/recovery.md): then a commit can be forced.`,
   );
 }
 

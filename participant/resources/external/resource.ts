@@ -107,7 +107,7 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
    * recording it, and its coordinator may ask for the same branch again.
    */
   private beforeScan: TransactionId[] | null = [];
-  /** Open branches that the database had committed before this process started. */
+  /** Branches that were open at the start, and committed in the database. After their end they still prove the decision. */
   private readonly committedBefore = new Set<TransactionId>();
   /** Why the last scan got no list; null: it got one. */
   private unavailable: string | null = null;
@@ -129,7 +129,7 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     return this.whyClosed() ?? (this.beforeScan === null ? null : "The database has not answered yet.");
   }
 
-  /** Whether the database has the commit of a branch that the journal still holds as prepared. */
+  /** Whether the database had the commit of a branch that the journal held as prepared at the start. */
   wasCommitted(transaction: TransactionId): boolean {
     return this.committedBefore.has(transaction);
   }
@@ -376,7 +376,6 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
 
   private remove(transaction: TransactionId): void {
     this.branches.delete(transaction);
-    this.committedBefore.delete(transaction);
     this.endedLately.add(transaction);
   }
 

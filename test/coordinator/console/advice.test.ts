@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { actsOf, nextStepsOf, type Findings } from "../../../coordinator/console/advice.ts";
 import { summaryOf, type Sighting } from "../../../coordinator/console/transactions.ts";
-import { ID, seen, silent } from "./answers.ts";
+import { described, ID, seen, silent } from "./answers.ts";
 
 function findings(sightings: readonly Sighting[], dead: readonly string[] = []): Findings {
   return {
@@ -44,6 +44,12 @@ test.each<[string, Sighting[], string[]]>([
     [seen("c", "aborting"), inDoubt, committedAtB],
     ["Roll back at a"],
   ],
+  [
+    "no rollback of a convoy after the branch that its database had committed was ended",
+    [seen("a", "in-doubt", { isConvoy: true }), seen("b", "heuristic", { did: "commit", wasCommitted: true })],
+    [],
+  ],
+  ["no abort once a database has committed", [seen("c", "preparing", paxos), committedAtB], ["Commit at b"]],
   ["only abort, while a coordinator of 2PC has not decided", [seen("c", "preparing"), inDoubt], ["Abort"]],
   [
     "abort and both ends under Paxos Commit, whose abort needs acceptors",
@@ -89,6 +95,13 @@ test.each<[string, Sighting[], string[], string, string]>([
   ["an undecided one needs its participant", [seen("c", "preparing")], ["b", "other"], "Bring back b:", "tx show"],
   ["2PC needs no acceptor", [seen("c", "preparing")], ["x1"], "It ends by itself: at its timeout", "tx show"],
   ["Paxos Commit needs acceptors", [seen("c", "preparing", paxos)], ["x1"], "Bring back x1:", "tx show"],
+  [
+    "a database's commit is named",
+    [seen("c", "preparing", paxos), committedAtB],
+    ["x1"],
+    "b has committed it",
+    "tx show",
+  ],
   ["a commit is named", [seen("c", "committing"), inDoubt], [], "The decision is commit", "tx show"],
   ["an abort is named", [seen("c", "aborted"), inDoubt], [], "The decision is abort", "tx show"],
   ["no decision is invented", [seen("c", "heuristic"), inDoubt], [], "Not every branch has ended", "tx show"],
@@ -132,4 +145,15 @@ test("the advice to roll back an aborted convoy does not speak of its commit", (
   const advice = nextStepsOf(findings(sightings)).at(-1)?.text;
   expect(advice).toContain("the decision is abort");
   expect(advice).not.toContain("convoy");
+});
+
+test("each rollback, and the advice, warn of a database that may have committed and can't be read", () => {
+  const cutOff = {
+    ...seen("b", "in-doubt"),
+    at: described("b", { database: { kind: "postgres", outage: "refused" } }),
+  };
+  const [found, warning] = [findings([inDoubt, cutOff], ["c"]), "The database of b can't be read"];
+  const warned = actsOf(found).filter(({ risks }) => risks.join().includes(warning));
+  expect(warned.map(({ label }) => label)).toEqual(["Roll back at a", "Roll back at b"]);
+  expect(nextStepsOf(found)[0]?.text).toContain(warning);
 });

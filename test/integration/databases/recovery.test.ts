@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { embed } from "../../../embedded/index.ts";
 import { OperatorStub } from "../../../runtime/grpc/index.ts";
 import { silentLog } from "../../../runtime/logs/index.ts";
-import { seenAt } from "../../support/console.ts";
+import { ConsoleApi, seenAt } from "../../support/console.ts";
 import { inSoak } from "../../support/counts.ts";
 import {
   allServerKinds,
@@ -89,6 +89,19 @@ for (const kind of allServerKinds.filter((each) => inSoak || each !== "newest-po
       await decide("yes");
       expect(await bank.balances()).toEqual([105, 101]);
       expect(cluster.said).not.toContain("alarm");
+    });
+
+    test("the console still hears of such a commit after an operator has ended the branch", async () => {
+      const { cluster, id, byHand, decide } = await stoppedInDoubt();
+      await byHand("COMMIT");
+      await cluster.serve("a");
+      const seen = () => seenAt(cluster.running.get("a")!.address, id);
+      await expect.poll(seen).toMatchObject({ state: "in-doubt", wasCommitted: true });
+      const act = { node: "a", decision: "commit", reason: "a test" };
+      await new ConsoleApi(cluster.coordinator.address).post(`/transactions/${id}/resolve`, act);
+      await expect.poll(() => cluster.messages("a", "paid")).toEqual([5]);
+      expect(await seen()).toMatchObject({ state: "heuristic", wasCommitted: true });
+      await decide("yes");
     });
 
     test("a branch that somebody rolled back is reported as damaged, and sends no message", async () => {
