@@ -198,13 +198,14 @@ describe("transact", () => {
 
   test("runs its function again at another coordinator when its own stops in the middle of work", async () => {
     await start({ ...patient, coordinators: 2, coordinator: { "times.stopMs": "0" } });
-    const [first, second] = cluster.coordinators.map(({ address }) => address);
-    const holder = await cluster.client({}, second).begin();
-    await add(holder, "bank-a", 1);
-    const both = cluster.client({}, [first!, second!]);
+    const addresses = cluster.coordinators.map(({ address }) => address);
+    const older = await Promise.all(addresses.map((address) => cluster.client({}, address).begin()));
     const tried: string[] = [];
-    const outcome = both.transact(async (transaction) => {
-      tried.push(transaction.id);
+    const stopped = () => cluster.coordinators.find(({ node }) => tried[0]!.startsWith(node))!;
+    // At the stopped coordinator its abort would wait for the client's whole timeout.
+    const holder = () => older.find(({ id }) => !id.startsWith(stopped().node))!;
+    const outcome = cluster.client({}, addresses).transact(async (transaction) => {
+      if (tried.push(transaction.id) === 1) await add(holder(), "bank-a", 1);
       await add(transaction, "bank-a", 10);
     });
     await until(() =>
@@ -213,8 +214,8 @@ describe("transact", () => {
         .participant.branches()
         .some(({ waitsFor }) => waitsFor.length > 0),
     );
-    await cluster.coordinators.find(({ node }) => tried[0]!.startsWith(node))!.close();
-    await holder.abort();
+    await stopped().close();
+    await holder().abort();
     expect(await outcome).toMatchObject({ kind: "committed" });
     expect(tried).toHaveLength(2);
   });
