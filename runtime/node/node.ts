@@ -36,7 +36,7 @@ import { schedulerUntilClosed, systemClock, systemRandom } from "./system.ts";
 export interface ServeOptions {
   /** Default: JSON lines on stderr, from the level in the configuration on. */
   readonly log?: Log;
-  /** What peers are told that it runs. Default: nemcon and its version. */
+  /** What peers are told that it runs. Default: the name and version of this package. */
   readonly software?: string;
   /** Trouble after which the process can't go on: a failed forced write, a journal that is an older copy. Default: it exits with the error's code. */
   readonly onFatal?: (error: NemconError) => never;
