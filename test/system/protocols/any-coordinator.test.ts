@@ -52,6 +52,16 @@ function branchesOf({ branches }: Transfer): Parameters<Client["submit"]>[0]["br
   }));
 }
 
+/** The answer once the acceptors have answered. If they take longer than a ballot's time, a question gets `preparing`. */
+async function answerAbout(asking: Client, id: string) {
+  let status = await asking.transaction(id);
+  await eventually(`the acceptors answer about ${id}`, async () => {
+    if (status.state === "preparing") status = await asking.transaction(id);
+    return status.state !== "preparing";
+  });
+  return status;
+}
+
 /** What a stream gets to begin with; it stays open until its coordinator dies. */
 function idsOf(address: string): Promise<NonNullable<proto.SubmitStreamResponse__Output["ids"]>> {
   const stream = new CoordinatorStub(address).SubmitStream();
@@ -129,9 +139,9 @@ test("an id that was never begun is aborted by the other one, and stays so when 
   const ids = await idsOf(own);
   const [held, alone] = [idInBlock(ids, Number(ids.first), ""), idInBlock(ids, Number(ids.first) + 1, "2pc")];
   const asking = client([other]);
-  await expect(asking.transaction(held)).rejects.toMatchObject({ reason: "NOT_MINE" });
+  await expect(answerAbout(asking, held)).rejects.toMatchObject({ reason: "NOT_MINE" });
   await cluster.coordinator.kill();
-  expect(await asking.transaction(held)).toMatchObject({ state: "aborted", reason: "COORDINATOR_RESTARTED" });
+  expect(await answerAbout(asking, held)).toMatchObject({ state: "aborted", reason: "COORDINATOR_RESTARTED" });
   // Only its own coordinator's journal says what became of what it decides alone.
   await expect(asking.transaction(alone)).rejects.toMatchObject({ reason: "NOT_MINE" });
   await cluster.start();
@@ -149,7 +159,12 @@ test("what a coordinator that lives has open is ended by nobody's question elsew
   const { own, other } = await open();
   const { kind } = await client([own]).transact(async (tx) => {
     await tx.on("bank-a").sql("UPDATE checking SET balance = balance + 0 WHERE customer = 1");
-    await expect(client([other]).transaction(tx.id)).rejects.toMatchObject({ reason: "NOT_MINE" });
+    const asking = client([other]);
+    for (const acceptor of cluster.acceptors) acceptor.signal("SIGSTOP");
+    const unheard = await asking.transaction(tx.id);
+    for (const acceptor of cluster.acceptors) acceptor.signal("SIGCONT");
+    expect(unheard).toMatchObject({ state: "preparing", detail: expect.stringContaining("acceptors are needed") });
+    await expect(answerAbout(asking, tx.id)).rejects.toMatchObject({ reason: "NOT_MINE" });
   });
   expect(kind).toBe("committed");
 });
