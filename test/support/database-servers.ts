@@ -2,7 +2,7 @@
 
 import { execFile, execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, renameSync, rmSync, statfsSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
@@ -11,7 +11,7 @@ import { Client } from "pg";
 import { freePorts } from "../../runtime/process/ports.ts";
 import { PostgresProcess, postgresPrograms } from "../../lab/bench/postgres/server.ts";
 import { condaPrograms, serversFolder } from "./conda.ts";
-import { inCi } from "./counts.ts";
+import { inCi, inSoak } from "./counts.ts";
 
 /** One of each dialect. */
 export const serverKinds = ["postgres", "mariadb"] as const;
@@ -44,6 +44,19 @@ const mariadbd = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin"]
   .map((folder) => join(folder, "mariadbd"))
   .find((file) => existsSync(file));
 
+const MEMORY = "/dev/shm";
+const ROOM_BYTES = 4 * 2 ** 30;
+
+/**
+ * Where a server's data goes: into memory if there is room, since to make and force its files takes a sixth of a test's
+ * time. A server that is killed finds there what it would find on a disk. The soak keeps the timing of a disk.
+ */
+function dataFolder(): string {
+  if (inSoak || !existsSync(MEMORY)) return tmpdir();
+  const { bavail, bsize } = statfsSync(MEMORY);
+  return bavail * bsize >= ROOM_BYTES ? MEMORY : tmpdir();
+}
+
 /** Whether tests that need such a server have to be skipped. */
 export function isMissing(kind: ServerKind): boolean {
   return !inCi && programsOf(kind) === null;
@@ -73,7 +86,7 @@ export async function startServer(kind: ServerKind, settings: Settings = {}): Pr
 const asText = (rows: readonly (readonly unknown[])[]): string[][] => rows.map((row) => row.map(String));
 
 function postgres(programs: string, port: number, settings: Settings): Omit<DatabaseServer, "create"> {
-  const server = new PostgresProcess(programs, port);
+  const server = new PostgresProcess(programs, port, dataFolder());
   const urlOf = (database: string, account = "postgres"): string =>
     `postgres://${account}@127.0.0.1:${port}/${database}`;
   const sql: DatabaseServer["sql"] = async (database, ...statements) => {
@@ -132,7 +145,7 @@ async function mariadb(
   port: number,
   settings: Settings,
 ): Promise<Omit<DatabaseServer, "create">> {
-  const directory = mkdtempSync(join(tmpdir(), `nemcon-${kind}-`));
+  const directory = mkdtempSync(join(dataFolder(), `nemcon-${kind}-`));
   const program = join(programs, kind === "mysql" ? "mysqld" : "mariadbd");
   const common = [...optionsFor(kind, directory), `--tmpdir=${directory}`];
   const installing = ["--auth-root-authentication-method=normal", "--skip-test-db", "--skip-name-resolve"];
