@@ -18,13 +18,18 @@ export const soakOnly = "test/soak/**/*.test.ts";
 const fromCiOn = [
   "test/system/**/!(transactions).test.ts",
   "test/released/system/**/*.test.ts",
-  "test/cli/{compare,compile-cache,completion,explore,lock,messages,serve,simulate,tx}.test.ts",
+  "test/released/surface.test.ts",
+  "test/cli/{compare,compile-cache,completion,explore,launcher,lock,messages,serve,simulate,tx}.test.ts",
   "test/conformance/{crash-points,machines}.test.ts",
-  "test/integration/http/{browser,dashboard}.test.ts",
+  "test/integration/http/{browser,dashboard,stop}.test.ts",
   "test/integration/databases/**/*.test.ts",
+  "test/lab/{bugs,explore/external,explore/planted}.test.ts",
   "test/lab/simulate/{any-coordinator,databases-messages,databases-money,replacement,run}.test.ts",
+  "test/participant/differential.test.ts",
+  "test/participant/resources/sqlite/schemas/{foreign-keys,migrations}.test.ts",
   "test/participant/resources/sqlite/{planned,promise,serializable,ways}.test.ts",
-  "test/runtime/{journal/crash,link/processes,process/child}.test.ts",
+  "test/runtime/journal/{crash,damage,full-disk}.test.ts",
+  "test/runtime/{link/processes,logs/lines,process/child}.test.ts",
   "test/tools/{soak,spec,tiers}.test.ts",
 ];
 

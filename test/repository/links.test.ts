@@ -5,6 +5,7 @@ import { existsSync, globSync, readFileSync } from "node:fs";
 import { join, normalize } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { inCi } from "../support/counts.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
@@ -41,7 +42,7 @@ test("in the repository", () => {
   expect(deadLinks(pages, (path) => existsSync(join(root, path)))).toEqual([]);
 });
 
-test("in the package", () => {
+test.runIf(inCi)("in the package", () => {
   const options = ["pack", "--dry-run", "--json", "--ignore-scripts"];
   const [packed] = JSON.parse(execFileSync("npm", options, { cwd: root, encoding: "utf8", maxBuffer: 2 ** 24 })) as [
     { readonly files: readonly { readonly path: string }[] },

@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { newKey, type BranchOperation, type ConsumerLane, type MessageBatch } from "../../../runtime/values/index.ts";
+import { inCi } from "../../support/counts.ts";
 import { Shop } from "../shop.ts";
 
 let shop: Shop;
@@ -386,7 +387,7 @@ test("a consumer that is forgotten makes room for another name", () => {
   expect(shop.run([other])).toEqual([expect.anything()]);
 });
 
-test("topics are listed in pages, by rows and by bytes", () => {
+test.runIf(inCi)("topics are listed in pages, by rows and by bytes", () => {
   const names = Array.from({ length: 1_003 }, (_, at) => `t${String(at).padStart(4, "0")}`);
   for (const some of [names.slice(0, 500), names.slice(500)])
     shop.run(some.map((topic) => ({ ...message("1"), topic })));
