@@ -5,7 +5,7 @@
  */
 
 import { recordsOfFound, sequenceEndOf, type Message, type NodeId, type TransactionId } from "../protocols/index.ts";
-import type { Engine, Envelope, Network } from "../runtime/engine/index.ts";
+import { REFUSED_MS, type Engine, type Envelope, type Network } from "../runtime/engine/index.ts";
 
 /** Whether the journal may lack votes. Earlier releases refuse it then: they would roll those branches back. */
 export interface VotesFlag {
@@ -96,10 +96,11 @@ export class UnforcedVotes {
     if (refusal?.kind === "work-failed") return [];
     // A branch in one phase has a forced record before its commit. Without one it may be aborted.
     if (body.kind === "commit-one-phase" || body.kind === "resolve-one-phase") return [envelope];
+    // An earlier copy may wait from before the database failed.
+    if (refusal !== null && waiting.has(transaction)) node.engine.refuse(transaction, body.kind);
     if (!waiting.has(transaction) && node.engine.reserve(transaction)) waiting.add(transaction);
     if (isCommit(envelope)) this.toCommit.add(transaction);
-    // After its deadline a request starts no work, and leaves the tombstone that the refusal lacks.
-    return [refusal === null ? envelope : { ...envelope, timeoutMs: -1 }];
+    return [refusal === null ? envelope : { ...envelope, timeoutMs: REFUSED_MS }];
   }
 
   private isLost(id: TransactionId): boolean {

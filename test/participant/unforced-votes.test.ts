@@ -3,6 +3,7 @@
 import { beforeEach, expect, test } from "vitest";
 import type { ParticipantHost } from "../../lab/simulate/world/hosts.ts";
 import { World } from "../../lab/simulate/world/world.ts";
+import { UNLINKED_MS } from "../../participant/participant.ts";
 import type { Message, TransactionId } from "../../protocols/index.ts";
 
 let world: World;
@@ -96,6 +97,72 @@ test("while the database is away, a PREPARE is refused without a record, and a C
   world.losesDatabase = () => false;
   await world.run(3_000);
   expect([state(), x(), alarms]).toEqual(["committed", 5, []]);
+});
+
+/** Makes `id` a transaction from before P1's start whose PREPARE has not arrived. @returns that PREPARE, with its work */
+async function delayedPrepare(): Promise<Message> {
+  await start();
+  await world.run(3_000);
+  host.participant.votes?.allow();
+  let prepare = PREPARE;
+  world.network.rule = ({ to, envelope }) => {
+    if (to === "P1" && envelope?.transaction === id && envelope.body.kind === "prepare") prepare = envelope.body;
+    return envelope === null ? [1] : [];
+  };
+  id = world.submit({ P1: ["add z 5"], P2: ["add z 5"] }, 60_000) ?? "";
+  await world.run(100, () => prepare !== PREPARE);
+  expect(prepare).not.toBe(PREPARE);
+  crash();
+  return prepare;
+}
+
+test.each([
+  ["runs when the database is back", 0, ["yes"], "in-doubt"],
+  ["never runs once a copy of it was refused", 1, ["no"], "aborted"],
+])("a PREPARE that came before the database failed %s", async (_, copies, voted, end) => {
+  const prepare = await delayedPrepare();
+  world.losesDatabase = () => true;
+  host.start();
+  await say(prepare);
+  expect(votes()).toEqual([]);
+  if (copies > 0) await say(prepare);
+  world.losesDatabase = () => false;
+  await world.run(3_000);
+  expect([[...new Set(votes())], state()]).toEqual([voted, end]);
+});
+
+test.each([
+  ["is dropped", 0, undefined],
+  ["still leaves its tombstone if it was refused", 1, "aborted"],
+])("when its coordinator is gone, a PREPARE that waits for the database %s", async (_, copies, end) => {
+  const prepare = await delayedPrepare();
+  world.losesDatabase = () => true;
+  host.start();
+  await say(prepare);
+  if (copies > 0) await say(prepare);
+  world.host("C").crash("lost");
+  await world.run(5 * UNLINKED_MS);
+  world.losesDatabase = () => false;
+  await world.run(3_000, () => state() !== undefined);
+  expect([state(), host.database?.lists(id), votes().includes("yes")]).toEqual([end, false, false]);
+});
+
+test("if a second crash takes the refusal, a late copy is prepared and follows the decision", async () => {
+  const prepare = await delayedPrepare();
+  await start(true);
+  await say(prepare);
+  expect(votes()).toEqual(["no"]);
+  crash();
+  await start();
+  await say(prepare);
+  expect(state()).toBe("in-doubt");
+  await say({ kind: "decision", decision: "abort" });
+  expect([state(), host.database?.lists(id), host.image.values.get("z"), alarms]).toEqual([
+    "aborted",
+    false,
+    undefined,
+    [],
+  ]);
 });
 
 test("a clean stop before the database was read leaves the reading to the next process", async () => {
