@@ -33,6 +33,8 @@ interface NodeFacts {
    * crash may undo them.
    */
   readonly aborts: Facts[];
+  /** Transactions that it refused since its database had failed, which may leave no record (protocols §A.20-3). */
+  readonly refusals: Facts[];
 }
 
 /** @param events in the order of `mergeTraces` */
@@ -92,7 +94,8 @@ class TraceJudge {
     const before = this.nodes.get(node);
     if (before !== undefined && sequence > before.sequence) this.durable(before, sequence);
     for (const facts of before?.aborts ?? []) this.takeBack(facts, node);
-    this.nodes.set(node, { role, sequence, volatile: [], aborts: [] });
+    for (const { states, votes } of before?.refusals ?? []) if (!states.has(node)) votes.delete(node);
+    this.nodes.set(node, { role, sequence, volatile: [], aborts: [], refusals: [] });
   }
 
   private send(event: Of<"send">): void {
@@ -123,6 +126,8 @@ class TraceJudge {
         facts.alone = facts.members.length === 0;
         return;
       case "vote":
+        if (event.protocol === "2pc" && event.message["reason"] === "RESOURCE_FAILED" && !facts.states.has(event.node))
+          this.nodeOf(event).refusals.push(facts);
         return this.votes(facts, event, meaning.vote);
       case "decision":
         // This node was told abort by presumption but needs no decision: it voted read-only, or it has committed
@@ -329,7 +334,8 @@ class TraceJudge {
 
   private nodeOf({ node }: EventHeader): NodeFacts {
     let facts = this.nodes.get(node);
-    if (facts === undefined) this.nodes.set(node, (facts = { role: "", sequence: 0, volatile: [], aborts: [] }));
+    if (facts === undefined)
+      this.nodes.set(node, (facts = { role: "", sequence: 0, volatile: [], aborts: [], refusals: [] }));
     return facts;
   }
 

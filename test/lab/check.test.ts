@@ -25,6 +25,7 @@ const messages: Readonly<Record<string, Fields>> = {
   prepare: { kind: "prepare", participants: ["P1", "P2"] },
   yes: { kind: "vote", vote: "yes" },
   no: { kind: "vote", vote: "no" },
+  "database-away": { kind: "vote", vote: "no", reason: "RESOURCE_FAILED" },
   "read-only": { kind: "vote", vote: "read-only" },
   commit: { kind: "decision", decision: "commit" },
   abort: { kind: "decision", decision: "abort" },
@@ -148,6 +149,7 @@ describe("a run that keeps every rule", () => {
       "finds a prepare that was durable and not told of",
       [...asked, ...votes("P1"), "P2 writes prepare*", "P2 ends and starts", "P2 says yes to C", ...decided],
     ],
+    ["loses a refusal that has no record", [...asked, "P1 says database-away to C", "P1 starts", ...votes("P1")]],
     ["is told the decision twice", [...wholeCommit, "C starts", "C says commit to P1"]],
   ])("%s", (_name, lines) => {
     expect(judgeTrace(play(lines)).violations).toEqual([]);
@@ -175,6 +177,13 @@ describe("a run that breaks", () => {
       [...asked, ...votes("P1"), ...votes("P2"), ...decided, ...committed("P1"), "P2 writes aborted"],
     ],
     ["refinement", "yes after no", [...asked, "P1 says no to C", ...votes("P1")]],
+    ["refinement", "yes after no and a crash", [...asked, "P1 says no to C", "P1 starts", ...votes("P1")]],
+    ["refinement", "yes after a refusal of the same process", [...asked, "P1 says database-away to C", ...votes("P1")]],
+    [
+      "refinement",
+      "yes after a refusal whose tombstone was not forced",
+      [...asked, "P1 writes aborted", "P1 says database-away to C", "P1 starts", ...votes("P1")],
+    ],
     ["write-ahead", "a vote before the record is durable", [...asked, "P1 writes prepare*", "P1 says yes to C"]],
     [
       "write-ahead",

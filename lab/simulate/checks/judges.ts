@@ -94,6 +94,8 @@ interface Facts {
   told: Decision | null;
   /** By node that was told abort before it had voted: when it was able to process that message. */
   readonly toldAbort: Map<NodeId, number>;
+  /** Participants that got a message before they had read their database, and could record nothing (§A.20-3). */
+  readonly heldBy: Set<NodeId>;
   /** By node: when it has made its prepare record last. */
   readonly preparedAtMs: Map<NodeId, number>;
   excused: boolean;
@@ -123,6 +125,7 @@ export class Judges implements Probe {
   /** Whether the transaction's coordinator has dropped outcomes up to this id. */
   private isDropped: (id: TransactionId) => boolean = () => false;
   private isListed: (node: NodeId, id: TransactionId) => boolean = () => false;
+  private isHeld: (node: NodeId, id: TransactionId) => boolean = () => false;
   private diskOf: (node: NodeId) => Disk = () => new Disk("nobody's");
   private readonly closedIds = new ClosedRules((what) => this.violated("closed ids", what));
   private readonly histories = new Histories();
@@ -132,6 +135,10 @@ export class Judges implements Probe {
   watch(world: World): void {
     this.diskOf = (node) => world.host(node).disk;
     this.isListed = (node, id) => world.participant(node).database?.lists(id) === true;
+    this.isHeld = (node, id) => {
+      const { votes, engine } = world.participant(node).participant;
+      return votes?.areMissing === true && engine.mayBeLost(id);
+    };
     this.nowMs = () => world.timeline.nowMs;
     this.nextTurnMs = (node) => {
       const { heldUpUntilMs, rate } = world.host(node);
@@ -168,6 +175,7 @@ export class Judges implements Probe {
       collectedIn: 0,
       told: null,
       toldAbort: new Map(),
+      heldBy: new Set(),
       preparedAtMs: new Map(),
       excused: false,
       isLost: false,
@@ -273,11 +281,15 @@ export class Judges implements Probe {
     for (const facts of this.facts.values()) {
       const atMs = facts.toldAbort.get(node);
       if (atMs !== undefined && atMs >= this.nowMs() - TURN_MS) facts.toldAbort.delete(node);
+      if (!facts.heldBy.delete(node) || this.durable.has(`${node} ${facts.plan.id} aborted`)) continue;
+      facts.toldAbort.delete(node);
+      if (facts.firstVotes.get(node) === "no") facts.firstVotes.delete(node);
     }
   }
 
-  delivered(_from: NodeId, to: NodeId, { transaction, body }: Envelope): void {
+  delivered(_from: NodeId, to: NodeId, { transaction, protocol, body }: Envelope): void {
     const facts = this.facts.get(transaction);
+    if (protocol === "2pc" && facts?.plan.work.has(to) === true && this.isHeld(to, transaction)) facts.heldBy.add(to);
     if (facts === undefined || body.kind !== "decision" || body.decision !== "abort") return;
     const prepared = ["prepare", "paxos-prepare"].some((each) => this.durable.has(`${to} ${transaction} ${each}`));
     if (!facts.firstVotes.has(to) && !prepared && !facts.toldAbort.has(to))
