@@ -283,7 +283,8 @@ function onAbort(rules: Presumption, env: Env, state: State, from: NodeId): Part
       return aborted(forcesTombstone.active);
     case "last":
     case "prepared":
-      return aborted(acknowledged.abort);
+      // A branch that was found may be of a protocol that acknowledges the next copy from the tombstone (§A.20-4).
+      return aborted(acknowledged.abort || isFound(env, state));
     case "preparing":
       // A late copy of PREPARE must find the tombstone, so it is forced (§0.3).
       if (!state.onePhase) return aborted(forcesTombstone.unknown);

@@ -70,6 +70,22 @@ test.each([
   },
 );
 
+test("its abort is forced, since its real protocol may acknowledge a copy of the decision", async () => {
+  await start();
+  const abort = {
+    transaction: id,
+    protocol: "2pc-presumed-nothing",
+    body: { kind: "decision", decision: "abort" },
+  } as const;
+  const hasAcknowledged = () => sent.some(({ kind }) => kind === "ack");
+  host.participant.onEnvelopes("C", [abort, abort]);
+  await world.run(100, hasAcknowledged);
+  expect(hasAcknowledged()).toBe(true);
+  crash();
+  await start();
+  expect(state()).toBe("aborted");
+});
+
 test.each([1, 2])("it votes no and stays in doubt, after %i restarts", async (restarts) => {
   for (let count = 0; count < restarts; count += 1) {
     crash();
