@@ -258,13 +258,25 @@ export class ParticipantHost extends FollowerHost<Participant> {
       storage === "external-databases"
         ? new UnforcedVotes({ flag: this.votesFlag, isAllowed: true, redo: PLAIN_REDO })
         : undefined;
-    if (votes !== undefined) this.world.planted.changeVotes?.(votes);
+    if (votes !== undefined) {
+      this.world.planted.changeVotes?.(votes);
+      this.guardAdoption(votes);
+    }
     const resource = hasExternalDatabases(storage) ? this.connect(votes) : (this.opened?.resource ?? this.resource);
     const times = { clock: options.clock, lockWaitMs, heldUpUntilMs: () => this.heldUpUntilMs };
     this.watched = new WatchedResource(resource, times, (what) =>
       this.tell((probe) => probe.violated?.("progress", `${this.name}: ${what}`)),
     );
     return new Participant({ ...options, lockWaitMs, resource: this.watched, votes });
+  }
+
+  /** Found branches are written outside of any turn, where the scan would take a crash for the database's failure. */
+  private guardAdoption(votes: UnforcedVotes): void {
+    const found = votes.found.bind(votes);
+    votes.found = (listed) => {
+      this.guard(() => found(listed));
+      if (!this.isAlive) throw new Error("the process died");
+    };
   }
 
   private connect(votes: UnforcedVotes | undefined): ExternalResource {
