@@ -86,6 +86,19 @@ test("its abort is forced, since its real protocol may acknowledge a copy of the
   expect(state()).toBe("aborted");
 });
 
+test.each(["before", "torn", "failed", "after"] as const)(
+  "it outlives a crash at the write of its records: %s",
+  async (when) => {
+    host.start();
+    host.planned = { when, tail: "lost", skip: 0 };
+    await world.run(100);
+    expect(host.isAlive).toBe(false);
+    await start();
+    await say(COMMIT);
+    expect([state(), x(), alarms]).toEqual(["committed", 5, []]);
+  },
+);
+
 test.each([1, 2])("it votes no and stays in doubt, after %i restarts", async (restarts) => {
   for (let count = 0; count < restarts; count += 1) {
     crash();
