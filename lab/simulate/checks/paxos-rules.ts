@@ -46,6 +46,8 @@ interface Facts {
 export class PaxosRules {
   private readonly violated: (what: string) => void;
   private readonly facts = new Map<TransactionId, Facts>();
+  /** Rows about ids that have not begun. Another coordinator may abort a submit while it waits for a convoy. */
+  private readonly early = new Map<TransactionId, { readonly node: NodeId; readonly row: readonly Entry[] }[]>();
 
   constructor(violated: (what: string) => void) {
     this.violated = violated;
@@ -64,14 +66,24 @@ export class PaxosRules {
       refused: new Set(),
       asked: false,
     });
+    for (const { node, row } of this.early.get(id) ?? [])
+      this.durable(
+        node,
+        row.filter((entry) => "transaction" in entry && entry.transaction === id),
+      );
+    this.early.delete(id);
   }
 
   durable(node: NodeId, row: readonly Entry[]): void {
     for (const [at, entry] of row.entries()) {
       if (entry.kind !== "record" && entry.kind !== "closed" && entry.kind !== "dropped") continue;
       const facts = this.facts.get(entry.transaction);
-      if (facts === undefined) continue;
       const { transaction } = entry;
+      if (facts === undefined) {
+        const rows = this.early.get(transaction) ?? [];
+        if (rows.at(-1)?.row !== row) this.early.set(transaction, [...rows, { node, row }]);
+        continue;
+      }
       if (entry.kind === "record") this.record(node, transaction, facts, entry.record);
       if (entry.kind === "closed") this.closed(node, transaction, facts, entry.outcome.outcome);
       // Not dropped but written again at the end of the journal: all its records follow in the same row.
