@@ -27,7 +27,7 @@ const passing: Readonly<Record<string, ReadonlySet<string>>> = {
     // For GET /metrics.
     "counts",
     // The current turn, and what waits for the next one.
-    "queue",
+    "inbox",
     "scheduled",
     "serving",
     "closed",
@@ -42,7 +42,6 @@ const passing: Readonly<Record<string, ReadonlySet<string>>> = {
     "nextReply",
     // Of convoys. A restart presumes that an undecided one has aborted, and so have its members.
     "hooks",
-    "reserved",
     // Whether this process may answer others on the basis of its journal (runtime/engine/cluster/journal-confirmation.ts).
     "outgoing",
     "confirmation",
