@@ -9,6 +9,7 @@ import {
   isForced,
   parseTransactionId,
   protocols,
+  purposeOf,
   type LogRecord,
   type Machine,
   type NodeId,
@@ -203,11 +204,15 @@ function isKept({ outcome }: Outcome, { closed }: StoredOutcome, role: PeerRole)
 
 /**
  * Whether one outcome may replace another. A read-only branch may learn the decision later. Damage may be reported
- * later, and stays. The participants' decision replaces what an operator said. And an outcome may be kept for longer.
+ * later, and stays. The participants' decision replaces what an operator said. A commit of which acceptors knew only
+ * the decision may gain its convoy (protocols §C.10-5). And an outcome may be kept for longer.
  */
 function mayFollow({ outcome: before }: Outcome, { outcome: now }: Outcome): boolean {
   if (before === now || before.outcome === "read-only" || now.outcome === "heuristic" || isForced(before)) return true;
-  return isDeepStrictEqual({ ...before, until: now.until }, now);
+  const kept = { ...before, until: now.until };
+  const isMember = purposeOf(now.outcome, now.detail).kind === "convoy-member";
+  if (isMember && isDeepStrictEqual(kept, { ...now, detail: "", participants: [] })) return true;
+  return isDeepStrictEqual(kept, now);
 }
 
 /**

@@ -116,6 +116,19 @@ test("a restarted coordinator keeps the members' commits when it closes their id
   expect(first.engine.outcomes.convoys.size).toBe(0);
 });
 
+test("and names their convoy also if the acceptors have kept nothing but the decision", async () => {
+  lose((kind) => kind === "phase-2b");
+  const members = submitAll();
+  await dieUndecided();
+  expect(await outcomesAt(second, members)).toEqual(["committed"]);
+  await world.run(100);
+  first.start();
+  const detail = () => first.engine.outcomes.get(members[0]!.id)?.closed.detail;
+  expect([await outcomesAt(first, members), detail()]).toEqual([["committed"], ""]);
+  await world.run(10_000);
+  expect(detail()).toBe(`in the convoy ${[...prepared][0]}`);
+});
+
 test("and gives the members of an aborted convoy no commit", async () => {
   lose((kind) => kind === "paxos-prepare");
   const members = submitAll();
