@@ -33,8 +33,8 @@ interface NodeFacts {
    * crash may undo them.
    */
   readonly aborts: Facts[];
-  /** Transactions that it refused since its database had failed, which may leave no record (protocols §A.20-3). */
-  readonly refusals: Facts[];
+  /** Transactions in which its only vote is a refusal after a restart, which may leave no record (protocols §A.20-3). */
+  readonly refusals: Set<Facts>;
 }
 
 /** @param events in the order of `mergeTraces` */
@@ -95,7 +95,7 @@ class TraceJudge {
     if (before !== undefined && sequence > before.sequence) this.durable(before, sequence);
     for (const facts of before?.aborts ?? []) this.takeBack(facts, node);
     for (const { states, votes } of before?.refusals ?? []) if (!states.has(node)) votes.delete(node);
-    this.nodes.set(node, { role, sequence, volatile: [], aborts: [], refusals: [] });
+    this.nodes.set(node, { role, sequence, volatile: [], aborts: [], refusals: new Set() });
   }
 
   private send(event: Of<"send">): void {
@@ -126,8 +126,7 @@ class TraceJudge {
         facts.alone = facts.members.length === 0;
         return;
       case "vote":
-        if (event.protocol === "2pc" && event.message["reason"] === "RESOURCE_FAILED" && !facts.states.has(event.node))
-          this.nodeOf(event).refusals.push(facts);
+        this.noteRefusal(facts, event);
         return this.votes(facts, event, meaning.vote);
       case "decision":
         // This node was told abort by presumption but needs no decision: it voted read-only, or it has committed
@@ -238,6 +237,14 @@ class TraceJudge {
     if (wrong !== null) this.violated("chosen", event, wrong);
   }
 
+  private noteRefusal(facts: Facts, event: Of<"send">): void {
+    const { node, incarnation, protocol, message } = event;
+    const { refusals } = this.nodeOf(event);
+    const isRefusal = protocol === "2pc" && incarnation > 1 && message["reason"] === "RESOURCE_FAILED";
+    if (!isRefusal || facts.states.has(node)) refusals.delete(facts);
+    else if (!facts.votes.has(node)) refusals.add(facts);
+  }
+
   private votes(facts: Facts, event: Of<"send">, vote: TracedVote): void {
     const { node } = event;
     const first = facts.votes.get(node);
@@ -335,7 +342,7 @@ class TraceJudge {
   private nodeOf({ node }: EventHeader): NodeFacts {
     let facts = this.nodes.get(node);
     if (facts === undefined)
-      this.nodes.set(node, (facts = { role: "", sequence: 0, volatile: [], aborts: [], refusals: [] }));
+      this.nodes.set(node, (facts = { role: "", sequence: 0, volatile: [], aborts: [], refusals: new Set() }));
     return facts;
   }
 

@@ -96,6 +96,7 @@ function play(lines: readonly Line[]): TraceEvent[] {
 
 const asked: Line[] = ["C asks all", "C says prepare to P1", "C says prepare to P2"];
 const votes = (node: string): Line[] => [`${node} writes prepare*`, `${node} is durable`, `${node} says yes to C`];
+const refusesAfterRestart: Line[] = ["P1 starts", "P1 says database-away to C"];
 const decided: Line[] = [
   "C writes commit*",
   "C is durable",
@@ -149,7 +150,11 @@ describe("a run that keeps every rule", () => {
       "finds a prepare that was durable and not told of",
       [...asked, ...votes("P1"), "P2 writes prepare*", "P2 ends and starts", "P2 says yes to C", ...decided],
     ],
-    ["loses a refusal that has no record", [...asked, "P1 says database-away to C", "P1 starts", ...votes("P1")]],
+    ["loses a refusal that has no record", [...asked, ...refusesAfterRestart, "P1 starts", ...votes("P1")]],
+    [
+      "refuses a late copy after a read-only vote",
+      [...asked, "P1 says read-only to C", ...refusesAfterRestart, "P1 starts", ...votes("P2"), ...decided],
+    ],
     ["is told the decision twice", [...wholeCommit, "C starts", "C says commit to P1"]],
   ])("%s", (_name, lines) => {
     expect(judgeTrace(play(lines)).violations).toEqual([]);
@@ -178,11 +183,26 @@ describe("a run that breaks", () => {
     ],
     ["refinement", "yes after no", [...asked, "P1 says no to C", ...votes("P1")]],
     ["refinement", "yes after no and a crash", [...asked, "P1 says no to C", "P1 starts", ...votes("P1")]],
-    ["refinement", "yes after a refusal of the same process", [...asked, "P1 says database-away to C", ...votes("P1")]],
+    ["refinement", "yes after a refusal of the same process", [...asked, ...refusesAfterRestart, ...votes("P1")]],
+    [
+      "refinement",
+      "yes after a refusal of the first process",
+      [...asked, "P1 says database-away to C", "P1 starts", ...votes("P1")],
+    ],
+    [
+      "refinement",
+      "yes after no and a refusal",
+      [...asked, "P1 says no to C", ...refusesAfterRestart, "P1 starts", ...votes("P1")],
+    ],
+    [
+      "refinement",
+      "yes after a refusal and no",
+      [...asked, ...refusesAfterRestart, "P1 says no to C", "P1 starts", ...votes("P1")],
+    ],
     [
       "refinement",
       "yes after a refusal whose tombstone was not forced",
-      [...asked, "P1 writes aborted", "P1 says database-away to C", "P1 starts", ...votes("P1")],
+      [...asked, "P1 starts", "P1 writes aborted", "P1 says database-away to C", "P1 starts", ...votes("P1")],
     ],
     ["write-ahead", "a vote before the record is durable", [...asked, "P1 writes prepare*", "P1 says yes to C"]],
     [
@@ -232,5 +252,16 @@ describe("a run that breaks", () => {
       message: { kind: "vote" },
     };
     expect(judgeTrace([...events, arrival]).violations.map(({ rule }) => rule)).toEqual(["messages"]);
+  });
+});
+
+describe("a crash does not take a refusal", () => {
+  test.each([
+    ["under a protocol whose votes are forced", "2pc-presumed-nothing", []],
+    ["whose tombstone is durable", "2pc", ["P1 writes aborted*", "P1 is durable"]],
+  ] as const)("%s", (_name, protocol, more) => {
+    const events = play([...asked, ...refusesAfterRestart, ...more, "P1 starts", ...votes("P1")]);
+    const { violations } = judgeTrace(events.map((event) => Object.assign(event, { protocol })));
+    expect(violations.map(({ what }) => what)).toContain("P1 voted no, and now votes yes");
   });
 });

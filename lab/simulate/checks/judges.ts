@@ -94,8 +94,8 @@ interface Facts {
   told: Decision | null;
   /** By node that was told abort before it had voted: when it was able to process that message. */
   readonly toldAbort: Map<NodeId, number>;
-  /** Participants that got a message before they had read their database, and could record nothing (§A.20-3). */
-  readonly heldBy: Set<NodeId>;
+  /** Participants that said no, or were first told abort, only while they could record nothing (§A.20-3). */
+  readonly unrecorded: { readonly no: Set<NodeId>; readonly abort: Set<NodeId> };
   /** By node: when it has made its prepare record last. */
   readonly preparedAtMs: Map<NodeId, number>;
   excused: boolean;
@@ -175,7 +175,7 @@ export class Judges implements Probe {
       collectedIn: 0,
       told: null,
       toldAbort: new Map(),
-      heldBy: new Set(),
+      unrecorded: { no: new Set(), abort: new Set() },
       preparedAtMs: new Map(),
       excused: false,
       isLost: false,
@@ -281,19 +281,19 @@ export class Judges implements Probe {
     for (const facts of this.facts.values()) {
       const atMs = facts.toldAbort.get(node);
       if (atMs !== undefined && atMs >= this.nowMs() - TURN_MS) facts.toldAbort.delete(node);
-      if (!facts.heldBy.delete(node) || this.durable.has(`${node} ${facts.plan.id} aborted`)) continue;
-      facts.toldAbort.delete(node);
-      if (facts.firstVotes.get(node) === "no") facts.firstVotes.delete(node);
+      if (this.durable.has(`${node} ${facts.plan.id} aborted`)) continue;
+      if (facts.unrecorded.abort.delete(node)) facts.toldAbort.delete(node);
+      if (facts.unrecorded.no.delete(node)) facts.firstVotes.delete(node);
     }
   }
 
   delivered(_from: NodeId, to: NodeId, { transaction, protocol, body }: Envelope): void {
     const facts = this.facts.get(transaction);
-    if (protocol === "2pc" && facts?.plan.work.has(to) === true && this.isHeld(to, transaction)) facts.heldBy.add(to);
     if (facts === undefined || body.kind !== "decision" || body.decision !== "abort") return;
     const prepared = ["prepare", "paxos-prepare"].some((each) => this.durable.has(`${to} ${transaction} ${each}`));
-    if (!facts.firstVotes.has(to) && !prepared && !facts.toldAbort.has(to))
-      facts.toldAbort.set(to, this.nextTurnMs(to));
+    if (facts.firstVotes.has(to) || prepared || facts.toldAbort.has(to)) return;
+    facts.toldAbort.set(to, this.nextTurnMs(to));
+    if (protocol === "2pc" && facts.plan.work.has(to) && this.isHeld(to, transaction)) facts.unrecorded.abort.add(to);
   }
 
   sent(from: NodeId, to: NodeId, envelope: Envelope): void {
@@ -312,6 +312,9 @@ export class Judges implements Probe {
         if (body.vote === "no" && body.reason === "BRANCH_LOST") facts.isLost = true;
         // A second last resource aborts the transaction.
         if (body.vote === "last" && (facts.lastResource ??= from) !== from) facts.excused = true;
+        if (body.vote !== "no" || protocol !== "2pc" || !this.isHeld(from, transaction))
+          facts.unrecorded.no.delete(from);
+        else if (!facts.firstVotes.has(from)) facts.unrecorded.no.add(from);
         this.voted(facts, from, body.vote === "last" ? "yes" : body.vote);
         return;
       case "phase-2a":

@@ -71,7 +71,14 @@ export class PaxosRules {
         node,
         row.filter((entry) => "transaction" in entry && entry.transaction === id),
       );
-    this.early.delete(id);
+    if (
+      this.early.delete(id) &&
+      this.facts
+        .get(id)
+        ?.chosen.values()
+        .some((value) => value === "prepared") === true
+    )
+      this.violated(`${id}: "prepared" is chosen before the transaction has begun`);
   }
 
   durable(node: NodeId, row: readonly Entry[]): void {

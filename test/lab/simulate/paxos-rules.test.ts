@@ -5,6 +5,9 @@ import { PaxosRules } from "../../../lab/simulate/checks/paxos-rules.ts";
 
 const [id, protocol] = ["C.0001.00000001", "paxos-commit"] as const;
 const ballot = { counter: 1, node: "C2", incarnation: 1 };
+const work = new Map([["P1", ["add x 1"]]]);
+const acceptors = ["A1", "A2", "A3"];
+const plan = { id, protocol, acceptors, work, mode: "at once", timeoutMs: 0, since: 0, isSubmitted: true } as const;
 
 test.each([
   [["A1", "A2"], []],
@@ -14,10 +17,22 @@ test.each([
   const rules = new PaxosRules((what) => void violations.push(what));
   const record = { kind: "accept", ballot, membership: null, proposals: [] } as const;
   for (const node of accepting) rules.durable(node, [{ kind: "record", transaction: id, protocol, record }]);
-  const work = new Map([["P1", ["add x 1"]]]);
-  const acceptors = ["A1", "A2", "A3"];
-  rules.begun({ id, protocol, acceptors, work, mode: "at once", timeoutMs: 0, since: 0, isSubmitted: true });
+  rules.begun(plan);
   rules.sent("C", { transaction: id, protocol, body: { kind: "paxos-prepare" } as never });
   rules.sent("C", { transaction: id, protocol, body: { kind: "decision", decision: "abort" } });
   expect(violations).toEqual(expected);
+});
+
+test("an early vote to commit is a violation", () => {
+  const violations: string[] = [];
+  const rules = new PaxosRules((what) => void violations.push(what));
+  const record = {
+    kind: "accept",
+    ballot,
+    membership: { coordinator: "C", participants: ["P1"], group: { version: 1, acceptors } },
+    proposals: [{ participant: "P1", value: "prepared" }],
+  } as const;
+  for (const node of acceptors) rules.durable(node, [{ kind: "record", transaction: id, protocol, record }]);
+  rules.begun(plan);
+  expect(violations).toEqual([`${id}: "prepared" is chosen before the transaction has begun`]);
 });
