@@ -4,7 +4,14 @@
  * then it acts on no message about such an id.
  */
 
-import { recordsOfFound, sequenceEndOf, type Message, type NodeId, type TransactionId } from "../protocols/index.ts";
+import {
+  recordsOfFound,
+  sequenceEndOf,
+  type Message,
+  type MessageKind,
+  type NodeId,
+  type TransactionId,
+} from "../protocols/index.ts";
 import { REFUSED_MS, type Engine, type Envelope, type Network } from "../runtime/engine/index.ts";
 
 /** Whether the journal may lack votes. Earlier releases refuse it then: they would roll those branches back. */
@@ -24,6 +31,7 @@ export interface UnforcedVotesOptions {
 
 /** The only protocol whose participants need nothing but the id to find the decision. */
 const PROTOCOL = "2pc";
+const ASKS_FOR_WORK: ReadonlySet<MessageKind> = new Set(["work", "prepare", "last-work"]);
 
 export class UnforcedVotes {
   private readonly options: UnforcedVotesOptions;
@@ -93,11 +101,11 @@ export class UnforcedVotes {
     if (node === null || waiting === null || protocol !== PROTOCOL || !this.isLost(transaction)) return [envelope];
     const refusal = failure === null ? null : refusalOf(body, failure);
     if (refusal !== null) node.network.send(from, [{ transaction, protocol, body: refusal }]);
+    // Earlier requests may wait from before the database failed.
+    if (refusal !== null && waiting.has(transaction)) node.engine.dropWaiting(transaction, ASKS_FOR_WORK);
     if (refusal?.kind === "work-failed") return [];
     // A branch in one phase has a forced record before its commit. Without one it may be aborted.
     if (body.kind === "commit-one-phase" || body.kind === "resolve-one-phase") return [envelope];
-    // An earlier copy may wait from before the database failed.
-    if (refusal !== null && waiting.has(transaction)) node.engine.refuse(transaction, body.kind);
     if (!waiting.has(transaction) && node.engine.reserve(transaction)) waiting.add(transaction);
     if (isCommit(envelope)) this.toCommit.add(transaction);
     return [refusal === null ? envelope : { ...envelope, timeoutMs: REFUSED_MS }];

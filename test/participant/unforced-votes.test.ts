@@ -1,12 +1,14 @@
 /** A participant whose crash has taken the record of its vote, in a simulated cluster (protocols §A.20). */
 
 import { beforeEach, expect, test } from "vitest";
+import { Judges } from "../../lab/simulate/checks/judges.ts";
 import type { ParticipantHost } from "../../lab/simulate/world/hosts.ts";
 import { World } from "../../lab/simulate/world/world.ts";
 import { UNLINKED_MS } from "../../participant/participant.ts";
 import type { Message, TransactionId } from "../../protocols/index.ts";
 
 let world: World;
+let judges: Judges;
 let host: ParticipantHost;
 let id: TransactionId;
 /** What P1 has sent since its crash. */
@@ -16,13 +18,16 @@ let alarms: string[];
 /** P1 has voted yes and crashed. From now on no message arrives: the test speaks for the coordinator. */
 beforeEach(async () => {
   [sent, alarms] = [[], []];
+  judges = new Judges();
   world = new World({ storage: "external-databases" }, [
+    judges,
     {
       sent: (from, _to, { body }) => void (from === "P1" && sent.push(body)),
       alarm: (_node, _id, alarm) => void alarms.push(alarm),
     },
   ]);
   host = world.participant("P1");
+  judges.watch(world);
   world.startAll();
   await world.run(2_000);
   world.network.rule = ({ envelope }) => (envelope === null || envelope.body.kind === "prepare" ? [1] : []);
@@ -50,6 +55,7 @@ async function say(body: Message): Promise<void> {
 }
 
 const COMMIT: Message = { kind: "decision", decision: "commit" };
+const ABORT: Message = { kind: "decision", decision: "abort" };
 const PREPARE: Message = { kind: "prepare", participants: ["P1", "P2"], token: null, workCount: 0, work: null };
 const state = () => host.engine.live(id)?.view.state ?? host.engine.outcomes.get(id)?.closed.outcome;
 const votes = () => sent.flatMap((body) => (body.kind === "vote" ? body.vote : []));
@@ -174,6 +180,71 @@ test.each([
   world.losesDatabase = () => false;
   await world.run(3_000, () => state() !== undefined);
   expect([state(), host.database?.lists(id), votes().includes("yes")]).toEqual([end, false, false]);
+});
+
+test.each([
+  ["runs when the database is back", 0, ["worked"], "active"],
+  ["never runs once a copy of it was refused", 1, ["work-failed"], undefined],
+])("a WORK that came before the database failed %s", async (_, copies, answers, end) => {
+  const { work } = (await delayedPrepare()) as Message & { kind: "work" };
+  world.losesDatabase = () => true;
+  host.start();
+  for (let count = 0; count <= copies; count += 1) await say({ kind: "work", token: null, item: 1, work });
+  world.losesDatabase = () => false;
+  await world.run(3_000);
+  expect([sent.map(({ kind }) => kind).filter((kind) => kind.startsWith("work")), state()]).toEqual([answers, end]);
+});
+
+test("a PREPARE keeps waiting when another id is refused, or a message asks for no work", async () => {
+  const prepare = await delayedPrepare();
+  world.losesDatabase = () => true;
+  host.start();
+  await say(prepare);
+  await say({ kind: "pending" });
+  host.engine.dropWaiting(`${id.slice(0, -1)}z`, new Set(["prepare"]));
+  world.losesDatabase = () => false;
+  await world.run(3_000);
+  expect(state()).toBe("in-doubt");
+});
+
+test("a decision that waits for the database outlives a refusal and its coordinator", async () => {
+  await start(true);
+  await say(COMMIT);
+  await say(PREPARE);
+  world.host("C").crash("lost");
+  await world.run(5 * UNLINKED_MS);
+  world.losesDatabase = () => false;
+  await world.run(10_000);
+  expect(x()).toBe(5);
+});
+
+test.each([
+  ["no while unread", 0],
+  ["abort while unread", 0],
+  ["no once read", 1],
+  ["abort once read", 1],
+  ["no at first, no while unread", 1],
+  ["no while unread, no once read", 1],
+])("the simulator lets a crash take only what could not be recorded: %s", async (events, count) => {
+  const prepare = await delayedPrepare();
+  const about = { transaction: id, protocol: "2pc" } as const;
+  const no = { kind: "vote", vote: "no", reason: "RESOURCE_FAILED", detail: "" } as const;
+  for (const phase of ["at first", "while unread", "once read"]) {
+    if (phase === "once read") world.losesDatabase = () => false;
+    else await start(phase === "while unread");
+    await world.run(3_000);
+    judges.delivered("C", "P1", { ...about, body: { kind: "pending" } });
+    if (events.includes(`no ${phase}`)) judges.sent("P1", "C", { ...about, body: no });
+    if (events.includes(`abort ${phase}`)) judges.delivered("C", "P1", { ...about, body: ABORT });
+    await world.run(100);
+    if (phase === "while unread") continue;
+    host.participant.votes?.allow();
+    crash();
+  }
+  await start();
+  await say(prepare);
+  expect(votes()).toEqual(["yes"]);
+  expect(judges.violations.filter(({ rule }) => rule === "refinement")).toHaveLength(count);
 });
 
 test("if a second crash takes the refusal, a late copy is prepared and follows the decision", async () => {
