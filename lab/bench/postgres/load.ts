@@ -10,7 +10,7 @@ import type { StartedServer } from "../processes.ts";
 import { clientWay, untilCommitted, withKey } from "../ways/library.ts";
 import type { Way } from "../ways/way.ts";
 import { httpWay, interactiveWay, wayBy } from "./client-ways.ts";
-import { serviceWay } from "./service-ways.ts";
+import { enlistedCallerWay, serviceWay } from "./service-ways.ts";
 import { CONNECTIONS } from "./service.ts";
 
 export interface Accounts {
@@ -27,8 +27,17 @@ export interface Accounts {
 export interface TransferRequest extends Loop {
   /** `local`: a commit on each server. `raw`: manual two-phase commit. `embedded`: all nodes in this process. Otherwise a coordinator's address. */
   readonly way: string;
-  /** How the statements get there. `keyed`: a submit with a key. The last three: services run them. */
-  readonly calls: "submit" | "keyed" | "http" | "interactive" | "services" | "join-pg" | "enlisted";
+  /** How the statements get there. `keyed`: a submit with a key. From `services` on, services run them. */
+  readonly calls:
+    | "submit"
+    | "keyed"
+    | "http"
+    | "interactive"
+    | "services"
+    | "join-pg"
+    | "services-keyed"
+    | "enlisted"
+    | "enlisted-caller";
   /** nemcon's processes, the coordinator first. */
   readonly servers: readonly StartedServer[];
 }
@@ -88,6 +97,8 @@ function wayOf({ way: name, calls }: TransferRequest): Way {
   if (calls === "services") return serviceWay(name, accounts.services, "/join");
   if (calls === "join-pg") return serviceWay(name, accounts.services, "/join-pg");
   if (calls === "enlisted") return serviceWay(name, accounts.enlisted, "/local");
+  if (calls === "services-keyed") return serviceWay(name, accounts.services, "/join", true);
+  if (calls === "enlisted-caller") return enlistedCallerWay(name, accounts.enlisted, poolOf("bank-1"));
   if (calls === "http") return httpWay(name);
   if (calls === "interactive") return interactiveWay(name);
   const commit = name === "local" ? commitLocally : name === "raw" ? commitByHand : null;
@@ -131,6 +142,12 @@ export const methods = {
       await pool.query("CREATE TABLE entry (transfer int PRIMARY KEY, account int NOT NULL, cents int NOT NULL)");
       await pool.query("VACUUM ANALYZE account");
     }
+  },
+
+  /** For a second client process, whose transfers need numbers of their own. */
+  share: (given: Accounts): void => {
+    accounts = { ...given, random: new SeededRandom(given.seed) };
+    transfers = 2 ** 30;
   },
 
   /** Starts a coordinator and participants in this process. */

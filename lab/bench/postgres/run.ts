@@ -51,15 +51,13 @@ export async function benchPostgres(options: PostgresBenchOptions): Promise<Post
       const urls = Object.fromEntries(servers.map(({ url }, at) => [`bank-${at + 1}`, url]));
       const load = processes.worker("load", "postgres");
       const services = await startServices(processes, urls, false);
-      const needsEnlisted = ways.some((way) => transferWays[way].calls === "enlisted");
+      const needsEnlisted = ways.some((way) => transferWays[way].calls.startsWith("enlisted"));
       const enlisted = needsEnlisted ? await startServices(processes, urls, true) : {};
-      await load.call("create", {
-        urls,
-        services,
-        enlisted,
-        rows: options.workload.records,
-        seed: options.workload.seed,
-      });
+      const accounts = { urls, services, enlisted, rows: options.workload.records, seed: options.workload.seed };
+      await load.call("create", accounts);
+      const caller = only.has("enlisted-caller") ? processes.worker("enlisted-caller", "postgres") : null;
+      await caller?.call("share", accounts);
+      const loadOf = (way: TransferWay): StartedWorker => (way === "enlisted-caller" ? caller : null) ?? load;
       const targetOf = async (commit: (typeof transferWays)[TransferWay]["commit"]): Promise<Target> => {
         if (commit === "embedded") await load.call("embed", join(directory, commit));
         if (commit === "local" || commit === "raw" || commit === "embedded") return { way: commit, servers: [] };
@@ -74,7 +72,7 @@ export async function benchPostgres(options: PostgresBenchOptions): Promise<Post
       let steps = 0;
       const progress: BenchOptions["progress"] = (step, all, what) =>
         options.progress(step, (steps = all) + more, what);
-      const measurements = await allRounds({ ...options, progress }, load, ways, targets, Object.values(urls));
+      const measurements = await allRounds({ ...options, progress }, loadOf, ways, targets, Object.values(urls));
       const onRound = (number: number): void =>
         progress(steps + number, steps, `round ${number} of ${rounds}: a sidecar`);
       const ofSidecar = { processes, load, directory: join(directory, "sidecar"), urls, rounds, seconds, onRound };
@@ -135,7 +133,7 @@ async function startCluster(
 
 async function allRounds(
   { rounds, seconds, warmUpSeconds, progress, afterRound }: PostgresBenchOptions,
-  load: StartedWorker,
+  loadOf: (way: TransferWay) => StartedWorker,
   ways: readonly TransferWay[],
   targets: ReadonlyMap<string, Target>,
   urls: readonly string[],
@@ -150,7 +148,7 @@ async function allRounds(
     const { title, commit, calls } = transferWays[way];
     progress((step += 1), steps, `${what}: ${title}, ${loop.concurrency}`);
     const times = { warmUpMs: seconds * 1_000 * WARM_UP_PART, measureMs: seconds * 1_000 };
-    return load.call<TransferResult>("run", { ...targets.get(commit), calls, ...times, ...loop });
+    return loadOf(way).call<TransferResult>("run", { ...targets.get(commit), calls, ...times, ...loop });
   };
   for (const way of warmed) {
     const { commit, calls } = transferWays[way];

@@ -1,6 +1,9 @@
 /** Transfers by calls to two services (service.ts), one after the other, with the same `fetch` in every way. */
 
+import { randomUUID } from "node:crypto";
+import type { Pool } from "pg";
 import { connect } from "../../../client/index.ts";
+import { enlist } from "../../../orm/index.ts";
 import type { OneShot } from "../../index.ts";
 import type { Way, WayAnswer } from "../ways/way.ts";
 import { wayBy } from "./client-ways.ts";
@@ -18,9 +21,37 @@ type Transfer = (calls: readonly Call[]) => Promise<WayAnswer>;
  * @param name `local`, `raw`, or the address of the coordinator that gives tickets
  * @param origins by participant: the address of its service
  * @param path of the calls with a ticket
+ * @param isKeyed whether each transaction has an idempotency key
  */
-export function serviceWay(name: string, origins: Readonly<Record<string, string>>, path: string): Way {
-  const transfer = name === "local" ? commitLocally : name === "raw" ? commitManually : withTickets(name, path);
+export function serviceWay(
+  name: string,
+  origins: Readonly<Record<string, string>>,
+  path: string,
+  isKeyed = false,
+): Way {
+  const transfer =
+    name === "local" ? commitLocally : name === "raw" ? commitManually : withTickets(name, path, isKeyed);
+  return wayOver(origins, transfer);
+}
+
+/**
+ * The README's way: an enlisted caller names the services, and calls them with the plain `fetch`. It runs no statement of
+ * its own, so that the work equals that of the other ways. `enlist` patches `fetch` for the whole process.
+ *
+ * @param pool of the first participant's database
+ */
+export function enlistedCallerWay(address: string, origins: Readonly<Record<string, string>>, pool: Pool): Way {
+  const services = Object.fromEntries(Object.entries(origins).map(([participant, origin]) => [origin, participant]));
+  const caller = enlist(pool, { client: connect(address), participant: Object.keys(origins)[0], services });
+  return wayOver(origins, async (calls) => {
+    const { kind } = await caller.transact(async () => {
+      for (const call of calls) await post(call, "/local");
+    });
+    return kind === "forgotten" ? "unknown" : kind;
+  });
+}
+
+function wayOver(origins: Readonly<Record<string, string>>, transfer: Transfer): Way {
   const callsOf = ({ number, branches }: OneShot): Call[] =>
     branches.map(({ participant, operations: [operation] }) => {
       const [cents = 0, account = 0] = Object.values(operation?.parameters ?? []).map(Number);
@@ -47,12 +78,13 @@ async function commitManually(calls: readonly Call[]): Promise<WayAnswer> {
   return "committed";
 }
 
-function withTickets(address: string, path: string): Transfer {
+function withTickets(address: string, path: string, isKeyed: boolean): Transfer {
   const client = connect(address);
   return async (calls) => {
+    const options = isKeyed ? { key: randomUUID() } : {};
     const { kind } = await client.transact(async (tx) => {
       for (const { participant, origin, init } of calls) await tx.on(participant).fetch(origin + path, init);
-    });
+    }, options);
     return kind === "forgotten" ? "unknown" : kind;
   };
 }
