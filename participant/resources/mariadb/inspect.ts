@@ -204,6 +204,21 @@ export async function rightsOf(run: RunStatements, variables: Variables): Promis
   return findings;
 }
 
+const SCHEMA_CHANGES = `SELECT 1 FROM information_schema.processlist
+  WHERE state IN ('Waiting for table metadata lock', 'altering table', 'copy to tmp table') LIMIT 1`;
+/** Fails without the right PROCESS. The process list would leave out the sessions of other users in silence. */
+const NEEDS_PROCESS = "SELECT count(*) FROM information_schema.innodb_buffer_pool_stats";
+
+/** For a user who can't see what other sessions do, every running statement counts as a schema change. */
+export async function mayChangeSchema(run: RunStatements): Promise<boolean> {
+  try {
+    return (await run(statement(NEEDS_PROCESS), statement(SCHEMA_CHANGES))).rows.length > 0;
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    return Number((await run(statement("SHOW GLOBAL STATUS LIKE 'Threads_running'"))).rows[0]?.[1]) !== 1;
+  }
+}
+
 /** Any user may end a prepared branch. To end the sessions of another user needs a right, and to see them PROCESS. */
 export async function takeoverRightsOf(run: RunStatements, service: string): Promise<Finding[]> {
   const failed = (await rightsOf(run, await variablesOf(run))).filter(({ verdict }) => verdict === "failed");

@@ -6,6 +6,7 @@ import { readAddress } from "./address.ts";
 import {
   findingsIn,
   lockWaitsOf,
+  mayChangeSchema,
   rightsOf,
   sharedVariableOf,
   TABLES,
@@ -58,9 +59,8 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
   return {
     reports: mariadbReports,
     pinsBranches: true,
-    schemaChangeWaits: statement(
-      "SELECT 1 FROM information_schema.processlist WHERE state = 'Waiting for table metadata lock' LIMIT 1",
-    ),
+    // MySQL keeps the metadata locks of a prepared branch without its session.
+    mayChangeSchema: async (run) => !latest.isMysql && mayChangeSchema(run),
     // MySQL limits only SELECTs, and MariaDB's limit leaves procedures out.
     limitsStatements: false,
     // The server renews its tables of locks only if nobody has read them for a tenth of a second.

@@ -211,13 +211,7 @@ export class SqlBranch implements LockHolder {
 
   private async closeUnlessNeeded(): Promise<void> {
     const { ownership, server } = this.setting;
-    const question = this.connection?.isOpen === true ? server.schemaChangeWaits : undefined;
-    const isNeeded =
-      question !== undefined &&
-      (await ownership.run(question).then(
-        ({ rows }) => rows.length > 0,
-        () => true,
-      ));
+    const isNeeded = this.connection?.isOpen && (await server.mayChangeSchema?.(ownership.run).catch(() => true));
     if (this.unpin === undefined) return;
     if (isNeeded) return void this.unpin.refresh();
     this.connection?.close();

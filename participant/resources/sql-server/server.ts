@@ -186,8 +186,8 @@ export interface SqlServer {
   readonly tickets?: ServerTickets;
   /** Whether only the session that prepared a branch can end it, for as long as that session lives. */
   readonly pinsBranches: boolean;
-  /** Has a row while a schema change may wait for a branch, whose session must then stay (protocols §A.14). */
-  readonly schemaChangeWaits?: ServerStatement;
+  /** Whether a schema change may be running or waiting. A prepared branch then keeps its session (protocols §A.14). */
+  mayChangeSchema?(run: RunStatements): Promise<boolean>;
   /** Whether the server ends every statement after `statementMs` by itself. */
   readonly limitsStatements: boolean;
   /** How often `lockWaits` has news, in milliseconds. */

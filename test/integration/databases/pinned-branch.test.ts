@@ -4,13 +4,15 @@ import { expect, onTestFinished, test } from "vitest";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { ADD, ExternalCluster, until } from "./cluster.ts";
 
-test.skipIf(isMissing("mariadb"))(
-  "a branch in doubt keeps its session while a schema change waits for it",
-  async () => {
+test.skipIf(isMissing("mariadb")).each(["PROCESS", "USAGE"])(
+  "a branch in doubt keeps its session while a schema change of another user waits for it, with the right %s",
+  async (right) => {
     const server = await startServer("mariadb", { "general-log": 1, "log-output": "TABLE" });
     onTestFinished(() => server.close());
     const cluster = await ExternalCluster.start();
-    const [bank, vote] = [await cluster.bank(server, "a"), Promise.withResolvers<{ vote: string }>()];
+    await server.sql("", "CREATE USER app", "GRANT ALL ON `bank%`.* TO app", `GRANT ${right} ON *.* TO app`);
+    const bank = await cluster.bank(server, "a", (name) => ({ database: server.urlOf(name, "app") }));
+    const vote = Promise.withResolvers<{ vote: string }>();
     (await cluster.application("slow")).vote = () => vote.promise;
     const tx = await cluster.client.begin();
     await tx.on("a").sql(ADD, [5, 1]);
@@ -21,7 +23,7 @@ test.skipIf(isMissing("mariadb"))(
     await until("the change waits for the branch", waits);
     const outcome = tx.commit();
     const looks =
-      "SELECT 1 FROM mysql.general_log WHERE argument LIKE 'SELECT 1 FROM information_schema%metadata lock%'";
+      "SELECT 1 FROM mysql.general_log WHERE argument LIKE 'SELECT count(*) FROM information_schema.innodb_buffer%'";
     await until(
       "the participant has looked twice",
       async () => (await bank.sql(looks)).length >= 2 || !(await waits()),
