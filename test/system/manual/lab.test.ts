@@ -1,8 +1,8 @@
-/** The commands of the page on the lab run as they stand. */
+/** The commands of the pages on the lab and on comparing protocols run as they stand. */
 
 import { expect, test } from "vitest";
 import { inSoak } from "../../support/counts.ts";
-import { pageOf } from "./page.ts";
+import { pageOf, readmeCommand } from "./page.ts";
 import { Terminal } from "./terminal.ts";
 
 test("simulating, drawing, exploring and comparing", async () => {
@@ -14,7 +14,11 @@ test("simulating, drawing, exploring and comparing", async () => {
   expect(await terminal.run(page("--workload takeovers"))).toContain("VALID");
   expect(await terminal.run(page("nemcon check"))).toContain("forced write");
   expect(await terminal.run(page("nemcon explore"))).toContain("288");
-  const compare = page("nemcon compare");
+
+  const comparing = pageOf("docs/use/comparing.md");
+  expect(await terminal.run(comparing("--simulated"))).toContain("paxos-commit");
+  const compare = comparing("--quick");
+  expect(readmeCommand("compare").replace(/ +#.*/, "")).toBe(compare);
   // It takes a minute. Its verdict is unknown, with exit code 2, on a machine that is too busy for its rate.
   if (inSoak) expect(await terminal.run(`${compare.trim()} || test $? = 2`)).toContain("paxos-commit");
 });

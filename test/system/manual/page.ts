@@ -23,3 +23,10 @@ export function pageOf(path: string): (words: string) => string {
     return left.splice(at, 1).join("");
   };
 }
+
+/** The README's example of a subcommand, with the installed command in place of the clone's. */
+export function readmeCommand(subcommand: string): string {
+  const example = examplesOf("README.md").find((each) => each.startsWith(`bin/nemcon.cjs ${subcommand} `));
+  if (example === undefined) throw new Error(`README.md has no example of ${subcommand}.`);
+  return example.replace("bin/nemcon.cjs", "nemcon");
+}

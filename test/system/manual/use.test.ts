@@ -8,13 +8,13 @@ import { connect as connectNats } from "@nats-io/transport-node";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { natsProgram, NatsServer } from "../../support/nats.ts";
-import { pageOf } from "./page.ts";
+import { pageOf, readmeCommand } from "./page.ts";
 import { Terminal } from "./terminal.ts";
 
 const SMALL = "nemcon dev --acceptors 0 --coordinators 1";
 const CLIENT = 'import { connect } from "nemcon";\nconst client = connect("127.0.0.1:7410");\n';
 
-test("the library, HTTP, defined operations and monitoring", async () => {
+test("the library, HTTP, the sidecar, defined operations and monitoring", async () => {
   const terminal = new Terminal();
   await terminal.dev(`${SMALL} --customers 10`);
 
@@ -22,14 +22,20 @@ test("the library, HTTP, defined operations and monitoring", async () => {
   await terminal.save(client("connect(") + client("submit(") + client("transact("), "client.mts");
   expect(await terminal.run("node client.mts")).toMatch(/^\[ \{ balance: \d+ \} \]\n\d+\n$/);
 
-  // Before the sidecar below ends, which is a problem for the console.
+  // Before the sidecars below end, which is a problem for the console.
   expect(await terminal.run(pageOf("docs/operate/console.md")(".problems"))).toMatch(/^true$/m);
 
   const http = pageOf("docs/use/http.md");
   expect(await terminal.run(http("Idempotency-Key"))).toContain('"outcome":"committed"');
   expect(await terminal.run(http("/begin"))).toMatch(/"rows":\[\[-?\d+\]\].*"outcome":"committed"/s);
   expect(await terminal.run(http("/messages"))).toMatch(/"committed".*"body":\{"customer":1\}.*"operation":\{"take":/s);
-  expect(await terminal.run(http("sidecar"))).toMatch(/^http:\/\/127\.0\.0\.1:\d+\norders$/m);
+
+  const sidecar = pageOf("docs/use/sidecar.md");
+  await terminal.save(sidecar("# app.py"));
+  const twice = sidecar("nemcon sidecar").repeat(2);
+  expect((await terminal.run(twice)).match(/^committed\n\[\(1, 'lamp'\)\]$/gm)).toHaveLength(2);
+  const inReadme = readmeCommand("sidecar").replace("sidecar", "$& --coordinators 127.0.0.1:7410");
+  expect(await terminal.run(inReadme)).toContain('"outcome":"committed"');
 
   const defined = pageOf("docs/use/defined-operations.md");
   await terminal.save(defined("otherwise"));
