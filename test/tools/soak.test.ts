@@ -1,11 +1,12 @@
 /** A soak gives each kind of work its turn, begins where its seed says, and leaves nothing of a job that it stops. */
 
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { runJob } from "../../tools/soak/job.ts";
 import { kindsIn, Turns, type Job } from "../../tools/soak/work.ts";
+import { leftOut } from "../../tools/tiers.ts";
 import { freshDirectory } from "../cli/nemcon.ts";
 import { isAlive } from "../system/dev.ts";
 
@@ -25,6 +26,13 @@ test.each([
 ])("the kind %s has %s", (kind, words) => {
   const commands = kinds.find(({ name }) => name === kind)?.jobs.map((job) => job(1).command);
   expect(commands).toContainEqual(expect.stringContaining(words));
+});
+
+test("every test file runs in CI or in the soak", () => {
+  const inCi = globSync("test/**/*.test.ts", { cwd: root, exclude: leftOut("ci", []) });
+  const soaked = kinds.flatMap(({ jobs }) => jobs.flatMap((job) => job(1).args));
+  const all = globSync("test/**/*.test.ts", { cwd: root });
+  expect(all.filter((file) => !inCi.includes(file) && !soaked.includes(file))).toEqual([]);
 });
 
 /** The turns of one processor, if jobs take as long as `msOf` says. */

@@ -3,7 +3,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { readManifest } from "../spec/manifest.ts";
-import { soakOnly } from "../tiers.ts";
+import { leftOut, soakOnly } from "../tiers.ts";
 
 /** One run of Node, in the root of the repository. */
 export interface Job {
@@ -21,7 +21,7 @@ export interface Kind {
 /** The kind of a test file is the first one whose pattern it matches. */
 const patterns = {
   kills: /kill-at-|system\/\w+\/(databases|old-copies|pipeline)\./,
-  load: /system\/\w+\/(bench|flood|million|overload|sidecar|streams)\.|participant\/retention/,
+  load: /system\/\w+\/(bench|bench-replicas|flood|million|overload|sidecar|streams)\.|participant\/retention/,
   processes: /^test\/(system|released|cli|integration)\//,
   models: /explore\/|ballots|tools\/spec/,
   statements: /^test\/participant\//,
@@ -51,10 +51,11 @@ function configuration(name: string): Job {
   return { args: ["tools/spec.ts", ...args], environment: {}, command: `npm run spec -- ${args.join(" ")}` };
 }
 
-/** All that does more in the soak than in CI. A new test file is found by what it imports. */
+/** All that CI leaves out, or that does more in the soak. A new test file is found by what it imports. */
 export function kindsIn(root: string): Kind[] {
+  const notInCi = new Set(globSync(leftOut("ci", []), { cwd: root }));
   const files = globSync("test/**/*.test.ts", { cwd: root, exclude: [soakOnly] })
-    .filter((file) => DOES_MORE.test(readFileSync(join(root, file), "utf8")))
+    .filter((file) => notInCi.has(file) || DOES_MORE.test(readFileSync(join(root, file), "utf8")))
     .toSorted();
   const kindOf = (file: string): string | undefined =>
     Object.entries(patterns).find(([, pattern]) => pattern.test(file))?.[0];
