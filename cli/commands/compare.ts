@@ -71,7 +71,7 @@ export function define(command: Command, shell: Shell): void {
     )
     .option(
       "--workload <name>",
-      "transactions of your own in a .sql file (docs/internals/lab.md), or smallbank, kv, …; each protocol then runs alone",
+      "transactions of your own in a .sql file (docs/use/comparing.md), or smallbank, kv, …; each protocol then runs alone",
     )
     .option("--seed <number>", "seed of the random transactions", count, 1)
     .option("--simulated", "compare what distance costs instead, in virtual time: a city, a continent, the world")

@@ -71,7 +71,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon dev --participant orders=orders.sql --participant payments=payments.sql", "with tables of your own"],
     ["nemcon dev --demo", "the same cluster, with the demonstration first"],
     ["nemcon dev --once --json", "the demonstration alone, its verdict as JSON"],
-    ["nemcon dev --once --workload shop.sql", "the demonstration with transactions of your own: docs/internals/lab.md"],
+    ["nemcon dev --once --workload shop.sql", "the demonstration with transactions of your own: docs/use/comparing.md"],
     ["nemcon dev --port 0 --directory data", "on any free ports, with data that is kept"],
   ]);
 }

@@ -1,6 +1,6 @@
 /**
  * Parses a workload file: SQL in sections that start with a `-- nemcon:` line, and `\set` lines as in pgbench.
- * docs/internals/lab.md shows an example.
+ * docs/use/comparing.md describes the format.
  */
 
 import { parseExpression, type Expression } from "./expression.ts";
