@@ -12,7 +12,7 @@ import { startServer, type DatabaseServer } from "../../support/database-servers
 import { panelQueries, shippedRules, startPrometheus, type Labels, type Prometheus } from "../../support/prometheus.ts";
 import { Cluster, eventually, main, NEVER_MS, RECOVERY_MS, Server } from "../processes.ts";
 import { ReplicaProcess } from "../replicas/replicas.ts";
-import { seenIn, unknownIn } from "./metric-names.ts";
+import { documentedMetrics, seenIn, servedMetrics, unknownIn } from "./metric-names.ts";
 
 /** How long a minute of the rules takes here. */
 const MINUTE_MS = 2_000;
@@ -121,6 +121,17 @@ test("under load and after a rolling restart of replicas, no alert fires or is a
     RECOVERY_MS + HEALTHY_MINUTES * MINUTE_MS,
   ).finally(() => stop.abort());
   await worker;
+});
+
+test("the reference lists exactly the metrics that servers have, with their types and labels", async () => {
+  // Without an open transaction, nemcon_open_transactions has no sample that shows its label.
+  const open = await cluster.client.begin();
+  const texts = await Promise.all(
+    servers().map(async ({ address }) => (await fetch(`http://${address}/metrics`)).text()),
+  );
+  await open.abort();
+  const page = readFileSync(new URL("../../../docs/reference/metrics.md", import.meta.url), "utf8");
+  expect(documentedMetrics(page)).toEqual(servedMetrics(texts.join("")));
 });
 
 test("every metric and label of the rules, the dashboard and the manual is one that servers have", async () => {

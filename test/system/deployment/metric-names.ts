@@ -1,4 +1,4 @@
-/** Finds the metrics and labels that a query names and no server has. */
+/** Compares the metrics and labels that servers have with those that a query or a page names. */
 
 /** Labels that Prometheus adds to what it reads, and that of nodes which share a port. */
 const general = ["instance", "job", "le", "node"];
@@ -41,4 +41,32 @@ export function unknownIn(query: string, text: string, { samples, names }: Seen)
     ]),
     ...[...grouped, ...shown].filter((label) => !labels.has(label)),
   ];
+}
+
+/** The type of each metric, followed by its sorted labels. */
+type MetricShapes = Record<string, readonly string[]>;
+
+function shapeOf(type: string, labels: Iterable<string>): string[] {
+  return [type, ...[...labels].filter((label) => !label.includes("=") && !general.includes(label)).toSorted()];
+}
+
+/** @param text answers of `GET /metrics` */
+export function servedMetrics(text: string): MetricShapes {
+  const { samples } = seenIn(text.split("\n"));
+  return Object.fromEntries(
+    Array.from(text.matchAll(/^# TYPE (\w+) (\w+)/gm), ([, name = "", type = ""]) => [
+      name,
+      shapeOf(type, samples.get(type === "histogram" ? `${name}_count` : name) ?? []),
+    ]),
+  );
+}
+
+/** @param page has tables whose first columns are name, type and labels */
+export function documentedMetrics(page: string): MetricShapes {
+  return Object.fromEntries(
+    Array.from(page.matchAll(/^\| `(\w+)` +\| (\w+) +\|([^|]*)/gm), ([, name = "", type = "", labels = ""]) => [
+      name,
+      shapeOf(type, labels.match(/\w+/g) ?? []),
+    ]),
+  );
 }
