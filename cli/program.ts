@@ -22,7 +22,7 @@ const commands: readonly Entry[] = [
   },
   {
     name: "serve",
-    summary: "run all servers of one machine, from a file that all machines have",
+    summary: "run all servers of one machine, from a shared cluster file",
     load: () => import("./commands/serve.ts"),
   },
   {
@@ -52,17 +52,17 @@ const commands: readonly Entry[] = [
   },
   {
     name: "messages",
-    summary: "show topics, their messages, and what consumers could not handle",
+    summary: "show topics, their messages, and the messages that consumers could not handle",
     load: () => import("./commands/messages.ts"),
   },
   {
     name: "relay",
-    summary: "carry messages to a webhook or to NATS",
+    summary: "deliver messages to a webhook or to NATS",
     load: () => import("./commands/relay.ts"),
   },
   {
     name: "lock",
-    summary: "run a command while nobody else holds a lock",
+    summary: "run a command under a distributed lock",
     load: () => import("./commands/lock.ts"),
   },
   {
@@ -87,7 +87,7 @@ const commands: readonly Entry[] = [
   },
   {
     name: "compare",
-    summary: "run commit protocols under the same faults, and see what each does",
+    summary: "compare commit protocols under the same load and faults",
     load: () => import("./commands/compare.ts"),
   },
   {

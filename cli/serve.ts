@@ -6,7 +6,15 @@
 import { flushCompileCache } from "node:module";
 import { Option, type Command } from "commander";
 import { exit } from "../runtime/errors/index.ts";
-import { keysOf, loadConfig, type Configs, type Faults, type Key, type Role } from "../runtime/config/index.ts";
+import {
+  isUnset,
+  keysOf,
+  loadConfig,
+  type Configs,
+  type Faults,
+  type Key,
+  type Role,
+} from "../runtime/config/index.ts";
 import { openLog, type Log, type OpenLog } from "../runtime/logs/index.ts";
 import type { Misconfiguration } from "../runtime/node/index.ts";
 import { forcedWrite } from "./arguments.ts";
@@ -45,7 +53,7 @@ const main = ["node", "listen", "directory", "database", "journal", "coordinator
 function optionOf(key: Key, usual: string | undefined): Option {
   const value = key.kind === "number" ? "number" : key.kind === "list" ? "a,b" : key.name.split(".").at(-1);
   const known = usual ?? key.standard;
-  const standard = known === undefined ? "" : ` (default: ${known})`;
+  const standard = known === undefined ? "" : ` (default: ${isUnset(known) ? "not set" : known})`;
   const option = new Option(`${key.flag} <${value}>`, `${key.description}${standard}`);
   return main.includes(key.name) ? option : option.helpGroup("More options (docs/reference/configuration.md):");
 }

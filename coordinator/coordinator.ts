@@ -314,7 +314,7 @@ export class Coordinator {
     if (!this.closed.decidesAlone) return;
     throw new NemconError(
       "PROTOCOL_NOT_AVAILABLE",
-      `${this.options.node} was configured without acceptors: there is none to replace. Give it some in its configuration, and start it anew.`,
+      `${this.options.node} was configured without acceptors: there is none to replace. Add acceptors to its configuration, and restart it.`,
     );
   }
 
@@ -472,7 +472,7 @@ export class Coordinator {
       {
         name: "nemcon_convoys_total",
         type: "counter",
-        help: "Convoys: transactions over the same SQL servers that ran as one. The members of an aborted one run again.",
+        help: "Convoys, which are batches of transactions that ran as one. The transactions of an aborted convoy run again.",
         samples: Object.entries({ committed, aborted }).map(([outcome, value]) => ({ labels: { outcome }, value })),
       },
       {

@@ -74,10 +74,10 @@ export class ParticipantDescription implements DescribedRole {
     const each = (valueOf: (lag: ConsumerLag) => number): Sample[] =>
       consumers.map((lag) => ({ labels: { topic: lag.topic, consumer: lag.consumer }, value: valueOf(lag) }));
     return [
-      gauge("nemcon_database_up", "Whether the participant's database or application takes work.", one(Number(isUp))),
+      gauge("nemcon_database_up", "Whether the participant's database or application is available.", one(Number(isUp))),
       gauge(
         "nemcon_database_free_connections",
-        "Connections that are left: in the participant's pool, and on the server.",
+        "Free connections in the participant's pool, and on the database server.",
         [...one(connections?.free, { of: "pool" }), ...one(serverConnections?.free, { of: "server" })],
       ),
       gauge("nemcon_database_prepared_slots", "PostgreSQL's max_prepared_transactions.", one(preparedSlots?.size)),
@@ -88,12 +88,12 @@ export class ParticipantDescription implements DescribedRole {
       ),
       gauge(
         "nemcon_consumer_lag_messages",
-        "Messages that a consumer has not taken.",
+        "Messages that a consumer has not handled yet.",
         each(({ behind }) => behind),
       ),
       gauge(
         "nemcon_consumer_lag_seconds",
-        "The age of the oldest message that a consumer has not taken.",
+        "The age of the oldest message that a consumer has not handled yet.",
         each(({ oldestMs }) => oldestMs / 1_000),
       ),
       gauge(

@@ -80,7 +80,7 @@ export async function whyNoNewJournal(config: ParticipantConfig): Promise<string
       statement(`SELECT 1 FROM ${server.tables.nodes} WHERE participant = '${service}'`),
     );
     if (rows.length === 0) return null;
-    return `The database was served by ${service} with a journal that the store does not have. This replica waits until it has moved in: start ${service} once on its directory, with \`journal\`. To begin with an empty journal, start it once on a new directory without \`journal\`, and move that one in (docs/operate/replicas.md).`;
+    return `The database was served by ${service} with a journal that the store does not have. This replica waits until that journal has moved in: start ${service} once on its directory, with \`journal\`. To begin with an empty journal, start it once on a new directory without \`journal\`, and move the new journal in (docs/operate/replicas.md).`;
   } catch (error) {
     if (error instanceof Refusal && NO_TABLE.includes(error.code)) return null;
     throw error;

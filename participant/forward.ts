@@ -31,7 +31,7 @@ export class WorkForwarder {
   ): Promise<proto.ExecuteResponse__Output> {
     const parts = parseTransactionId(request.transaction);
     if (parts === null)
-      throw new NemconError("INVALID_TRANSACTION_ID", `"${request.transaction}" is no transaction id.`);
+      throw new NemconError("INVALID_TRANSACTION_ID", `"${request.transaction}" is not a transaction id.`);
     const address = this.addressOf(parts.coordinator);
     if (address === null)
       throw new NemconError(

@@ -197,8 +197,7 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
     outage: () => {
       const { outage: why } = external;
       const askedMs = askedSinceMs === null ? 0 : performance.now() - askedSinceMs;
-      if (why === null && askedMs > SILENT_MS)
-        return { why: "It hangs: a question has got no answer.", forMs: askedMs };
+      if (why === null && askedMs > SILENT_MS) return { why: "It has not answered a health check.", forMs: askedMs };
       return why === null ? null : { why, forMs: downSinceMs === null ? 0 : performance.now() - downSinceMs };
     },
     server: database instanceof SqlDatabase ? database : null,

@@ -64,7 +64,7 @@ export async function backUp(
       await snapshot.copyTo(partial, signal, onProgress);
       if (role === "coordinator" && readCopy(partial).participants.length === 0)
         throw refused(
-          `No participant has linked with ${service} yet, so no peer could tell that a copy is an older one (docs/reference/restores.md). Back it up after its first transaction.`,
+          `No participant has linked with ${service} yet, so no peer could tell that a copy is stale (docs/reference/restores.md). Back it up after its first transaction.`,
         );
       return role === "participant" && hasExternalDatabase({ file: partial });
     });

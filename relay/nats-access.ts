@@ -11,7 +11,7 @@ export function connectionOptions(url: URL, access: Access): NodeConnectionOptio
   refuseUnused(access, ["headers", "secrets"], "NATS");
   const { credentialsFile, authorityFile, certificateFile, keyFile } = access;
   if ((certificateFile === undefined) !== (keyFile === undefined))
-    throw new NemconError("USAGE", "--tls-certificate and --tls-key need each other.");
+    throw new NemconError("USAGE", "--tls-certificate and --tls-key must be given together.");
   const tls = {
     ...(authorityFile !== undefined && { caFile: authorityFile }),
     ...(certificateFile !== undefined && { certFile: certificateFile }),
@@ -40,7 +40,7 @@ function credentialsIn(file: string, nonce: string): Auth {
   try {
     return authenticator(nonce);
   } catch {
-    throw new NemconError("CONFIG_UNREADABLE", `${file} is no credentials file of NATS, with a user's JWT and seed.`);
+    throw new NemconError("CONFIG_UNREADABLE", `${file} is not a NATS credentials file, with a user's JWT and seed.`);
   }
 }
 

@@ -119,7 +119,7 @@ export class JetStream implements Target {
       expect: { lastSubjectSequence: known.sequence },
     });
     // A duplicate without a number is one of a message that has not been stored yet, and may never be.
-    if (seq === 0) throw new Error("an earlier copy of the message is still on its way");
+    if (seq === 0) throw new Error("an earlier copy of the message is still in flight");
     return duplicate ? null : { ...known, sequence: seq, marks };
   }
 

@@ -43,7 +43,8 @@ async function machinesIn(
 function readList(list: string): Omit<Holder, "isNode">[] {
   return list.split(",").map((text) => {
     const [name = "", ...hosts] = text.trim().split("@");
-    if (!NAME.test(name)) throw usage(`"${text}" is no name: a letter, then up to 62 letters, digits, "_" or "-".`);
+    if (!NAME.test(name))
+      throw usage(`"${text}" is not a valid name: use a letter, then up to 62 letters, digits, "_" or "-".`);
     const wrong = hosts.find((host) => host === "" || isAddress(host));
     if (wrong !== undefined) throw usage(`"${text}": write a host without a port, such as ${name}@10.0.0.1.`);
     return { name, hosts };
@@ -61,14 +62,15 @@ function listedIn(options: CertificatesOptions): Holder[] {
     ...options.callers.map((each) => ({ ...each, isNode: false })),
   ];
   const twice = withRoles.find((one) => all.some((other) => other !== one && other.name === one.name));
-  if (twice !== undefined) throw usage(`${twice.name} is named twice, and has one certificate, for one role.`);
+  if (twice !== undefined)
+    throw usage(`${twice.name} is named twice, but a name can have only one certificate and one role.`);
   return all;
 }
 
 export function define(command: Command, shell: Shell): void {
   command
     .description(
-      "Makes certificates for TLS: an authority of the cluster's own at the first call, and a certificate for each name that has none. Copy to each machine only its own key.",
+      "Creates TLS certificates: a certificate authority for the cluster on the first run, and a certificate for each name that has none. Copy to each machine only its own key.",
     )
     .option("--config <file>", "a cluster's file (nemcon serve): certificates for all of its machines")
     .option(
@@ -77,18 +79,28 @@ export function define(command: Command, shell: Shell): void {
     )
     .option(
       "--coordinators <names>",
-      "with the hosts under which others reach them: coordinator-1@10.0.0.1,…",
+      "coordinators, each with the host at which other nodes reach it: coordinator-1@10.0.0.1,…",
       readList,
       [],
     )
-    .option("--participants <names>", "likewise; their keys can stop or replace no other node", readList, [])
+    .option(
+      "--participants <names>",
+      "nodes of this role, written as for --coordinators; their certificates can't stop or replace another node",
+      readList,
+      [],
+    )
     .option("--acceptors <names>", "likewise", readList, [])
-    .option("--nodes <names>", "likewise, but valid in any role", readList, [])
+    .option(
+      "--nodes <names>",
+      "nodes whose certificates are valid in any role, written as for --coordinators",
+      readList,
+      [],
+    )
     .option("--callers <names>", "applications and people that use the cluster", readList, [])
     .option("--days <number>", "how long the certificates are valid", positive, 365)
     .option(
       "--renew",
-      "make certificates anew that exist already: of the names given, or all in the directory if only --config or none is given",
+      "replace existing certificates: those of the given names, or all in the directory if no name or only --config is given",
     )
     .action(async (options: CertificatesOptions) => {
       const { directory: given, config, days, renew } = options;
@@ -103,7 +115,7 @@ export function define(command: Command, shell: Shell): void {
       const named = [...all, ...others];
       if (named.length === 0)
         throw usage(
-          "Name somebody who needs a certificate, with --config, --coordinators, --participants, --acceptors or --callers.",
+          "Name a node or caller that needs a certificate, with --config, --coordinators, --participants, --acceptors or --callers.",
         );
       const made = await makeCertificates(directory, named, { days, renew: renew === true });
       const { output } = shell;
@@ -113,7 +125,7 @@ export function define(command: Command, shell: Shell): void {
           ? [`${directory}/authority.pem is for all machines. Keep authority.key where nobody else can read it.`]
           : []),
         ...made.made.map((name) => `${name}: ${directory}/${name}.pem and ${name}.key`),
-        ...made.kept.map((name) => `${name} has a certificate; --renew makes another one.`),
+        ...made.kept.map((name) => `${name} has a certificate; --renew replaces it.`),
       ];
       output.answer(lines.join("\n"));
     });

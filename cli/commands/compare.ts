@@ -41,18 +41,21 @@ const usual: readonly ContenderName[] = mainProtocols;
 export function define(command: Command, shell: Shell): void {
   command
     .description(
-      "Runs commit protocols on a cluster on this machine, under the same load and the same faults, and shows what each does then: whether databases agree, how long rows are locked, what clients notice.",
+      "Runs commit protocols on a cluster on this machine, under the same load and the same faults, and reports for each protocol whether the databases agree, how long rows stay locked, and the latency that clients see.",
     )
-    .option("--quick", "three protocols under three faults, in less than a minute; so it is without options, too")
+    .option(
+      "--quick",
+      "three protocols under three faults, in less than a minute; this also runs if you give no options",
+    )
     .option(
       "--protocols <names>",
-      `which protocols, with commas between them; all: every one but ${SHARED_2PC}, which is 2pc with a shared journal and needs PostgreSQL installed`,
+      `protocols, separated by commas; all: every protocol except ${SHARED_2PC}, which is 2pc with a shared journal and needs PostgreSQL installed`,
       protocolsFrom,
       usual,
     )
     .option(
       "--faults <names>",
-      `which faults, with commas between them: ${comparedFaultNames.join(", ")}; or all`,
+      `faults, separated by commas: ${comparedFaultNames.join(", ")}; or all`,
       faultsFrom,
       usualFaults,
     )
@@ -74,8 +77,14 @@ export function define(command: Command, shell: Shell): void {
       "transactions of your own in a .sql file (docs/use/comparing.md), or smallbank, kv, …; each protocol then runs alone",
     )
     .option("--seed <number>", "seed of the random transactions", count, 1)
-    .option("--simulated", "compare what distance costs instead, in virtual time: a city, a continent, the world")
-    .option("--regions <file>", "with --simulated: your own regions, and the time between them (JSON or YAML)")
+    .option(
+      "--simulated",
+      "compare latency between distant regions instead, in virtual time: within a city, a continent and the world",
+    )
+    .option(
+      "--regions <file>",
+      "with --simulated: your own regions, and the network delays between them (JSON or YAML)",
+    )
     .option(
       "--report <directory>",
       "where the report is written, in a new subdirectory, and as latest/",
@@ -94,16 +103,16 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon compare --protocols 2pc,paxos-commit --faults coordinator-loss --seconds 20", "a longer outage"],
     [
       "nemcon compare --protocols 2pc,2pc-shared,paxos-commit --faults coordinator-loss",
-      "the two answers to a lost coordinator",
+      "compare two ways to survive the loss of a coordinator",
     ],
     ["nemcon compare --protocols 3pc-plain --faults partition", "how a protocol loses atomicity"],
     [
       "nemcon compare --protocols 2pc,paxos-commit --acceptors 1,3,5 --faults acceptor-loss",
-      "what more acceptors are for",
+      "see what more acceptors change",
     ],
-    ["nemcon compare --faults all --protocols all", "everything, in some minutes"],
+    ["nemcon compare --faults all --protocols all", "all protocols under all faults, which takes several minutes"],
     ["nemcon compare --simulated", "what it costs when databases are far apart"],
-    ["nemcon compare --quick --json", "the figures for programs"],
+    ["nemcon compare --quick --json", "print the figures as JSON"],
   ]);
 }
 
@@ -174,7 +183,7 @@ async function cautionNow(): Promise<string | null> {
   const after = processorTimes();
   const share = (after.busyMs - before.busyMs) / Math.max(1, after.allMs - before.allMs);
   if (share < QUIET.share) return null;
-  return `Other programs use ${Math.round(share * 100)} % of this machine's processors: times are longer than they need to be, and may rank the protocols wrongly. Repeat it when the machine is quiet.`;
+  return `Other programs use ${Math.round(share * 100)} % of this machine's processors: times are longer than they need to be, and may rank the protocols wrongly. Repeat the comparison when the machine is quiet.`;
 }
 
 function processorTimes(): { readonly busyMs: number; readonly allMs: number } {

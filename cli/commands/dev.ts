@@ -51,7 +51,7 @@ export function define(command: Command, shell: Shell): void {
     .option("--coordinators <number>", "how many coordinators", count, 2)
     .option(
       "--port <port>",
-      "where ports begin: the first coordinator has the tenth after this one; 0: any free ports",
+      "the base port: the first coordinator listens on this port plus 10; 0: any free ports",
       port,
       7400,
     )
@@ -115,7 +115,9 @@ async function dev(options: DevOptions, shell: Shell): Promise<void> {
         `${name} has its database already, so that ${file} was not run. Change its tables yourself, or delete it.`,
       );
   for (const file of databasesWithoutParticipant(layout))
-    output.note(`${file} is served by nobody: add --participant ${basename(file, ".db")}=${file} to use it.`);
+    output.note(
+      `${file} is not served by any participant: add --participant ${basename(file, ".db")}=${file} to use it.`,
+    );
   const events = supervisorNotes(output);
   const page = options.once === true ? null : await DevPage.prepare(layout, first);
   const start = async () => {

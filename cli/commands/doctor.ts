@@ -68,7 +68,7 @@ async function accept(target: string, shell: Shell): Promise<void> {
   else
     shell.output.answer(
       `Accepted: the journal ${log} counts as complete; its next row is ${startSequence}.\n` +
-        `Its incarnation was raised to ${incarnation}, so that no id of a lost part is given out again.`,
+        `Its incarnation was raised to ${incarnation}, so that transaction ids from any lost rows are not reused.`,
     );
   shell.exitCode = exit.done;
 }
@@ -97,9 +97,9 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon doctor --config bank-a.yaml --role participant", "check a configuration, and the database that it names"],
     [
       "nemcon doctor --database postgres://app@127.0.0.1/shop",
-      "say what a participant would miss there, and what mends it",
+      "list what the database lacks for a participant, and how to fix it",
     ],
-    ["nemcon doctor --config cluster.yaml --machine m1", "check all that this machine is to run"],
+    ["nemcon doctor --config cluster.yaml --machine m1", "check every node that this machine will run"],
     ["nemcon doctor --journal data/coordinator-1", "print every row of a journal; exit code 70 if it is damaged"],
     ["nemcon doctor --journal bank-a.db --json", "print a participant's journal as JSON"],
     [

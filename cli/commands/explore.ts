@@ -96,7 +96,7 @@ export function define(command: Command, shell: Shell): void {
     .option("--duplicates <number>", "machines: messages that arrive twice, or any (default)", budgetOrAny)
     .option(
       "--suspicions <number>",
-      "machines: running nodes that are taken for crashed (default: 0)",
+      "machines: running nodes that are wrongly suspected to have crashed (default: 0)",
       between(0, LARGEST_BUDGET),
     )
     .option(

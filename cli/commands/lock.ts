@@ -16,7 +16,7 @@ interface LockCommandOptions {
 export function define(command: Command, shell: Shell): void {
   command
     .description(
-      "Runs a command while it holds a lock that nobody else can have meanwhile, on whatever machine. Exits with the command's code, or with 75 if somebody else holds the lock.",
+      "Runs a command under a distributed lock, which only one process on any machine can hold at a time. Exits with the command's exit code, or with 75 if another process holds the lock.",
     )
     .argument("[name]", "name of the lock")
     .argument("[command...]", "the command, after --")
@@ -25,7 +25,7 @@ export function define(command: Command, shell: Shell): void {
     .option("--timeout-ms <number>", "how long to wait while somebody else holds the lock", timeoutMs, 0)
     .option(
       "--keep-ms <number>",
-      "how long the lock stays taken if this machine dies",
+      "the lease: how long the lock stays held if this machine dies",
       milliseconds(1, 1_000_000),
       10_000,
     )
@@ -44,8 +44,11 @@ export function define(command: Command, shell: Shell): void {
       await runLocked(shell, { ...options, name, program, args });
     });
   withExamples(command, [
-    ["nemcon lock nightly --at bank-a -- echo 'only here'", "run it, unless it runs somewhere already"],
-    ["nemcon lock nightly --at bank-a --timeout-ms 60000 -- echo 'one after the other'", "wait up to a minute for it"],
+    ["nemcon lock nightly --at bank-a -- echo 'only here'", "run the command, unless another process holds the lock"],
+    [
+      "nemcon lock nightly --at bank-a --timeout-ms 60000 -- echo 'one after the other'",
+      "wait up to a minute for the lock",
+    ],
     [
       `nemcon lock nightly --at bank-a -- nemcon tx submit --fence --on bank-b "DELETE FROM ledger WHERE delta = 0"`,
       "a transaction that aborts if the lock was lost before it",

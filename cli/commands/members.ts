@@ -8,10 +8,10 @@ import { withExamples, type Shell } from "../shell.ts";
 export function define(command: Command, shell: Shell): void {
   command
     .description(
-      "Lists the names in a coordinator's store of shared journals, each with the replica that holds it, and the other nodes that the coordinator knows.",
+      "Lists the shared journals, the replica that holds each journal, and the other nodes that the coordinator knows.",
     )
     .addOption(coordinatorOption())
-    .option("--after <version>", "wait until the list has another version than this one")
+    .option("--after <version>", "wait until the list's version differs from this version")
     .option("--wait-ms <number>", "how long --after waits at most", milliseconds(0, 60_000), 30_000)
     .action(async (options: MembersOptions) => (await import("../members/list.ts")).listMembers(shell, options));
   withExamples(command, [

@@ -23,21 +23,21 @@ interface MessagesOptions {
 
 export function define(command: Command, shell: Shell): void {
   command
-    .argument("[topic]", "print this topic's messages; without it, the topics and how far their consumers are")
+    .argument("[topic]", "print this topic's messages; without a topic, list all topics and the lag of their consumers")
     .requiredOption("--at <participant>", "the participant whose database has the messages")
     .addOption(coordinatorOption())
     .option("--after <position>", "print only messages after this position", position, 0)
-    .option("--limit <number>", "the most messages to print, or topics", positive, 100)
+    .option("--limit <number>", "the maximum number of messages or topics to print", positive, 100)
     .option("--follow", "print messages as they are committed, until Ctrl-C")
     .option("--parked", "print the messages that consumers could not handle, and why")
     .option("--as <consumer>", "for --parked, --retry, --drop, --skip and --lanes: the consumer")
-    .option("--retry <position>", "give a parked message to the consumer's workers once more", position)
+    .option("--retry <position>", "retry a parked message: deliver it to the consumer's workers again", position)
     .option("--drop <position>", "delete a parked message", position)
-    .option("--skip", "take all messages that are there for the consumer, without handling them")
+    .option("--skip", "skip all of the consumer's pending messages, without handling them")
     .option("--new", "with --skip: create the consumer if there is none; it begins with the next message")
     .option(
       "--lanes <number>",
-      "divide the consumer's messages into so many lanes from now on",
+      "divide the consumer's messages into this many lanes, which workers handle in parallel",
       between(1, limits.lanes),
     )
     .action(async (topic: string | undefined, options: MessagesOptions) => {
@@ -70,8 +70,14 @@ export function define(command: Command, shell: Shell): void {
   withExamples(command, [
     ["nemcon messages --at shop", "topics, and how far behind their consumers are"],
     ["nemcon messages orders --at shop --follow", "print the topic's messages, and new ones as they come"],
-    ["nemcon messages orders --at shop --parked", "what could not be handled, and why"],
-    ["nemcon messages orders --at shop --as shipping --retry 17", "the fault is mended: handle message 17 now"],
-    ["nemcon messages orders --at shop --as shipping --skip --new", "a new consumer is to begin with the next message"],
+    ["nemcon messages orders --at shop --parked", "messages that could not be handled, and why"],
+    [
+      "nemcon messages orders --at shop --as shipping --retry 17",
+      "retry message 17, after the cause of its failure is fixed",
+    ],
+    [
+      "nemcon messages orders --at shop --as shipping --skip --new",
+      "create a consumer that begins with the next message",
+    ],
   ]);
 }

@@ -32,21 +32,30 @@ function subcommand(
 
 function acting(command: Command): Command {
   return command
-    .option("--reason <text>", "why you do it; it is kept in the node's records. On a terminal you are asked for it")
+    .option(
+      "--reason <text>",
+      "the reason for this action, which the node records. On a terminal, the command prompts for it",
+    )
     .option("--yes", "don't ask for confirmation");
 }
 
 export function define(command: Command, shell: Shell): void {
   command.description(
-    "Shows what is blocked, and lets an operator end it manually, back up and restore a database, retire a lost participant or replace acceptors. nemcon never does this by itself.",
+    "Shows blocked transactions, and lets an operator end them manually, back up and restore a database, retire a lost participant or replace acceptors. nemcon never takes these actions automatically.",
   );
   subcommand(
     command,
     "in-doubt",
-    "Lists the transactions that wait anywhere for a decision or for a server, what is missing, and transactions that were ended manually. Asks one server, and all others that are found from it.",
+    "Lists the transactions that wait for a decision or for a server, what each is waiting for, and transactions that were ended manually. Asks one server, and every other server that it can discover from there.",
     [
-      ["nemcon operator in-doubt", "at every server: how long each waits, for whom, with which locks"],
-      ["nemcon operator in-doubt --at 127.0.0.1:7420 --json", "found from a participant, as JSON"],
+      [
+        "nemcon operator in-doubt",
+        "at every server: how long each transaction has waited, for which node, and with which locks",
+      ],
+      [
+        "nemcon operator in-doubt --at 127.0.0.1:7420 --json",
+        "discover the servers through a participant, and print JSON",
+      ],
     ],
     "address of any server",
   ).action(async ({ at }: Common) => (await import("../operator/in-doubt.ts")).showInDoubt(shell, at));
@@ -89,7 +98,7 @@ export function define(command: Command, shell: Shell): void {
     subcommand(
       command,
       "forget <transaction>",
-      "Deletes the record of a heuristic outcome once its data was repaired. Do it at the coordinator, which tells the participants; at a participant only if its coordinator never comes back.",
+      "Deletes the record of a heuristic outcome once its data was repaired. Run it at the coordinator, which informs the participants. Run it at a participant only if its coordinator never comes back.",
       [
         [
           'nemcon operator forget coordinator-1.0001.00000001 --reason "bank-a corrected manually, ticket 1234"',
@@ -131,7 +140,7 @@ export function define(command: Command, shell: Shell): void {
     subcommand(
       command,
       "restore <database>",
-      "Restores a backup when the newest files are lost: a participant's SQLite database, the journal.db of a participant with a server, or a coordinator's directory. Put the copy where the lost files were. Clients go on using the same name; the other nodes know the restored one under a new name, and no longer wait for the lost one. Shows first which committed transactions the copy lacks, and keeps that list in the restored database.",
+      "Restores a backup when the newest files are lost: a participant's SQLite database, the journal.db of a participant with a server, or a coordinator's directory. Put the copy where the lost files were. Clients go on using the same name; the other nodes know the restored node under a new name, and no longer wait for the lost node. Shows first which committed transactions the copy lacks, and keeps that list in the restored database.",
       [
         ["nemcon operator restore data/bank-a.db --dry-run", "shows what is missing, and changes nothing"],
         [
@@ -148,7 +157,7 @@ export function define(command: Command, shell: Shell): void {
         ],
         ["nemcon operator restore data/bank-a.db --list", "shows again what the restored copy lacked"],
       ],
-      "for a participant: addresses of its coordinators, separated by commas, which know what was decided since; if none is left, of other participants; empty: no node is left. For a coordinator: address of a participant or an acceptor; if you name none, the acceptors that the copy names are asked",
+      "the nodes to ask which transactions the copy lacks, separated by commas. To restore a participant, name its coordinators, or other participants if no coordinator is left, or pass an empty value if no node is left. To restore a coordinator, name a participant or an acceptor; otherwise the acceptors recorded in the copy are asked",
     )
       .option("--dry-run", "show what the copy lacks and what would be done, and change nothing")
       .option("--list", "show again what earlier restores of this database reported, and change nothing")
@@ -187,7 +196,7 @@ export function define(command: Command, shell: Shell): void {
     subcommand(
       command,
       "retire <participant>",
-      "Says that a participant never comes back, such as when its machine is scrapped and no copy of its database is left. Its open transactions end without it, its name takes no new work, and it is refused if it comes back. Lists the committed transactions that it never acknowledged. Run again, it prints that list again. Each coordinator has to be told: name all of them.",
+      "Removes a participant permanently, such as when its machine is scrapped and no copy of its database is left. Its open transactions end without it, new transactions can't use it, and it is refused if it comes back. Lists the committed transactions that it never acknowledged. Repeat the command to see that list again. Name every coordinator with --at.",
       [
         [
           "nemcon operator retire bank-b --at 127.0.0.1:7410,127.0.0.1:7411",
@@ -204,9 +213,12 @@ export function define(command: Command, shell: Shell): void {
   subcommand(
     command,
     "forget-consumer <participant> <topic> <consumer>",
-    "Deletes a consumer that never comes back, with what it has parked: messages are no longer kept for it. Stop its workers first. It is a transaction: where callers have rights, it needs submit, read and operate.",
+    "Deletes a consumer and its parked messages, so that the topic no longer keeps messages for it. Stop its workers first. If callers' rights are configured, this command needs the rights submit, read and operate.",
     [
-      ["nemcon operator forget-consumer shop orders shipping", "of the topic orders, whose messages are at shop"],
+      [
+        "nemcon operator forget-consumer shop orders shipping",
+        "delete the consumer shipping of the topic orders, at the participant shop",
+      ],
       ["nemcon operator forget-consumer shop orders shipping --at 127.0.0.1:7411 --json", "from a script"],
     ],
     "address of a coordinator",
@@ -218,11 +230,11 @@ export function define(command: Command, shell: Shell): void {
     subcommand(
       command,
       "reconfigure [acceptor...]",
-      "Replaces the acceptors that a coordinator uses for new transactions, for example when one is lost for good. Name all acceptors of the new group as name@host:port; a new acceptor needs a name that was never used. Transactions that have begun finish with their old acceptors. Without arguments it lists the acceptors.",
+      "Replaces the acceptors that a coordinator uses for new transactions, for example when an acceptor is permanently lost. Name all acceptors of the new group as name@host:port; a new acceptor needs a name that was never used. Transactions that have begun finish with their old acceptors. Without arguments it lists the acceptors.",
       [
         [
           "nemcon operator reconfigure --at 127.0.0.1:7410",
-          "list the acceptors, and what the older ones are still needed for",
+          "list the acceptors, and what earlier acceptors are still needed for",
         ],
         [
           'nemcon operator reconfigure acceptor-1@127.0.0.1:7450 acceptor-2@127.0.0.1:7451 acceptor-4@127.0.0.1:7453 --reason "the disk of acceptor-3 is lost"',
@@ -257,7 +269,7 @@ export function define(command: Command, shell: Shell): void {
       command
         .command("move-out <directory>")
         .description(
-          "Takes a node's journal from the PostgreSQL that its replicas share into a directory: to run the node on a disk again, or to restore it. Stop its replicas first.",
+          "Moves a node's journal from the PostgreSQL that its replicas share into a directory: to run the node on a disk again, or to restore it. Stop its replicas first.",
         )
         .addOption(
           new Option("--journal <address>", "the PostgreSQL with the journal")

@@ -28,7 +28,7 @@ interface Options {
 export function define(command: Command, shell: Shell): void {
   command
     .description(
-      "Carries a topic's messages to another system, in their order, until Ctrl-C. It goes on where it stopped, and several " +
+      "Delivers a topic's messages to another system, in their order, until Ctrl-C. A restarted relay resumes where it stopped, and several " +
         "relays with the same name share the work. A webhook gets each message as a CloudEvent, at least once; a NATS " +
         "JetStream stream has each message once.",
     )
@@ -40,9 +40,9 @@ export function define(command: Command, shell: Shell): void {
     )
     .option(
       "--as <consumer>",
-      "the consumer's name, under which it is remembered how far the relay is (default: made of the URL)",
+      "the consumer's name, under which the relay's position is stored (default: made of the URL)",
     )
-    .option("--attempts <number>", "park a message that the other system has refused so many times", count, 10)
+    .option("--attempts <number>", "park a message that the other system has refused this many times", count, 10)
     .option("--password-env <variable>", "the environment variable with the password of the user in the URL")
     .option("--token-env <variable>", "the environment variable with a webhook's bearer token, or a token of NATS")
     .option(
@@ -52,9 +52,9 @@ export function define(command: Command, shell: Shell): void {
     )
     .option("--secret-env <variable>", "the environment variable with whsec_…, to sign events by Standard Webhooks")
     .option("--credentials <file>", "a credentials file of NATS (.creds)")
-    .option("--tls-authority <file>", "the certificate of the authority that has signed that of NATS")
+    .option("--tls-authority <file>", "the certificate authority (CA) that signed the NATS server's certificate")
     .option("--tls-certificate <file>", "the relay's own certificate for NATS")
-    .option("--tls-key <file>", "the key of that certificate")
+    .option("--tls-key <file>", "the private key for --tls-certificate")
     .addOption(coordinatorOption("address of a coordinator, or of several, separated by commas"))
     .action((topic: string, options: Options) => run(topic, options, shell));
   withExamples(command, [

@@ -10,7 +10,7 @@ export function define(command: Command, shell: Shell): void {
       "Runs all servers of one machine in one process, on one port and with one certificate: a coordinator, an acceptor of Paxos Commit, and the participants. All machines have the same file.",
     )
     .requiredOption("--config <file>", "the file that describes the cluster (docs/reference/configuration.md#cluster)")
-    .requiredOption("--machine <name>", "the machine that this is, by its name in the file")
+    .requiredOption("--machine <name>", "this machine's name in the cluster file")
     .addOption(new Option("--stop-with-stdin").hideHelp())
     .action(async (options: ServeMachineOptions) => {
       const { serveMachine } = await import("../machine/serve.ts");

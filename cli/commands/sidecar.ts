@@ -13,12 +13,12 @@ const usual = { listen: "127.0.0.1:0", coordinators: "127.0.0.1:7410" };
 export function define(command: Command, shell: Shell): void {
   command
     .description(
-      "Runs an application, and beside it a participant on its database. The application sends transactions to $NEMCON_URL over HTTP, and its own participant is $NEMCON_PARTICIPANT. Ends with the application, with its exit code.",
+      "Runs an application, and beside it a participant on its database. The application sends transactions to $NEMCON_URL over HTTP, and its own participant is $NEMCON_PARTICIPANT. The sidecar exits when the application exits, with the same exit code.",
     )
     .argument("[command...]", "the application, after --")
     .option(
       "--local <address>",
-      "serve the application at this host:port on loopback; without a command, until a signal comes",
+      "serve the HTTP API for the application at this loopback host:port; without a command, run until a signal arrives",
     );
   withConfigOptions(command, "participant", usual).action(async (words: string[]) => {
     const { local } = command.opts<{ readonly local?: string }>();

@@ -76,9 +76,9 @@ export function define(command: Command, shell: Shell): void {
       new Option(
         "--workload <name>",
         "operations: operations that can conflict; money: transfers between accounts, whose sum never changes; " +
-          "messages: idempotency keys, messages and locks too, which only some of the others have; " +
+          "messages: idempotency keys, messages and locks too, which only some schedules of the other workloads have; " +
           "tickets: services that join, and are late, die or get a request twice; implies --storage external-databases; " +
-          "convoys: bursts of submits, with and without keys, that run as one transaction; implies the same; " +
+          "convoys: bursts of submits, with and without keys, that run as one transaction; also implies external databases; " +
           `takeovers: replicas share journals, and paused ones wake beside their successors; ${DEFAULT_TAKEOVERS} schedules by default ` +
           "(default: operations; mixed: either)",
       ).choices(["operations", "money", "messages", "tickets", "convoys", "takeovers"]),
@@ -88,7 +88,7 @@ export function define(command: Command, shell: Shell): void {
         "--storage <kind>",
         "local: one disk for each node (default); external-databases: participants use database servers that answer late " +
           "and lose connections; later-journals: rows of coordinators become durable some time after they were written; " +
-          "shared-journals: both, and so do the rows of participants",
+          "shared-journals: both of these, and the rows of participants also become durable late",
       ).choices(storageKinds),
     )
     .option("--workers <number>", "threads (default: one for each processor)", positive)
@@ -105,7 +105,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon simulate", "a thousand schedules for each safe protocol, and a thousand with all of them together"],
     [
       "nemcon simulate --protocol 3pc-plain",
-      "how three-phase commit breaks when a slow node is taken for a crashed one",
+      "how three-phase commit breaks when a slow node is mistaken for a crashed node",
     ],
     [
       "nemcon simulate --protocol 3pc-plain --faults crashes",

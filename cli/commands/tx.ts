@@ -98,12 +98,12 @@ function defineSubmit(parent: Command, shell: Shell): void {
     ],
     [
       `nemcon tx submit --on bank-a "UPDATE checking SET balance = balance - 10 WHERE customer = 1" --send bank-a payments '{"customer": 1}'`,
-      "tell others of a change, if it commits",
+      "publish a message only if the change commits",
     ],
     ["nemcon tx submit transfer.json --json", "from a file, the outcome as JSON"],
     [
       'nemcon tx submit --key order-4711 --on bank-a "UPDATE checking SET balance = balance - 10 WHERE customer = 1"',
-      "run it again as often as you like: the money is paid once",
+      "safe to retry: the money is paid only once",
     ],
     [
       `echo '{"branches":[{"participant":"bank-a","operations":[{"sql":"DELETE FROM ledger WHERE delta = 0"}]}]}' | nemcon tx submit -`,
@@ -121,18 +121,18 @@ function defineSubmit(parent: Command, shell: Shell): void {
     )
     .option(
       "--key <key>",
-      "an idempotency key: the same command again gets the first one's answer, and changes nothing",
+      "an idempotency key: a retry of a committed command returns the original result, and changes nothing",
       requestName,
     )
     .option(
       "--key-at <participant>",
-      "the participant that holds the key, whatever else the transaction changes",
+      "the participant that stores the idempotency key, whichever participants the transaction changes",
       requestName,
     )
     .addOption(
       new Option(
         "--answer-when <moment>",
-        "answer a commit when it can't be lost, or when any read sees it (default: applied with an external database)",
+        "when to report a commit: once the decision is durable, or once every read sees the changes (default: applied with an external database)",
       ).choices(["decided", "applied"]),
     )
     .option(
@@ -222,11 +222,11 @@ function defineList(parent: Command, shell: Shell): void {
   subcommand(parent, "list", "Lists the transactions that the coordinator knows, newest first.", [
     ["nemcon tx list", "the last hundred"],
     ["nemcon tx list --state in-doubt", "transactions that wait for a decision or for a server, in whatever state"],
-    ["nemcon tx list --state heuristic", "those with an unresolved heuristic outcome"],
+    ["nemcon tx list --state heuristic", "transactions with an unresolved heuristic outcome"],
     ["nemcon tx list --limit 10000 --json", "up to ten thousand, as JSON"],
   ])
     .option("--state <state>", "active, preparing, committing, aborting, committed, aborted, in-doubt or heuristic", "")
-    .option("--limit <number>", "the most transactions to list", positive, 100)
+    .option("--limit <number>", "the maximum number of transactions to list", positive, 100)
     .action(async (options: Common & { readonly state: string; readonly limit: number }) =>
       (await actions()).list(shell, options.coordinator, options.state, options.limit),
     );

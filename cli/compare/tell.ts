@@ -69,10 +69,10 @@ export function distanceTable(runs: readonly DistanceRun[]): string {
     protocol,
     durationText(commitMs.p50),
     durationText(commitMs.max),
-    regionLossMs === null ? "as long as it is lost" : durationText(regionLossMs),
+    regionLossMs === null ? "until the region is back" : durationText(regionLossMs),
   ]);
   const found = table(
-    ["regions", "protocol", "a commit takes", "at most", "in doubt if the coordinator's region is lost"],
+    ["regions", "protocol", "commit time, p50", "max", "in doubt if the coordinator's region is lost"],
     rows,
   );
   const branches = Math.max(...runs.map(({ participants }) => participants));

@@ -31,7 +31,7 @@ export async function examineServers(own: readonly OwnParticipant[], note: (text
   note(
     unable.length === 1
       ? `${unable.join()} has a PostgreSQL without prepared transactions, so the default protocol is 2pc, in which that database commits last. For the other protocols run ${LIFT} there, and restart it.`
-      : `${unable.join(" and ")} have a PostgreSQL without prepared transactions, and a transaction can include only one of them. To lift that, run ${LIFT} on their servers, and restart those.`,
+      : `${unable.join(" and ")} have a PostgreSQL without prepared transactions, and a transaction can include only one of them. To remove this limit, run ${LIFT} on their servers, and restart the servers.`,
   );
   return process.env["NEMCON_PROTOCOL_DEFAULT"] === undefined ? ["--protocol-default", "2pc"] : [];
 }

@@ -76,7 +76,7 @@ export function teller(output: Output, workload: string, seconds: number): DemoT
       output.answer(`\nThe workload ${workload} on all banks at once: ${seconds} s, a kill, ${seconds} s …`),
     killed: (name, pid, underway) =>
       output.answer(
-        `${output.style("yellow", "kill -9")} ${name} (pid ${pid}) with ${counted(underway, "transaction")} under way.`,
+        `${output.style("yellow", "kill -9")} ${name} (pid ${pid}) with ${counted(underway, "transaction")} in flight.`,
       ),
     inDoubt: (stuck, downMs, answered) => output.answer(inDoubtText(stuck, downMs, answered)),
     back: (killed) => output.answer(backText(killed)),
@@ -109,7 +109,7 @@ function leftText({
   const end =
     resolvedMs === null
       ? "and they still are"
-      : `resolved ${milliseconds(resolvedMs)} after the kill, when it was back`;
+      : `resolved ${milliseconds(resolvedMs)} after the kill, when the coordinator was back`;
   return `${head}.\n    ${milliseconds(watchedMs)} later ${blocked} of them still wait and hold their locks${held}; ${end}.`;
 }
 
@@ -153,7 +153,7 @@ export function verdictText(output: Output, figures: DemoFigures): string {
     ],
     ...Object.entries(refused).map(([reason, count]) => ["refused", `${count}  (${reason})`]),
     ["unknown", `${figures.unknown}  (${figures.asked} were unknown at first, until the client asked by id)`],
-    ["rate", `${figures.perSecond} transactions a second in the first act, including the outage`],
+    ["rate", `${figures.perSecond} transactions a second in the first part of the demonstration, including the outage`],
     ...moneyRows(verdict),
     ["answers compared", `${verdict.compared}: ${verdict.basis}`],
     ["in doubt now", String(figures.branchesLeft)],

@@ -98,7 +98,7 @@ function checkFolder(name: string, folder: string): readonly Check[] {
   const { bavail, bsize } = statfsSync(folder);
   const free = bavail * bsize;
   const detail = `${folder} is writable, ${Math.floor(free / 1024 ** 2)} MiB free`;
-  return [free < LITTLE_SPACE_BYTES ? warning(name, `${detail}, which is little`) : ok(name, detail)];
+  return [free < LITTLE_SPACE_BYTES ? warning(name, `${detail}, which may be too little`) : ok(name, detail)];
 }
 
 /** A coordinator's data directory. */

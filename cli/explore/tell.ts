@@ -16,5 +16,5 @@ export function counterexample(output: Output, { rule, count, trace, events }: B
   });
   const drawn = events.length === 0 ? "" : `\n${diagramText(diagramOf(mergeTraces([events])))}\n`;
   const times = count === 1 ? "once" : `${count.toLocaleString("en-US")} times`;
-  return `${output.style("red", `broken: ${rule}`)} (${times}; a shortest way there)\n\n${table(["", "step", "changes"], rows)}\n${drawn}`;
+  return `${output.style("red", `broken: ${rule}`)} (${times}; a shortest counterexample)\n\n${table(["", "step", "changes"], rows)}\n${drawn}`;
 }

@@ -315,7 +315,7 @@ export async function forgetConsumer(
   if (known.workers > 0)
     throw new NemconError(
       "CONSUMER_ACTIVE",
-      `${consumer} has ${counted(known.workers, "worker")} at ${topic} now. They would register it again, and begin with the first message. Stop them first.`,
+      `${consumer} has ${counted(known.workers, "worker")} at ${topic} now. They would register the consumer again, and begin with the first message. Stop them first.`,
     );
   shell.exitCode = await submitAlone(shell, coordinator, participant, { kind: "forget", topic, consumer });
 }

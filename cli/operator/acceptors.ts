@@ -54,7 +54,7 @@ export function reconfigureText({ node, groups }: Listed, named: readonly NodeAd
     `New transactions of ${node} are decided by ${current.acceptors.map(acceptorText).join(", ")}; from now on by ${named.map((each) => `${each.node}@${each.address}`).join(", ")}.`,
     ...(coming.length === 0 ? [] : [`  New: ${coming.join(", ")}.`]),
     ...(going.length === 0 ? [] : [`  No longer used: ${going.join(", ")}.`]),
-    `Transactions under way (${groups.reduce((sum, { open }) => sum + open, 0)} now) finish with the acceptors that they began with: keep those running until they are not needed any more.`,
+    `Transactions in flight (${groups.reduce((sum, { open }) => sum + open, 0)} now) finish with the acceptors that they began with: keep those acceptors running until they are not needed any more.`,
     "Do the same at each coordinator, and put the same acceptors into its configuration.",
   ];
   return lines.join("\n");
@@ -65,7 +65,7 @@ function keptBy({ open, held, unknown }: proto.AcceptorGroup__Output, isCurrent:
     ...(isCurrent ? ["new transactions"] : []),
     ...(open > 0 ? [`${open} open`] : []),
     ...(held > 0 ? [`${held} ids that clients hold`] : []),
-    ...(unknown ? ["what a crash left unknown"] : []),
+    ...(unknown ? ["transactions whose outcome a crash left unknown"] : []),
   ];
   return parts.length === 0 ? "nothing any more" : parts.join(", ");
 }

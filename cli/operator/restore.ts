@@ -61,7 +61,7 @@ const ABOUT = {
   participant: (node: string) =>
     `Clients go on using the name ${node}, and its configuration stays. Other nodes know it under a new name; they refuse the lost node if it comes back, and no longer wait for it.`,
   coordinator: (node: string) =>
-    `Its configuration stays, and its transaction ids begin with a new name. It will answer for the transactions listed here, too. Branches in doubt of ${node} whose decision neither the copy nor another node has wait for an operator: see nemcon operator in-doubt. If the newest files may still be found, wait for them.`,
+    `The coordinator's configuration stays, and its transaction ids begin with a new name. It will answer for the transactions listed here, too. If neither the copy nor another node knows a decision of ${node}, the branches in doubt wait for an operator: see nemcon operator in-doubt. If the newest files may still be found, wait for them.`,
 } as const;
 
 /** @throws NemconError USAGE where no node knows the decision on a branch and --decision is not given */

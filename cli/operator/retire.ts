@@ -18,7 +18,7 @@ export interface Retire {
 }
 
 const ELSEWHERE =
-  "Where a copy of its database exists, restore that instead: nemcon operator restore. Every coordinator has to be told: name all of them with --at.";
+  "If a copy of its database exists, restore the copy instead: nemcon operator restore. Every coordinator has to be told: name all of them with --at.";
 
 /**
  * Shows what the retirement ends, asks, and does it at each coordinator. Where the participant is retired already, it
@@ -104,12 +104,12 @@ function previewText(participant: string, answer: proto.RetireResponse__Output):
   const { node, transactions } = answer;
   const decided = transactions.filter(({ state }) => state === "committing").length;
   const lines = [
-    `At ${node}: ${participant} never serves again. Its name takes no new work, and it is refused if it comes back.`,
+    `At ${node}: ${participant} never serves again. New transactions can't use it, and it is refused if it comes back.`,
     `  Open transactions that name it: ${transactions.length}. Those that need its vote abort, and nothing waits for it any more. Where ${participant} alone decides, the outcome stays unknown.`,
   ];
   if (decided > 0)
     lines.push(
-      `  Committed among them: ${decided}. What these changed at ${participant} is lost if it never acknowledged them; they are listed afterwards.`,
+      `  Committed among them: ${decided}. Their changes at ${participant} are lost if it never acknowledged them; they are listed afterwards.`,
     );
   return lines.join("\n");
 }
@@ -145,7 +145,7 @@ function retiredText(
   const open = transactions.filter((each) => !isLost(each));
   if (lost.length > 0)
     lines.push(
-      `These transactions committed, or ${participant} alone decided them, and it never told the end: their changes there are lost or unknown.`,
+      `These transactions committed, or ${participant} alone decided them, and it never reported their outcome: their changes there are lost or unknown.`,
       table(
         ["TRANSACTION", "PARTICIPANTS"],
         lost.map((each) => [each.transaction, each.participants.join(", ")]),
@@ -155,7 +155,7 @@ function retiredText(
   else lines.push(`No transaction of ${node} that committed, or may have, lacks its acknowledgement.`);
   if (open.length > 0)
     lines.push(
-      "These are still being decided, or wait for others. Run the command again to see how they ended.",
+      "These transactions are still being decided, or wait for other nodes. Run the command again to see how they ended.",
       table(
         ["TRANSACTION", "STATE", "WAITS FOR"],
         open.map((each) => [each.transaction, each.state, each.detail]),

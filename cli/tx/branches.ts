@@ -109,17 +109,17 @@ export class Branches {
       )
       .option(
         "--parameters <json>",
-        "parameters of the statement before: a list for ?, an object for :name",
+        "parameters of the preceding statement: a list for ?, an object for :name",
         branches.parameters,
       )
       .option(
         "--expect-rows <number>",
-        "abort unless the statement before changes, or returns, this many rows",
+        "abort unless the preceding statement changes, or returns, this many rows",
         branches.expectRows,
       )
       .option(
         "--for-update",
-        "lock the rows that the SELECT before reads, as if it wrote them, until the transaction ends",
+        "lock the rows that the preceding SELECT reads, as if it wrote them, until the transaction ends",
         branches.forUpdate,
       )
       .option(
@@ -129,11 +129,11 @@ export class Branches {
       )
       .option(
         "--send <participant-topic-json...>",
-        "a participant, a topic and a message for it, which exists if the transaction commits",
+        "a participant, a topic and a message, which is published only if the transaction commits",
         branches.send,
       )
       .option("--message-key <key>", "messages with the same key keep their order", branches.messageKey)
-      .option("--delay-ms <number>", "hide the message before from consumers for so long", branches.delay);
+      .option("--delay-ms <number>", "delay the delivery of the preceding message by this time", branches.delay);
     return branches;
   }
 

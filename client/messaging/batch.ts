@@ -105,6 +105,6 @@ export function textOf(thrown: unknown): string {
   try {
     return String(thrown);
   } catch {
-    return "Something that is no error was thrown.";
+    return "The handler threw a value that is not an Error.";
   }
 }

@@ -138,7 +138,7 @@ export class Pipeline {
   private isTooLate(submission: Submission): boolean {
     if (submission.deadline.leftMs >= submission.leastMs) return false;
     const waitedMs = Math.round(submission.waitedMs);
-    const message = `More is submitted than ${this.endpoint.address} takes: this waited for ${waitedMs} ms and was not sent.`;
+    const message = `Too many submits are in flight to ${this.endpoint.address}: this submit waited for ${waitedMs} ms and was not sent.`;
     submission.settle({ kind: "refused", error: new NemconError("OVERLOADED", message, { retryAfterMs: waitedMs }) });
     return true;
   }

@@ -104,10 +104,11 @@ export class ConcurrencyLimit {
 
   private slowness(timeoutMs: number): string | null {
     const { participant, underway } = this;
-    if (this.isFull) return `${underway} transactions wait for ${participant}, and it answers no more in time`;
+    if (this.isFull)
+      return `${underway} transactions wait for ${participant}, which can't answer more requests in time`;
     const expectedMs = this.shortestMs + this.placeMs * underway;
     if (expectedMs <= timeoutMs * REJECT_ABOVE) return null;
-    return `${participant} needs about ${Math.round(expectedMs)} ms now, and the request has ${timeoutMs} ms`;
+    return `${participant} needs about ${Math.round(expectedMs)} ms now, and the request's timeout is ${timeoutMs} ms`;
   }
 
   /** The retry delay after a refusal: enough to answer all that were refused recently, one after the other. */

@@ -117,7 +117,7 @@ export class Reconfiguration {
         .map(({ node, address }) => `${node} at ${address}`);
       throw new NemconError(
         "ACCEPTOR_UNREACHABLE",
-        `No link to ${places.join(", ")} within ${waitMs / 1_000} s. Is it running there, under this name, with a directory of its own? The coordinator's log says what it met. Nothing was changed.`,
+        `No link to ${places.join(", ")} within ${waitMs / 1_000} s. Is it running there, under this name, with a directory of its own? The coordinator's log says why the connection failed. Nothing was changed.`,
       );
     }
     for (const name of names) this.checkRole(name, roleOf(name));
@@ -133,6 +133,6 @@ export class Reconfiguration {
 
   private checkRole(node: NodeId, role: PeerRole | undefined): void {
     if (role === undefined || role === "acceptor") return;
-    throw new NemconError("INVALID_REQUEST", `${node} is a ${role}, and no acceptor. Nothing was changed.`);
+    throw new NemconError("INVALID_REQUEST", `${node} is a ${role}, not an acceptor. Nothing was changed.`);
   }
 }

@@ -122,7 +122,7 @@ export function actsOf(findings: Findings): ActView[] {
             : []),
           ...(known === null && decision === "abort" ? unreadDatabases(sightings) : []),
           ...(known === null && silent.length > 0
-            ? [`${listed(silent)} gave no answer, and may have heard the other decision.`]
+            ? [`${listed(silent)} gave no answer, and may have heard the opposite decision.`]
             : []),
         ],
         command: command(...resolveCommand(each, decision)),
@@ -144,7 +144,7 @@ export function actsOf(findings: Findings): ActView[] {
     decision: "",
     label: "Abort",
     risks: [
-      "All its work is rolled back everywhere, and its client is told CANCELLED. That breaks no guarantee. If it is decided meanwhile, nothing is changed.",
+      "The transaction is rolled back everywhere, and its client is told CANCELLED. That breaks no guarantee. If it is decided meanwhile, nothing is changed.",
     ],
     command: command("tx", "abort", own.transaction, "--coordinator", own.at.address),
   };
@@ -165,13 +165,14 @@ export function nextStepsOf(findings: Findings): Step[] {
     return withoutCoordinator(findings, inDoubt, coordinator, isDead);
   if (heuristic.length > 0) return repair(findings, heuristic, isDead ? coordinator : null);
   if (own?.convoy && own.waiting?.state === "heuristic") {
-    const text = `It ran in the convoy ${own.convoy}, which has a heuristic outcome. Compare the data of ${listed(summary.participants)} for each member, and repair what disagrees. Then forget the outcome on the convoy's page. This shows the convoy:`;
+    const text = `The transaction ran in the convoy ${own.convoy}, which has a heuristic outcome. Compare the data of ${listed(summary.participants)} for each member, and repair what disagrees. Then forget the outcome on the convoy's page. This shows the convoy:`;
     return [step(text, "tx", "show", own.convoy, "--coordinator", own.at.address)];
   }
-  if (own?.convoy && own.endedAtMs === 0) return [step(`It runs in the convoy ${own.convoy}, and ends with that.`)];
+  if (own?.convoy && own.endedAtMs === 0)
+    return [step(`The transaction runs in the convoy ${own.convoy}, and ends with the convoy.`)];
   const missing = missingFor(findings);
   if (own?.state === "active") {
-    const text = "Its client has not committed yet. If the client hangs, abort the transaction: that frees its locks.";
+    const text = "The client has not committed yet. If the client hangs, abort the transaction: that frees its locks.";
     return [step(text, "tx", "abort", transaction, "--coordinator", own.at.address)];
   }
   const show = ["tx", "show", transaction, "--coordinator", own?.at.address ?? asking];
@@ -183,7 +184,7 @@ export function nextStepsOf(findings: Findings): Step[] {
         : `${proof}, which ${own.at.node} has not learned yet.`;
     return [
       step(
-        `${open} ${missing ?? (own.state === "preparing" ? "It ends by itself: at its timeout, if a vote does not come." : "It waits for the answers of other nodes.")}`,
+        `${open} ${missing ?? (own.state === "preparing" ? "The transaction ends automatically. If a vote does not arrive, it ends at its timeout." : "The transaction waits for the answers of other nodes.")}`,
         ...show,
       ),
     ];
@@ -193,33 +194,40 @@ export function nextStepsOf(findings: Findings): Step[] {
     const known = decisionIn(sightings)?.decision;
     const ended =
       known === undefined ? "Not every branch has ended." : `The decision is ${known}, and not every branch has ended.`;
-    return [step(`${ended} ${missing ?? "They end by themselves."}`, ...show)];
+    return [step(`${ended} ${missing ?? "The remaining branches end automatically."}`, ...show)];
   }
   if (state === "aborted") {
     const { meaning = "", remedy = "" } = aborts[reason] ?? {};
     return [
-      step(`Nothing is left to do for an operator: it has changed nothing. ${meaning} ${remedy}`.trim(), ...show),
+      step(
+        `Nothing is left to do for an operator: the transaction has changed nothing. ${meaning} ${remedy}`.trim(),
+        ...show,
+      ),
     ];
   }
   if (state === "committed") return [step("Nothing is left to do.")];
   if (state === "heuristic")
     return [
       step(
-        "No node that answers lists it for repair, as after an operator has forgotten it. nemcon does not know whether its data was repaired.",
+        "No node that answers lists the transaction for repair, as after an operator has forgotten it. nemcon does not know whether its data was repaired.",
       ),
     ];
   if (state === "forgotten")
-    return [step("Its outcome is no longer kept. Only the data of its participants shows whether it has committed.")];
+    return [
+      step(
+        "The transaction's outcome is no longer kept. Only the data of its participants shows whether it has committed.",
+      ),
+    ];
   if (state === "unknown")
     return [
       step(
-        `No node that answers knows it. Bring back ${listed(unanswered.map(({ node }) => node))}, and look again. This also asks the acceptors, if it has any:`,
+        `No node that answers knows the transaction. Bring back ${listed(unanswered.map(({ node }) => node))}, and look again. This command also asks the transaction's acceptors, if it has any:`,
         ...show,
       ),
     ];
   return [
     step(
-      "No coordinator that answers knows it. A branch that has not voted yes ends by itself, at its timeout.",
+      "No coordinator that answers knows the transaction. A branch that has not voted yes ends by itself, at its timeout.",
       ...show,
     ),
   ];
@@ -230,7 +238,7 @@ function fromBranchesAlone(findings: Findings): string {
   const silent = silentParticipants(findings);
   const proof = decisionIn(findings.sightings)?.proof ?? "A branch was rolled back, which does not prove the decision";
   const others = silent.length === 0 ? "" : ` A branch may still wait at ${listed(silent)}, which gave no answer.`;
-  return `No coordinator that answers knows it. ${proof}.${others}`;
+  return `No coordinator that answers knows the transaction. ${proof}.${others}`;
 }
 
 /** Only a commit counts as proof: the coordinator's journal may be new, too, and then presumes an abort. */
@@ -243,7 +251,7 @@ function forOrphans(sightings: readonly Sighting[]): Step[] {
       : "Find the decision first: other participants may have committed, and a coordinator with a new journal does not know it.";
   return [
     step(
-      `Another journal of ${where} has prepared it. If the participant was restored, bring the coordinator back. Otherwise start the participant with that journal.`,
+      `The branch was prepared with another journal of ${where}. If the participant was restored, bring the coordinator back. Otherwise start the participant with that journal.`,
     ),
     step(`If that is impossible, end the branch in the database (docs/operate/recovery.md). ${decision}`),
   ];
@@ -259,9 +267,9 @@ function missingFor({ summary, sightings, answered, unanswered }: Findings): str
       needs(service) && database?.outage ? `the ${databaseName(database.kind)} of ${service}` : [],
     ),
   ];
-  if (missing.length > 0) return `Bring back ${listed(missing)}: it ends by itself then.`;
+  if (missing.length > 0) return `Bring back ${listed(missing)}: the transaction then ends automatically.`;
   const detail = atCoordinator(sightings)?.waiting?.detail ?? "";
-  return detail === "" ? null : `${sentence(detail)} Mend that: it ends by itself then.`;
+  return detail === "" ? null : `${sentence(detail)} Fix this problem: the transaction then ends automatically.`;
 }
 
 function withoutCoordinator(
@@ -278,7 +286,7 @@ function withoutCoordinator(
     ? `Start ${coordinator}: it ends the transaction when it reaches the nodes that it needs. If its files are lost, restore it (docs/operate/recovery.md).`
     : isRestored
       ? `${coordinator} was restored from a copy that does not know the decision.`
-      : `${coordinator} has not told its decision.`;
+      : `${coordinator} has not reported its decision.`;
   const others =
     first.protocol !== "2pc" || !(isDead || isRestored)
       ? (missingFor(findings) ?? "")
@@ -286,8 +294,8 @@ function withoutCoordinator(
         ? `Bring back ${listed(silent)}, which may have committed, and then knows the decision.`
         : "";
   const unread = decisionIn(sightings) === null ? unreadDatabases(sightings) : [];
-  const unknown = areParticipantsKnown(sightings) ? "" : "Its other participants are not known.";
-  const waits = [start, unknown, others, ...unread, "This shows whether it still waits:"]
+  const unknown = areParticipantsKnown(sightings) ? "" : "The transaction's other participants are not known.";
+  const waits = [start, unknown, others, ...unread, "This command shows whether the transaction still waits:"]
     .filter((text) => text !== "")
     .join(" ");
   const [last, decision] = manualEnd(sightings, inDoubt);
@@ -331,6 +339,6 @@ function repair({ summary, sightings }: Findings, heuristic: readonly Sighting[]
   if (dead === null) return [step(text, ...forget)];
   return [
     step(`Start ${dead} if you can: a branch that was ended as decided then needs nothing more.`),
-    step(`If ${dead} is lost for good: ${text.charAt(0).toLowerCase()}${text.slice(1)}`, ...forget),
+    step(`If ${dead} is permanently lost: ${text.charAt(0).toLowerCase()}${text.slice(1)}`, ...forget),
   ];
 }

@@ -66,7 +66,7 @@ export class ClusterConsole implements ConsoleService {
     if (before.some((id) => parseTransactionId(id) === null))
       throw new NemconError(
         "INVALID_REQUEST",
-        `"${page}" is no page: take \`next\` of the page before, or none for the first.`,
+        `"${page}" is not a page token: pass \`next\` of the previous page, or nothing for the first page.`,
       );
     const { sightings, unanswered } = await this.find(caller, { ...filters, before });
     return { ...pageOfAll(sightings, before), unanswered: unanswered.filter(({ role }) => role !== "acceptor") };
@@ -213,6 +213,6 @@ function checkId(transaction: string): void {
   if (parseTransactionId(transaction) !== null) return;
   throw new NemconError(
     "INVALID_TRANSACTION_ID",
-    `"${transaction}" is no transaction id: one looks like coordinator-1.0001.00000001.`,
+    `"${transaction}" is not a transaction id: an id looks like coordinator-1.0001.00000001.`,
   );
 }

@@ -55,7 +55,7 @@ const IDLE_MS = 60_000;
 /** Peers name the nodes, and could name any number. */
 const MOST_NODES = 1_000;
 const BACKOFF = { "grpc.initial_reconnect_backoff_ms": 200, "grpc.max_reconnect_backoff_ms": 1_000 };
-const NO_LINK = "No node that answers has a link to it.";
+const NO_LINK = "No reachable node has a link to this node.";
 
 export class ClusterNodes {
   private readonly options: ClusterNodesOptions;
@@ -215,7 +215,10 @@ function errorOf(error: ServiceError, address: string, late: NemconError): Nemco
   return errorOfCall(error, (reason, message) => {
     if (error.code === status.DEADLINE_EXCEEDED) return late;
     if (error.code === status.UNIMPLEMENTED)
-      return new NemconError("NOT_AVAILABLE", "It runs an earlier release, which does not tell this. Upgrade it.");
+      return new NemconError(
+        "NOT_AVAILABLE",
+        "The node runs an earlier release, which does not support this request. Upgrade it.",
+      );
     return new NemconError(reason, `No connection to ${address}: ${message}`);
   });
 }

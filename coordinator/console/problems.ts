@@ -67,7 +67,7 @@ function heuristics(groups: readonly Group[]): Told[] {
       count,
       next: [
         step(
-          "End its branches that are in doubt. Compare the data of its participants and repair it, then forget the outcome. This lists them:",
+          "End each transaction's branches that are in doubt. Compare the data of its participants and repair it, then forget the outcome. This command lists the transactions:",
           "operator",
           "in-doubt",
           "--at",
@@ -82,7 +82,7 @@ function orphans(groups: readonly Group[]): Told[] {
   if (groups.length === 0) return [];
   const { oldest, where, count, isExact } = sumOf(groups);
   const next =
-    "If the participant was restored, bring the coordinator back. Otherwise start the participant with its earlier journal. If that is impossible, find the decision, and end the branch in the database (docs/operate/recovery.md). This lists them:";
+    "If the participant was restored, bring the coordinator back. Otherwise start the participant with its earlier journal. If that is impossible, find the decision, and end the branch in the database (docs/operate/recovery.md). This command lists the transactions:";
   return [
     {
       kind: "orphaned",
@@ -112,12 +112,12 @@ function inDoubt(groups: readonly Group[], { answers, unanswered }: Survey): Tol
   const start = isDead
     ? `Start ${coordinator}${details.length > 0 ? ", and what else is missing" : ""}`
     : details.length > 0
-      ? "Bring back what is missing"
+      ? "Bring back the missing nodes"
       : `See what ${coordinator} waits for, such as a slow vote or a link`;
   const next =
     successor === ""
-      ? `${start}: the rest follows by itself. End a branch manually only if nobody can know the decision. This lists what waits:`
-      : "Start every node that is missing. What waits then has to be ended manually, the same way at each participant. This lists it:";
+      ? `${start}: the waiting transactions then end automatically. End a branch manually only if nobody can know the decision. This command lists the waiting transactions:`
+      : "Start every node that is missing. A transaction that still waits then has to be ended manually, the same way at each participant. This command lists the waiting transactions:";
   return {
     kind: "in-doubt",
     title: `${isExact ? "" : "At least "}${counted(count, "transaction", ["is", "are"])} ${isUndecided ? "in doubt" : "stuck"} at ${where}`,
@@ -139,8 +139,8 @@ function ofNode({ node, service, database, diskFull }: Described): Told[] {
     found.push({
       kind: "disk",
       title: `The disk of ${node} is full`,
-      why: "New transactions that need it are refused.",
-      next: [step("Free some space. The node goes on within a second.")],
+      why: "New transactions that need this node are refused.",
+      next: [step("Free some space. The node resumes within a second.")],
     });
   if (database === null) return found;
   const whose = `The ${databaseName(database.kind)} of ${service}`;
@@ -153,7 +153,7 @@ function ofNode({ node, service, database, diskFull }: Described): Told[] {
       forMs: outageMs,
       next: [
         step(
-          `Start it, or mend the way to it. ${service} then finishes what was decided: end no prepared transaction in the database itself.`,
+          `Start the database, or repair the connection to it. ${service} then finishes the decided transactions: do not end prepared transactions in the database itself.`,
         ),
       ],
     });
@@ -164,7 +164,7 @@ function ofNode({ node, service, database, diskFull }: Described): Told[] {
       why: `All ${slots.size} of max_prepared_transactions are taken, so transactions over several databases abort.`,
       next: [
         step(
-          "pg_prepared_xacts lists them, also those of other programs. Bring back what transactions in doubt wait for. If none is old, raise max_prepared_transactions and restart the server.",
+          "pg_prepared_xacts lists the prepared transactions, including those of other programs. Bring back the nodes that transactions in doubt wait for. If no prepared transaction is old, raise max_prepared_transactions and restart the server.",
         ),
       ],
     });
@@ -172,7 +172,7 @@ function ofNode({ node, service, database, diskFull }: Described): Told[] {
     found.push({
       kind: "database",
       title: `${whose} has no free connection`,
-      why: `All ${connections.size} are taken, so ${service} has to do with those that it has.`,
+      why: `All ${connections.size} connections are in use, so ${service} can't open any more.`,
       next: [step("Close idle connections of other programs, or raise max_connections.")],
     });
   return found;
@@ -182,23 +182,26 @@ function silent({ node, role, reason, why }: Unanswered): Told {
   const lost =
     { coordinator: "restore it", participant: "restore or retire it", acceptor: "replace it" }[role] ?? "restore it";
   const advice: Partial<Record<string, readonly [string, Step]>> = {
-    CALLER_REFUSED: ["refuses to tell", step(`Give the caller the right read in the file of callers at ${node}.`)],
-    NOT_AVAILABLE: ["can't tell", step("Upgrade it. Until then nemcon operator in-doubt shows what waits there.")],
+    CALLER_REFUSED: ["denies access", step(`Give the caller the right read in the file of callers at ${node}.`)],
+    NOT_AVAILABLE: [
+      "can't tell",
+      step("Upgrade the node. Until then nemcon operator in-doubt shows its waiting transactions."),
+    ],
     DEADLINE_EXCEEDED: [
       "does not answer",
-      step("It may be paused, overloaded or cut off. Look at its machine and its log."),
+      step("The node may be paused, overloaded or cut off. Look at its machine and its log."),
     ],
   };
   const [what, next] = advice[reason] ?? [
     "does not answer",
     step(
-      `Start it if it has stopped, and otherwise look at its log and the network. If its files are lost, ${lost} (docs/operate/recovery.md).`,
+      `Start the node if it has stopped, and otherwise look at its log and the network. If its files are lost, ${lost} (docs/operate/recovery.md).`,
     ),
   ];
   return {
     kind: "node",
     title: `The ${role} ${node} ${what}`,
-    why: `${sentence(why)} What waits there is not known.`,
+    why: `${sentence(why)} Transactions that wait there can't be listed.`,
     next: [next],
   };
 }
@@ -211,7 +214,7 @@ function unlinked({ node, role, servers }: Described, answers: readonly Describe
     {
       kind: "link",
       title: `${node} has no link to ${listed(missing.map((each) => each.node))}`,
-      why: "Both ends run. Its transactions that need them abort or wait.",
+      why: "The nodes at both ends are running. Transactions that need a missing link abort or wait.",
       next: [
         step(
           `Look at the network between them, at their logs, and at whether participants have ${node} among their coordinators.`,
@@ -231,12 +234,12 @@ function longOpen({ node, address, longOpen: open }: Described): Told[] {
       forMs: open.longestMs,
       transaction: open.oldest,
       count: open.count,
-      next: [step("Abort it if its client hangs.", "tx", "abort", open.oldest, "--coordinator", address)],
+      next: [step("Abort the transaction if its client hangs.", "tx", "abort", open.oldest, "--coordinator", address)],
     },
   ];
 }
 
-const GONE = "If it is gone for good, delete it, since messages are kept for it:";
+const GONE = "If the consumer is no longer needed, delete it, since messages are kept for it:";
 
 /** What keeps names that begin with a dash from being read as flags. */
 function dashes(...names: readonly string[]): string[] {
@@ -253,13 +256,13 @@ function ofConsumer(view: ConsumerView, asking: string): Told[] {
     failures > 0
       ? [
           `Its next message has failed ${counted(failures, "time")}.`,
-          "Look at the log of its workers, and mend what fails.",
+          "Look at the log of its workers, and fix the cause.",
         ]
       : workers === 0
-        ? ["No worker reads for it.", "Start its workers."]
+        ? ["The consumer has no running worker.", "Start its workers."]
         : [
             `Its workers have not taken a message that is ${duration(oldestMs)} old.`,
-            "Look at whether they hang, or add lanes and workers.",
+            "Check whether the workers hang, or add lanes and workers.",
           ];
   const slow: Told = {
     kind: "consumer",
@@ -289,9 +292,9 @@ function ofConsumer(view: ConsumerView, asking: string): Told[] {
   const aside: Told = {
     kind: "parked",
     title: `${counted(parked, "message")} of ${topic} at ${participant} ${parked === 1 ? "is" : "are"} parked for ${consumer}`,
-    why: "The consumer has failed on them, and has gone on without them.",
+    why: "The consumer failed to handle these messages, and has continued without them.",
     count: parked,
-    next: look("Mend the cause and retry them, or drop them.", "--parked"),
+    next: look("Fix the cause and retry the messages, or drop them.", "--parked"),
     ...about,
   };
   return [...(stuck ? [slow] : []), ...(parked > 0 ? [aside] : [])];

@@ -69,7 +69,7 @@ export class RequestChecks {
       const { service, reason } = retirement;
       throw new NemconError(
         "PARTICIPANT_RETIRED",
-        `An operator retired ${service} for good ("${reason}"): it takes no new work. Nothing was begun there; name another participant.`,
+        `An operator retired ${service} permanently ("${reason}"): it takes no new work. Nothing was begun there; name another participant.`,
       );
     }
   }
@@ -80,7 +80,7 @@ export class RequestChecks {
     if (participants.length > most)
       throw new NemconError(
         "TOO_MANY_PARTICIPANTS",
-        `${participants.length} branches, and a transaction may have ${most}.`,
+        `The transaction has ${participants.length} branches, and the limit is ${most}.`,
       );
     const twice = participants.find((participant, at) => participants.indexOf(participant) < at);
     if (twice !== undefined)
@@ -114,7 +114,7 @@ export class RequestChecks {
     if (parts === null)
       throw new NemconError(
         "INVALID_TRANSACTION_ID",
-        `"${id}" is no transaction id: one looks like ${this.options.node}.0001.00000001 and is given out by a coordinator.`,
+        `"${id}" is not a transaction id: an id looks like ${this.options.node}.0001.00000001 and is given out by a coordinator.`,
       );
     if (parts.coordinator !== this.options.node) throw this.notMine(id);
   }
@@ -158,7 +158,7 @@ export class RequestChecks {
     if (this.engine.mayTell(id)) return;
     throw new NemconError(
       "NOT_CONFIRMED",
-      `${this.options.node} has just started and does not know yet whether its journal is the latest: it waits for a participant or an acceptor that knows it. Ask again for ${id}.`,
+      `${this.options.node} has just started and does not know yet whether its journal is stale: it waits for a participant or an acceptor that knows the journal. Ask again for ${id}.`,
       { retryAfterMs: UNCONFIRMED_RETRY_MS },
     );
   }

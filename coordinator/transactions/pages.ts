@@ -39,7 +39,7 @@ export function checkState(state: string): void {
   if (state === "" || Object.hasOwn(states, state)) return;
   throw new NemconError(
     "INVALID_REQUEST",
-    `There is no state "${state}"; there is ${Object.keys(states).join(", ")}, and no state for all of them.`,
+    `There is no state "${state}"; the states are ${Object.keys(states).join(", ")}. Omit the state to list all transactions.`,
   );
 }
 
@@ -75,6 +75,6 @@ function* after(listing: Listing, token: string): Generator<readonly [Part, Tran
 function refuse(token: string): never {
   throw new NemconError(
     "INVALID_REQUEST",
-    `"${token}" is no page token: take the one that the page before came with, or none for the first page.`,
+    `"${token}" is not a page token: pass the token of the previous page, or none for the first page.`,
   );
 }

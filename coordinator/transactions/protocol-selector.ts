@@ -38,13 +38,13 @@ export class ProtocolSelector {
     if (!isProtocolName(protocol))
       throw new NemconError(
         "UNKNOWN_PROTOCOL",
-        `No protocol is called "${protocol}" here; there is ${Object.keys(protocols).join(", ")}.`,
+        `No protocol is called "${protocol}" here; the protocols are ${Object.keys(protocols).join(", ")}.`,
       );
     const { unsafe, acceptor } = protocols[protocol];
     if (unsafe !== null && !allowUnsafe)
       throw new NemconError(
         "PROTOCOL_UNSAFE",
-        `${protocol} is not safe: ${unsafe}. ${node} runs it only where its configuration allows them (--protocol-unsafe allowed; nemcon dev --allow-unsafe).`,
+        `${protocol} is not safe: ${unsafe}. ${node} runs it only if its configuration allows unsafe protocols (--protocol-unsafe allowed; nemcon dev --allow-unsafe).`,
       );
     if (acceptor !== null && !this.hasAcceptors)
       throw new NemconError(

@@ -126,7 +126,7 @@ export class Submits {
     const holder = this.ids.holderOf(id);
     const owner = holder ?? this.runner.callerOf(id);
     if (owner !== null && owner !== caller)
-      throw new NemconError("CALLER_REFUSED", `${id} was given to another caller: only that one can use it.`);
+      throw new NemconError("CALLER_REFUSED", `${id} was given to another caller: only that caller can use it.`);
     return holder === null;
   }
 

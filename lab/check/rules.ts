@@ -4,7 +4,7 @@ import type { TraceEvent } from "../../trace/index.ts";
 
 export const rules = {
   agreement: "no two of participants, coordinators and clients learn different outcomes",
-  stability: "nobody's outcome changes, across crashes neither",
+  stability: "no node's outcome changes, even across a crash",
   "commit validity": "a commit comes after every member's yes, and after its prepare record was durable",
   refinement: "every step is one of Gray and Lamport's TCommit, or changes nothing there",
   "write-ahead": "nothing leaves a node while a record that was to be forced is not durable",

@@ -72,7 +72,7 @@ export async function layOut({
   if (acceptors > MOST_ACCEPTORS || (acceptors > 0 && acceptors % 2 === 0))
     throw new NemconError(
       "USAGE",
-      `A cluster has 1, 3 or 5 acceptors, or none, and not ${acceptors}: an even number survives no more losses than one acceptor less.`,
+      `A cluster has 1, 3 or 5 acceptors, or none, and not ${acceptors}: an even number tolerates no more failures than the odd number below it.`,
     );
   const count = coordinators + participants + acceptors;
   const ports =

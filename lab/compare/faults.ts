@@ -2,9 +2,9 @@
 
 /** At which moment of a transaction a fault strikes. */
 export const moments = {
-  prepared: "a participant has voted yes, and its vote is under way",
-  voted: "all have voted yes, and the coordinator's next message is under way",
-  decided: "the coordinator has decided, and its decision is under way",
+  prepared: "a participant has voted yes, and its vote is in flight",
+  voted: "all participants have voted yes, and the coordinator's next message is in flight",
+  decided: "the coordinator has decided, and its decision is in flight",
 } as const;
 
 export type Moment = keyof typeof moments;
@@ -32,42 +32,42 @@ export const comparedFaults = {
   "coordinator-loss": {
     title: "the coordinator is lost",
     when: "When the coordinator was lost",
-    what: "the coordinator's process is killed while its decisions are under way, and comes back after the outage",
+    what: "the coordinator's process is killed while its decisions are in flight, and comes back after the outage",
     at: "decided",
     restarts: true,
   },
   "coordinator-crash": {
     title: "the coordinator crashes",
     when: "When the coordinator crashed",
-    what: "the coordinator's process is killed while its decisions are under way, and starts again at once",
+    what: "the coordinator's process is killed while its decisions are in flight, and starts again at once",
     at: "decided",
     restarts: true,
   },
   partition: {
     title: "the network is cut",
     when: "When the network was cut",
-    what: "the coordinator and one participant lose their connection to all others, until the network is whole again",
+    what: "the coordinator and one participant lose their connection to all other servers, until the partition heals",
     at: "voted",
     restarts: false,
   },
   "one-way-partition": {
-    title: "the coordinator is not heard",
-    when: "When the coordinator was not heard",
-    what: "nothing that the coordinator sends to other servers arrives, though it hears them until they give its connections up",
+    title: "the coordinator's messages are lost",
+    when: "When the coordinator's messages were lost",
+    what: "a one-way partition drops every message from the coordinator to other servers, while their messages still reach the coordinator until they close the connections",
     at: "voted",
     restarts: false,
   },
   pause: {
-    title: "the coordinator stands still",
-    when: "When the coordinator stood still",
-    what: "the coordinator's process is suspended, as when its machine swaps or moves, and goes on as if nothing had happened",
+    title: "the coordinator is paused",
+    when: "When the coordinator was paused",
+    what: "the coordinator's process is suspended, as when its machine swaps or is migrated, and then resumes as if nothing had happened",
     at: "prepared",
     restarts: false,
   },
   "participant-crash": {
     title: "a participant crashes",
     when: "When a participant crashed",
-    what: "the process of one database is killed after it has voted yes, and starts again at once",
+    what: "the process of one participant is killed after it has voted yes, and starts again at once",
     at: "prepared",
     restarts: true,
   },

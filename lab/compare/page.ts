@@ -40,10 +40,10 @@ export interface Report {
 }
 
 const USUAL =
-  "The same transactions, on the same servers, under the same faults. A transaction changes rows in two of three databases, and must change both or neither.";
+  "Every protocol runs the same transactions, on the same servers, under the same faults. A transaction changes rows in two of three databases, and must change both or neither.";
 
 const SHARED =
-  "With a shared journal the coordinators are replicas over PostgreSQL, and one takes over from another. That ran alone, on servers of its own, which favours it on a busy machine.";
+  "With a shared journal the coordinators are replicas over PostgreSQL, and one takes over from another. This variant ran alone, on servers of its own, which favours it on a busy machine.";
 
 /** What a cell says beside its figures. */
 const marks: Readonly<Record<Exclude<RunVerdict, "valid">, string>> = {
@@ -114,7 +114,7 @@ function byFault(runs: readonly ReportRun[]): (readonly [fault: ComparedFaultNam
 }
 
 const LEGEND =
-  "Large figures: how long rows were locked at worst, because a database had agreed to commit and waited for the decision. Small ones: how long clients waited for the outcome, half of them and the slowest hundredth. Where nothing else is said, all databases agree, and nearly all transactions committed.";
+  "The large figure is the longest time that rows stayed locked because a database had voted to commit and was waiting for the decision. The small figures are the latency that clients saw, as p50 / p99. Unless a cell says otherwise, all databases agree, and nearly all transactions committed.";
 
 /** The three protocols get a summary of their own, if all of them ran and others did too. */
 function summariesOf(runs: readonly ReportRun[], workload: string | null): Section[] {
@@ -186,10 +186,10 @@ function faultSection(
   const own = mainFirst(drawings.filter((drawing) => drawing.fault === fault));
   const html = `<p>${escaped(`${capitalized(what)}.`)}</p>
 <div class="charts">
-<figure><figcaption>Parts of transactions that wait for the decision, with their rows locked</figcaption>${inDoubtChart(inOrder, colours)}</figure>
+<figure><figcaption>Branches in doubt, which wait for the decision with their rows locked</figcaption>${inDoubtChart(inOrder, colours)}</figure>
 <figure><figcaption>Commits a second</figcaption>${commitsChart(inOrder, colours)}</figure>
 </div>
-<div class="scroll"><table class="figures"><thead><tr><th></th><th>committed</th><th>aborted</th><th>unknown</th><th>typical lock</th><th>slowest answer</th></tr></thead><tbody>${inOrder.map(figuresRow).join("")}</tbody></table></div>
+<div class="scroll"><table class="figures"><thead><tr><th></th><th>committed</th><th>aborted</th><th>unknown</th><th>time in doubt, p50</th><th>latency, max</th></tr></thead><tbody>${inOrder.map(figuresRow).join("")}</tbody></table></div>
 ${abortList(inOrder)}
 ${inOrder.flatMap((run) => violationList(run, workload)).join("")}
 ${own.length === 0 || fault === "none" ? "" : `<p class="soft">${DRAWN}</p>`}
@@ -199,7 +199,7 @@ ${own.map(({ caption, svg }) => `<details><summary>${escaped(caption)}</summary>
 
 /** What the diagrams of a fault leave out. */
 const DRAWN =
-  "Drawn are the transactions that held their locks longest, one for each kind of protocol, until the last database knew the decision. Repeated messages are drawn once.";
+  "The diagrams show the transactions that held their locks longest, one for each kind of protocol, until the last database knew the decision. Repeated messages are drawn once.";
 
 function figuresRow(run: ReportRun): string {
   const { committed, aborted, unknown, inDoubtMs, latencyMs } = run;

@@ -24,7 +24,7 @@ export type WrittenReport =
 
 const SHARED_JOURNAL = [
   "Shared journal",
-  `one PostgreSQL without a standby, which no fault strikes, and no acceptors; a silent replica loses its name after ${settings.leaseMs} ms`,
+  `one PostgreSQL without a standby, which no fault strikes, and no acceptors; a silent replica loses its lease after ${settings.leaseMs} ms`,
 ] as const;
 
 export function writeReport(
@@ -52,9 +52,9 @@ export function writeReport(
       ["Each fault lasts", context.outage],
       [
         "Timeouts",
-        `votes ${settings.voteMs} ms, questions of a database in doubt from ${settings.decisionMs} ms on, a silent connection is broken after ${2 * settings.pingMs} ms`,
+        `votes ${settings.voteMs} ms, a participant in doubt asks for the decision after ${settings.decisionMs} ms, a silent connection is broken after ${2 * settings.pingMs} ms`,
       ],
-      ["Latency", "counts from the moment at which a transaction was due, so that an outage shows"],
+      ["Latency", "is measured from each transaction's scheduled start, so it includes waiting during an outage"],
     ],
   });
   const own = join(directory, now.toISOString().slice(0, 19).replaceAll(":", "-"));

@@ -80,7 +80,7 @@ export function conclusions(runs: readonly (ComparedRun & Contender)[], workload
   return [
     ...(agree.length === 0
       ? []
-      : [`${capitalized(listed(agree))}: whatever broke, no database had a change that another one lacked.`]),
+      : [`${capitalized(listed(agree))}: under every fault, each transaction changed all of its databases or none.`]),
     ...all
       .filter((run) => broken.has(nameOf(run)))
       .map((run) => {
@@ -113,9 +113,9 @@ function healthy(runs: readonly (ComparedRun & Contender)[]): string[] {
   const [first, last] = [sorted[0], sorted.at(-1)];
   if (first === undefined || last === undefined || first === last) return [];
   if (last.latencyMs.p50 < first.latencyMs.p50 * CLEARLY)
-    return ["While everything works, clients wait about as long under each of them."];
+    return ["While everything works, clients wait about as long under each protocol."];
   return [
-    `While everything works, ${nameOf(first)} is the quickest (typically ${durationText(first.latencyMs.p50)}), and ${nameOf(last)} takes longest (${durationText(last.latencyMs.p50)}).`,
+    `While everything works, ${nameOf(first)} is the quickest (p50 latency ${durationText(first.latencyMs.p50)}), and ${nameOf(last)} takes longest (${durationText(last.latencyMs.p50)}).`,
   ];
 }
 
@@ -124,7 +124,7 @@ function waiting(beginning: string, runs: readonly (ComparedRun & Contender)[]):
   const [worst, best] = [sorted[0], sorted.at(-1)];
   if (worst === undefined || best === undefined || worst === best) return [];
   if (worst.inDoubtMs.max < best.inDoubtMs.max * CLEARLY)
-    return [`${beginning}, rows stayed locked for up to ${durationText(worst.inDoubtMs.max)} under each of them.`];
+    return [`${beginning}, rows stayed locked for up to ${durationText(worst.inDoubtMs.max)} under each protocol.`];
   const told = sorted.length <= MOST_NAMED ? sorted : [worst, best];
   const locks = told.map((run) => `${durationText(run.inDoubtMs.max)} under ${nameOf(run)}`);
   const waits = told.map(({ latencyMs }) => durationText(latencyMs.max));

@@ -116,7 +116,7 @@ export async function demonstrate(
     const killed = await killInDoubt(target.name, { supervisor, branches, load, tell });
 
     await tell.working("Running", pause(options.seconds * 1_000));
-    await tell.working("Finishing what is under way", load.stop());
+    await tell.working("Finishing the transactions in flight", load.stop());
     const acts = await secondAct({ layout, supervisor, workload }, { judge, branches }, options, tell);
     await branches.until((open) => open.length === 0, RECOVERY_BOUND_MS);
     const open = await branches.open();

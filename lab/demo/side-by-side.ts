@@ -113,7 +113,7 @@ export class SideBySide {
     if (missing !== undefined)
       throw new NemconError(
         "NOT_ACTIVE",
-        `The transaction has to do its work at ${missing} first, which can't be reached. Repair it, run the transaction, and break it then.`,
+        `The transaction has to do its work at ${missing} first, which can't be reached. Repair the server, start the transaction, and then inject the fault.`,
       );
     this.stopped.abort();
     this.cluster.delayMs = 0;

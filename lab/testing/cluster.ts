@@ -199,7 +199,7 @@ export class SimulatedCluster {
     await this.world.timeline.settle();
     if (!isSettled) await this.world.run(withinMs, () => isSettled);
     if (!isSettled)
-      throw new NemconError("DEADLINE_EXCEEDED", `It has not settled within ${withinMs} ms of virtual time.`);
+      throw new NemconError("DEADLINE_EXCEEDED", `The cluster has not settled within ${withinMs} ms of virtual time.`);
     return settled;
   }
 
@@ -305,7 +305,9 @@ export class SimulatedCluster {
     removeDirectory(this.directory);
     const kills = this.world.all().filter(({ planned }) => planned !== null);
     const idle = [
-      ...kills.map(({ name }) => `${name} was to be killed at a write, and did not write that often after it was said`),
+      ...kills.map(
+        ({ name }) => `${name} was to be killed at a write, and made too few writes after the kill was planned`,
+      ),
       ...[...this.idleRules].map((rule) => `every message arrived under the rule ${rule}`),
     ];
     if (idle.length > 0) throw new Error(`A fault that the test asked for has never happened: ${idle.join("; ")}.`);

@@ -32,6 +32,6 @@ export function workloadNamed(name: string, { participants, seed, rows }: NamedO
   if (core !== undefined) return new KeyValue({ participants, seed, records: rows, ...core[1] }, name);
   throw new NemconError(
     "USAGE",
-    `No workload is called "${name}"; there is ${workloadNames.join(", ")}, or a file that ends in .sql.`,
+    `No workload is called "${name}"; the workloads are ${workloadNames.join(", ")}, or a file that ends in .sql.`,
   );
 }

@@ -27,7 +27,7 @@ export function enlist(target: object, options: EnlistOptions = {}): EnlistedSer
   checkOptions(options);
   const found = findPool(target);
   if (ENLISTED in found.owner)
-    throw invalid("This pool is enlisted already. Share what the first enlist has returned.");
+    throw invalid("This pool is enlisted already. Share the service that the first enlist has returned.");
   const [driver, pool] = routesOf(found, options);
   carryOnTo(options);
   const service = serviceOf(pool);

@@ -35,7 +35,8 @@ const scopes = new WeakMap<object, RunningScope>();
 
 const handlerFailed = (): Error =>
   new NemconError("NOT_ACTIVE", "The service's handler has answered with a 5xx status, so its request is rolled back.");
-const callerGone = (): Error => new NemconError("NOT_ACTIVE", "The caller has gone, so its request is rolled back.");
+const callerGone = (): Error =>
+  new NemconError("NOT_ACTIVE", "The caller has disconnected, so its request is rolled back.");
 
 export function middlewareOf(pool: EnlistedPool): ServiceMiddleware {
   return ((first: object, second: object, next?: () => unknown) => {

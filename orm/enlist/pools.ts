@@ -131,7 +131,7 @@ function ofKnex(client: Methods): FoundPool {
       client["cancelQuery"] = async (connection) => {
         const scope = currentScope();
         if (scope === undefined || !loans.has(connection as object)) return cancel(connection);
-        return void scope.refuse("A statement has outlasted its timeout. A joined request can't cancel it and go on.");
+        return void scope.refuse("A statement has exceeded its timeout. A joined request can't cancel it and go on.");
       };
     },
   };

@@ -62,7 +62,7 @@ async function transact<T>(
   work: (transaction: Transaction) => T | PromiseLike<T>,
   options: TransactOptions | undefined,
 ): Promise<Transacted<T>> {
-  checkFunction(work, "What runs in the transaction");
+  checkFunction(work, "The transaction's callback");
   const { client, participant } = pool.options;
   if (client === undefined || participant === undefined)
     throw invalid('transact needs two options: enlist(pool, { client: connect(), participant: "name" }).');

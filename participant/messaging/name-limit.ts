@@ -36,7 +36,7 @@ export class NameLimit {
       this.isCounted = true;
     }
     if (this.mostBytes + addedBytes > nameBytes)
-      return `The names of topics, consumers and locks take ${this.mostBytes} bytes, and names.maxBytes allows ${nameBytes}. Use the same names again, or allow more.`;
+      return `The names of topics, consumers and locks take ${this.mostBytes} bytes, and names.maxBytes allows ${nameBytes}. Reuse existing names, or raise the limit.`;
     this.mostBytes += addedBytes;
     this.isCounted = false;
     return null;

@@ -75,7 +75,7 @@ export class StoreLimits {
     const { topic = "", messages = 0, bytes = 0 } = tables.topics.largest(1)[0] ?? {};
     if ((this.parkedBytes ?? 0) > bytes) return "Most are parked: retry or drop them (nemcon messages --parked).";
     if (this.mostBytes > 2 * (tables.topics.bytes + (this.parkedBytes ?? 0)))
-      return "Most are of this transaction, or of others under way: send less at once.";
+      return "Most are of this transaction, or of other transactions in flight: send less at once.";
     const consumers = tables
       .consumers(topic)
       .map(({ consumer }) => ({ consumer, behind: deliveries.status(topic, consumer, messages).behind }))
@@ -83,7 +83,7 @@ export class StoreLimits {
     const [first] = consumers;
     if (first === undefined) return `Most are in the topic ${topic}, which has no consumer.`;
     if (first.behind === 0)
-      return `Most are in the topic ${topic}, whose consumers have taken all but the delayed ones: wait, or allow more.`;
+      return `Most are in the topic ${topic}, whose consumers have taken all but the delayed ones: wait, or raise the limit.`;
     return `Most are in the topic ${topic}, whose consumer ${first.consumer} is furthest behind, by ${first.behind} messages.`;
   }
 }

@@ -180,7 +180,9 @@ export class DefinedOperations {
     const unknown = Object.keys(given).find((argument) => !defined.arguments.has(argument));
     if (unknown !== undefined) {
       const names = [...defined.arguments.keys()].join(", ");
-      return refusal(`${place} has no argument ${unknown}; ${names === "" ? "it has none" : `there is ${names}`}.`);
+      return refusal(
+        `${place} has no argument ${unknown}; ${names === "" ? "it has none" : `its arguments are ${names}`}.`,
+      );
     }
     const values: Record<string, ParameterValue> = {};
     for (const [argument, type] of defined.arguments) {
@@ -333,7 +335,8 @@ function readDefinitions(file: string, parameterNames: (sql: string) => string[]
       const whole = statements.map((each) => ({ ...each, uses: parameterNames(each.sql) }));
       const used = new Set(whole.flatMap(({ uses }) => uses));
       for (const argument of used)
-        if (!known.has(argument)) throw invalid(file, `${name}: a statement has :${argument}, which is no argument`);
+        if (!known.has(argument))
+          throw invalid(file, `${name}: a statement has :${argument}, which is not a declared argument`);
       for (const argument of known.keys())
         if (!used.has(argument))
           throw invalid(file, `${name}: no statement has the argument ${argument}, as :${argument}`);

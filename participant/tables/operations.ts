@@ -259,7 +259,7 @@ function refusedBody({ topic, body }: MessageOperation): RefusedOperation | null
     JSON.parse(body);
     return null;
   } catch {
-    return { reason: "STATEMENT_FAILED", detail: `The body of a message for ${topic} is no JSON.` };
+    return { reason: "STATEMENT_FAILED", detail: `The body of a message for ${topic} is not JSON.` };
   }
 }
 

@@ -8,11 +8,13 @@ const times = z
   .strictObject({
     flushMs: milliseconds()
       .default(50)
-      .describe("How long to wait for the votes of all branches before those that are there are written and told."),
+      .describe(
+        "How long the acceptor waits for the votes of all branches of a transaction. After this time it stores and reports the votes that have arrived.",
+      ),
     stopMs,
   })
   .prefault({})
-  .describe("Waits, in milliseconds.");
+  .describe("Timeouts and intervals, in milliseconds.");
 
 export const acceptorSchema = z
   .strictObject({
@@ -21,7 +23,7 @@ export const acceptorSchema = z
     host,
     listen: listen("127.0.0.1:7450"),
     directory: path().describe(
-      "Where the journal lies; made if it is missing. What the acceptor promised stands there and nowhere else: without it, start another acceptor under a new name.",
+      "The directory of the acceptor's journal, which is created if it is missing. The journal is the only record of the acceptor's promises: if it is lost, start another acceptor under a new name.",
     ),
     times,
     limits: peerLimits,

@@ -7,6 +7,7 @@ import { acceptorSchema } from "./acceptor.ts";
 import { clusterValuesOf } from "./cluster-values.ts";
 import { coordinatorSchema } from "./coordinator.ts";
 import { readYaml } from "./file.ts";
+import { keyOf, type Key } from "./keys.ts";
 import { address, databaseAddress, nodeName, path, withUnits } from "./kinds.ts";
 import { expectedText, isGroup, type ConfigFault } from "./layer.ts";
 import { completeConfig, pathKeys, refuse } from "./load.ts";
@@ -46,20 +47,26 @@ function settingsOf(shape: z.core.$ZodLooseShape, ...more: readonly string[]): z
 const participant = z
   .union([databaseAddress(), settingsOf(participantSchema.shape)])
   .describe(
-    "Its SQLite file or the address of its database, or a group with `database` and more keys of a participant.",
+    "The participant's SQLite file or database address, or a group with `database` and other participant keys.",
   );
 
 const machine = z.strictObject(
   {
     address: address()
       .refine((text) => !text.endsWith(":0"), { error: "an address with a port, like 10.0.0.1:7410" })
-      .describe("host:port where other machines and clients reach all of its nodes."),
-    listen: address().optional().describe("Where it listens, if that is not its address: 0.0.0.0:7410 in a container."),
+      .describe("The host:port at which other machines and clients reach all nodes of this machine."),
+    listen: address()
+      .optional()
+      .describe(
+        "The host:port on which the machine listens, such as 0.0.0.0:7410 in a container. Default: the machine's address.",
+      ),
     probes,
     participants: z
-      .record(nodeName(), participant, { error: "participants by their names, each with its SQLite file" })
+      .record(nodeName(), participant, { error: "participants by their names, each with its database" })
       .optional()
-      .describe("The participants there, by the names that clients use, each with its SQLite file."),
+      .describe(
+        "The participants on this machine, by the names that clients use. Each value is an SQLite file, the address of a database server or application, or a group of participant keys. Default: none.",
+      ),
   },
   { error: "a group with the machine's address" },
 );
@@ -76,28 +83,32 @@ const schema = z
       .union([path(), tls.unwrap()])
       .optional()
       .describe(
-        "The folder that `nemcon certificates` writes, with MACHINE.pem, MACHINE.key and authority.pem; or the three files, as `certificate`, `key` and `authority`. Without it all addresses have to be of this machine.",
+        "The folder that `nemcon certificates` writes, with MACHINE.pem, MACHINE.key and authority.pem; or the three files, as `certificate`, `key` and `authority`. Default: no TLS, so all addresses must be on loopback unless `plaintext` is allowed.",
       ),
     machines: z
       .record(nodeName(), machine, { error: "machines by their names, each with its address" })
-      .describe("All machines, by names that are never given to another one."),
-    coordinators: machineNames().describe("The machines with a coordinator. Default: all."),
+      .describe("All machines of the cluster, by name. Never reuse a name for another machine."),
+    coordinators: machineNames().describe("The machines that run a coordinator. Default: all."),
     acceptors: machineNames().describe(
-      "The machines with an acceptor: 1, 3 or 5, or none. Default: the first three; none if there are fewer.",
+      "The machines that run an acceptor: 1, 3 or 5 machines, or none. Default: the first three machines, or none in a cluster of fewer than three.",
     ),
     directory: path()
       .optional()
-      .describe("Where the journals lie, in a folder each, except those inside SQLite databases. Default: data."),
+      .describe(
+        "The directory that holds a folder for each node's journal. An SQLite participant keeps its journal in its database instead. Default: data.",
+      ),
     plaintext,
     callers,
     log,
     links,
     wal,
-    coordinator: settingsOf(coordinatorSchema.shape).optional().describe("More keys for all coordinators."),
+    coordinator: settingsOf(coordinatorSchema.shape)
+      .optional()
+      .describe("Coordinator keys that apply to all coordinators."),
     participant: settingsOf(participantSchema.shape, "database", "operations")
       .optional()
-      .describe("More keys for all participants."),
-    acceptor: settingsOf(acceptorSchema.shape).optional().describe("More keys for all acceptors."),
+      .describe("Participant keys that apply to all participants."),
+    acceptor: settingsOf(acceptorSchema.shape).optional().describe("Acceptor keys that apply to all acceptors."),
   })
   .describe("A nemcon cluster, for `nemcon serve`.");
 
@@ -138,12 +149,9 @@ export interface ClusterFile {
 }
 
 /** The keys of the file, without those of its groups. */
-export function clusterKeys(): readonly { readonly name: string; readonly description: string }[] {
-  const keys = (prefix: string, { shape }: { readonly shape: Readonly<Record<string, z.core.$ZodType>> }) =>
-    Object.entries(shape).map(([name, key]) => ({
-      name: prefix + name,
-      description: z.globalRegistry.get(key)?.description ?? "",
-    }));
+export function clusterKeys(): readonly Pick<Key, "name" | "description" | "standard" | "choices">[] {
+  const keys = (prefix: string, { shape }: { readonly shape: Readonly<Record<string, z.ZodType>> }) =>
+    Object.entries(shape).map(([name, key]) => keyOf(prefix + name, key));
   return keys("", schema).flatMap((key) =>
     key.name === "machines" ? [key, ...keys("machines.NAME.", machine)] : [key],
   );

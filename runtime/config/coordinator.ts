@@ -28,12 +28,12 @@ const protocol = z
     unsafe: oneOf(["refused", "allowed"])
       .default("refused")
       .describe(
-        "Protocols that lose atomicity under faults that do happen, such as 3pc-plain, for those who study them.",
+        "Whether transactions may use protocols that can lose atomicity under realistic faults, such as 3pc-plain. Allow them only for experiments.",
       ),
     default: oneOf(protocolNames)
       .default("auto")
       .describe(
-        "What runs where a transaction names no protocol; auto: paxos-commit where acceptors are configured, 2pc elsewhere. One that the rest of the configuration does not allow is refused at start.",
+        "The protocol for transactions that name none. auto chooses paxos-commit if acceptors are configured, and 2pc otherwise. The coordinator does not start if the rest of its configuration rules this protocol out.",
       ),
   })
   .prefault({})
@@ -43,27 +43,35 @@ const times = z
   .strictObject({
     voteMs: milliseconds()
       .default(5000)
-      .describe("How long votes may take where the client names no timeout; then the transaction aborts."),
+      .describe(
+        "How long the coordinator waits for votes before it aborts a transaction, unless the client sets a timeout.",
+      ),
     acknowledgementMs: milliseconds()
       .default(200)
-      .describe("First wait before a decision is sent again; it doubles up to retryCapMs."),
-    retryCapMs: milliseconds().default(5000).describe("The longest wait between two tries."),
-    idleMs: milliseconds().default(60_000).describe("An open transaction without work for this long aborts."),
+      .describe(
+        "How long the coordinator waits for an acknowledgement before it resends a decision. The wait doubles with each retry, up to times.retryCapMs.",
+      ),
+    retryCapMs: milliseconds().default(5000).describe("The longest wait between two retries of a protocol message."),
+    idleMs: milliseconds()
+      .default(60_000)
+      .describe("The coordinator aborts an open transaction that receives no operation for this long."),
     leaseMs,
     stopMs,
   })
   .prefault({})
-  .describe("Waits, in milliseconds.");
+  .describe("Timeouts and intervals, in milliseconds.");
 
 const outcomes = z
   .strictObject({
     keepMs: retentionMilliseconds()
       .default(86_400_000)
-      .describe("Outcomes are kept for at least so long while the coordinator runs, so that a client may still ask."),
+      .describe(
+        "The minimum time for which clients can look up a finished transaction's outcome. Only time in which the coordinator runs is counted.",
+      ),
     maxBytes: bytes(MiB, 1024 * 1024 * MiB)
       .default(4 * MiB)
       .describe(
-        "The journal's size from which on the oldest outcomes move into an archive in the same database. A start reads the journal, and its outcomes are in memory.",
+        "When the journal exceeds this size, its oldest outcomes move to an archive in the same database. A larger journal takes more memory, and longer to read at startup.",
       ),
   })
   .prefault({})
@@ -74,19 +82,21 @@ const admissionLimits = z
     queue: count(1, 1_000_000)
       .default(10_000)
       .describe(
-        "Transactions under way at once; past it a request is refused as OVERLOADED before anything is promised.",
+        "The maximum number of transactions in flight. Further requests are refused with OVERLOADED, and have no effect.",
       ),
-    participants: count(1, 1024).default(limits.participantsPerTransaction).describe("Branches in a transaction."),
+    participants: count(1, 1024)
+      .default(limits.participantsPerTransaction)
+      .describe("The maximum number of participants in one transaction."),
     // Participants refuse a branch with more operations than the default, so a higher limit is useless.
     operations: count(1, 100_000)
       .default(limits.operationsPerBranch)
       .describe(
-        "Operations in a branch. Participants take 1000 at most: a higher number counts as that, with a warning.",
+        "The maximum number of operations in one branch. Participants accept at most 1000, so a higher value is lowered to 1000, with a warning.",
       ),
     peers,
   })
   .prefault({})
-  .describe("A request past one of these is refused.");
+  .describe("A request that exceeds one of these limits is refused.");
 
 /**
  * What the default protocol needs and the configuration lacks, as text; null: nothing. Without this check the
@@ -111,21 +121,21 @@ export const coordinatorSchema = z
     address: ownAddress,
     zone,
     directory: path().describe(
-      "Where the journal lies, or its cache with `journal`, which has a default; made if it is missing. Relative paths in a file start at the file.",
+      "The directory of the coordinator's journal, which is created if it is missing. If `journal` is set, the directory holds only a cache, and defaults to data/coordinator.",
     ),
     journal: sharedJournal().describe(
-      "postgres://…, where replicas keep their journals; then `node` and `directory` may be left out (docs/operate/replicas.md). Empty: in the directory.",
+      "The address (postgres://…) of the database in which coordinator replicas share their journals. If it is set, `node` and `directory` are optional (docs/operate/replicas.md). Otherwise the journal is kept in `directory`.",
     ),
     acceptors: acceptorList()
       .default([])
       .describe(
-        "The acceptors of Paxos Commit, name@host:port each: 1, 3 or 5, of which none, one or two may be lost. Other names make a new group for new transactions. What an operator has named since (nemcon operator reconfigure) stays in force until this names the same.",
+        "The acceptors of Paxos Commit, each as name@host:port. Name 1, 3 or 5: three acceptors tolerate one failure, and five tolerate two. A changed list applies only to new transactions. Acceptors set by nemcon operator reconfigure override this key until the key lists the same acceptors.",
       ),
     protocol,
     convoyAfter: count(0, 1024)
       .default(4)
       .describe(
-        "When a caller has more transactions under way over the same SQL servers, they are prepared and committed together (docs/use/databases.md); 0: never.",
+        "When a caller has more than this many transactions in flight on the same SQL servers, they are batched into a convoy, which is prepared and committed as one transaction (docs/use/databases.md). 0 turns convoys off.",
       ),
     times,
     outcomes,

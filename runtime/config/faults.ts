@@ -31,6 +31,6 @@ export function refuseReachableFaults(faults: Faults, listen: string): void {
   if (!planted || isLoopback(parseAddress(listen))) return;
   throw new NemconError(
     "FAULTS_NOT_ALLOWED",
-    `Planted faults are for tests and measurements on one machine, and ${listen} is not a loopback address. Leave the --fault flags out.`,
+    `Fault injection is for tests and measurements on one machine, and ${listen} is not a loopback address. Leave the --fault flags out.`,
   );
 }

@@ -16,7 +16,10 @@ function parsed(file: string): YamlFile {
   try {
     const { size } = statSync(file);
     if (size > LARGEST_FILE_BYTES)
-      throw new NemconError("CONFIG_UNREADABLE", `${file} has ${size} bytes; that is no configuration file.`);
+      throw new NemconError(
+        "CONFIG_UNREADABLE",
+        `${file} has ${size} bytes, which is too large for a configuration file.`,
+      );
     return parseYamlFile(file);
   } catch (error) {
     if (error instanceof NemconError) throw error;

@@ -10,7 +10,7 @@ export {
   type MachineNode,
 } from "./cluster.ts";
 export { noFaults, type Faults } from "./faults.ts";
-export { jsonSchemaOf, keysOf, type Key } from "./keys.ts";
+export { isUnset, jsonSchemaOf, keysOf, type Key } from "./keys.ts";
 export { completeConfig, loadConfig, type Sources } from "./load.ts";
 export {
   roles,

@@ -23,7 +23,7 @@ function words(name: string): string[] {
   return name.replaceAll(/[A-Z]/g, (letter) => `.${letter.toLowerCase()}`).split(".");
 }
 
-function keyOf(name: string, schema: z.ZodType): Key {
+export function keyOf(name: string, schema: z.ZodType): Key {
   const inner = schema instanceof z.ZodDefault ? schema.unwrap() : schema;
   const standard = schema instanceof z.ZodDefault ? (schema.def.defaultValue as string | number) : undefined;
   return {
@@ -43,6 +43,11 @@ function walk(shape: Readonly<Record<string, unknown>>, prefix: string): Key[] {
       return walk(schema.def.innerType.shape, `${prefix}${name}.`);
     return schema instanceof z.ZodType ? [keyOf(prefix + name, schema)] : [];
   });
+}
+
+/** Whether a default stands for "not set", as an empty text or an empty list does. */
+export function isUnset(standard: Key["standard"]): boolean {
+  return String(standard) === "";
 }
 
 /** All keys of a role, in the order of its schema. */

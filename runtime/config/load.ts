@@ -166,7 +166,7 @@ function finished<C extends Configs[Role]>(config: C, faults: Faults): C {
     throw new NemconError(
       "ADDRESS_NOT_LOOPBACK",
       `listen is ${config.listen}, which other machines may reach, and nothing protects it. ` +
-        "Give the node a certificate (tls), or listen on 127.0.0.1 or [::1]; names other than localhost are not taken for loopback.",
+        "Give the node a certificate (tls), or listen on 127.0.0.1 or [::1]; names other than localhost do not count as loopback.",
     );
   const paths = Object.entries(config)
     .filter(([name, value]) => pathKeys.includes(name) && value !== "" && !isUrl(String(value)))

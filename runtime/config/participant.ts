@@ -21,44 +21,50 @@ const times = z
   .strictObject({
     decisionMs: milliseconds()
       .default(1000)
-      .describe("First wait of a prepared branch before it asks for the decision; it doubles up to retryCapMs."),
+      .describe(
+        "How long a prepared branch waits before it asks for the decision. The wait doubles with each retry, up to times.retryCapMs.",
+      ),
     voteMs: milliseconds()
       .default(5000)
       .describe(
-        "3pc: set this to the coordinator's times.voteMs. A prepared branch waits this long plus decisionMs, then starts an election.",
+        "Used only by 3pc; set it to the coordinator's times.voteMs. A prepared branch waits this long plus times.decisionMs before the participants elect a leader to decide.",
       ),
-    retryCapMs: milliseconds().default(5000).describe("The longest wait between two tries."),
-    idleMs: milliseconds().default(60_000).describe("An open branch without work for this long aborts on its own."),
+    retryCapMs: milliseconds().default(5000).describe("The longest wait between two retries of a protocol message."),
+    idleMs: milliseconds()
+      .default(60_000)
+      .describe("The participant aborts an open branch that receives no operation for this long."),
     lockWaitMs: milliseconds(0)
       .default(1000)
-      .describe("How long work may wait for another branch's lock; then it is a CONFLICT."),
+      .describe("How long an operation waits for another branch's lock before it fails with CONFLICT."),
     statementMs: milliseconds()
       .default(60_000)
       .describe(
-        "How long a statement of a branch may run. On a database server its branch fails then. In SQLite it holds up everything else, so the participant ends, and must be started again.",
+        "How long a statement of a branch may run. On a database server, a slower statement is cancelled and fails. SQLite can't cancel a statement, so the participant's process exits, and must be restarted.",
       ),
     convoyMs: milliseconds()
       .default(100)
       .describe(
-        "How long a convoy may run on a database server, beside 2 ms for each member; then its members run one by one. All of them wait for a member that is slow.",
+        "How long a convoy (a batch of transactions) may run on a database server, plus 2 ms for each transaction in it. A slower convoy is rolled back, and its transactions run one by one. This limits how long one slow transaction delays the others.",
       ),
     leaseMs,
     stopMs,
   })
   .prefault({})
-  .describe("Waits, in milliseconds.");
+  .describe("Timeouts and intervals, in milliseconds.");
 
 const nodeLimits = z
   .strictObject({
-    rows: count(1, 1_000_000).default(limits.rowsPerResult).describe("Rows in a query's result."),
+    rows: count(1, 1_000_000)
+      .default(limits.rowsPerResult)
+      .describe("The maximum number of rows that a query outside a transaction may return."),
     // At most half of a message, since the encoding needs space too.
     resultBytes: bytes(1024, limits.messageBytes / 2)
       .default(limits.resultBytesPerBranch)
-      .describe("Bytes of a query's result."),
+      .describe("The maximum size of the result of a query outside a transaction."),
     peers,
   })
   .prefault({})
-  .describe("Past these a query or a node is refused; what a branch may return is fixed (docs/reference/limits.md).");
+  .describe("Limits on queries and peers. The limits on a branch's results are fixed (docs/reference/limits.md).");
 
 const GiB = 1024 ** 3;
 
@@ -67,7 +73,7 @@ const messages = z
     maxBytes: bytes(0, 1024 * GiB)
       .default(GiB)
       .describe(
-        "Messages that are kept until all consumers have taken them. Past this, new ones are refused with STORE_FULL.",
+        "Space for messages, which are kept until all consumers have handled them. When the space is full, transactions that send a message abort with STORE_FULL.",
       ),
   })
   .prefault({})
@@ -78,7 +84,7 @@ const keys = z
     maxBytes: bytes(0, 1024 * GiB)
       .default(4 * GiB)
       .describe(
-        "Idempotency keys of the last 24 hours, with what is stored with them. Past this, transactions with a new key are refused with STORE_FULL.",
+        "Space for the idempotency keys of the last 24 hours and their stored results. When the space is full, transactions with a new key abort with STORE_FULL.",
       ),
   })
   .prefault({})
@@ -89,11 +95,11 @@ const names = z
     maxBytes: bytes(0, 1024 * GiB)
       .default(GiB)
       .describe(
-        "Each takes its length and 64 bytes. Past this, transactions with a new name are refused with STORE_FULL.",
+        "Space for topic, consumer and lock names; each name costs its length plus 64 bytes. When the space is full, transactions that use a new name abort with STORE_FULL.",
       ),
   })
   .prefault({})
-  .describe("Names of topics, consumers and locks, which are kept for good.");
+  .describe("Names of topics, consumers and locks, which are kept permanently.");
 
 /** What a shared journal needs and the configuration lacks, as text; null: nothing. */
 function lackingFor(journal: string, database: string): string | null {
@@ -114,33 +120,39 @@ export const participantSchema = z
     address: ownAddress,
     zone,
     database: databaseAddress().describe(
-      "An SQLite file, which also holds the journal; or postgres://…, mariadb://…, or the application's http://… (docs/use/databases.md).",
+      "The database that this participant serves: an SQLite file, which also holds the journal; a server, as postgres://…, mariadb://… or mysql://…; or an application, as http://… (docs/use/databases.md).",
     ),
     directory: z
       .string({ error: "a path" })
       .default("")
-      .describe("Where the journal lies if the database is no SQLite file; empty: data/NODE in the working directory."),
+      .describe(
+        "The directory of the participant's journal, unless the database is an SQLite file. Without this key the directory is data/NODE in the working directory, where NODE is the node's name.",
+      ),
     journal: sharedJournal("database").describe(
-      '"database" or postgres://…, where the replicas of this participant keep its journal (docs/operate/replicas.md). Empty: in the directory.',
+      'Where the replicas of this participant share their journal: "database" for the PostgreSQL database that they serve, or another postgres://… address (docs/operate/replicas.md). Without this key the journal is on the local disk.',
     ),
     connections: count(1, 1_000)
       .default(16)
-      .describe("PostgreSQL, MariaDB: how many branches work at once, each on a connection of its own."),
+      .describe(
+        "For PostgreSQL, MariaDB and MySQL: the size of the connection pool. Each running branch needs its own connection.",
+      ),
     isolation: oneOf(["read-committed", "repeatable-read", "locking-reads", "serializable"])
       .default("repeatable-read")
-      .describe("PostgreSQL, MariaDB: how branches are isolated from other transactions (docs/use/databases.md)."),
-    coordinators: addresses().describe("The coordinators to connect to, host:port each."),
+      .describe("For PostgreSQL, MariaDB and MySQL: the isolation level of branches (docs/use/databases.md)."),
+    coordinators: addresses().describe("The coordinators to connect to, each as host:port."),
     operations: z
       .string({ error: "a path" })
       .default("")
-      .describe("A YAML file with operations that callers may name (docs/use/defined-operations.md); empty: none."),
+      .describe("A YAML file that defines operations which callers can call by name (docs/use/defined-operations.md)."),
     sql: oneOf(["allowed", "refused"])
       .default("allowed")
-      .describe("Whether callers may send statements of their own, or only name operations."),
+      .describe(
+        "Whether callers may send their own SQL statements. If SQL is refused, callers use defined operations instead.",
+      ),
     outsideWrites: oneOf(["refused", "detected"])
       .default("refused")
       .describe(
-        "What becomes of other programs' writes to what a prepared transaction holds: refused, by triggers on the application's tables; or detected afterwards, when that transaction may be committed elsewhere and is no longer atomic (docs/reference/sqlite.md).",
+        "For SQLite: what happens when another program writes to rows that a prepared transaction has locked. With refused, triggers on the application's tables reject the write. With detected, the write succeeds and raises an alarm, and the transaction may lose atomicity (docs/reference/sqlite.md).",
       ),
     times,
     limits: nodeLimits,

@@ -12,16 +12,18 @@ export type LogLevel = (typeof logLevels)[number];
 
 export const cluster = nodeName()
   .default("nemcon")
-  .describe("The cluster's name; nodes of different clusters never talk.");
+  .describe("The cluster's name. Nodes of different clusters refuse to connect to each other.");
 
 export const node = nodeName().describe(
-  "This node's name, unique in the cluster and never given to another node: journals and transaction ids carry it. A coordinator with `journal` needs none.",
+  "This node's name, which must be unique in the cluster. Never reuse it for another node, since journals and transaction ids contain it. The name is optional for a coordinator that has `journal` set.",
 );
 
 export function listen(standard: string): z.ZodDefault<z.ZodString> {
   return address()
     .default(standard)
-    .describe("Where to serve: host:port; without TLS on loopback only. Port 0 takes any free one.");
+    .describe(
+      "The host:port to listen on. Without TLS it must be a loopback address, unless `plaintext` is allowed. Port 0 chooses a free port.",
+    );
 }
 
 const addressOrNone = z
@@ -32,18 +34,18 @@ const addressOrNone = z
   .default("");
 
 export const ownAddress = addressOrNone.describe(
-  "host:port where other nodes reach this process, if that is not where it listens; empty: it is.",
+  "The host:port at which other nodes reach this process. Without this key they use the address on which the process listens.",
 );
 
 export const probes = addressOrNone.describe(
-  "host:port that answers /livez and /readyz, to anybody and without TLS; empty: none.",
+  "An additional host:port that serves only the health checks /livez and /readyz, without TLS or authentication.",
 );
 
 export const zone = z
   .string({ error: "a name" })
   .max(63, { error: "a name of up to 63 characters" })
   .default("")
-  .describe("With `journal`: the zone that this replica runs in, which `nemcon members` shows.");
+  .describe("For replicas (see `journal`): the availability zone of this replica, which `nemcon members` shows.");
 
 /** @param words what it takes beside an address */
 export function sharedJournal(...words: readonly string[]): z.ZodDefault<z.ZodString> {
@@ -55,30 +57,32 @@ export function sharedJournal(...words: readonly string[]): z.ZodDefault<z.ZodSt
 
 export const leaseMs = milliseconds(300, 600_000)
   .default(3_000)
-  .describe("With `journal`: after so long without a row of a name's holder, another replica takes the name.");
+  .describe(
+    "For replicas (see `journal`): the length of the lease on a journal. If the replica that holds a journal writes nothing to it for this long, another replica takes over.",
+  );
 
 const trace = z
   .string({ error: "a path" })
   .default("")
   .describe(
-    "A file that gets every step, message and forced write of this node (docs/internals/formats.md); empty: none. `{node}` in it stands for the node's name: a replica may hold several.",
+    "A file in which this node records every step, message and forced write (docs/internals/formats.md). `{node}` in the path is replaced by the node's name, since one replica may run several nodes.",
   );
 
 export const peers = count(1, 100_000)
   .default(1_000)
   .describe(
-    "Nodes that may be known: each name that ever linked is remembered for good, and past this a new one is refused.",
+    "The maximum number of other nodes that this node remembers. Every node that has ever connected counts. At the limit, nodes with new names are refused.",
   );
 
 /** Limits of servers that clients do not call. */
-export const peerLimits = z.strictObject({ peers }).prefault({}).describe("Past these a node is refused.");
+export const peerLimits = z.strictObject({ peers }).prefault({}).describe("Limits on the nodes that may connect.");
 
 export const host = z
   .string({ error: "a name" })
   .max(255, { error: "a name of up to 255 characters" })
   .default("")
   .describe(
-    "The computer this node runs on: traces count only messages between computers. Empty: a computer of its own.",
+    "The name of the computer that this node runs on. Traces count only messages between different computers, and a node without this key counts as a separate computer.",
   );
 
 /** A PEM file. */
@@ -88,9 +92,13 @@ function pem(): z.ZodDefault<z.ZodString> {
 
 export const tls = z
   .strictObject({
-    certificate: pem().describe("This node's certificate, a PEM file (docs/operate/security.md); empty: no TLS."),
-    key: pem().describe("The certificate's key, a PEM file."),
-    authority: pem().describe("The certificates of the authorities whose nodes and callers are trusted, a PEM file."),
+    certificate: pem().describe(
+      "This node's certificate, a PEM file (docs/operate/security.md). Setting it turns TLS on.",
+    ),
+    key: pem().describe("The certificate's private key, a PEM file."),
+    authority: pem().describe(
+      "A PEM file with the certificate authorities (CAs) that this node trusts to identify nodes and callers.",
+    ),
   })
   .prefault({})
   .refine(
@@ -99,13 +107,13 @@ export const tls = z
       error: "all three of certificate, key and authority, or none",
     },
   )
-  .describe("Protects connections, and says who is at their other end.");
+  .describe("Mutual TLS, which encrypts connections and authenticates both ends.");
 
 export const callers = z
   .string({ error: "a path" })
   .default("")
   .describe(
-    "A YAML file that says what each caller may do (docs/operate/security.md); empty: everybody may do everything.",
+    "A YAML file that says what each caller may do (docs/operate/security.md). Without this file, every caller has all rights.",
   );
 
 export const plaintext = oneOf(["refused", "allowed"])
@@ -119,7 +127,7 @@ export const wal = z
     extendBytes: bytes(0, 4 * GiB)
       .default(32 * MiB)
       .describe(
-        "The write-ahead log is extended to this size at start, since forced writes into an extended file are faster, and checkpointed before it grows past it.",
+        "The size of SQLite's write-ahead log. The file is preallocated at startup, which makes forced writes faster, and is checkpointed before it outgrows this size.",
       ),
   })
   .prefault({})
@@ -127,23 +135,23 @@ export const wal = z
 
 export const stopMs = milliseconds(0)
   .default(5_000)
-  .describe("How long a stop waits for transactions and requests that are under way.");
+  .describe("How long a graceful shutdown waits for transactions and requests in flight.");
 
 export const links = z
   .strictObject({
     pingMs: milliseconds()
       .default(5_000)
-      .describe("After so long without anything from a linked node it is sent a ping."),
+      .describe("This node pings a peer from which it has received nothing for this long."),
     pingTimeoutMs: milliseconds()
       .default(3_000)
-      .describe("How long the answer to a ping may take; then the link counts as broken."),
+      .describe("How long this node waits for the answer to a ping before it treats the link as broken."),
   })
   .prefault({})
   .describe("Links between nodes.");
 
 export const log = z
   .strictObject({
-    level: oneOf(logLevels).default("info").describe("The least severe entries that are written."),
+    level: oneOf(logLevels).default("info").describe("The lowest severity that is logged."),
   })
   .prefault({})
   .describe("The log: JSON lines on stderr.");

@@ -70,5 +70,5 @@ function readStandbyNames(setting: string): { readonly count: number; readonly n
 export function publicationWarning({ publications }: ReplicationFacts, tables: readonly string[]): string | null {
   if (publications.length === 0) return null;
   const statements = ["CREATE SCHEMA IF NOT EXISTS nemcon", ...tables].join("; ").replaceAll(/\s+/g, " ");
-  return `PostgreSQL has a publication FOR ALL TABLES (${publications.join(", ")}), which includes nemcon's tables: a subscriber that lacks them stops replicating. Unless that is done, run at each subscriber: ${statements};`;
+  return `PostgreSQL has a publication FOR ALL TABLES (${publications.join(", ")}), which includes nemcon's tables: a subscriber that lacks them stops replicating. If the subscribers lack these tables, run at each subscriber: ${statements};`;
 }

@@ -12,7 +12,7 @@ export interface Shortage {
 }
 
 export function shortageText(node: NodeId, { freeBytes, wantedBytes }: Shortage): string {
-  return `The disk of ${node} is full: ${inMiB(freeBytes)} are free, and new transactions need ${inMiB(wantedBytes)}. Free space on it; nothing has to be started again.`;
+  return `The disk of ${node} is full: ${inMiB(freeBytes)} are free, and new transactions need ${inMiB(wantedBytes)}. Free space on the disk; no restart is needed.`;
 }
 
 /** Rounds down, so that the text never shows enough free space when there is not. */

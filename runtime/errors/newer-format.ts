@@ -3,7 +3,7 @@
 import { NemconError } from "./error.ts";
 
 export const WRITTEN_BY_NEWER =
-  "A newer version of nemcon wrote it: run that one, or a later one (docs/operate/upgrading.md).";
+  "A newer version of nemcon wrote it: run that version, or a later one (docs/operate/upgrading.md).";
 
 /** The format of the files that people write: configuration, cluster, callers and operations. */
 const FILE_FORMAT = 1;

@@ -27,59 +27,60 @@ const table = {
     retryable: false,
   },
   UNKNOWN_CONSUMER: {
-    meaning: "Nobody has read messages of the topic under this name.",
+    meaning: "The topic has no consumer with this name.",
     remedy: "Check both names: `nemcon messages --at PARTICIPANT` shows topics and consumers.",
     code: code.notFound,
     exit: exit.failed,
     retryable: false,
   },
   CONSUMER_ACTIVE: {
-    meaning: "A consumer was to be deleted or changed, and it still has workers, or messages in its lanes.",
-    remedy: "Do what the message says, and run the command again.",
+    meaning: "The consumer can't be deleted or changed, because it still has workers or unhandled messages.",
+    remedy:
+      "Stop the workers or let them handle the remaining messages, as the error says. Then run the command again.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,
   },
   PARTICIPANT_RETIRED: {
     meaning:
-      "An operator retired the participant for good (`nemcon operator retire`). New work that names it is refused, and so is the participant itself if it comes back.",
+      "An operator retired the participant permanently (`nemcon operator retire`). New transactions that name the participant are refused, and so is the participant itself if it comes back.",
     remedy:
-      "Name another participant. Leave the retired one off, or restore its database under a new identity: `nemcon operator restore`.",
+      "Name another participant. Leave the retired participant stopped, or restore its database under a new identity: `nemcon operator restore`.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
   },
   PARTICIPANT_LINKED: {
-    meaning: "A participant was to be retired for good, and it is linked: it is not gone.",
-    remedy: "Stop its process first if it shall never serve again.",
+    meaning: "The participant can't be retired, because it is still connected to the coordinator.",
+    remedy: "Stop the participant's process, then retire it.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,
   },
   UNKNOWN_TRANSACTION: {
-    meaning: "No transaction with this id is known here, and none can have been decided here.",
-    remedy: "Check the id. Never take this for an abort: ask the coordinator that the id names.",
+    meaning: "This node does not know the transaction id, and can't have decided the transaction.",
+    remedy: "Check the id. Never treat this error as an abort: ask the coordinator that the id names.",
     code: code.notFound,
     exit: exit.unknown,
     retryable: false,
   },
   INVALID_TRANSACTION_ID: {
     meaning:
-      "The text is not a transaction id: `<coordinator>.<incarnation>.<sequence>`, and `-<group>` where acceptors decide.",
-    remedy: "Use an id as the coordinator gave it out.",
+      "The text is not a transaction id. An id has the form `<coordinator>.<incarnation>.<sequence>`, followed by `-<group>` under Paxos Commit.",
+    remedy: "Use the id exactly as the coordinator returned it.",
     code: code.invalidArgument,
     exit: exit.usage,
     retryable: false,
   },
   INVALID_REQUEST: {
-    meaning: "A field of the request is missing, malformed or contradicts another one.",
+    meaning: "A field of the request is missing, malformed or contradicts another field.",
     remedy: "Correct the request as the message says.",
     code: code.invalidArgument,
     exit: exit.usage,
     retryable: false,
   },
   ORIGIN_REFUSED: {
-    meaning: "An HTTP request came from a web page of somebody else, or names a host that this server is not.",
+    meaning: "An HTTP request came from a web page of another origin, or its Host header does not name this server.",
     remedy:
       "Send requests from programs, or from the server's own pages. A server on loopback needs 127.0.0.1 or localhost as the Host header, also from a proxy.",
     code: code.permissionDenied,
@@ -88,76 +89,79 @@ const table = {
   },
   UNKNOWN_PROTOCOL: {
     meaning: "No commit protocol has this name.",
-    remedy: "Use one of the names in the message, or none for the coordinator's default.",
+    remedy: "Use one of the protocols that the message lists, or omit the protocol to get the coordinator's default.",
     code: code.invalidArgument,
     exit: exit.usage,
     retryable: false,
   },
   PROTOCOL_NOT_AVAILABLE: {
-    meaning: "The protocol exists, but this coordinator does not run it, or lacks what it needs, say acceptors.",
-    remedy: "Choose another protocol, or give the node what the message names.",
+    meaning: "The protocol exists, but this coordinator can't run it, for example because no acceptors are configured.",
+    remedy: "Choose another protocol, or add the missing configuration that the message names.",
     code: code.unimplemented,
     exit: exit.failed,
     retryable: false,
   },
   PROTOCOL_UNSAFE: {
     meaning:
-      "The protocol can break a promise in a way that the message tells, and this coordinator does not allow that.",
+      "The protocol can lose atomicity, as the message explains, and this coordinator does not allow unsafe protocols.",
     remedy:
-      "Choose another protocol. Where it is only tried out, start the coordinator with `--protocol-unsafe allowed`, or `nemcon dev --allow-unsafe`.",
+      "Choose another protocol. To experiment with an unsafe protocol, start the coordinator with `--protocol-unsafe allowed`, or `nemcon dev --allow-unsafe`.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,
   },
   NOT_ACTIVE: {
-    meaning: "The transaction takes no more work: its commit has started, or it is over.",
-    remedy: "Ask for its outcome; put further work into a new transaction.",
+    meaning: "The transaction accepts no more operations, because its commit has started or it has ended.",
+    remedy: "Look up its outcome, and run further operations in a new transaction.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,
   },
   TICKET_REFUSED: {
-    meaning: "The ticket was never given, was used already, or its transaction has ended.",
-    remedy: "Answer the request with an error. Its caller gets a new ticket if it runs the transaction again.",
+    meaning: "The ticket was never issued, was used already, or its transaction has ended.",
+    remedy:
+      "Answer the request that carried the ticket with an error. The calling service gets a new ticket when it retries the transaction.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,
   },
   LAST_WORK_MISSING: {
     meaning:
-      "A commit was asked for, and the transaction has an initiator, whose last work alone begins the commit. That work did not arrive, or failed: a commit would do the rest without it.",
-    remedy: "Send the last work again (`last`), or abort the transaction.",
+      "The client asked to commit a transaction that has an `initiator`. Such a transaction commits only through the initiator's operation that is marked `last`, and that operation failed or never arrived.",
+    remedy: "Send the operation marked `last` again, or abort the transaction.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,
   },
   NOT_IN_DOUBT: {
     meaning:
-      "An operator's decision was asked for where nothing waits for one: it is decided, over, or not prepared yet.",
-    remedy: "See what waits: `nemcon operator in-doubt`. What is not prepared ends by its own time, or by an abort.",
+      "An operator tried to resolve a transaction that is not in doubt: it is already decided, has ended, or is not prepared yet.",
+    remedy:
+      "List the transactions in doubt with `nemcon operator in-doubt`. An unprepared transaction ends at its timeout, or when you abort it.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,
   },
   NOT_HEURISTIC: {
     meaning: "The transaction has no unresolved heuristic outcome at this node.",
-    remedy: "List those that have one: `nemcon operator in-doubt`.",
+    remedy: "List the transactions with a heuristic outcome: `nemcon operator in-doubt`.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,
   },
   TRANSACTION_FORGOTTEN: {
     meaning: "The transaction finished so long ago that its outcome is no longer kept.",
-    remedy: "Look at the data. Keep outcomes for longer with `outcomes.keepMs` if this happens in operation.",
+    remedy:
+      "Check the participants' data to see whether the transaction committed. To keep outcomes longer, raise `outcomes.keepMs`.",
     code: code.notFound,
     exit: exit.unknown,
     retryable: false,
   },
   NOT_MINE: {
     meaning:
-      "The transaction belongs to another coordinator, and that one is there, or alone can say what became of it: it decides without acceptors, or with acceptors that this one never had.",
+      "Another coordinator began the transaction, and the coordinator that you asked can't answer for it. Either the original coordinator is still running, or the outcome is not stored at any acceptors that the asked coordinator knows.",
     remedy:
-      "Ask the coordinator that is the first part of the id. If it is gone for good and no other one answers, look at the data of the participants.",
+      "Ask the coordinator whose name is the first part of the id. If that coordinator is permanently lost and no other coordinator knows the outcome, check the participants' data.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,
@@ -166,13 +170,13 @@ const table = {
     meaning:
       "The coordinator that began the transaction was restored from an older copy, and neither the copy nor the nodes that were asked at the restore know how the transaction ended.",
     remedy:
-      "It may have committed, aborted, or be in doubt still: `nemcon operator in-doubt` shows the last. If a participant could not be asked then, `nemcon operator restore DIRECTORY --dry-run --at HOST:PORT` asks it now. Otherwise look at the data of the participants.",
+      "The transaction may have committed or aborted; if it is still in doubt, `nemcon operator in-doubt` lists it. If a participant was unreachable during the restore, `nemcon operator restore DIRECTORY --dry-run --at HOST:PORT` asks it now. Otherwise look at the data of the participants.",
     code: code.notFound,
     exit: exit.unknown,
     retryable: false,
   },
   MESSAGE_TOO_LARGE: {
-    meaning: "The request, or a branch's work in it, is larger than a message may be.",
+    meaning: "The request, one of its branches, or the answer exceeds a size limit (docs/reference/limits.md).",
     remedy: "Split the transaction, or move the large values outside it.",
     code: code.invalidArgument,
     exit: exit.failed,
@@ -201,17 +205,17 @@ const table = {
   },
   OVERLOADED: {
     meaning:
-      "There is more to do than the server can do in time, or too much waits for it already (docs/reference/limits.md). Nothing of the request was begun. A keyed transaction is also refused so while an earlier one holds its key, and may still commit.",
-    remedy: "Try again after the time that the error carries, with fewer requests at once.",
+      "The server has more requests in flight than it can answer in time (docs/reference/limits.md), and did not start this request. A transaction also gets this error while an earlier transaction holds its idempotency key and may still commit.",
+    remedy: "Retry after the delay that the error specifies, with fewer requests in flight.",
     code: code.resourceExhausted,
     exit: exit.tryAgain,
     retryable: true,
   },
   DISK_FULL: {
     meaning:
-      "The disk of a node has too little space for new transactions; what was promised before is finished in space that is kept for it. At a start: there is no space for the few pages that a start writes.",
+      "A node's disk has too little space for new transactions. Transactions that are already prepared or decided finish in reserved space. At startup, this error means that the node could not write the few pages that it needs to start.",
     remedy:
-      "Free space on the disk that the message names. The node goes on by itself within a second; one that did not start is started again.",
+      "Free space on the disk that the message names. A running node resumes within a second. If the node failed to start, start it again.",
     code: code.resourceExhausted,
     exit: exit.tryAgain,
     retryable: true,
@@ -224,15 +228,15 @@ const table = {
     retryable: false,
   },
   LOCK_HELD: {
-    meaning: "Somebody else held the lock all the time that the caller waited for it.",
-    remedy: "Try again later, or wait for longer. `nemcon lock --list --at PARTICIPANT` shows who holds it.",
+    meaning: "Another holder had the lock for the whole time that the caller waited.",
+    remedy: "Retry later, or raise the timeout. `nemcon lock --list --at PARTICIPANT` shows who holds the lock.",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,
   },
   LOCK_LOST: {
-    meaning: "The time of a lock was over before it could be renewed: somebody else may hold it.",
-    remedy: "Stop the work that the lock protected, or take the lock again and begin anew.",
+    meaning: "The lease on a lock expired before it could be renewed, so another holder may have the lock.",
+    remedy: "Stop the work that the lock protected, or acquire the lock again and restart the work.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,
@@ -240,15 +244,17 @@ const table = {
   PARTICIPANT_UNREACHABLE: {
     meaning:
       "The participant is known, but it or its database is down or does not answer in time. An earlier request with the same idempotency key may have committed there.",
-    remedy: "Try again; if it lasts, see that the participant runs and reaches its coordinators and its database.",
+    remedy:
+      "Retry. If the error persists, check that the participant is running and can reach its coordinators and its database.",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,
   },
   ACCEPTOR_UNREACHABLE: {
     meaning:
-      "Too few acceptors are linked with the coordinator, or one that is to be used from now on did not link in time.",
-    remedy: "Nothing was begun or changed. See that each runs, under its name and at its address; then try again.",
+      "Too few acceptors are connected to the coordinator, or a new acceptor did not connect in time during a reconfiguration.",
+    remedy:
+      "The request had no effect. Check that each acceptor is running under its configured name and address, then retry.",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,
@@ -256,29 +262,30 @@ const table = {
   COORDINATOR_UNREACHABLE: {
     meaning: "A connection to the coordinator can't be made, or was lost.",
     remedy:
-      "See that it runs at this address, and that both sides have matching TLS files. If a transaction was on its way, ask for its outcome by its id.",
+      "Check that the coordinator is running at this address, and that both sides have matching TLS files. If a transaction was in flight, ask for its outcome by its id.",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,
   },
   CLIENT_CLOSED: {
     meaning: "The application closed its client before or during the call.",
-    remedy: "Close the client last. If a transaction was on its way, ask for its outcome by its id.",
+    remedy:
+      "Close the client only after its calls have finished. If a transaction was in flight, ask for its outcome by its id.",
     code: code.cancelled,
     exit: exit.unknown,
     retryable: false,
   },
   OPERATION_FAILED: {
     meaning:
-      "An operation of an open transaction failed and was undone; the branch is as it was before and may go on. The detail `abortReason` says why.",
+      "An operation of an open transaction failed and was undone. The transaction keeps its earlier changes and may continue. The detail `abortReason` says why the operation failed.",
     remedy: "Correct the operation as the message says, or abort the transaction.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,
   },
   QUERY_REFUSED: {
-    meaning: "The statement is not one that may be queried outside a transaction: one SELECT or VALUES that reads.",
-    remedy: "Put a statement that writes into a transaction's branch.",
+    meaning: "A query outside a transaction must be a single read-only statement, such as SELECT or VALUES.",
+    remedy: "Run statements that write in a transaction.",
     code: code.invalidArgument,
     exit: exit.failed,
     retryable: false,
@@ -294,21 +301,22 @@ const table = {
     meaning:
       "The coordinator has just started, and no node that knows its journal has linked yet: its journal may be stale, so it can't report earlier outcomes yet.",
     remedy:
-      "Ask again after the time that the error carries; the client library does. If it lasts, see that the participants run and reach this coordinator.",
+      "Retry after the delay that the error specifies; the client library does so automatically. If the error persists, check that the participants are running and can reach this coordinator.",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,
   },
   SHUTTING_DOWN: {
-    meaning: "The server is stopping and takes no new work.",
-    remedy: "Try again at another coordinator, or when this one is back.",
+    meaning: "The server is stopping and accepts no new requests.",
+    remedy: "Retry at another coordinator, or after this server has restarted.",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,
   },
   ADDRESS_NOT_LOOPBACK: {
-    meaning: "The server was told to listen where other machines reach it, and it has no TLS to do so safely.",
-    remedy: "Give it a certificate (docs/operate/deployment.md), or listen on 127.0.0.1 or [::1].",
+    meaning:
+      "The server is configured to listen on an address that other machines can reach, but it has no TLS certificate.",
+    remedy: "Give the server a certificate (docs/operate/deployment.md), or listen on 127.0.0.1 or [::1].",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
@@ -322,7 +330,7 @@ const table = {
   },
   PORT_TAKEN: {
     meaning: "Another process listens on the address.",
-    remedy: "Stop the other process, or choose another port (0 takes any free one).",
+    remedy: "Stop the other process, or choose another port (0 chooses a free port).",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,
@@ -335,15 +343,17 @@ const table = {
     retryable: false,
   },
   DIRECTORY_FOREIGN: {
-    meaning: "The data directory holds files that are not nemcon's, or another role's.",
-    remedy: "Name an empty directory, or the one that this node used before.",
+    meaning: "The data directory holds files of another program, or of a nemcon node with another role.",
+    remedy: "Name an empty directory, or the directory that this node used before.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
   },
   DATABASE_UNUSABLE: {
-    meaning: "The participant's database cannot be opened, or is not one that nemcon can keep its promises in.",
-    remedy: "Check the path and the file's rights; `nemcon doctor` says more.",
+    meaning:
+      "The participant's database can't be opened, or its version, settings or privileges do not allow safe transactions.",
+    remedy:
+      "Check the database's path or address, and its permissions. `nemcon doctor --database ADDRESS` lists the problems.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
@@ -351,15 +361,15 @@ const table = {
   JOURNAL_DAMAGED: {
     meaning: "Rows of the journal fail their checksum, or are missing from its middle.",
     remedy:
-      "Stop, keep a copy of all files, and look with `nemcon doctor --journal`. Where no better files are left, the message names the command that restores these.",
+      "Stop the node, copy all its files, and inspect them with `nemcon doctor --journal`. If no undamaged files exist, restore the remaining files with the command that the message names.",
     code: code.dataLoss,
     exit: exit.journalDamaged,
     retryable: false,
   },
   JOURNAL_SHORTENED: {
-    meaning: "The journal ends before what it was known to hold: promises that others rely on are gone.",
+    meaning: "The newest rows of the journal are missing, so it may lack votes or decisions that other nodes rely on.",
     remedy:
-      "Bring the lost files back (the -wal file belongs to the journal). Where they are gone for good, the message names the command that restores what is there.",
+      "Put the missing files back, including the -wal file. If they are permanently lost, restore the remaining files with the command that the message names.",
     code: code.dataLoss,
     exit: exit.journalDamaged,
     retryable: false,
@@ -367,61 +377,63 @@ const table = {
   JOURNAL_FOREIGN: {
     meaning: "The journal belongs to another node, cluster or role.",
     remedy:
-      "Start the node that it belongs to, or name another directory or database. To serve what is there under another name: `nemcon operator restore`.",
+      "Start the node that owns the journal, or name another directory or database. To serve these files under another node name, run `nemcon operator restore`.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
   },
   JOURNAL_RESTORED: {
-    meaning: "The journal, or its peer's, is an older copy of itself: it lacks what others have seen of it.",
+    meaning:
+      "The journal of this node or of a peer is stale: it is an older copy, which lacks rows that other nodes have already seen.",
     remedy:
-      "Bring the newest files back. Where they are gone for good, the message names the command that restores the copy under a new identity.",
+      "Bring the newest files back. If they are permanently lost, the message names the command that restores the copy under a new identity.",
     code: code.dataLoss,
     exit: exit.journalDamaged,
     retryable: false,
   },
   JOURNAL_FORMAT: {
     meaning:
-      "A newer version wrote the journal, or nemcon's tables on a database server, in a format that this one does not read.",
+      "A newer version wrote the journal, or nemcon's tables on a database server, in a format that this version can't read.",
     remedy:
-      "Run the version that wrote it, or a later one. Nothing is damaged, and nothing needs to be restored. docs/operate/upgrading.md says when and how you can go back.",
+      "Run the version that wrote the data, or a later one. Nothing is damaged, and nothing needs to be restored. docs/operate/upgrading.md says when and how you can downgrade.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
   },
   JOURNAL_LOCKED: {
     meaning: "Another process has the journal open.",
-    remedy: "Stop the other process of this node; two of them would give two answers.",
+    remedy: "Stop the other process. Two processes on one journal could make contradictory decisions.",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,
   },
   JOURNAL_UNAVAILABLE: {
     meaning:
-      "This replica holds no journal now: the PostgreSQL with the shared journals is away, or another replica is the active one. Nothing of the request was begun.",
-    remedy: "Try again. If it lasts, see to that PostgreSQL; `nemcon members` shows who holds which journal.",
+      "This replica holds no journal now: the PostgreSQL database with the shared journals is unavailable, or another replica is active. The request had no effect.",
+    remedy:
+      "Retry. If the error persists, check the journal database. `nemcon members` shows which replica holds each journal.",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,
   },
   WRITE_FAILED: {
     meaning:
-      "The disk reported an error for a forced write, other than that it is full. The process stops: what is in the log decides at the next start.",
-    remedy: "Mend the disk, then start the node again.",
+      "A forced write (fsync) failed for a reason other than a full disk. The process stops, and recovers from its journal at the next start.",
+    remedy: "Repair the disk, then restart the node.",
     code: code.internal,
     exit: exit.writeFailed,
     retryable: false,
   },
   CONFIG_INVALID: {
-    meaning: "The configuration has unknown keys or wrong values; the message lists every one with its place.",
-    remedy: "Correct them; docs/reference/configuration.md has every key.",
+    meaning: "The configuration has unknown keys or wrong values; the message lists each mistake and its location.",
+    remedy: "Correct the mistakes; docs/reference/configuration.md has every key.",
     code: code.invalidArgument,
     exit: exit.configuration,
     retryable: false,
   },
   CONFIG_UNREADABLE: {
     meaning: "The configuration file cannot be read, or is not YAML.",
-    remedy: "Check the path, the rights and the line that the message names.",
+    remedy: "Check the path, the file's permissions and the line that the message names.",
     code: code.invalidArgument,
     exit: exit.configuration,
     retryable: false,
@@ -434,29 +446,31 @@ const table = {
     retryable: false,
   },
   CLUSTER_MISMATCH: {
-    meaning: "The two nodes belong to different clusters and don't talk.",
-    remedy: "Give both the same `cluster`, or correct the address.",
+    meaning: "The two nodes belong to different clusters and refuse to connect.",
+    remedy: "Give both nodes the same `cluster`, or correct the address.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
   },
   NODE_REPLACED: {
     meaning: "An operator restored a copy in place of this node (`nemcon operator restore`).",
-    remedy: "Leave it off: the copy serves under the name. Its files may still be read.",
+    remedy:
+      "Leave this node stopped, since the restored copy now serves under its name. You can still read the old node's files.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
   },
   IDENTITY_MISMATCH: {
-    meaning: "A node of this name is known, and this is not it: its journal has another identity.",
+    meaning:
+      "A node connected under a known name, but with a different journal than the node that used this name before.",
     remedy:
-      "Bring the old journal back, or give the node a name of its own. Where the journal is gone for good, the message names the command that restores what is there.",
+      "Put the original journal back, or give the node a new name. If the journal is permanently lost, restore the remaining files with the command that the message names.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
   },
   CALLER_REFUSED: {
-    meaning: "The caller is known, and may not do this.",
+    meaning: "The caller lacks the right that this request needs.",
     remedy: "Ask the operators of the server for the right that the message names (docs/operate/security.md).",
     code: code.permissionDenied,
     exit: exit.failed,
@@ -471,7 +485,7 @@ const table = {
   },
   CERTIFICATE_REFUSED: {
     meaning:
-      "A node does not accept another one's certificate: it is of another authority, has expired, or names another host.",
+      "A node rejected a peer's certificate, because the certificate is signed by an untrusted authority, has expired, or names another host.",
     remedy:
       "Make all certificates in one place, and copy authority.pem with this node's certificate and key from there (docs/operate/deployment.md).",
     code: code.permissionDenied,
@@ -479,8 +493,8 @@ const table = {
     retryable: false,
   },
   VERSION_MISMATCH: {
-    meaning: "Two nodes, or a library and a coordinator, have no version of their messages in common.",
-    remedy: "Upgrade the older one of them.",
+    meaning: "Two nodes, or a library and a coordinator, have no version of the wire format in common.",
+    remedy: "Upgrade the side that runs the older release.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
@@ -493,22 +507,23 @@ const table = {
     retryable: false,
   },
   WRONG_NODE: {
-    meaning: "At an address where one node was expected another one serves.",
-    remedy: "Correct the address, or the name that is given with it.",
+    meaning: "The node that answers at an address is not the node that was expected there.",
+    remedy: "Correct the address, or the node name that is configured with the address.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
   },
   ROLE_NOT_ACCEPTED: {
-    meaning: "Nodes of these two roles have nothing to say to each other.",
-    remedy: "Give a participant the addresses of coordinators.",
+    meaning: "A node connected to a peer whose role it can't link with.",
+    remedy: "Check the configured addresses: a participant's `coordinators` must list only coordinators.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
   },
   TOO_MANY_PEERS: {
-    meaning: "The node is new to its peer, which knows as many nodes as `limits.peers` allows.",
-    remedy: "Start it under the name that it had before, or raise `limits.peers` at the peer.",
+    meaning:
+      "A peer refused this node's new name, because the peer already remembers as many nodes as `limits.peers` allows.",
+    remedy: "Start the node under its previous name, or raise `limits.peers` at the peer.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,
@@ -516,42 +531,44 @@ const table = {
   PEER_UNREACHABLE: {
     meaning:
       "The link between two servers is lost, or can't be made. The message names the other server or its address.",
-    remedy: "See that the other server runs at this address. The link is made again by itself.",
+    remedy: "Check that the other server is running at this address. The servers reconnect automatically.",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,
   },
   SESSION_REPLACED: {
-    meaning: "A newer link of the same node, or a newer stream of the same worker, took this one's place.",
-    remedy: "There is nothing to do, unless it goes on: then two nodes, or two workers, run under one name.",
+    meaning: "This connection was replaced by a newer connection from the same node or worker.",
+    remedy:
+      "No action is needed unless the error repeats. If it does, look for two nodes or two workers that use the same name.",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,
   },
   LINK_BROKEN: {
-    meaning: "What came over a peer link is not what the link's version says; the link was ended and begins anew.",
-    remedy: "If it goes on, see that nothing between the nodes changes their traffic, and report it.",
+    meaning: "A peer sent data that does not follow the wire format. The link was closed, and the nodes reconnect.",
+    remedy:
+      "If the error repeats, check that no proxy between the nodes alters their traffic, and report the error as a bug.",
     code: code.invalidArgument,
     exit: exit.tryAgain,
     retryable: true,
   },
   NOT_AVAILABLE: {
-    meaning: "This server or this build does not have the part that was asked for.",
-    remedy: "Ask the server that the message names, leave it out, or use a build that has it.",
+    meaning: "This server or this build does not support the requested feature.",
+    remedy: "Send the request to the server that the message names, or use a build that has the feature.",
     code: code.unimplemented,
     exit: exit.failed,
     retryable: false,
   },
   FAULTS_NOT_ALLOWED: {
-    meaning: "Planted faults were asked for on a server that others can reach.",
-    remedy: "Plant faults only on a loopback address.",
+    meaning: "Fault injection (a --fault flag) was requested on a server that other machines can reach.",
+    remedy: "Inject faults only into servers that listen on a loopback address.",
     code: code.permissionDenied,
     exit: exit.configuration,
     retryable: false,
   },
   INTERNAL: {
-    meaning: "A defect of nemcon.",
-    remedy: "Please report it, with the message and the log around it.",
+    meaning: "The request ran into a bug in nemcon.",
+    remedy: "Please report the bug, with the error message and the surrounding log lines.",
     code: code.internal,
     exit: exit.failed,
     retryable: false,

@@ -140,7 +140,7 @@ export class SqliteArchive implements Archive {
       return JSON.parse(gunzipSync(body).toString()) as Body;
     } catch (thrown) {
       this.warn(
-        `Outcomes of transactions ${idOf(page, 0)} to ${idOf(page, PAGE_IDS - 1)} can't be read, and are told as forgotten: row ${number} of nemcon_outcomes is damaged (${String(thrown)}). Nothing else depends on it; look at the disk.`,
+        `Outcomes of transactions ${idOf(page, 0)} to ${idOf(page, PAGE_IDS - 1)} can't be read, and are reported as forgotten: row ${number} of nemcon_outcomes is damaged (${String(thrown)}). Nothing else depends on this row; check the disk.`,
       );
       return null;
     }

@@ -24,7 +24,7 @@ export function makeDirectory(directory: string): void {
     throw journalRefusedError(
       "DIRECTORY_UNWRITABLE",
       directory,
-      `could not make this directory: ${messageOf(cause)}. Give this user the right to write there, take away a file that is in its place, or name another directory.`,
+      `could not make this directory: ${messageOf(cause)}. Give this user the right to write there, remove any file of the same name, or name another directory.`,
       cause,
     );
   }

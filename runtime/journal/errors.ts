@@ -47,7 +47,7 @@ export function droppedTablesText(file: string): string {
   return (
     "Another program may have dropped nemcon's tables, as schema tools do with tables that they don't know (drizzle-kit push, prisma db push). " +
     `Make the tool leave out nemcon_*, and bring the tables back from a backup (docs/reference/sqlite.md, "Schema tools"). ` +
-    `If the application's own writes fail for want of nemcon_held, this lets them through: nemcon operator unguard ${file}`
+    `If the application's own writes fail because nemcon_held is missing, run: nemcon operator unguard ${file}`
   );
 }
 
@@ -55,7 +55,7 @@ export function droppedTablesText(file: string): string {
 export function writeFailed(file: string, doing: string, cause: unknown): NemconError {
   const advice = isTableDropped(cause)
     ? `The process stops. ${droppedTablesText(file)}`
-    : "The process stops, since only the journal knows what became durable: mend the disk, then start it again.";
+    : "The process stops, since only the journal knows what became durable: repair the disk, then restart the node.";
   return new NemconError("WRITE_FAILED", `${file}: could not ${doing}: ${messageOf(cause)}. ${advice}`, {
     cause,
     details: { file },
@@ -76,8 +76,8 @@ export function noSpaceToStart(file: string, cause: unknown): NemconError {
 export function damagedJournalError(file: string, what: string, cause?: unknown): NemconError {
   return new NemconError(
     "JOURNAL_DAMAGED",
-    `${file}: ${what}. The journal is damaged and is not opened, since what it lost would be taken for aborts. ` +
-      `Stop, keep a copy of all its files, and look with: nemcon doctor --journal ${file}`,
+    `${file}: ${what}. The journal is damaged and is not opened, since lost commits would be reported as aborts. ` +
+      `Keep a copy of all its files, and inspect them with: nemcon doctor --journal ${file}`,
     { cause, details: { file } },
   );
 }

@@ -329,7 +329,7 @@ export class SqliteJournal implements Journal {
         if (waitedMs % FULL_WARN_MS === 0)
           this.parts.hooks.warn(
             `${this.database.name}: the disk is full to the last byte, and this node waits for space: ${messageOf(thrown)}. ` +
-              "Nothing is lost, and it goes on by itself. Free space on the disk; until then only SIGKILL ends this process.",
+              "Nothing is lost, and the node resumes automatically. Free space on the disk; until then only SIGKILL ends this process.",
           );
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, FULL_PAUSE_MS);
       }
@@ -443,7 +443,7 @@ export class SqliteJournal implements Journal {
           hooks.warn(`${error.message} Trying again, ${tries} of ${busyTries}.`);
         } else if (tries === 1 || tries % BUSY_WARN_TRIES === busyTries)
           hooks.warn(
-            `${error.message} This node waits (try ${tries}), and goes on by itself. Until then only SIGKILL ends this process, which loses nothing.`,
+            `${error.message} This node waits (try ${tries}), and resumes automatically. Until then only SIGKILL ends this process, which loses nothing.`,
           );
       }
     }
@@ -453,7 +453,7 @@ export class SqliteJournal implements Journal {
     return journalRefusedError(
       "JOURNAL_LOCKED",
       this.database.name,
-      `another process holds the database's write lock: ${what}. Nothing of this turn was promised, and nothing can be until that ends. ` +
+      `another process holds the database's write lock: ${what}. This node can't vote or decide until the lock is released. ` +
         "Look for an application, a shell or a backup with an open write transaction on this file (on Linux: fuser -v with its name).",
       cause,
     );

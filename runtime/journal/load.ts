@@ -164,7 +164,7 @@ export function asNemconError(file: string, own: boolean, thrown: unknown): unkn
     return journalRefusedError(
       "JOURNAL_LOCKED",
       file,
-      `another process keeps the database to itself: ${messageOf(thrown)}. Stop it, or try again later.`,
+      `another process has locked the database exclusively: ${messageOf(thrown)}. Stop it, or try again later.`,
       thrown,
     );
   return journalRefusedError(

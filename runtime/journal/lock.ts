@@ -39,7 +39,7 @@ export function lockJournal(file: string): FileLock {
       "JOURNAL_LOCKED",
       file,
       `another process has this journal open: ${holder(holderFile)}. ` +
-        "Two of them would give two answers: stop that one, or give this node a directory or database of its own.",
+        "Two processes could make contradictory decisions: stop the other process, or give this node a directory or database of its own.",
       cause,
     );
   }
@@ -57,7 +57,7 @@ export function lockJournal(file: string): FileLock {
         "JOURNAL_LOCKED",
         file,
         "other code in this process has read the lock file, which drops its lock, and another process has opened the journal since. " +
-          "This node stops, since two of them would give two answers (docs/operate/neighbours.md).",
+          "This node stops, since two processes could make contradictory decisions (docs/operate/neighbours.md).",
       );
     },
     release: () => {
@@ -81,7 +81,7 @@ function holder(file: string): string {
   try {
     return `process ${readFileSync(file, "utf8").trim()}`;
   } catch {
-    return "it has not written its number yet";
+    return "it has not written its process id yet";
   }
 }
 

@@ -69,10 +69,10 @@ function checkFree(file: string): void {
   if (isTaken(file)) throw usage(`${file} exists, and is not overwritten. Name a new file.`);
   for (const ending of COMPANIONS) {
     if (isTaken(`${file}${ending}`))
-      throw usage(`${file}${ending} exists, and would be taken for a part of ${file}. Name another file.`);
+      throw usage(`${file}${ending} exists, and would be mistaken for a part of ${file}. Name another file.`);
     const other = file.slice(0, -ending.length);
     if (file.endsWith(ending) && existsSync(other) && statSync(other).isFile())
-      throw usage(`${file} would be taken for a part of ${other}. Name another file.`);
+      throw usage(`${file} would be mistaken for a part of ${other}. Name another file.`);
   }
 }
 

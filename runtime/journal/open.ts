@@ -173,7 +173,7 @@ function start(
     if (extendedBytes < walBytes)
       hooks.warn(
         `${file}: the disk has little space: its log was extended to ${inMiB(extendedBytes)}, and is to have ${inMiB(walBytes)} (wal.extendBytes). ` +
-          "This node works, and takes the rest when there is space for it. Free space on the disk.",
+          "This node works, and extends the log when space becomes free. Free space on the disk.",
       );
     if (found.madeFor !== null) {
       const { cluster, node, role } = found.madeFor;

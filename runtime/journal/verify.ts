@@ -102,7 +102,7 @@ export class WitnessCheck {
     const isOwn = typeof witnessed === "object" && witnessed.log === meta.log;
     // A journal that never served has no votes to lose: files beside it are ignored, and its witness comes first.
     if (!isOwn && (accepted || meta.incarnation === 0)) return null;
-    const accept = `If it is sure that nothing is missing, say so (nemcon doctor --journal ${file} --accept).`;
+    const accept = `If you are sure that nothing is missing, accept the journal (nemcon doctor --journal ${file} --accept).`;
     if (witnessed === "missing" || witnessed === "torn")
       return journalRefusedError(
         "JOURNAL_SHORTENED",
@@ -121,7 +121,7 @@ export class WitnessCheck {
         "JOURNAL_RESTORED",
         file,
         `the journal is an older copy: it ends in incarnation ${meta.incarnation} with row ${last}, and ${beside} saw incarnation ${witnessed.incarnation} and row ${witnessed.sequence}. ` +
-          "What was promised in between is gone from it. Bring the newest files back, the -wal file too.",
+          "This stale journal lacks the later votes and decisions. Bring the newest files back, the -wal file too.",
       );
     if (witnessed.sequence > last)
       return journalRefusedError(
@@ -134,7 +134,7 @@ export class WitnessCheck {
       return journalRefusedError(
         "JOURNAL_RESTORED",
         file,
-        `row ${witnessed.sequence} is not the one that ${beside} saw: the journal is a copy that went on by itself. Bring the newest files back.`,
+        `row ${witnessed.sequence} is not the one that ${beside} saw: the journal is a copy that has diverged from the original. Bring the newest files back.`,
       );
     return null;
   }

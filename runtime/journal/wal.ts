@@ -141,7 +141,7 @@ export class Wal {
     if (state.checkpointed < 0 || this.warned || state.log < 2 * this.limitFrames) return;
     this.warned = true;
     this.options.warn(
-      `${this.database.name}-wal grows past ${this.options.bytes} bytes: another process has had a read transaction open on the database since long ago. ` +
+      `${this.database.name}-wal grows past ${this.options.bytes} bytes: another process has had a read transaction open on the database for a long time. ` +
         "Find it (on Linux: fuser -v with the file's name) and let it end its transaction; nothing is lost, but the file grows until then.",
     );
   }

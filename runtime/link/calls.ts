@@ -52,7 +52,11 @@ export class Calls {
     return new Promise((resolve, reject) => {
       const id = (this.lastId += 1);
       if (this.openTo(to) >= this.limit || !send(id)) {
-        reject(new NemconError("OVERLOADED", `Too much waits for ${to}; nothing was sent.`, { retryAfterMs: 1_000 }));
+        reject(
+          new NemconError("OVERLOADED", `Too much data is queued for ${to}; nothing was sent.`, {
+            retryAfterMs: 1_000,
+          }),
+        );
         return;
       }
       const timer = setTimeout(

@@ -63,7 +63,7 @@ export function checkHello(
   const version = Math.max(0, ...frameVersions.filter((known) => hello.versions.includes(known)));
   if (version === 0 && hello.versions.length <= VERSIONS_LIMIT) return versionMismatch(self, hello);
   const peer = readHello(hello);
-  if (peer === null) return refusal("LINK_BROKEN", "The peer's hello has missing, malformed or endless fields.");
+  if (peer === null) return refusal("LINK_BROKEN", "The peer's hello has missing, malformed or oversized fields.");
   const who = `${peer.role} ${peer.node}`;
   // A restored copy has a new name, and serves under the old one with the old one's certificate.
   const service = peer.succession?.service;

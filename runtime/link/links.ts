@@ -135,7 +135,7 @@ export class Links implements Network {
     if (method === "operator" && session.version < 3)
       throw new NemconError(
         "NOT_AVAILABLE",
-        `${to} runs ${session.peer.software}, which does not tell this. Upgrade it.`,
+        `${to} runs ${session.peer.software}, which does not support this request. Upgrade it.`,
       );
     return this.calls.start(to, timeoutMs, (id) =>
       session.sendControl({ kind: "call", id, method, timeoutMs, client, payload }),

@@ -53,7 +53,7 @@ export class PeerSession {
           this.sentSequence = sequence;
           wire.write({ version, rows, sequence, heard: heard(), latestBegin: latestBegin() }, taken);
         },
-        overflow: () => this.end(refusal("OVERLOADED", `${this.peer.node} takes its messages too slowly.`)),
+        overflow: () => this.end(refusal("OVERLOADED", `${this.peer.node} reads its messages too slowly.`)),
       },
       options.bounds,
       version,

@@ -128,7 +128,7 @@ function withToken(token: string): Interceptor {
 export function hostOf(address: string): string {
   const name = hostOrNull(address);
   if (name !== null) return name;
-  const hint = address.includes(",") ? "is a list, and one address is needed" : "is no address";
+  const hint = address.includes(",") ? "is a list, and one address is needed" : "is not an address";
   throw new NemconError("ADDRESS_INVALID", `"${address}" ${hint}: write host:port, such as 127.0.0.1:7410.`);
 }
 

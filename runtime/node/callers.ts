@@ -105,7 +105,7 @@ export class Callers {
         this.onChange();
         log.info(`${path} has changed, and is in force`);
       } catch (thrown) {
-        log.error(`${path} has changed, and what it said before stays in force: ${String(thrown)}`);
+        log.error(`${path} has changed, and its previous content stays in force: ${String(thrown)}`);
       }
     };
     if (path !== "") watchFile(path, { interval: LOOK_MS, persistent: false }, this.look);

@@ -40,14 +40,14 @@ export class DiskWatch {
     if (shortage === null) {
       if (this.looks === 0) return;
       this.looks = 0;
-      this.log.warn("The disk has space again: new transactions are taken.");
+      this.log.warn("The disk has space again: new transactions are accepted.");
       this.report(null);
       return;
     }
     if (this.looks === 0)
       this.log.warn(
         { ...shortage },
-        `${shortageText(this.node, shortage)} New transactions are refused until then; what was promised before is finished.`,
+        `${shortageText(this.node, shortage)} New transactions are refused until then; prepared and decided transactions still finish.`,
       );
     if (this.looks % REPORT_LOOKS === 0) this.report(shortage);
     this.looks += 1;

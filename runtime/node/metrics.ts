@@ -56,7 +56,7 @@ export function nodeMetrics(
     {
       name: "nemcon_open_transactions",
       type: "gauge",
-      help: "Transactions that have not ended at this server, by their state here.",
+      help: "Transactions in flight at this server, by state.",
       samples: Array.from(open, ([state, value]) => ({ labels: { state }, value })),
     },
     ...waitingMetrics(waiting, activeMs),
@@ -64,7 +64,7 @@ export function nodeMetrics(
     {
       name: "nemcon_turn_duration_seconds",
       type: "histogram",
-      help: "Time of the engine's turns, in which it handles what has arrived and writes it to the journal.",
+      help: "Duration of the engine's turns. In one turn the engine handles a batch of inputs and writes the results to the journal.",
       samples: [{ value: engine.counts.turns }],
     },
     {
@@ -94,19 +94,19 @@ export function nodeMetrics(
     {
       name: "nemcon_peer_dropped_messages_total",
       type: "counter",
-      help: "Messages to a peer that were dropped because it takes them too slowly. They are sent again.",
+      help: "Messages that were dropped because a peer reads too slowly. The protocols resend them.",
       samples: peers.map(({ shed, ...peer }) => ({ labels: labelsOf(peer), value: shed })),
     },
     {
       name: "nemcon_forced_write_duration_seconds",
       type: "histogram",
-      help: "Time until a write to the journal, or to the database with it, was on the disk.",
+      help: "Duration of forced writes to the journal, including any database changes that are written with them.",
       samples: [{ value: journal.commitTimes }],
     },
     {
       name: "nemcon_journal_rows_total",
       type: "counter",
-      help: "Rows written to the journal since its beginning.",
+      help: "Rows written to the journal since it was created.",
       samples: one(journal.size.nextSequence - 1),
     },
     {
@@ -118,7 +118,7 @@ export function nodeMetrics(
     {
       name: "nemcon_disk_full",
       type: "gauge",
-      help: "Whether new transactions are refused for want of disk space.",
+      help: "Whether new transactions are refused for lack of disk space.",
       samples: one(Number(journal.shortage !== null)),
     },
   ];
@@ -131,7 +131,7 @@ export function processMetrics(identity: Pick<TlsIdentity, "validToMs"> | null):
     {
       name: "nemcon_certificate_expiry_timestamp_seconds",
       type: "gauge",
-      help: "When the server's certificate ends, in seconds since 1970.",
+      help: "When the server's certificate expires, in seconds since 1970.",
       samples: identity === null ? [] : one(identity.validToMs / 1_000),
     },
     {
@@ -143,7 +143,7 @@ export function processMetrics(identity: Pick<TlsIdentity, "validToMs"> | null):
     {
       name: "process_resident_memory_bytes",
       type: "gauge",
-      help: "Memory of the process.",
+      help: "Resident memory of the process.",
       samples: one(process.memoryUsage.rss()),
     },
     {
@@ -184,7 +184,7 @@ function waitingMetrics(waiting: Iterable<Waiting>, activeMs: number): readonly 
     {
       name: "nemcon_longest_wait_seconds",
       type: "gauge",
-      help: "How long the oldest transaction has been open that takes work (active) or waits, by its state.",
+      help: "Age of the oldest transaction that is active or waiting, by state.",
       samples: Array.from(longestMs, ([state, ms]) => ({ labels: { state }, value: ms / 1_000 })),
     },
   ];

@@ -262,7 +262,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
         if (!claims.isNews(performance.now())) return;
         log.error(
           { peer: from, reason: error.reason, alarm: "journal-disputed" },
-          `${from ?? "A peer"} disputes this node's journal, and its word alone stops no node (docs/operate/security.md): ${error.message}`,
+          `${from ?? "A peer"} disputes this node's journal, but is not trusted to stop this node (docs/operate/security.md): ${error.message}`,
         );
       });
     };

@@ -102,7 +102,7 @@ export function openLinks(options: PeeringOptions): Links {
       trust.kind === "none" && replacesLinked(hello, member.engine, links)
         ? refusal(
             "NODE_NAME_TAKEN",
-            `${hello.node} would replace ${hello.succession?.service}, which is linked with ${node}. Stop that one first.`,
+            `${hello.node} would replace ${hello.succession?.service}, which is linked with ${node}. Stop the linked node first.`,
           )
         : member.admit(hello),
     events: {
@@ -161,7 +161,7 @@ export function loggedObserver(
         onContradiction(
           new NemconError(
             "JOURNAL_RESTORED",
-            `${transaction}: ${detail}. Whole journals never contradict each other: this node's, or that of the node named, is an older copy of itself. Restore the latest files of that one, then start this node again (docs/operate/recovery.md).`,
+            `${transaction}: ${detail}. Complete journals never contradict each other: this node's, or that of the node named, is an older copy of itself. Restore the latest files of the stale node, then start this node again (docs/operate/recovery.md).`,
           ),
           from,
         );

@@ -257,7 +257,7 @@ class ReplicaPort<Parts extends NodeParts> {
       one(
         "nemcon_failovers_total",
         "counter",
-        "Takeovers from a holder that had died or lost its lease. A stop or a start of a replica causes none.",
+        "Takeovers from a replica that had died or lost its lease. Graceful stops and starts are not counted.",
         failovers,
       ),
     ];

@@ -37,26 +37,26 @@ export function withRestoreAdvice(error: NemconError, refused: RefusedNode): Nem
 
 function adviceFor(reason: Reason, refused: RefusedNode): string | null {
   if (refused.isShared === true && (COPIES.includes(reason) || reason === "PARTICIPANT_RETIRED"))
-    return "Its journal is in a shared store. If it has a local one, start it once with that directory, so that the journal moves in. If the store was restored, or has lost rows in a failover, take the journal out and restore it there: nemcon operator move-out (docs/operate/replicas.md).";
+    return "The node's journal is in a shared store. If the node also has a local journal, start it once with that directory, so that the journal moves in. If the store was restored, or has lost rows in a failover, take the journal out and restore it there: nemcon operator move-out (docs/operate/replicas.md).";
   if (reason === "PARTICIPANT_RETIRED")
     return `To serve its data again, restore its database under a new identity: ${restoreCommand(refused)}`;
   if (reason === "NODE_REPLACED")
     return `Only if the node that replaced it is lost too, and these files are to take its place: ${restoreCommand(refused)}`;
   if (reason === "JOURNAL_FOREIGN" && refused.role !== "acceptor")
-    return `Only where these files are to replace lost ones of ${refused.node ?? "this node"}: ${restoreCommand(refused)}`;
+    return `Only if these files are to replace the lost files of ${refused.node ?? "this node"}: ${restoreCommand(refused)}`;
   return COPIES.includes(reason) ? adviceOnCopy(refused) : null;
 }
 
 function adviceOnCopy(refused: RefusedNode): string {
   if (refused.role === "acceptor")
     return (
-      "Where its newest files are lost, replace it, since no copy has what it promised last: start another acceptor under a name that was never used, " +
+      "If the acceptor's newest files are lost, replace it, since no copy has its latest promises: start another acceptor under a name that was never used, " +
       "in a directory of its own, and name it at each coordinator with: nemcon operator reconfigure (docs/operate/recovery.md)"
     );
   const command = restoreCommand(refused);
   if (refused.role === "coordinator")
-    return `Where the newest files are lost, put the newest copy in their place, or leave the new files where there is no copy. Restore them under a new identity, which gets the list of what was committed from the participants: ${command}`;
-  return `Where the newest files are lost, put the newest copy in their place and restore it under a new identity: ${command}`;
+    return `If the newest files are lost, put the newest copy in their place, or leave the new files if there is no copy. Restore them under a new identity, which gets the list of what was committed from the participants: ${command}`;
+  return `If the newest files are lost, put the newest copy in their place and restore it under a new identity: ${command}`;
 }
 
 function restoreCommand({ role, node, cluster, coordinators = [], refusedAt = null, file }: RefusedNode): string {

@@ -56,7 +56,9 @@ export function openTracing(path: string, node: TracedNode, log: Log, whileFile?
     try {
       writeSync(handle, traceLine(event));
     } catch (trouble) {
-      log.warn(`No more is traced: ${file} takes no more (${isError(trouble) ? trouble.message : String(trouble)}).`);
+      log.warn(
+        `Tracing has stopped: ${file} can't be written (${isError(trouble) ? trouble.message : String(trouble)}).`,
+      );
       close();
     }
   };

@@ -8,7 +8,7 @@ const LONGEST_REASON = 1_000;
 /** @throws NemconError INVALID_REQUEST if the reason is missing or too long */
 export function checkReason(reason: string): void {
   if (reason.trim() === "")
-    throw new NemconError("INVALID_REQUEST", "An operator's act needs a reason, which stays with it.");
+    throw new NemconError("INVALID_REQUEST", "An operator's action needs a reason, which is recorded with the action.");
   if (reason.length > LONGEST_REASON)
     throw new NemconError(
       "INVALID_REQUEST",

@@ -46,7 +46,7 @@ export async function retire(
       operated.retire(participant, reason);
       await settled(engine, open);
       await engine.durability.reached();
-      log.warn({ participant, reason }, `An operator retired ${participant} for good at ${node}`);
+      log.warn({ participant, reason }, `An operator retired ${participant} permanently at ${node}`);
     }
   }
   const retirement = services.retirementOf(participant);

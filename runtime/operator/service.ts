@@ -247,7 +247,7 @@ async function operate(
   const { node, engine, log } = operated;
   const protocol = engine.live(transaction)?.protocol ?? engine.outcomes.get(transaction)?.protocol;
   if (protocol === undefined)
-    throw new NemconError("UNKNOWN_TRANSACTION", `${node} has nothing of a transaction ${transaction}.`);
+    throw new NemconError("UNKNOWN_TRANSACTION", `${node} has no record of the transaction ${transaction}.`);
   await new Promise<void>((done) => engine.operate(transaction, protocol, act, reason, () => done()));
   const state = stateOf(operated, transaction);
   log.warn(
@@ -265,7 +265,7 @@ function check({ node, role }: OperatedNode, participant: string, reason: string
   if (participant !== "" && participant !== node)
     throw new NemconError(
       "UNKNOWN_PARTICIPANT",
-      `This is the ${role} ${node}, and an operator's act is done at the node itself. Ask ${participant} at its own address.`,
+      `This is the ${role} ${node}, and an operator's action must be requested at the node itself. Ask ${participant} at its own address.`,
     );
   checkReason(reason);
 }

@@ -244,7 +244,7 @@ async function binding<Bound>(address: string, bound: Promise<Bound>): Promise<B
 function bindingError(address: string, cause: Error): NemconError {
   const details = { address };
   if (cause.message.includes("EADDRINUSE")) {
-    const message = `${address} is taken. ${describePortHolder(portOf(address))} Another port, or 0 for any free one, will do.`;
+    const message = `${address} is taken. ${describePortHolder(portOf(address))} Choose another port, or 0 for any free port.`;
     return new NemconError("PORT_TAKEN", message, { cause, details });
   }
   const message = `Can't listen on ${address} (host ${hostOf(address)}): ${cause.message}`;

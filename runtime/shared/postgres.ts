@@ -218,7 +218,9 @@ export class PostgresStore implements ReplicaStore {
     } catch (error) {
       this.hangUp();
       if ((error as DatabaseError).code !== LOCK_TIMEOUT) throw error;
-      throw new Error("an earlier write still waits, as for a synchronous standby that is away", { cause: error });
+      throw new Error("an earlier write still waits, as for a synchronous standby that is unavailable", {
+        cause: error,
+      });
     } finally {
       clearTimeout(late);
     }
@@ -246,6 +248,6 @@ export class PostgresStore implements ReplicaStore {
 function unusable(why: string): NemconError {
   return new NemconError(
     "DATABASE_UNUSABLE",
-    `The journal can't lie in this PostgreSQL: ${why} (docs/operate/replicas.md).`,
+    `The journal can't be stored in this PostgreSQL: ${why} (docs/operate/replicas.md).`,
   );
 }

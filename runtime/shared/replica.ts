@@ -277,7 +277,7 @@ export class Replica {
     const { lacking: lacked } = handover;
     log.warn(
       { name: own, lacked },
-      `This replica hands ${own} over to one that reaches more. It can't reach: ${lacked.join(", ")}`,
+      `This replica hands ${own} over to a replica that reaches more nodes. This replica can't reach: ${lacked.join(", ")}`,
     );
     const leases = rest === null ? FIRST_REST_LEASES : Math.min(2 * rest.leases, LONGEST_REST_LEASES);
     if (role === "coordinator") this.rest = { leases, untilMs: nowMs + leases * leaseMs, lacked };

@@ -34,7 +34,7 @@ export function risksOf(
       `This breaks the guarantee of ${protocol}: ${node} tells its clients that the transaction is ${act === "commit" ? "committed" : "aborted"}, whatever the other nodes decide, and takes no part in the decision any more. It ends no branch: do that at each participant that is left, at its own address.`,
     ];
   return [
-    `This breaks the guarantee of ${protocol}: ${node} ${act === "commit" ? "commits" : "rolls back"} whatever the others do. If the decision is, or was, the other one, the data of ${names} disagrees afterwards and has to be repaired manually. End it the same way at every participant that is left.`,
+    `This breaks the guarantee of ${protocol}: ${node} ${act === "commit" ? "commits" : "rolls back"} whatever the others do. If the protocol's decision is the opposite, the data of ${names} disagrees afterwards and has to be repaired manually. End the transaction the same way at every participant that is left.`,
     ...(mayHaveOthers
       ? [
           `${node} does not know whether the transaction has other participants. They may have ${act === "commit" ? "rolled back" : "committed"}.`,

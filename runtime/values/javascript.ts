@@ -219,7 +219,7 @@ export function toSqlValue(value: PlainParameter, which: number | string, sql: s
 }
 
 function noValue(which: number | string, sql: string, what: string): NemconError {
-  return new NemconError("INVALID_REQUEST", `Parameter ${which} of "${sql}" is ${what}, which is no SQL value.`);
+  return new NemconError("INVALID_REQUEST", `Parameter ${which} of "${sql}" is ${what}, which is not an SQL value.`);
 }
 
 export function valueFrom(value: SqlValue, bigints: boolean): Value {

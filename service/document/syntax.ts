@@ -8,8 +8,8 @@ import { isTooDeep, TOO_DEEP } from "../../runtime/values/index.ts";
 
 /** By the name that jsonc-parser gives them. */
 const mistakes: Readonly<Record<string, string>> = {
-  InvalidSymbol: "this is no JSON value: text needs double quotes",
-  InvalidNumberFormat: "this is no number",
+  InvalidSymbol: "this is not a JSON value: text needs double quotes",
+  InvalidNumberFormat: "this is not a number",
   PropertyNameExpected: "expected a key in double quotes; is there a comma too many before it?",
   ValueExpected: "expected a value; is there a comma too many before it?",
   ColonExpected: "expected a colon after the key",

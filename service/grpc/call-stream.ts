@@ -82,7 +82,7 @@ function requestOf({ path, requestDeserialize }: Served[0], bytes: Uint8Array): 
   try {
     return requestDeserialize(Buffer.from(bytes));
   } catch (cause) {
-    throw new NemconError("INVALID_REQUEST", `The bytes are no request of ${path}.`, { cause });
+    throw new NemconError("INVALID_REQUEST", `The bytes are not a valid request of ${path}.`, { cause });
   }
 }
 

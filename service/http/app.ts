@@ -74,7 +74,7 @@ export function appOf({
       return answer(context, { ...problem, headers: { Allow: methods.join(", ") } });
     }
     const where = services === null ? ` Transactions are at the coordinators; this is the ${role} ${node}.` : "";
-    const message = `There is no ${context.req.method} ${context.req.path}: /openapi.json lists what there is.${where}`;
+    const message = `There is no ${context.req.method} ${context.req.path}: /openapi.json lists all routes.${where}`;
     return answer(context, problemOf(new NemconError("INVALID_REQUEST", message), 404));
   });
   app.use("*", identifyCaller(authorize));

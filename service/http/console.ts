@@ -9,7 +9,7 @@ import type { Acted, ClusterOverview, ListView, ParkedView, TransactionView } fr
 
 const name = z.string().min(1);
 const reason = z.string().describe("The operator's own words, for the log.");
-const atNode = { node: name.describe("Where it is done."), reason };
+const atNode = { node: name.describe("The node at which the action is taken."), reason };
 const parked = { participant: name, topic: name, consumer: name };
 
 /** The bodies of acts. */

@@ -27,8 +27,8 @@ const problem = json(
   "application/problem+json",
 );
 const outcomes = {
-  200: json("The outcome; an abort is one, too.", ref("outcome")),
-  202: json("Not known yet: ask for the transaction.", ref("outcome")),
+  200: json("The outcome, which may be a commit or an abort.", ref("outcome")),
+  202: json("The outcome is not known yet: look the transaction up by its id.", ref("outcome")),
   default: problem,
 };
 
@@ -47,7 +47,12 @@ const id = parameter("id", "path", "The transaction's id.", {
 });
 const name = { type: "string", minLength: 1 };
 const at = { ...parameter("at", "query", "The participant that has the topic.", name), required: true };
-const key = parameter("Idempotency-Key", "header", "The same request with the same key again changes nothing.", name);
+const key = parameter(
+  "Idempotency-Key",
+  "header",
+  "A retry of a committed request with the same key changes nothing.",
+  name,
+);
 const ticket = parameter(TICKET_HEADER, "header", "The ticket with which a service joins the transaction.", name);
 
 function operation(summary: string, parameters: readonly Schema[], responses: Schema, body?: string): Schema {
@@ -67,14 +72,14 @@ const probes = {
   "/readyz": {
     get: operation("Whether requests may be sent here", [], {
       200: json("They may.", text, "text/plain"),
-      503: json("Not yet, or no longer.", text, "text/plain"),
+      503: json("The server is not ready for requests.", text, "text/plain"),
     }),
   },
   "/metrics": {
-    get: operation("What the server counts, for Prometheus", [], { 200: json("Metrics.", text, "text/plain") }),
+    get: operation("The server's metrics, in Prometheus format", [], { 200: json("Metrics.", text, "text/plain") }),
   },
   "/v1/in-doubt": {
-    get: operation("List what waits for a decision or for a server, the oldest first", [], {
+    get: operation("List transactions that wait for a decision or for a server, the oldest first", [], {
       200: json("The transactions, 50 at most.", ref("waiting")),
       default: problem,
     }),
@@ -101,9 +106,14 @@ const cluster = {
       "List the transactions of all coordinators, the newest first",
       [
         ...listFilters.map((filter) =>
-          parameter(filter, "query", `Only those with this ${filter}.`, filter === "state" ? { enum: states } : text),
+          parameter(
+            filter,
+            "query",
+            `Only transactions with this ${filter}.`,
+            filter === "state" ? { enum: states } : text,
+          ),
         ),
-        parameter("page", "query", "`next` of the answer before."),
+        parameter("page", "query", "`next` of the previous page."),
       ],
       found("A page of transactions.", "clusterTransactions"),
     ),
@@ -112,7 +122,7 @@ const cluster = {
     get: operation(
       "Ask all nodes for a transaction",
       [id],
-      found("Its branches, locks and next step.", "clusterTransaction"),
+      found("The transaction's branches, locks and next step.", "clusterTransaction"),
     ),
   },
   "/v1/cluster/transactions/{id}/abort": act("Abort a transaction at its coordinator", [id], "operatorAbort"),
@@ -129,12 +139,12 @@ const cluster = {
         at,
         needed("topic", "The topic's name."),
         needed("consumer", "The consumer's name."),
-        parameter("after", "query", "`next` of the answer before.", number),
+        parameter("after", "query", "`next` of the previous page.", number),
       ],
       found("A page of messages.", "parkedMessages"),
     ),
   },
-  "/v1/cluster/parked/retry": act("Give a parked message to a worker once more", [], "operatorParked"),
+  "/v1/cluster/parked/retry": act("Retry a parked message", [], "operatorParked"),
   "/v1/cluster/parked/drop": act("Delete a parked message", [], "operatorParked"),
 };
 
@@ -151,8 +161,13 @@ const transactions = {
           "Only transactions in this state. in-doubt: also transactions that wait for a server, in whatever state.",
           { enum: states },
         ),
-        parameter("limit", "query", "The most transactions in an answer; default: 100.", most(limits.itemsPerPage)),
-        parameter("page", "query", "`next` of the answer before."),
+        parameter(
+          "limit",
+          "query",
+          "The maximum number of transactions in an answer; default: 100.",
+          most(limits.itemsPerPage),
+        ),
+        parameter("page", "query", "`next` of the previous page."),
       ],
       { 200: json("A page of transactions.", ref("list")), default: problem },
     ),
@@ -164,7 +179,7 @@ const transactions = {
     post: operation(
       "Open a transaction, to work in it call by call",
       [key],
-      { ...outcomes, 201: json("It is open.", ref("begun")) },
+      { ...outcomes, 201: json("The transaction is open.", ref("begun")) },
       "begin",
     ),
   },
@@ -183,7 +198,7 @@ const transactions = {
   },
   "/v1/transactions/join": {
     post: operation("Join another caller's transaction, once", [{ ...ticket, required: true }], {
-      200: json("Work with the ticket is taken until it leaves.", ref("joined")),
+      200: json("Operations with this ticket are accepted until its holder leaves.", ref("joined")),
       default: problem,
     }),
   },
@@ -210,7 +225,7 @@ const transactions = {
         parameter(
           "pageSize",
           "query",
-          "The most topics in an answer, by their names; default: all, the largest first.",
+          "The maximum number of topics in an answer, by their names; default: all, the largest first.",
           most(limits.itemsPerPage),
         ),
         parameter("after", "query", "The last topic of the page before. The page after the last one is empty."),
@@ -227,18 +242,27 @@ const transactions = {
       [
         parameter("topic", "path", "The topic's name."),
         at,
-        parameter("consumer", "query", "Who handles them; default: nobody, they are only read."),
-        parameter("worker", "query", "One of several workers of the consumer: others get other messages."),
-        parameter("holdMs", "query", "How long others don't get the worker's messages.", number),
+        parameter(
+          "consumer",
+          "query",
+          "The consumer that handles the messages; default: none, so the messages are only read.",
+        ),
+        parameter("worker", "query", "The name of this worker. Other workers of the consumer get different messages."),
+        parameter("holdMs", "query", "How long the messages are reserved for this worker.", number),
         parameter(
           "lanes",
           "query",
-          "Of a new consumer: into how many lanes its messages are divided.",
+          "The number of lanes into which a new consumer's messages are divided.",
           most(limits.lanes),
         ),
         parameter("after", "query", "Without a consumer: the position after which to read.", number),
-        parameter("limit", "query", "The most messages in an answer; default: 100.", most(limits.itemsPerPage)),
-        parameter("waitMs", "query", "How long to wait where there is none.", number),
+        parameter(
+          "limit",
+          "query",
+          "The maximum number of messages in an answer; default: 100.",
+          most(limits.itemsPerPage),
+        ),
+        parameter("waitMs", "query", "How long to wait if there is no message.", number),
       ],
       { 200: json("The messages, and the operation that takes them.", ref("messages")), default: problem },
     ),
@@ -247,8 +271,11 @@ const transactions = {
     get: operation(
       "List the names in the store of shared journals with their holders, and the other nodes. Not at a sidecar",
       [
-        parameter("after", "query", "A version: the answer waits until the list has another one."),
-        parameter("waitMs", "query", "How long it waits at most; default: 30000.", { type: "integer", minimum: 0 }),
+        parameter("after", "query", "A version: the answer waits until the list has a different version."),
+        parameter("waitMs", "query", "How long the request waits at most; default: 30000.", {
+          type: "integer",
+          minimum: 0,
+        }),
       ],
       { 200: json("The members.", ref("members")), default: problem },
     ),
@@ -259,11 +286,14 @@ const transactions = {
       [
         parameter("lock", "path", "The lock's name.", name),
         { ...at, description: "The participant that keeps the lock." },
-        parameter("after", "query", "A token: the answer waits for a holder with a higher one.", {
+        parameter("after", "query", "A fencing token: the answer waits for a holder with a higher token.", {
           type: "integer",
           minimum: 0,
         }),
-        parameter("waitMs", "query", "How long it waits at most; default: 30000.", { type: "integer", minimum: 0 }),
+        parameter("waitMs", "query", "How long the request waits at most; default: 30000.", {
+          type: "integer",
+          minimum: 0,
+        }),
       ],
       {
         200: json("The lock. While it is free, the holder is empty and the token 0.", ref("holding")),
@@ -274,7 +304,7 @@ const transactions = {
   "/v1/events": {
     get: operation(
       "Follow changes of state, as server-sent events",
-      [parameter("transaction", "query", "Only this one; default: all.")],
+      [parameter("transaction", "query", "Only this transaction; default: all.")],
       {
         200: json(
           "An event for each change, without an end. The schema is that of one event.",

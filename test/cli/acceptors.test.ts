@@ -28,7 +28,7 @@ test("one line a group, whatever the operator wrote", () => {
   expect([title, head?.trimEnd()]).toEqual(["At c:", expect.stringMatching(/^VERSION +NEEDED FOR .*ACCEPTORS$/)]);
   expect(lines.map((line) => line.replaceAll(/ {2,}/g, " | "))).toEqual([
     String.raw`2 | new transactions | 2026-11-30T00:00:00.000Z | an operator: "a \"disk\"\nis lost" | acceptor-1@127.0.0.1:7451, acceptor-2@127.0.0.1:7452, acceptor-3@127.0.0.1:7453 (no link)`,
-    "1 | 3 open, 16 ids that clients hold, what a crash left unknown | 2026-11-30T00:00:00.000Z | the configuration | acceptor-1@127.0.0.1:7451, acceptor-2@127.0.0.1:7452, acceptor-3@127.0.0.1:7453 (no link)",
+    "1 | 3 open, 16 ids that clients hold, transactions whose outcome a crash left unknown | 2026-11-30T00:00:00.000Z | the configuration | acceptor-1@127.0.0.1:7451, acceptor-2@127.0.0.1:7452, acceptor-3@127.0.0.1:7453 (no link)",
   ]);
   expect(acceptorsText({ node: "c", groups: [{ ...older, open: 0, held: 0, unknown: false }] })).toContain(
     "new transactions",
@@ -51,7 +51,7 @@ test("what it changes is said before it is done", () => {
   );
   expect(text).toContain("New: acceptor-4.");
   expect(text).toContain("No longer used: acceptor-3@127.0.0.1:7453 (no link).");
-  expect(text).toContain("Transactions under way (3 now) finish");
+  expect(text).toContain("Transactions in flight (3 now) finish");
   expect(reconfigureText({ node: "c", groups: [] }, named)).toBeNull();
 });
 

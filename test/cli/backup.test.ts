@@ -85,7 +85,7 @@ test("no file is overwritten, not even one that appears meanwhile, and none is m
   expect(await refusal(source, copy)).toContain("is not overwritten");
   expect(readFileSync(copy, "utf8")).toBe("another");
   expect(await refusal(source, dirname(copy))).toContain("is a directory");
-  expect(await refusal(source, `${source}-journal`)).toContain(`would be taken for a part of ${source}`);
+  expect(await refusal(source, `${source}-journal`)).toContain(`would be mistaken for a part of ${source}`);
   expect(await refusal(source, join(copy, "below", "copy.db"))).toContain("DIRECTORY_UNWRITABLE");
   for (const ending of ["wal", "witness"]) {
     writeFileSync(`${copy}.${ending}-${ending}`, "");

@@ -33,8 +33,8 @@ async function all(): Promise<string[][]> {
 
 test("the help shows the defaults of its command", async () => {
   const text = (await helpOf("sidecar")).replaceAll(/\s+/g, " ");
-  expect(text).toContain("Port 0 takes any free one. (default: 127.0.0.1:0)");
-  expect(text).toContain("The coordinators to connect to, host:port each. (default: 127.0.0.1:7410)");
+  expect(text).toContain("Port 0 chooses a free port. (default: 127.0.0.1:0)");
+  expect(text).toContain("The coordinators to connect to, each as host:port. (default: 127.0.0.1:7410)");
 });
 
 test("each help has examples", async () => {

@@ -219,8 +219,8 @@ describe("is no verdict:", () => {
 
 describe("operator, called in a way that can't work, says what is wrong", () => {
   test.for([
-    [["in-doubt", "--at", "8111"], 78, /"8111" is no address: write host:port/],
-    [["locks", "bank-a", "--at", "8111"], 78, /"8111" is no address: write host:port/],
+    [["in-doubt", "--at", "8111"], 78, /"8111" is not an address: write host:port/],
+    [["locks", "bank-a", "--at", "8111"], 78, /"8111" is not an address: write host:port/],
     [["in-doubt", "--at", "127.0.0.1:1,127.0.0.1:2"], 78, /is a list, and one address is needed/],
     [["forget"], 64, /Missing required argument 'transaction'\. See nemcon operator forget --help/],
     [["locks", "--what"], 64, /Unknown option '--what'.*See nemcon operator locks --help/],

@@ -195,7 +195,7 @@ function legendOf(rows: readonly DiagramRow[]): string[] {
     ...(marks.has("written") ? ["□ written, not forced"] : []),
     ...(marks.has("answer") ? ["→ told to the client"] : []),
     ...(has((row) => row.kind === "send" && row.arrival === null) ? ["╌✗ did not arrive"] : []),
-    ...(has((row) => row.kind === "send" && typeof row.arrival === "number") ? ["┄ [n] under way for longer"] : []),
+    ...(has((row) => row.kind === "send" && typeof row.arrival === "number") ? ["┄ [n] in flight for longer"] : []),
     ...(has((row) => row.kind === "send" && row.arrival === "unknown") ? ["╌▶ not known to have arrived"] : []),
   ];
 }

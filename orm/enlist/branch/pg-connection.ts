@@ -38,15 +38,15 @@ export interface PgClasses {
   readonly error: object;
 }
 
-const LATE = "A statement has outlasted its query_timeout, so nobody knows its result.";
+const LATE = "A statement has exceeded its query_timeout, so its result is unknown.";
 /** An ErrorResponse without fields, and a RowDescription of one column without a name. */
 const EXAMPLES = Buffer.from(`450000000500${"54000000190001".padEnd(52, "0")}`, "hex");
 
 /** @throws NemconError INVALID_REQUEST */
 export function classesOf(client: object): PgClasses {
   const Parser = propertyOf(client, "connection")?.constructor as (new (config: object) => PgParser) | undefined;
-  if (Parser === undefined) throw invalid("pg-native is refused on the route branch.");
-  if (propertyOf(client, "binary")) throw invalid("The option binary is refused on the route branch.");
+  if (Parser === undefined) throw invalid("pg-native is refused on the branch route.");
+  if (propertyOf(client, "binary")) throw invalid("The option binary is refused on the branch route.");
   const stream = new EventEmitter();
   const [parser, prototypes] = [new Parser({ stream }), { field: {}, error: {} }];
   parser.on("errorMessage", (error: object) => (prototypes.error = Object.getPrototypeOf(error) as object));
@@ -94,7 +94,7 @@ export class BranchPgConnection extends EventEmitter implements PgConnection {
     const { text, binary, types } = query;
     if (binary === true || Array.isArray(types) || text === undefined) {
       const what = text === undefined ? "A name without text" : binary ? "The option binary" : "A list in types";
-      throw session.scope.refuse(`${what} is refused on the route branch.`);
+      throw session.scope.refuse(`${what} is refused on the branch route.`);
     }
     const bound: (readonly Parameter[])[] = [];
     const recorder = recorderInto(bound);

@@ -115,10 +115,10 @@ function changesSettings({ text, values }: DriverStatement): boolean {
 
 function refusalOf({ text, values }: DriverStatement): string | null {
   if (/;\s*\S/.test(text) && statementsIn(text).length > 1)
-    return "Several statements in one text are refused on the route branch. Send each one alone.";
+    return "Several statements in one text are refused on the branch route. Send each one alone.";
   if (settingChangesIn(text, values).some(({ isLocal }) => isLocal === false))
-    return "SET for the session is refused on the route branch, where the session is shared. Use SET LOCAL in a transaction.";
+    return "SET for the session is refused on the branch route, where the session is shared. Use SET LOCAL in a transaction.";
   if (/\bpg_(try_)?advisory_lock(_shared)?\s*\(/i.test(text))
-    return "pg_advisory_lock is refused on the route branch, where the session is shared. Use pg_advisory_xact_lock in a transaction.";
+    return "pg_advisory_lock is refused on the branch route, where the session is shared. Use pg_advisory_xact_lock in a transaction.";
   return null;
 }

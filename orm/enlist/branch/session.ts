@@ -33,7 +33,7 @@ export function branchOptions(options: EnlistOptions): BranchOptions {
   const { client, participant, route } = options;
   if (route === "own") throw invalid('Only PostgreSQL has route: "own". Leave the option out.');
   if (client === undefined || participant === undefined)
-    throw invalid('The route branch needs two options: { client: connect(), participant: "name" }.');
+    throw invalid('The branch route needs two options: { client: connect(), participant: "name" }.');
   return { ...options, client, participant };
 }
 
@@ -80,10 +80,10 @@ export class BranchSession {
       if (!isRefused) throw sqliteErrorOf(thrown) ?? this.scope.fail(thrown);
       if (thrown.message.includes("takes no SQL"))
         throw this.scope.refuse(
-          "The route branch sends SQL to its participant, which takes none. Start that without --sql refused.",
+          "The branch route sends SQL to its participant, which refuses SQL. Start the participant without --sql refused.",
         );
       const verb = /^\s*([a-z]+)/i.exec(text)?.[1]?.toUpperCase() ?? "A statement";
-      throw this.scope.refuse(`${verb} is refused on the route branch. ${thrown.message}`);
+      throw this.scope.refuse(`${verb} is refused on the branch route. ${thrown.message}`);
     }
   }
 
@@ -119,7 +119,7 @@ export type ReplyOf<Name> = NativeReply<Extract<NativeHead, { readonly database:
 /** @throws NemconError INVALID_REQUEST */
 export function replyIn<Name extends NativeHead["database"]>(result: Result, database: Name): ReplyOf<Name> {
   const reply = nativeReplyIn(result);
-  if (reply === null) throw invalid("The route branch needs a coordinator and a participant later than 0.11.0.");
+  if (reply === null) throw invalid("The branch route needs a coordinator and a participant later than 0.11.0.");
   if (reply.head.database !== database)
     throw invalid(`The service uses ${database}, and its participant ${reply.head.database}.`);
   return reply as ReplyOf<Name>;

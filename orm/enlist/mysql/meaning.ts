@@ -35,5 +35,5 @@ export function mysqlMeaningOf(text: string, hasEscapes: boolean): StatementMean
 
 /** @param what ends with its verb */
 export function refused(what: string, remedy = ""): StatementMeaning {
-  return { kind: "refused", why: `${what} refused on the route branch. ${remedy}`.trimEnd() };
+  return { kind: "refused", why: `${what} refused on the branch route. ${remedy}`.trimEnd() };
 }

@@ -26,7 +26,7 @@ export async function sampleMysql(given: object): Promise<PoolSample> {
   const [values = []] = await mysqlTextRows(connection, query);
   const settings = settingsOf(values, (connection.config.clientFlags & FOUND_ROWS) !== 0);
   if (settings["charset"] !== "utf8mb4")
-    throw invalid(`The pool's charset ${settings["charset"]} is refused on the route branch. Use utf8mb4.`);
+    throw invalid(`The pool's charset ${settings["charset"]} is refused on the branch route. Use utf8mb4.`);
   const lasting = new Set((await mysqlTextRows(connection, NOT_TRANSACTIONAL)).flat().map(String));
   const maker = new ConnectionMaker(connection);
   return {

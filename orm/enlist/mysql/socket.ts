@@ -83,7 +83,7 @@ export class LoanSocket extends Duplex {
       const answer = this.isConnected ? this.answer(payload) : Promise.resolve([okPacket(this.status)]);
       const packets = await answer.catch(asErrorPackets);
       if (payload.length === MYSQL_PAYLOAD_BYTES)
-        throw new Error("A statement of 16 MiB is refused on the route branch.");
+        throw new Error("A statement of 16 MiB is refused on the branch route.");
       if (packets.length > 0) this.push(framePackets(packets, sequence));
     }
   }

@@ -160,7 +160,7 @@ export class OwnRoute implements PartRoute {
    */
   private failIfLost(error: unknown, text: string): void {
     if (propertyOf(error, "message") === "Query read timeout")
-      this.options.scope.refuse("A statement has outlasted the pool's query_timeout, so nobody knows its result.");
+      this.options.scope.refuse("A statement has exceeded the pool's query_timeout, so its result is unknown.");
     const code = String(propertyOf(error, "code"));
     if (/^(40|57)/.test(code) || (code === "55P03" && !/\bNOWAIT\b/i.test(text))) this.options.scope.fail(error);
   }

@@ -37,7 +37,7 @@ export function drizzleDatabase<Db extends DrizzleDatabase>(
   make: (driver: ProxyDriver) => Db,
 ): Db {
   const [lender, storage] = [lenderOf(service), new AsyncLocalStorage<OpenTransaction>()];
-  checkFunction(make, "What makes Drizzle's database");
+  checkFunction(make, "The function that creates Drizzle's database");
   // SQLite's drivers have one connection, so code may use the database itself within its transaction's function.
   const enclosing = (): SqliteConnection | null => {
     const open = storage.getStore();

@@ -345,7 +345,7 @@ function explain(state: PartState, ticket: string): { readonly what: string; rea
     case "other-role":
       return {
         what: `The service joined with ${ticket} as the role ${state.used}, and the participant has the role ${state.role}.`,
-        advice: "Give both the same role: only the one that prepares a transaction can commit it.",
+        advice: "Give both the same role: only the role that prepares a transaction can commit it.",
       };
     case "working":
       return {

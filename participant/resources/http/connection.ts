@@ -28,7 +28,7 @@ export class ApplicationConnection {
     if (parsed === null)
       throw new NemconError(
         "CONFIG_INVALID",
-        "The application's address is no URL. In a password, write / as %2F, ? as %3F and # as %23.",
+        "The application's address is not a URL. In a password, write / as %2F, ? as %3F and # as %23.",
       );
     const { origin, pathname, search, username, password } = parsed;
     this.query = search;

@@ -48,7 +48,7 @@ export function findingsIn(settings: Settings, { connections, isolation }: SqlSe
     [
       "prepared transactions",
       slots > 0 && slots < enough,
-      `PostgreSQL has max_prepared_transactions = ${slots}. Transactions abort if more are under way: run ALTER SYSTEM SET max_prepared_transactions = ${enough}, and restart the server.`,
+      `PostgreSQL has max_prepared_transactions = ${slots}. Transactions abort if more are in flight: run ALTER SYSTEM SET max_prepared_transactions = ${enough}, and restart the server.`,
     ],
     [
       "durability",

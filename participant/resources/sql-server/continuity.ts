@@ -171,7 +171,7 @@ export class Continuity {
     const { rows } = await run(statement(`SELECT 1 FROM ${server.tables.nodes} WHERE participant = '${service}'`));
     if (rows.length > 0 && !isRestored)
       warn(
-        `${service} has served this database with another journal, or in another cluster. This journal is new, and knows none of the keys, messages and locks of that one. If that is a mistake, stop, and start with the earlier directory.`,
+        `${service} has served this database with another journal, or in another cluster. This journal is new, and knows none of the keys, messages and locks of the earlier journal. If that is a mistake, stop, and start with the earlier directory.`,
       );
     await run(statement(`INSERT INTO ${server.tables.nodes} VALUES ('${owner}', '${service}', ${generation})`));
     return generation;

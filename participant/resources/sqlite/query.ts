@@ -62,7 +62,7 @@ function runQuery(db: SqliteDatabase.Database, operation: SqlOperation, queryLim
   ];
   let bytes = 0;
   for (const row of prepared.iterate(...bindings(bind(operation, statement.tokens)))) {
-    if (queryLimits.isOver?.() === true) throw new Refusal("TIMEOUT", "The query's time was over before its last row.");
+    if (queryLimits.isOver?.() === true) throw new Refusal("TIMEOUT", "The query timed out before its last row.");
     rows.push(row);
     for (const value of row)
       bytes += typeof value === "string" || value instanceof Uint8Array ? Buffer.byteLength(value) + 3 : 9;
@@ -93,7 +93,7 @@ function refusePrivate(statement: Statement): void {
     .map(nameOf)
     .find((word) => word !== null && isReserved(word) && word.startsWith("nemcon_"));
   if (name !== undefined && name !== null)
-    throw refused(`${name} belongs to nemcon's journal and is not for statements.`);
+    throw refused(`${name} belongs to nemcon's journal and can't be used in statements.`);
   if (statement.tokens.some((token) => isWord(token, "LOAD_EXTENSION")))
-    throw refused("load_extension is not for statements.");
+    throw refused("load_extension can't be used in statements.");
 }

@@ -27,7 +27,7 @@ const timer = setInterval(() => {
     say(
       "fatal",
       statement,
-      `A statement took longer than times.statementMs (${times.limitMs} ms). This participant ends; started again, it has all that was prepared.`,
+      `A statement took longer than times.statementMs (${times.limitMs} ms). This participant exits. Restart it: no prepared branch is lost.`,
     );
     process.kill(process.pid, "SIGKILL");
     // Linux drops that signal if an application with this participant is the first process of its container.

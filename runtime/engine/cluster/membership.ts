@@ -64,7 +64,7 @@ export function admitPeer(register: PeerRegistry, hello: NodeHello, most: number
   if (known === undefined && register.peerCount >= most)
     return refuseNode(
       "TOO_MANY_PEERS",
-      `${node} is new here, and ${register.peerCount} nodes are known, as many as may be. Start it under the name that it had, or raise limits.peers.`,
+      `${node} is new here, and ${register.peerCount} nodes are known, which is the limit. Start it under its previous name, or raise limits.peers.`,
     );
   const verdict = judgeReturn(known, hello);
   const now = seenOf(hello);
@@ -101,7 +101,7 @@ function judgeReturn(known: Omit<KnownPeer, "row"> | undefined, hello: NodeHello
   if (known.log !== hello.log) {
     return refuseNode(
       "IDENTITY_MISMATCH",
-      `${node} has another journal than the node of that name that linked before (${hello.log}, not ${known.log}). If this is a new node, give it a name that was never used. If it is the same one, what it had promised is gone: bring its own files back.`,
+      `${node} has another journal than the node of that name that linked before (${hello.log}, not ${known.log}). If this is a new node, give it a name that was never used. If it is the same node, this journal lacks its votes and decisions: bring its own files back.`,
     );
   }
   const now = seenOf(hello);
@@ -109,11 +109,11 @@ function judgeReturn(known: Omit<KnownPeer, "row"> | undefined, hello: NodeHello
     // An accepted journal is compared by its length alone.
     const ifLatest =
       now.sequence < known.sequence
-        ? "these are shorter than that copy, so they can't be accepted: treat them as a copy of lost files (docs/reference/restores.md)"
+        ? "these files are shorter than that copy, so they can't be accepted: treat them as a copy of lost files (docs/reference/restores.md)"
         : "say so (nemcon doctor --journal DIR --accept, docs/reference/restores.md)";
     return refuseNode(
       "JOURNAL_RESTORED",
-      `${node} comes back with another copy of its journal (it is at row ${now.sequence} in incarnation ${now.incarnation}, and does not come from row ${known.sequence} of incarnation ${known.incarnation}, which was seen): what it promised then is gone. Bring the latest files back. Where these are the latest, and a copy of them was served by mistake, ${ifLatest}.`,
+      `${node} comes back with another copy of its journal (it is at row ${now.sequence} in incarnation ${now.incarnation}, and does not come from row ${known.sequence} of incarnation ${known.incarnation}, which was seen): this copy is stale, and may lack votes and decisions. Bring the latest files back. If these files are the latest, and a copy of them was served by mistake, ${ifLatest}.`,
     );
   }
   return { ok: true };

@@ -29,7 +29,7 @@ export function missingFor(
   if (away.length > 0) parts.push(`no link to ${away.join(", ")}`);
   if (retired.length > 0)
     parts.push(
-      `${retired.join(", ")} never answers, since an operator replaced or retired it: if this stays, end the transaction manually (nemcon operator resolve)`,
+      `${retired.join(", ")} never answers, since an operator replaced or retired it: if the transaction keeps waiting, end the transaction manually (nemcon operator resolve)`,
     );
   return parts.join("; ");
 }

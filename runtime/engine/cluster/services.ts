@@ -115,7 +115,7 @@ export function admitNode(register: ServiceRegister, hello: NodeHello, most: num
   if (current !== undefined && current.node !== node && (succession?.sinceMs ?? 0) <= current.sinceMs)
     return refuseNode(
       "NODE_REPLACED",
-      `${node} was replaced: ${current.node} serves as ${service}, and nobody waits for what ${node} had promised. Keep these files only to look something up in them.`,
+      `${node} was replaced: ${current.node} serves as ${service}, and no transaction waits for ${node} any more. Keep these files only to look something up in them.`,
     );
   const before = register.peer(service);
   if (succession !== undefined && before !== undefined && before.role !== role)
@@ -137,7 +137,7 @@ export function admitNode(register: ServiceRegister, hello: NodeHello, most: num
 
 /** What a retired participant is told when it comes back. */
 function retirementText(node: NodeId, { service, reason }: ServiceEntry): string {
-  return `An operator retired ${service} for good ("${reason}"). Its transactions were ended without it, so ${node} may lack some that committed, and no new ones will name it. Leave it off. A new participant needs a name that was never used.`;
+  return `An operator retired ${service} permanently ("${reason}"). Its transactions were ended without it, so ${node} may lack committed transactions, and new transactions can't use it. Leave it off. A new participant needs a name that was never used.`;
 }
 
 /** Leaves the peer's entry unforced: it becomes durable with the next forced row. */

@@ -21,11 +21,11 @@ const explained = {
 } as const;
 const actions: Readonly<Record<ServerAction, { readonly label: string; readonly hint: string }>> = {
   stop: { label: "Kill", hint: "kill -9: what is in its memory is lost" },
-  start: { label: "Start", hint: "the same data again" },
-  pause: { label: "Pause", hint: "as when its machine stands still" },
-  resume: { label: "Go on", hint: "it does not know how long it stood still" },
+  start: { label: "Start", hint: "restart the server on its existing data" },
+  pause: { label: "Pause", hint: "suspend the process, as if its machine froze" },
+  resume: { label: "Go on", hint: "the process continues, unaware of the pause" },
   cut: { label: "Cut off", hint: "no message to or from other servers" },
-  heal: { label: "Connect", hint: "the network is whole again" },
+  heal: { label: "Connect", hint: "end the network partition" },
 };
 
 function actionsOf({ state, isCut }: ServerView): ServerAction[] {
@@ -129,7 +129,7 @@ function Page(): ComponentChild {
       h(
         "p",
         { class: "soft" },
-        "Of earlier runs, these are still open and keep their rows locked: ",
+        "These transactions of earlier runs are still open and keep their rows locked: ",
         h("code", {}, view.unfinished.join(", ")),
       ),
     view.protocols.map(({ protocol, title, diagram }, index) =>

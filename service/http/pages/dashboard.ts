@@ -99,7 +99,7 @@ function Dashboard(): ComponentChild {
       h(
         "p",
         { role: "alert", class: "warning" },
-        `No answer since ${silentSince.toLocaleTimeString()}. This page goes on asking.`,
+        `No answer since ${silentSince.toLocaleTimeString()}. This page keeps retrying.`,
       ),
     role === "coordinator" && h(Decisions, { samples, from, last }),
     h(WaitingList, { waiting, node, role }),

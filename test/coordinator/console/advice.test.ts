@@ -93,7 +93,13 @@ test.each<[string, Sighting[], string, string]>([
 test.each<[string, Sighting[], string[], string, string]>([
   ["an open one is aborted if its client hangs", [seen("c", "active")], [], "has not committed yet", "tx abort"],
   ["an undecided one needs its participant", [seen("c", "preparing")], ["b", "other"], "Bring back b:", "tx show"],
-  ["2PC needs no acceptor", [seen("c", "preparing")], ["x1"], "It ends by itself: at its timeout", "tx show"],
+  [
+    "2PC needs no acceptor",
+    [seen("c", "preparing")],
+    ["x1"],
+    "The transaction ends automatically. If a vote does not arrive, it ends at its timeout",
+    "tx show",
+  ],
   ["Paxos Commit needs acceptors", [seen("c", "preparing", paxos)], ["x1"], "Bring back x1:", "tx show"],
   [
     "a database's commit is named",
@@ -105,7 +111,7 @@ test.each<[string, Sighting[], string[], string, string]>([
   ["a commit is named", [seen("c", "committing"), inDoubt], [], "The decision is commit", "tx show"],
   ["an abort is named", [seen("c", "aborted"), inDoubt], [], "The decision is abort", "tx show"],
   ["no decision is invented", [seen("c", "heuristic"), inDoubt], [], "Not every branch has ended", "tx show"],
-  ["a lost outcome ends nothing", [seen("c", "forgotten"), inDoubt], [], "c has not told", "operator in-doubt"],
+  ["a lost outcome ends nothing", [seen("c", "forgotten"), inDoubt], [], "c has not reported", "operator in-doubt"],
   [
     "a silent participant may know",
     [inDoubt],
@@ -125,7 +131,7 @@ test.each<[string, Sighting[], string[], string, string]>([
 
 test("a coordinator that refuses the caller is not called dead", () => {
   const [first] = nextStepsOf({ ...findings([inDoubt]), unanswered: [{ ...silent("c"), reason: "CALLER_REFUSED" }] });
-  expect(first?.text).toMatch(/^c has not told its decision/);
+  expect(first?.text).toMatch(/^c has not reported its decision/);
 });
 
 test("the advice on a convoy says that it is one", () => {
@@ -162,7 +168,7 @@ test("a branch that knows no other participant says so, and names those that gav
   const alone = { participants: ["a"] };
   const found = findings([seen("a", "in-doubt", { ...alone, waiting: { ...alone, state: "in-doubt" } })], ["c", "b"]);
   expect(actsOf(found)[0]?.risks.join()).toMatch(/other participants. They may have committed.*b gave no answer/);
-  expect(nextStepsOf(found)[0]?.text).toContain("Its other participants are not known. Bring back b,");
+  expect(nextStepsOf(found)[0]?.text).toContain("The transaction's other participants are not known. Bring back b,");
   expect(JSON.stringify(nextStepsOf(findings([inDoubt], ["c", "other"])))).not.toMatch(/not known|back other/);
 });
 

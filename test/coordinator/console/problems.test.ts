@@ -87,10 +87,10 @@ test.each<[string, Described[], string]>([
 });
 
 test.each<[Unanswered["reason"], string, string]>([
-  ["PARTICIPANT_UNREACHABLE", "does not answer", "Start it"],
-  ["DEADLINE_EXCEEDED", "does not answer", "It may be paused"],
-  ["CALLER_REFUSED", "refuses to tell", "Give the caller the right read"],
-  ["NOT_AVAILABLE", "can't tell", "Upgrade it"],
+  ["PARTICIPANT_UNREACHABLE", "does not answer", "Start the node"],
+  ["DEADLINE_EXCEEDED", "does not answer", "The node may be paused"],
+  ["CALLER_REFUSED", "denies access", "Give the caller the right read"],
+  ["NOT_AVAILABLE", "can't tell", "Upgrade the node"],
 ])("a node that fails with %s is one problem, with advice that fits", (reason, what, advice) => {
   expect(problems([unlinked], [silent("a", reason)])).toMatchObject([
     { title: `The participant a ${what}`, next: [{ text: expect.stringContaining(advice) as string }] },

@@ -112,6 +112,6 @@ describe("refused before anything is begun", () => {
   });
 
   test("a name that is none, with those that there are", async () => {
-    await expect(client.begin({ protocol: "4pc" })).rejects.toThrow(/there is 2pc, /);
+    await expect(client.begin({ protocol: "4pc" })).rejects.toThrow(/the protocols are 2pc, /);
   });
 });

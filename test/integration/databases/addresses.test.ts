@@ -134,7 +134,7 @@ describe.skipIf(isMissing("postgres"))("PostgreSQL", () => {
     );
     const { said } = await doctor("--config", config, "--role", "participant");
     expect(said).toMatch(
-      /failed operations: .*:amount, which is no argument.*\nfailed database: .*password authentication failed/,
+      /failed operations: .*:amount, which is not a declared argument.*\nfailed database: .*password authentication failed/,
     );
     expect(said).not.toContain("wrong");
   });

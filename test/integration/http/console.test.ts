@@ -39,7 +39,7 @@ test("pages list the transactions of all coordinators once each, and filters nar
   expect((await api.list({ coordinator: "coordinator-2" })).transactions).toHaveLength(37);
   expect((await api.list({ state: "aborted" })).transactions).toEqual([]);
   await expect(api.list({ state: "stuck" })).rejects.toThrow("There is no state");
-  await expect(api.list({ page: "2" })).rejects.toThrow("is no page");
+  await expect(api.list({ page: "2" })).rejects.toThrow("is not a page token");
 });
 
 test("the first screen sums the decisions of all coordinators", async () => {

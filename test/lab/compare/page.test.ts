@@ -76,8 +76,8 @@ test("the table of a fault has the times of databases and of clients in their co
     committed: "10",
     aborted: "20",
     unknown: "30",
-    "typical lock": "100 ms",
-    "slowest answer": "400 ms",
+    "time in doubt, p50": "100 ms",
+    "latency, max": "400 ms",
   });
 });
 

@@ -22,7 +22,9 @@ test("a fault's sentence says how long each protocol locked rows, and what clien
 
 test("a protocol that lost changes is not among those under which databases agree", () => {
   const runs = [comparedRun({ protocol: "3pc-plain", verdict: "invalid" }), comparedRun({ protocol: "2pc" })];
-  expect(told(runs)).toMatch(/^Two-phase commit: whatever broke, .*\nThree-phase commit \(as first .*\) lost changes/);
+  expect(told(runs)).toMatch(
+    /^Two-phase commit: under every fault, .*\nThree-phase commit \(as first .*\) lost changes/,
+  );
 });
 
 test("nothing is concluded from a run without a verdict, and the reason is told", () => {
@@ -32,7 +34,7 @@ test("nothing is concluded from a run without a verdict, and the reason is told"
     comparedRun({ protocol: "paxos-commit", ...inDoubtFor(480) }),
     comparedRun({ protocol: "3pc", verdict: "unknown", why, ...inDoubtFor(20) }),
   ];
-  expect(told(runs)).toMatch(/^Two-phase commit and Paxos Commit: whatever broke/);
+  expect(told(runs)).toMatch(/^Two-phase commit and Paxos Commit: under every fault/);
   expect(told(runs)).toContain(`Some runs say nothing about three-phase commit: ${why}.`);
   expect(told(runs)).toMatch(/under two-phase commit and 480 ms under Paxos Commit/);
 });

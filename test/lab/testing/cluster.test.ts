@@ -232,7 +232,7 @@ test("a cluster may have more than a hundred participants, all in one transactio
 
 test("a transaction with more branches than the coordinators' limit is refused, as in production", async () => {
   await open({ limits: { participants: 1 } });
-  await expect(cluster.until(cluster.client.submit(transfer(30)))).rejects.toThrow(/2 branches, .* may have 1/);
+  await expect(cluster.until(cluster.client.submit(transfer(30)))).rejects.toThrow(/2 branches, and the limit is 1/);
 });
 
 test("what can't be is refused with a word", async () => {

@@ -235,7 +235,7 @@ test("a message is parked whatever its handler throws", async () => {
   await send([1]);
   const told = impatient(() => Promise.reject(Object.create(null) as Error));
   await cluster.run(2_000);
-  expect(told).toEqual([expect.stringContaining("no error"), "parked"]);
+  expect(told).toEqual([expect.stringContaining("not an Error"), "parked"]);
 });
 
 test("a worker without a coordinator says so, and that it goes on", async () => {

@@ -108,7 +108,7 @@ test("a function may not have the name of an operation in the file", () => {
 test.each([
   ["a: {}", /a\.statements: expected a list of statements/],
   ["a: { statements: [] }", /at least one statement/],
-  ["a: { statements: [SELECT :x] }", /a statement has :x, which is no argument/],
+  ["a: { statements: [SELECT :x] }", /a statement has :x, which is not a declared argument/],
   ["a: { arguments: { x: integer }, statements: [SELECT 1] }", /no statement has the argument x/],
   ["a: { arguments: { x: date }, statements: [SELECT :x] }", /a\.arguments\.x: expected integer, number, text, blob/],
   ["a: { statements: [SELECT 1], sql: 1 }", /Unrecognized key/i],

@@ -95,8 +95,8 @@ test("an error that a function throws is a no with its words, and with no effect
 });
 
 test.each<[what: string, thrown: unknown, detail: string]>([
-  ["an object whose text throws", { toString: inner }, "it threw what has no text"],
-  ["an object without text", Object.create(null), "it threw what has no text"],
+  ["an object whose text throws", { toString: inner }, "it threw a value that can't be converted to text"],
+  ["an object without text", Object.create(null), "it threw a value that can't be converted to text"],
   ["an error whose message throws", Object.defineProperty(new TypeError(), "message", { get: inner }), ""],
   [
     "an error whose message is no text",
@@ -272,7 +272,7 @@ test.each<[what: string, run: () => unknown, answer: RegExp]>([
   ["a map", () => new Map([["a", 1]]), /^OPERATION_REFUSED: .*a row without columns/],
   ["an empty object among rows", () => [{ a: 1 }, {}], /^OPERATION_REFUSED: .*a row without columns/],
   ["a list with holes", () => Array(2), /^OPERATION_REFUSED: .*has to return the result of a statement, an object/],
-  ["a row with a value that SQL does not have", () => ({ at: new Date() }), /^OPERATION_REFUSED: .*no SQL value/],
+  ["a row with a value that SQL does not have", () => ({ at: new Date() }), /^OPERATION_REFUSED: .*not an SQL value/],
   ["too many rows", () => Array.from({ length: limits.rowsPerResult + 1 }, () => ({ a: 1 })), /^LIMIT_EXCEEDED/],
   ["too many bytes", () => ({ a: "x".repeat(limits.resultBytesPerBranch) }), /^LIMIT_EXCEEDED/],
 ])("a function may not return %s", (_what, run, answer) => {

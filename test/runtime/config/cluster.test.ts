@@ -165,6 +165,6 @@ coordinator: { time: { voteMs: 5 }, times: { votesMs: 5 } }
     Every key is in docs/reference/configuration.md."
   `);
   expect(refusalOf("machines: { m1: { address: 10.0.0.1:7410 } }")).toMatchInlineSnapshot(
-    `"NemconError: listen is 10.0.0.1:7410, which other machines may reach, and nothing protects it. Give the node a certificate (tls), or listen on 127.0.0.1 or [::1]; names other than localhost are not taken for loopback."`,
+    `"NemconError: listen is 10.0.0.1:7410, which other machines may reach, and nothing protects it. Give the node a certificate (tls), or listen on 127.0.0.1 or [::1]; names other than localhost do not count as loopback."`,
   );
 });

@@ -24,6 +24,20 @@ test("docs/reference/configuration.md is current", async () => {
   await expect(configurationPage()).toMatchFileSnapshot(new URL("reference/configuration.md", docs).pathname);
 });
 
+test("the page gives the default of every key, except those that a file must have", () => {
+  const entries = [...configurationPage().matchAll(/^- `(\S+)`(.*)/gm)];
+  const hasDefault = /^ \((default `[^`]+`|not set by default|a group)\)|^ \(optional\).* Default: \w/;
+  expect(entries.filter(([, , text = ""]) => !hasDefault.test(text)).map(([, name]) => name)).toEqual([
+    "node",
+    "directory",
+    "database",
+    "coordinators",
+    "directory",
+    "machines",
+    "machines.NAME.address",
+  ]);
+});
+
 test.each(roles)("the example of a %s on the page loads", (role) => {
   const directory = mkdtempSync(join(tmpdir(), "nemcon-config-"));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));

@@ -1,13 +1,17 @@
 /** docs/reference/configuration.md, from the schemas. `vitest -u` writes them anew. */
 
-import { clusterKeys, keysOf, roles, type Key, type Role } from "../../../runtime/config/index.ts";
+import { clusterKeys, isUnset, keysOf, roles, type Key, type Role } from "../../../runtime/config/index.ts";
 
-function standardOf(key: Key): string {
-  if (key.standard === undefined) return "required";
-  return `default \`${key.standard}\``;
+type Described = ReturnType<typeof clusterKeys>[number];
+
+function standardOf({ name, standard, description }: Described): string {
+  if (groups.includes(name)) return "a group";
+  // A default that depends on other keys is in the description.
+  if (standard === undefined) return description.includes("Default: ") ? "optional" : "required";
+  return isUnset(standard) ? "not set by default" : `default \`${standard}\``;
 }
 
-function keyEntry(key: Key): string {
+function keyEntry(key: Described): string {
   const choices = key.choices === null ? "" : ` One of ${key.choices.map((choice) => `\`${choice}\``).join(", ")}.`;
   return `- \`${key.name}\` (${standardOf(key)}): ${key.description}${choices}\n`;
 }
@@ -32,18 +36,18 @@ const head = `<!-- Written from runtime/config/ by: npx vitest run test/runtime/
 
 # Configuration
 
-A server reads one YAML file (\`--config FILE\`), then \`NEMCON_…\` in its environment, then its flags; what comes later
-wins. Each key has one name in three spellings: \`times.voteMs\` in the file is \`NEMCON_TIMES_VOTE_MS\` in the environment
+A server reads one YAML file (\`--config FILE\`), then \`NEMCON_…\` in its environment, then its flags; a later source
+overrides an earlier source. Each key has one name in three spellings: \`times.voteMs\` in the file is \`NEMCON_TIMES_VOTE_MS\` in the environment
 and \`--times-vote-ms\` as a flag. Lists are separated by commas outside the file.
 
-An unknown key or a wrong value stops the server before it does anything (exit code 78); the message names every fault
+An unknown key or a wrong value stops the server before it does anything (exit code 78); the message names every mistake
 with its file, line and column. \`nemcon doctor --config FILE --role ROLE\` checks a file without starting a server.
 
 A duration or size is a whole number in the unit that ends the key's name, or has a unit of its own: \`5s\`, \`1m30s\`,
 \`32MB\`. The units are ms, s, m, h and d, and B, KB, MB, GB and TB; 1 KB is 1024 bytes, like 1 KiB. A relative path in a
-file starts at that file, elsewhere at the working directory. Without TLS servers listen on loopback only.
+file is resolved from that file's directory, and any other relative path from the working directory.
 
-Values in the file of a server or a cluster may name variables of the environment:
+Values in the file of a server or a cluster may refer to environment variables:
 
 | written                | means                                                           |
 | ---------------------- | --------------------------------------------------------------- |
@@ -52,10 +56,10 @@ Values in the file of a server or a cluster may name variables of the environmen
 | \`$\${NAME}\`             | the text \`\${NAME}\`; any other \`$\` needs no escape               |
 | \`["\${ONE}", "\${TWO}"]\` | a list; within brackets and braces, YAML needs the quotes       |
 
-In a cluster's file, only a machine itself needs the variables of its \`participants\` and of \`listen\`.
+In a cluster's file, variables in a machine's \`participants\` and \`listen\` need to be set only on that machine.
 
-Editors that know JSON schema help with the keys when a file begins with
-\`# yaml-language-server: $schema=…/docs/schema/coordinator.schema.json\` (or the one of another role, or cluster.schema.json).
+Editors that support JSON Schema complete and check the keys when a file begins with
+\`# yaml-language-server: $schema=…/docs/schema/coordinator.schema.json\` (or the schema of another role, or cluster.schema.json).
 `;
 
 const isShared = (key: Key): boolean =>
@@ -71,18 +75,16 @@ function section(role: Role): string {
 const groups = ["log", "links", "wal", "coordinator", "participant", "acceptor"];
 
 function clusterSection(): string {
-  const entry = ({ name, description }: { readonly name: string; readonly description: string }): string =>
-    `- \`${name}\`${groups.includes(name) ? " (a group)" : ""}: ${description}\n`;
   return `## Cluster
 
-The file of \`nemcon serve\`, the same on every machine ([deployment](../operate/deployment.md)). Who connects to whom follows from it.
+\`nemcon serve\` reads a cluster file, which is the same on every machine ([deployment](../operate/deployment.md)). The nodes find each other's addresses in this file.
 
 \`\`\`yaml
 ${clusterExample}\`\`\`
 
-${clusterKeys().map(entry).join("")}
-Each machine has the coordinator \`coordinator-NAME\` and the acceptor \`acceptor-NAME\`. Groups of keys count for all
-nodes or for those of a role, and have the names of the keys above. A participant with keys of its own:
+${clusterKeys().map(keyEntry).join("")}
+A machine's coordinator is named \`coordinator-NAME\` and its acceptor \`acceptor-NAME\`. A group applies to all
+nodes or to the nodes of one role, and contains keys from the sections above. A single participant can also have its own keys:
 
 \`\`\`yaml
 participant: { times: { lockWaitMs: 500 } }
@@ -94,7 +96,7 @@ machines:
 \`\`\`
 
 Variables that begin with \`NEMCON_\` do not override this file. \`nemcon doctor --config cluster.yaml --machine m1\`
-checks it, and what the machine needs for it.
+checks the file, and the certificates, directories and databases that this machine needs.
 `;
 }
 

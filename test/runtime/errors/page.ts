@@ -8,12 +8,12 @@ const codeNames = new Map<number, string>(
 
 const head = `# Errors and aborts
 
-An **abort** is an outcome with a reason, and no error: the call succeeds and says \`aborted\`. An **error** says that a
-request could not be taken or answered; its reason is stable, and its message says what happened, why and what to do.
-After a **timeout** the outcome is not known yet: the transaction may commit or abort, and the answer says how to ask.
+An **abort** is an outcome, not an error: the call succeeds and returns \`aborted\` with a reason. An **error** says that a
+request could not be accepted or answered; its reason is stable, and its message says what happened, why and what to do.
+After a **timeout** the outcome is not known yet: the transaction may commit or abort, and the answer says how to look the outcome up.
 
-Over gRPC an error is a \`google.rpc.Status\` with \`ErrorInfo { reason, domain: "nemcon", metadata }\`; where it makes
-sense to try again it carries a \`RetryInfo\`. The metadata are details for programs, such as \`abortReason\` and
+Over gRPC an error is a \`google.rpc.Status\` with \`ErrorInfo { reason, domain: "nemcon", metadata }\`; if a retry
+may succeed, the error also carries a \`RetryInfo\`. The metadata are details for programs, such as \`abortReason\` and
 \`participant\`; the client library gives them as \`details\` of its \`NemconError\`. The command prints the message on stderr and exits with the code given here; with
 \`--json\` it prints \`{"error":{"reason":…,"message":…}}\` on stdout.
 
@@ -21,12 +21,12 @@ Exit codes:
 
 - 0: done, committed, valid
 - 1: failed, aborted, invalid
-- 2: the outcome is not known: it is pending, unknown, or no longer kept
-- 64: usage
+- 2: the outcome is not known: the transaction is undecided, no answer came, or the outcome is no longer kept
+- 64: invalid arguments
 - 70: a journal is damaged
 - 74: an I/O error on a forced write
-- 75: try again
-- 78: configuration
+- 75: a temporary failure; retry
+- 78: a mistake in the configuration
 `;
 
 /** The whole page. */
@@ -34,11 +34,11 @@ export function errorsPage(): string {
   const errors = Object.entries(reasons).map(
     ([reason, entry]) =>
       `### ${reason}\n\n${entry.meaning} ${entry.remedy}\n\n` +
-      `gRPC ${codeNames.get(entry.code)}, exit ${entry.exit}${entry.retryable ? ", try again" : ""}.\n`,
+      `gRPC ${codeNames.get(entry.code)}, exit ${entry.exit}${entry.retryable ? ", retryable" : ""}.\n`,
   );
   const outcomes = Object.entries(aborts).map(
     ([reason, entry]) =>
-      `### Abort: ${reason}\n\n${entry.meaning} ${entry.remedy}${entry.retryable ? "\n\nMay commit when run again." : ""}\n`,
+      `### Abort: ${reason}\n\n${entry.meaning} ${entry.remedy}${entry.retryable ? "\n\nA retry may commit." : ""}\n`,
   );
   return [head, "## Error reasons\n", ...errors, "## Abort reasons\n", ...outcomes].join("\n");
 }

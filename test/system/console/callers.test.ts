@@ -68,7 +68,7 @@ test("each node decides by its own file what a caller sees", async () => {
   expect(await overview(viewer)).toMatchObject({
     mayOperate: false,
     unanswered: [{ node: "bank", reason: "CALLER_REFUSED" }],
-    problems: [{ title: "The participant bank refuses to tell" }],
+    problems: [{ title: "The participant bank denies access" }],
   });
   for (const shown of [shop, {}, { token: "wrong" }]) expect((await overview(shown)).status).toBe(403);
 });

@@ -253,7 +253,7 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("on call", () =>
     const signal = (name: NodeJS.Signals) => listed.flat().forEach((pid) => process.kill(Number(pid), name));
     signal("SIGSTOP");
     await page
-      .getByText("It hangs: a question has got no answer.")
+      .getByText("It has not answered a health check.")
       .waitFor()
       .finally(() => signal("SIGCONT"));
     await isFine();

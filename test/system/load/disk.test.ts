@@ -72,7 +72,7 @@ test("a participant whose file may grow no more stops with 74, and when it may a
     }),
   );
   expect((await victim?.ended)?.code).toBe(74);
-  expect(victim?.stderr).toMatch(/WRITE_FAILED.*mend the disk/);
+  expect(victim?.stderr).toMatch(/WRITE_FAILED.*repair the disk/);
   if (victim) victim.fileBlocks = null;
   await cluster.start();
   await cluster.settled();

@@ -93,7 +93,7 @@ test.skipIf(disk === null).each(cases)(
       expect((await promised).kind).toBe("committed");
       await cluster.settled();
       expect(moneyOf(cluster)).toEqual([a - 1, b + 1]);
-      expect(await reasonNow(2)).toMatch(/^refused: The disk of \S+ is full: .* Free space on it/);
+      expect(await reasonNow(2)).toMatch(/^refused: The disk of \S+ is full: .* Free space on the disk/);
 
       disk?.empty();
       await eventually("transfers commit again", async () => (await reasonNow(3)) === "committed");

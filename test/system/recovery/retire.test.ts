@@ -64,7 +64,7 @@ test.each(inSoak ? (["2pc", "paxos-commit"] as const) : (["2pc"] as const))(
     expect([again.code, again.stdout]).toEqual([0, expect.stringContaining(id)]);
     await expect(cluster.client.submit(both)).rejects.toMatchObject({
       reason: "PARTICIPANT_RETIRED",
-      message: expect.stringMatching(/retired bank-b for good.*scrapped/) as string,
+      message: expect.stringMatching(/retired bank-b permanently.*scrapped/) as string,
     });
     expect((await cluster.client.submit({ branches: [add("bank-a", 1)] })).kind).toBe("committed");
     const stubs = new Stubs(cluster.coordinator.address);
@@ -79,7 +79,7 @@ test.each(inSoak ? (["2pc", "paxos-commit"] as const) : (["2pc"] as const))(
 
     // It comes back after all: it is told what happened, and the command in the message brings its data back.
     const why = await refusal(bank);
-    expect(why).toMatch(/PARTICIPANT_RETIRED.*retired bank-b for good.*scrapped.*Leave it off/);
+    expect(why).toMatch(/PARTICIPANT_RETIRED.*retired bank-b permanently.*scrapped.*Leave it off/);
     await follow(why);
     await cluster.start();
     expect((await cluster.client.submit(both)).kind).toBe("committed");

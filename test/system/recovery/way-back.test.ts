@@ -297,7 +297,7 @@ test("a coordinator without any copy comes back from its new directory, and bran
   await coordinator.ended;
   rmSync(join(cluster.directory, coordinator.name), { recursive: true });
   const said = await refusal(coordinator);
-  expect(said).toContain("leave the new files where there is no copy");
+  expect(said).toContain("leave the new files if there is no copy");
   const restored = await follow(said);
   expect(restored.missing.map(({ transaction }) => transaction)).toContain(known);
   await cluster.start();

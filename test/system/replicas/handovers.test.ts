@@ -8,7 +8,8 @@ import { replicas, type ReplicaProcess } from "./replicas.ts";
 
 const TIMES = ["--times-lease-ms", "1500", "--links-ping-ms", "300", "--links-ping-timeout-ms", "1000"];
 
-const handovers = ({ stderr }: ReplicaProcess): number => stderr.split("over to one that reaches more").length - 1;
+const handovers = ({ stderr }: ReplicaProcess): number =>
+  stderr.split("over to a replica that reaches more").length - 1;
 
 test.skipIf(isMissing("postgres"))("names move to replicas that can serve, and stay while none can", async () => {
   const [server, group, network] = [await startServer("postgres"), replicas(), new LinkProxies()];

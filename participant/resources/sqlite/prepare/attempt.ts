@@ -275,7 +275,7 @@ class Attempt {
       schema.tables.get(name.toLowerCase())?.autoincrement === true && mark >= (start.get(name) ?? 0n);
     if ([...start.keys()].some((name) => !now.has(name)) || ![...raised].every(isFine))
       throw refused(
-        "A trigger writes to sqlite_sequence, where two branches would meet unseen. Let AUTOINCREMENT keep it.",
+        "A trigger writes to sqlite_sequence, where conflicts between branches can't be detected. Leave that table to AUTOINCREMENT.",
       );
     return new Map([...this.before.changes.marks, ...raised]);
   }

@@ -68,7 +68,7 @@ function textOf(thrown: unknown): string {
   try {
     return String(isError(thrown) ? thrown.message : thrown);
   } catch {
-    return "it threw what has no text";
+    return "it threw a value that can't be converted to text";
   }
 }
 

@@ -57,6 +57,6 @@ export function obstacleBehind(
   if (holders.size === 0) return null;
   return {
     holders: [...holders],
-    detail: `${failed.detail}, but the transaction ${[...holders].join(", ")} is changing what stands in the way and is not finished. Try again.`,
+    detail: `${failed.detail}, but the transaction ${[...holders].join(", ")} is changing the conflicting row and is not finished. Try again.`,
   };
 }

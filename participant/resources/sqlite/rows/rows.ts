@@ -151,7 +151,7 @@ export class Rows {
     const [bytes] = this.prepare(sql).get(...key) ?? [];
     if (bytes instanceof Uint8Array && Buffer.from(value, "utf8").equals(bytes)) return;
     throw refused(
-      `A changed row of ${table.name} holds text in ${column} that is not UTF-8, which an image can't keep. Store such bytes as a BLOB, or mend the text first.`,
+      `A changed row of ${table.name} holds text in ${column} that is not UTF-8, which nemcon can't record. Store such bytes as a BLOB, or correct the text first.`,
     );
   }
 

@@ -186,7 +186,8 @@ export class Analyst {
     if (access.wroteElsewhere) throw refused("Only tables of the file itself can be changed.");
     const names = reachedNames(statement.tokens, this.schema);
     const reserved = [...names].find((name) => name.startsWith("nemcon_"));
-    if (reserved !== undefined) throw refused(`${reserved} belongs to nemcon's journal and is not for statements.`);
+    if (reserved !== undefined)
+      throw refused(`${reserved} belongs to nemcon's journal and can't be used in statements.`);
     const virtual = [...names].find((name) => this.schema.virtualTables.has(name));
     if (access.openedVirtual && virtual !== undefined)
       throw refused(

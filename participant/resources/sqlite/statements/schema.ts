@@ -305,7 +305,7 @@ function whyUncomputable(db: Database.Database, name: string): string | null {
     return null;
   } catch (error) {
     if (!isUncomputable(error)) throw error;
-    return `An index or a generated column of ${name} needs what only the application has (${error.message}), so nemcon can't write its rows. Write them with the application's own connection, or use what SQLite has built in.`;
+    return `An index or a generated column of ${name} needs a function or collation that only the application has (${error.message}), so nemcon can't write its rows. Write them with the application's own connection, or use what SQLite has built in.`;
   }
 }
 

@@ -65,7 +65,7 @@ function ActDialog({
     } catch (thrown) {
       const { reason: why, message } = failureOf(thrown);
       const doubt = ["", "DEADLINE_EXCEEDED"].includes(why)
-        ? " It may have been done all the same: close this, and look."
+        ? " The action may still have succeeded: close this dialog, and check."
         : "";
       setProgress({ isBusy: false, failure: message + doubt });
     }

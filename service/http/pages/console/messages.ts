@@ -65,7 +65,9 @@ export function Messages(): ComponentChild {
       return [
         silentParticipants(cluster),
         cutAt.length > 0 &&
-          soft(`Each list has only a hundred of ${cutAt.join(", ")}. nemcon messages and nemcon lock list all.`),
+          soft(
+            `Each list shows only 100 entries from ${cutAt.join(", ")}. To see all entries, run nemcon messages or nemcon lock --list.`,
+          ),
         section("Consumers", consumers.length === 0 ? none : consumerTable(consumers)),
         section(
           "Topics",

@@ -134,7 +134,7 @@ function Stuck({ inDoubt, unanswered }: ClusterOverview): ComponentChild {
         {},
         unanswered.length === 0
           ? "No transaction is stuck."
-          : "The nodes that have answered have nothing stuck. The others may.",
+          : "No transaction is stuck at the nodes that answered. The other nodes may have stuck transactions.",
       ),
     );
   const rows = stuck.slice(0, MOST_STUCK).map(([transaction, places]) => {
@@ -162,7 +162,7 @@ function Stuck({ inDoubt, unanswered }: ClusterOverview): ComponentChild {
         "p",
         {},
         `These are the ${MOST_STUCK} oldest. `,
-        h("a", { href: "#/transactions?state=in-doubt" }, "List all that wait"),
+        h("a", { href: "#/transactions?state=in-doubt" }, "List all waiting transactions"),
       ),
   );
 }

@@ -107,7 +107,12 @@ export function steps(next: readonly Step[]): ComponentChild {
 export function notAsked(unanswered: ClusterOverview["unanswered"]): ComponentChild {
   if (unanswered.length === 0) return null;
   const items = unanswered.map(({ node, role, why }) => `the ${role} ${node}: ${why}`);
-  return h("div", { class: "card unsure" }, h("p", {}, "This is not complete. No answer came from:"), lines(items));
+  return h(
+    "div",
+    { class: "card unsure" },
+    h("p", {}, "This view is not complete. No answer came from:"),
+    lines(items),
+  );
 }
 
 /** The view of an answer, which is marked as out of date when the server no longer answers. */

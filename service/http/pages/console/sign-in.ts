@@ -32,7 +32,7 @@ export function SignIn({ why }: { readonly why: string }): ComponentChild {
     h(
       "p",
       { class: "soft" },
-      "The token of a caller in the server's file of callers. This tab keeps it until it is closed. A certificate in the browser does too.",
+      "Enter the token of a caller from the server's callers file. The token is kept until you close this tab. You can also sign in with a client certificate in the browser.",
     ),
   );
 }

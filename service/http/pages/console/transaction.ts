@@ -139,7 +139,7 @@ function locks(view: TransactionView): ComponentChild {
 
 /** As an image, in which nothing can run. */
 function diagram({ transaction, diagram: svg }: TransactionView): ComponentChild {
-  if (svg === null) return soft("None was recorded. Nodes record one if they are started with --trace FILE.");
+  if (svg === null) return soft("No trace was recorded. Nodes record traces if they are started with --trace FILE.");
   const image = h("img", {
     src: `data:image/svg+xml,${encodeURIComponent(svg)}`,
     alt: `The messages and writes of ${transaction}`,

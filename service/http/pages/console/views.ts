@@ -31,8 +31,8 @@ const problem = z.object({
   why: text,
   forMs: count.nullable(),
   next: z.array(step),
-  transaction: text.describe("The oldest one that it is about; empty: none."),
-  count: count.describe("Of transactions or messages; 0: it is about none."),
+  transaction: text.describe("The oldest transaction that the problem affects; empty if there is none."),
+  count: count.describe("The number of transactions or messages that the problem affects."),
   consumer: z.object({ participant: text, topic: text, consumer: text }).nullable(),
 });
 
@@ -41,7 +41,7 @@ const node = z.object({
   service: text,
   software: text,
   answered: flag,
-  why: text.describe("Why it has not answered."),
+  why: text.describe("Why the node has not answered."),
   diskFull: flag.nullable(),
   waiting: count.nullable().describe("How many of its transactions are stuck."),
   database: z

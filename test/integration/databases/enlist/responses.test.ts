@@ -117,7 +117,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       late.resolve(put("b").catch(String));
     };
     expect(await request("commit", handler, { signal: leaving.signal })).toEqual(["aborted", saying("aborted"), ""]);
-    expect(await late.promise).toContain("caller has gone");
+    expect(await late.promise).toContain("caller has disconnected");
     await until("the connection is free", () => pool.idleCount === pool.totalCount);
   });
 

@@ -179,7 +179,7 @@ describe("after the retirement", () => {
   test("it is refused when it comes back, under its name and with any journal", () => {
     world.participant("P1").lose();
     retire();
-    expect(link("P1")).toMatch(/^PARTICIPANT_RETIRED An operator retired P1 for good .*scrapped.*Leave it off/);
+    expect(link("P1")).toMatch(/^PARTICIPANT_RETIRED An operator retired P1 permanently .*scrapped.*Leave it off/);
   });
 
   test("a copy of its database may serve in its place, if it was taken into service later", () => {
