@@ -5,7 +5,8 @@
 import { accessSync, constants, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { InvalidArgumentError, Option, type Command } from "commander";
-import { freePorts, version } from "../../runtime/process/index.ts";
+import type { Benchmark } from "../../lab/bench/index.ts";
+import { version } from "../../runtime/process/index.ts";
 import { exit, usage } from "../../runtime/errors/index.ts";
 import { between, count, positive } from "../arguments.ts";
 import type { Json } from "../../service/index.ts";
@@ -22,6 +23,7 @@ interface Options {
   readonly only?: string;
   readonly databases: "sqlite" | "postgres";
   readonly replicas?: true;
+  readonly openSnapshot?: true;
   readonly keys?: number;
   readonly transactions?: number;
   readonly quick?: true;
@@ -54,7 +56,7 @@ export function define(command: Command, shell: Shell): void {
       new Option(
         "--replicas",
         "start two PostgreSQL servers, and measure journals that are kept there: the parts rate, coordinators and takeover; the part log runs with --only, --transactions or --quick",
-      ).conflicts(["databases", "profile", "plant"]),
+      ).conflicts(["databases", "plant"]),
     )
     .option(
       "--keys <number>",
@@ -65,6 +67,10 @@ export function define(command: Command, shell: Shell): void {
       "--transactions <number>",
       `with --replicas: transactions over which the log's size is watched (default: ${SIZE.usual})`,
       between(1, SIZE.most),
+    )
+    .option(
+      "--open-snapshot",
+      "with --databases postgres: hold a REPEATABLE READ snapshot open in each database during all rounds, so that dead rows accumulate",
     )
     .option("--rounds <number>", "how often each measurement is repeated", positive, 5)
     .option(
@@ -81,7 +87,10 @@ export function define(command: Command, shell: Shell): void {
       "--only <parts>",
       "measure only these parts: streamed is plain 2PC, to compare with paxos, tls, keyed, messages; any unknown word lists all",
     )
-    .option("--profile", "at the end, run one more measurement under V8's profiler and show where the time goes")
+    .option(
+      "--profile",
+      "at the end, run one more measurement under V8's profiler and show where the time goes: of streamed; with --replicas of rate; with --databases postgres of tickets, or of the last way in an --only without it",
+    )
     .addOption(
       new Option(
         "--quick",
@@ -95,7 +104,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --quick", "see that it works on this machine"],
     ["nemcon bench --only streamed,random --rounds 2", "what a transaction costs, in a minute"],
     ["nemcon bench --only streamed,paxos,tls --rounds 3", "what Paxos Commit and TLS add to two-phase commit"],
-    ["nemcon bench --databases postgres", "over two PostgreSQL servers, with and without nemcon; ten minutes"],
+    ["nemcon bench --databases postgres", "over two PostgreSQL servers, with and without nemcon; fifteen minutes"],
     ["nemcon bench --databases postgres --only raw,embedded", "all nodes in one process, and manual two-phase commit"],
     ["nemcon bench --replicas", "what journals in PostgreSQL cost, and how fast a standby takes over; ten minutes"],
     ["nemcon bench --replicas --only log", "the log's size over a million transactions; ten minutes"],
@@ -115,49 +124,35 @@ function seconds(text: string): number {
 async function run(options: Options, shell: Shell): Promise<void> {
   const { output, signal } = shell;
   const { rounds, rows, seed, directory = null, quick = false, profile = false, write, plant = null } = options;
-  if (write !== undefined) checkWritable(write);
+  checkOptions(options);
   // Loaded here, so that --help and usage errors don't wait for it.
   const lab = await import("../../lab/bench/index.ts");
-  const { reportText, postgresText, replicasText } = await import("../bench/tell.ts");
-  const isPostgres = options.databases === "postgres";
-  if (isPostgres) checkPostgres(options);
-  const isReplicas = options.replicas === true;
-  if (isReplicas) checkDriver("--replicas");
-  else if (options.keys !== undefined || options.transactions !== undefined)
-    throw usage("--keys and --transactions are for --replicas.");
-  const only = isReplicas
-    ? replicaPartsOf(options, lab.replicaParts)
-    : partsOf(options.only, isPostgres ? lab.postgresParts : lab.parts);
-  const common = {
-    directory,
-    rounds: quick ? 1 : rounds,
-    seconds: quick ? QUICK_SECONDS : options.seconds,
-    warmUpSeconds: quick ? 0 : options.seconds * WARM_UP_PART,
-    workload: { seed, records: rows, valueBytes: VALUE_BYTES },
-    signal,
-    progress: (step: number, steps: number, what: string) => output.status(`${step} of ${steps}  ${what}`),
-  };
-  const tell = <Report extends { readonly verdict: string }>(
-    report: Report,
-    pageOf: (document: Report & { readonly nemcon: string }, command: string) => string,
-    textOf: (to: typeof output, document: Report) => string,
-  ): void => {
+  const { reportText } = await import("../bench/text.ts");
+  const size = quick ? SIZE.quick : SIZE.usual;
+  const { keys = size, transactions = size, openSnapshot = false } = options;
+  const measure = async <Results>(benchmark: Benchmark<Results>): Promise<void> => {
+    const report = await lab.runBenchmark(benchmark, {
+      directory,
+      rounds: quick ? 1 : rounds,
+      seconds: quick ? QUICK_SECONDS : options.seconds,
+      warmUpSeconds: quick ? 0 : options.seconds * WARM_UP_PART,
+      workload: { seed, records: rows, valueBytes: VALUE_BYTES },
+      only: partsOf(options, benchmark.parts),
+      profile,
+      signal,
+      progress: (what) => output.status(what),
+    });
     output.status("");
-    const document = { nemcon: version(), ...report };
-    if (write !== undefined) writeFileSync(write, pageOf(document, commandLine(options)));
-    if (output.json) output.document(JSON.parse(JSON.stringify(document)) as Json);
-    output.answer(textOf(output, document));
+    const contents = lab.contentsOf(benchmark, report);
+    if (write !== undefined) writeFileSync(write, lab.pageOf(contents, version(), commandLine(options)));
+    if (output.json) output.document(JSON.parse(JSON.stringify({ nemcon: version(), ...report })) as Json);
+    output.answer(reportText(output, contents));
     shell.exitCode = report.verdict === "valid" ? exit.done : exit.failed;
   };
   try {
-    if (isReplicas) {
-      const size = quick ? SIZE.quick : SIZE.usual;
-      const { keys = size, transactions = size } = options;
-      const report = await lab.benchReplicas({ ...common, only, keys, transactions, ports: await freePorts(2) });
-      tell(report, lab.replicasPageOf, replicasText);
-    } else if (isPostgres)
-      tell(await lab.benchPostgres({ ...common, only, ports: await freePorts(2) }), lab.postgresPageOf, postgresText);
-    else tell(await lab.bench({ ...common, only, profile, plant }), lab.pageOf, reportText);
+    if (options.replicas === true) await measure(lab.replicasBenchmark({ keys, transactions }));
+    else if (options.databases === "postgres") await measure(lab.postgresBenchmark({ openSnapshot }));
+    else await measure(lab.sqliteBenchmark(plant));
   } catch (thrown) {
     output.status("");
     if (!signal.aborted) throw thrown;
@@ -167,9 +162,13 @@ async function run(options: Options, shell: Shell): Promise<void> {
 }
 
 /** @throws NemconError USAGE */
-function checkPostgres({ profile }: Options): void {
-  if (profile === true) throw usage("--profile is for --databases sqlite.");
-  checkDriver("--databases postgres");
+function checkOptions({ databases, replicas, keys, transactions, openSnapshot, write }: Options): void {
+  if (write !== undefined) checkWritable(write);
+  if (databases === "postgres") checkDriver("--databases postgres");
+  else if (openSnapshot === true) throw usage("--open-snapshot is for --databases postgres.");
+  if (replicas === true) checkDriver("--replicas");
+  else if (keys !== undefined || transactions !== undefined)
+    throw usage("--keys and --transactions are for --replicas.");
 }
 
 /** @throws NemconError USAGE */
@@ -182,9 +181,14 @@ function checkDriver(flag: string): void {
 }
 
 /** @throws NemconError USAGE */
-function partsOf(text: string | undefined, parts: ReadonlyMap<string, string>): ReadonlySet<string> {
+function partsOf(
+  { only: text, transactions, quick }: Options,
+  parts: ReadonlyMap<string, string>,
+): ReadonlySet<string> {
   const canTrace = hasTracing();
-  if (text === undefined) return new Set(parts.keys().filter((part) => part !== "traced" || canTrace));
+  // The part `log` takes nearly as long as all others, so it has to be asked for.
+  const byDefault: Record<string, boolean> = { traced: canTrace, log: transactions !== undefined || quick === true };
+  if (text === undefined) return new Set(parts.keys().filter((part) => byDefault[part] ?? true));
   const only = new Set(text.split(","));
   const strange = [...only].find((part) => !parts.has(part));
   if (strange !== undefined) {
@@ -196,16 +200,6 @@ function partsOf(text: string | undefined, parts: ReadonlyMap<string, string>): 
   if (only.has("storage") && !only.has("streamed"))
     throw usage("The part storage repeats the writes of streamed: measure both with --only streamed,storage.");
   return only;
-}
-
-/** The part `log` takes nearly as long as all others, so it has to be asked for. @throws NemconError USAGE */
-function replicaPartsOf(
-  { only, transactions, quick }: Options,
-  parts: ReadonlyMap<string, string>,
-): ReadonlySet<string> {
-  const chosen = new Set(partsOf(only, parts));
-  if (only === undefined && transactions === undefined && quick !== true) chosen.delete("log");
-  return chosen;
 }
 
 /** Checked before the measurement, which takes minutes. @throws NemconError USAGE where the file can't be written */
@@ -221,6 +215,7 @@ function checkWritable(file: string): void {
 function commandLine({
   databases,
   replicas,
+  openSnapshot,
   keys,
   transactions,
   rounds,
@@ -236,6 +231,7 @@ function commandLine({
   const flags = [
     ...(databases === "sqlite" ? [] : [`--databases ${databases}`]),
     ...(replicas === true ? ["--replicas"] : []),
+    ...(openSnapshot === true ? ["--open-snapshot"] : []),
     ...(keys === undefined ? [] : [`--keys ${keys}`]),
     ...(transactions === undefined ? [] : [`--transactions ${transactions}`]),
     quick === true ? "--quick" : `--rounds ${rounds} --seconds ${seconds}`,

@@ -1,12 +1,8 @@
-/** Public API of the benchmark. */
+/** Public API of the benchmarks. `sqlite/`, `postgres/` and `replicas/` each define one, and share the other folders. */
 
+export { runBenchmark, type Benchmark } from "./harness/run.ts";
+export { postgresBenchmark } from "./postgres/benchmark.ts";
+export { replicasBenchmark } from "./replicas/benchmark.ts";
 export { pageOf } from "./report/page.ts";
-export { parts } from "./rounds.ts";
-export { bench, type BenchReport } from "./run.ts";
-export { said } from "./report/tables.ts";
-export { postgresPageOf, postgresTables } from "./postgres/page.ts";
-export { benchPostgres, type PostgresReport } from "./postgres/run.ts";
-export { replicasPageOf, replicasTables } from "./replicas/page.ts";
-export { benchReplicas, replicaParts } from "./replicas/run.ts";
-export { checksOf, type ReplicasReport } from "./replicas/report.ts";
-export { postgresParts } from "./postgres/ways.ts";
+export { contentsOf, type BenchReport, type ReportContents } from "./report/report.ts";
+export { sqliteBenchmark } from "./sqlite/benchmark.ts";

@@ -23,6 +23,7 @@ const rows: readonly Row[] = [
   [["bench", "--only", "storage"], 64, "USAGE", /--only streamed,storage/],
   [["bench", "--replicas", "--only", "streamed"], 64, "USAGE", /Choose from: rate \(/],
   [["bench", "--keys", "10"], 64, "USAGE", /are for --replicas/],
+  [["bench", "--open-snapshot"], 64, "USAGE", /is for --databases postgres/],
   [["bench", "--seconds", "0"], 64, "USAGE", /0\.1 to 600/],
   [["bench", "--write", "no-such-directory/page.md"], 64, "USAGE", /can't be written/],
   [["explore"], 64, "USAGE", /--spec tcommit.two-phase.paxos-commit, or --protocol 2pc/],

@@ -1,5 +1,5 @@
 /**
- * `node test/jta/run.ts [ROUNDS]`: the transfers of `nemcon bench --databases postgres` by Narayana and Atomikos, in turns
+ * `node test/jta/run.ts [ROUNDS [SECONDS]]`: the transfers of `nemcon bench --databases postgres` by Narayana and Atomikos, in turns
  * with nemcon's on the same servers. It needs a JDK and Maven, and prints the table of docs/reference/benchmarks.md.
  */
 
@@ -10,18 +10,18 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import pg from "pg";
-import { benchPostgres } from "../../lab/bench/index.ts";
+import { postgresBenchmark, runBenchmark } from "../../lab/bench/index.ts";
 import { spreadOf } from "../../lab/index.ts";
-import { freePorts } from "../../runtime/process/ports.ts";
 
 const MANAGERS = ["narayana", "narayana-journal", "atomikos"];
 const WAYS = ["raw", "convoys", "embedded", "keyed", "http", "interactive", "paxos", "paxos-keyed"];
-const UNDER_WAY = [1, 32];
-const [ROWS, SECONDS] = [100_000, 2];
-/** Time for the JVM's compiler, before the first round. */
-const WARM_MS = 15_000;
+const IN_FLIGHT = [1, 32];
+const ROWS = 100_000;
+/** Time for the JVM's compiler, before the first round, for each second of a measurement. */
+const WARM_MS = 7_500;
 
 const rounds = Number(process.argv[2] ?? 5);
+const seconds = Number(process.argv[3] ?? 2);
 const here = fileURLToPath(new URL(".", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "nemcon-jta-"));
 const classPathFile = join(directory, "classpath");
@@ -32,7 +32,7 @@ execFileSync("mvn", ["-q", "-B", "-f", join(here, "pom.xml"), goal, `-Dmdep.outp
 
 interface Manager {
   /** @returns transactions a second, and their p50 in milliseconds */
-  measure(underWay: number, warmUpMs: number, measureMs: number): Promise<readonly [number, number]>;
+  measure(inFlight: number, warmUpMs: number, measureMs: number): Promise<readonly [number, number]>;
   close(): void;
 }
 
@@ -66,9 +66,9 @@ function start(name: string, urls: readonly string[]): Manager {
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   return {
     close: () => void child.stdin.end(),
-    measure: async (underWay, warmUpMs, measureMs) => {
+    measure: async (inFlight, warmUpMs, measureMs) => {
       const before = await sumsAt(urls);
-      child.stdin.write(`${underWay} ${warmUpMs} ${measureMs}\n`);
+      child.stdin.write(`${inFlight} ${Math.round(warmUpMs)} ${Math.round(measureMs)}\n`);
       let line = await lines.next();
       while (line.done !== true && !line.value.startsWith("measured ")) line = await lines.next();
       if (line.done === true) throw new Error(`${name} has ended in the middle.`);
@@ -84,26 +84,32 @@ function start(name: string, urls: readonly string[]): Manager {
 const managers = new Map<string, Manager>();
 const results: { way: string; concurrency: number; perSecond: number; p50: number }[] = [];
 try {
-  const report = await benchPostgres({
-    directory: null,
-    rounds,
-    seconds: SECONDS,
-    warmUpSeconds: 1,
-    workload: { seed: 1, records: ROWS, valueBytes: 0 },
-    only: new Set(WAYS),
-    ports: await freePorts(2),
-    signal: new AbortController().signal,
-    progress: (step, steps, what) => void process.stderr.write(`${step} of ${steps}  ${what}\n`),
+  const benchmark = postgresBenchmark({
     afterRound: async (urls) => {
       for (const way of MANAGERS) {
         const manager = managers.get(way) ?? start(way, urls);
-        if (!managers.has(way)) await managers.set(way, manager).get(way)?.measure(32, WARM_MS, 500);
-        for (const concurrency of UNDER_WAY) {
-          const [perSecond, p50] = await manager.measure(concurrency, 250 * SECONDS, 1_000 * SECONDS);
+        if (!managers.has(way))
+          await managers
+            .set(way, manager)
+            .get(way)
+            ?.measure(32, WARM_MS * seconds, 500);
+        for (const concurrency of IN_FLIGHT) {
+          const [perSecond, p50] = await manager.measure(concurrency, 250 * seconds, 1_000 * seconds);
           results.push({ way, concurrency, perSecond, p50 });
         }
       }
     },
+  });
+  const report = await runBenchmark(benchmark, {
+    directory: null,
+    rounds,
+    seconds,
+    warmUpSeconds: seconds / 2,
+    workload: { seed: 1, records: ROWS, valueBytes: 0 },
+    only: new Set(WAYS),
+    profile: false,
+    signal: new AbortController().signal,
+    progress: (what) => void process.stderr.write(`${what}\n`),
   });
   if (report.verdict !== "valid") throw new Error("nemcon's answers contradict the databases.");
   results.push(...report.measurements.map((each) => ({ ...each, p50: each.latencyMs.p50 })));
@@ -113,11 +119,11 @@ try {
 }
 
 const median = (values: readonly number[]): number => spreadOf(values)?.median ?? Number.NaN;
-const of = (way: string, underWay: number) =>
-  results.filter((each) => each.way === way && each.concurrency === underWay);
+const of = (way: string, inFlight: number) =>
+  results.filter((each) => each.way === way && each.concurrency === inFlight);
 for (const way of [...MANAGERS, ...WAYS]) {
-  const cells = UNDER_WAY.map((underWay) => {
-    const [own, base] = [of(way, underWay), of("narayana", underWay)];
+  const cells = IN_FLIGHT.map((inFlight) => {
+    const [own, base] = [of(way, inFlight), of("narayana", inFlight)];
     const share = median(own.map(({ perSecond }, at) => perSecond / (base[at]?.perSecond ?? Number.NaN)));
     const [rate, p50] = [median(own.map(({ perSecond }) => perSecond)), median(own.map((each) => each.p50))];
     return `${Math.round(rate).toLocaleString("en-US")} (${p50.toFixed(1)}) | ${share.toFixed(2)}`;

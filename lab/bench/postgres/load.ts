@@ -4,61 +4,39 @@ import pg, { type Pool, type PoolClient } from "pg";
 import { connect } from "../../../client/index.ts";
 import type { EmbeddedClient } from "../../../embedded/index.ts";
 import { oneShot, SeededRandom, type OneShot } from "../../index.ts";
-import { machineCpuMs, processCpuMs } from "../cpu.ts";
-import { drive, type Driven, type Loop } from "../drive.ts";
-import type { StartedServer } from "../processes.ts";
-import { clientWay, untilCommitted, withKey } from "../ways/library.ts";
+import { ADD, BANKS, checkTransfers, transfer } from "../databases/accounts.ts";
+import { keptWay, loadMethods, TurnSums, type TurnTaker } from "../load/turns.ts";
+import type { StartedServer } from "../processes/processes.ts";
+import { clientWay, withKey } from "../ways/library.ts";
 import type { Way } from "../ways/way.ts";
 import { httpWay, interactiveWay, wayBy } from "./client-ways.ts";
 import { enlistedCallerWay, serviceWay } from "./service-ways.ts";
 import { CONNECTIONS } from "./service.ts";
+import { transferWays, type TransferMeasurement, type TransferWay } from "./ways.ts";
 
 export interface Accounts {
   /** By participant: the address of its database. */
   readonly urls: Readonly<Record<string, string>>;
-  /** By participant: the address of the service that has its database. */
-  readonly services: Readonly<Record<string, string>>;
-  /** The same services with an enlisted pool, in processes of their own, so that the others bear none of its cost. */
-  readonly enlisted: Readonly<Record<string, string>>;
   readonly rows: number;
   readonly seed: number;
+  /** Services store the number of each transfer, so each client process counts from another one. */
+  readonly firstNumber: number;
 }
 
-export interface TransferRequest extends Loop {
-  /** `local`: a commit on each server. `raw`: manual two-phase commit. `embedded`: all nodes in this process. Otherwise a coordinator's address. */
-  readonly way: string;
-  /** How the statements get there. `keyed`: a submit with a key. From `services` on, services run them. */
-  readonly calls:
-    | "submit"
-    | "keyed"
-    | "http"
-    | "interactive"
-    | "services"
-    | "join-pg"
-    | "services-keyed"
-    | "enlisted"
-    | "enlisted-caller";
-  /** nemcon's processes, the coordinator first. */
+export interface TransferRequest {
+  readonly way: TransferWay;
+  readonly round: number;
+  /** A coordinator's address; without one, `commit` of the way's plan. */
+  readonly target: string;
+  /** nemcon's processes. */
   readonly servers: readonly StartedServer[];
+  /** By participant: the address of the service that has its database. */
+  readonly services: Readonly<Record<string, string>>;
 }
-
-export interface TransferResult extends Driven {
-  readonly machineCpuMs: number;
-  /** NaN: there is no such process. */
-  readonly coordinatorCpuMs: number;
-  /** Of nemcon's processes, for all the answers that were compared. */
-  readonly forcedWrites: number;
-  /** How many answers were compared with the databases, and the contradictions. */
-  readonly compared: number;
-  readonly violations: readonly string[];
-}
-
-const ADD = "UPDATE account SET balance = balance + $1 WHERE id = $2";
 
 let accounts: Accounts & { readonly random: SeededRandom };
 let embedded: EmbeddedClient;
 const pools = new Map<string, Pool>();
-const ways = new Map<string, Way>();
 
 function poolOf(participant: string): Pool {
   const pool =
@@ -79,7 +57,7 @@ async function commitLocally({ branches }: OneShot): Promise<void> {
 }
 
 /** As transaction managers do it: one server after the other, a round trip for each statement. No decision is stored. */
-async function commitByHand({ number, branches }: OneShot): Promise<void> {
+async function commitManually({ number, branches }: OneShot): Promise<void> {
   for (const branch of branches) {
     const session = await poolOf(branch.participant).connect();
     try {
@@ -93,15 +71,16 @@ async function commitByHand({ number, branches }: OneShot): Promise<void> {
   for (const { participant } of branches) await poolOf(participant).query(`COMMIT PREPARED 'bench-${number}'`);
 }
 
-function wayOf({ way: name, calls }: TransferRequest): Way {
-  if (calls === "services") return serviceWay(name, accounts.services, "/join");
-  if (calls === "join-pg") return serviceWay(name, accounts.services, "/join-pg");
-  if (calls === "enlisted") return serviceWay(name, accounts.enlisted, "/local");
-  if (calls === "services-keyed") return serviceWay(name, accounts.services, "/join", true);
-  if (calls === "enlisted-caller") return enlistedCallerWay(name, accounts.enlisted, poolOf("bank-1"));
+function wayOf({ way, target: name, services }: TransferRequest): Way {
+  const { calls } = transferWays[way];
+  if (calls === "services") return serviceWay(name, services, "/join");
+  if (calls === "join-pg") return serviceWay(name, services, "/join-pg");
+  if (calls === "enlisted") return serviceWay(name, services, "/local");
+  if (calls === "services-keyed") return serviceWay(name, services, "/join", true);
+  if (calls === "enlisted-caller") return enlistedCallerWay(name, services, poolOf(BANKS[0]));
   if (calls === "http") return httpWay(name);
   if (calls === "interactive") return interactiveWay(name);
-  const commit = name === "local" ? commitLocally : name === "raw" ? commitByHand : null;
+  const commit = name === "local" ? commitLocally : name === "raw" ? commitManually : null;
   if (commit !== null) return wayBy((job) => commit(job).then(() => "committed"));
   return clientWay(name === "embedded" ? embedded : connect(name), calls === "keyed" ? withKey : undefined);
 }
@@ -118,11 +97,8 @@ let transfers = 0;
 
 /** One cent from a random account of the first server to a random one of the second. */
 function nextTransfer(): OneShot {
-  const { urls, rows, random } = accounts;
-  const branches = Object.keys(urls).map((participant, at) => ({
-    participant,
-    operations: [{ sql: ADD, parameters: [at === 0 ? -1 : 1, random.between(1, rows)], expect: { rows: 1 } }],
-  }));
+  const { rows, random } = accounts;
+  const branches = transfer(random.between(1, rows), ADD, random.between(1, rows));
   return oneShot("transfer", (transfers += 1), branches);
 }
 
@@ -132,64 +108,45 @@ async function sums(): Promise<number[]> {
   return Promise.all(Object.keys(accounts.urls).map(sumAt));
 }
 
-export const methods = {
-  create: async (given: Accounts): Promise<void> => {
-    accounts = { ...given, random: new SeededRandom(given.seed) };
-    for (const pool of Object.keys(given.urls).map(poolOf)) {
-      // Room in each page, as for any table that is updated often.
-      await pool.query("CREATE TABLE account (id int PRIMARY KEY, balance bigint NOT NULL) WITH (fillfactor = 80)");
-      await pool.query("INSERT INTO account SELECT generate_series(1, $1::int), 0", [given.rows]);
-      await pool.query("CREATE TABLE entry (transfer int PRIMARY KEY, account int NOT NULL, cents int NOT NULL)");
-      await pool.query("VACUUM ANALYZE account");
-    }
-  },
+/** Ways share the tables and the clusters, so balances and forced writes are read around each turn. */
+function begin(request: TransferRequest): TurnTaker<TransferMeasurement> {
+  const { way, round, target, servers } = request;
+  const sender = keptWay(`${way} ${target}`, () => wayOf(request));
+  const turns = new TurnSums(servers);
+  const counts = { concurrency: 0, forcedWrites: 0, compared: 0 };
+  const violations: string[] = [];
+  return {
+    takeTurn: async (loop) => {
+      const [before, writesBefore] = await Promise.all([sums(), forcedWritesOf(servers)]);
+      const answers = await turns.add(sender, loop, nextTransfer);
+      // Read at once: an answer comes only when its changes can be seen.
+      const moved = (await sums()).map((sum, at) => Math.abs(sum - (before[at] ?? 0)));
+      const check = checkTransfers([answers], moved);
+      counts.concurrency = loop.concurrency;
+      counts.forcedWrites += (await forcedWritesOf(servers)) - writesBefore;
+      counts.compared += check.compared;
+      violations.push(...check.violations);
+    },
+    finish: () => {
+      const totals = turns.totals();
+      const perSecond = (totals.committed * 1_000) / totals.windowMs;
+      const coordinatorCpuMs = totals.cpuMs["coordinator"] ?? Number.NaN;
+      return { way, round, perSecond, ...counts, ...totals, coordinatorCpuMs, violations };
+    },
+  };
+}
 
-  /** For a second client process, whose transfers need numbers of their own. */
-  share: (given: Accounts): void => {
+export const methods = {
+  ...loadMethods(begin),
+
+  open: (given: Accounts): void => {
     accounts = { ...given, random: new SeededRandom(given.seed) };
-    transfers = 2 ** 30;
+    transfers = given.firstNumber;
   },
 
   /** Starts a coordinator and participants in this process. */
   embed: async (directory: string): Promise<void> => {
     const { embed } = await import("../../../embedded/index.ts");
     embedded = await embed({ directory, participants: accounts.urls, coordinator: { cluster: "embedded" } });
-  },
-
-  /** Waits until a coordinator reaches every database. */
-  reach: async (address: string): Promise<void> => {
-    const branches = Object.keys(accounts.urls).map((participant) => ({
-      participant,
-      operations: [{ sql: "SELECT 1" }],
-    }));
-    await untilCommitted(connect(address), branches);
-  },
-
-  run: async (request: TransferRequest): Promise<TransferResult> => {
-    const name = `${request.way} ${request.calls}`;
-    const way = ways.get(name) ?? wayOf(request);
-    ways.set(name, way);
-    const before = await sums();
-    const writesBefore = await forcedWritesOf(request.servers);
-    const edges: (readonly number[])[] = [];
-    const used = (which: number): number => (edges[1]?.[which] ?? Number.NaN) - (edges[0]?.[which] ?? 0);
-    const told = { committed: 0, aborted: 0, unknown: 0 };
-    const driven = await drive(way, request, {
-      next: nextTransfer,
-      hear: (_, answer) => void (told[answer] += 1),
-      edge: () => void edges.push([machineCpuMs(), processCpuMs(request.servers[0]?.pid ?? 0)]),
-    });
-    // Read at once: an answer comes only when its changes can be seen.
-    const moved = (await sums()).map((sum, at) => Math.abs(sum - (before[at] ?? 0)));
-    const isRight = told.unknown === 0 && moved.every((cents) => cents === told.committed);
-    const violation = `${told.committed} transfers committed and ${told.unknown} are unknown, and the sums moved by ${moved.join(" and ")}`;
-    return {
-      ...driven,
-      machineCpuMs: used(0),
-      coordinatorCpuMs: used(1),
-      forcedWrites: (await forcedWritesOf(request.servers)) - writesBefore,
-      compared: told.committed + told.aborted,
-      violations: isRight ? [] : [violation],
-    };
   },
 };

@@ -1,105 +1,55 @@
 /** The memory of a sidecar over PostgreSQL: after its start, and after submits by HTTP. */
 
-import { mkdirSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { spreadOf } from "../../index.ts";
-import { processMiB } from "../cpu.ts";
-import type { Processes, StartedWorker } from "../processes.ts";
-import type { BenchOptions } from "../run.ts";
-import type { TransferResult } from "./load.ts";
-import type { TransferFigure } from "./ways.ts";
+import { BenchCluster } from "../harness/cluster.ts";
+import { beginIn, runCount, runRounds } from "../harness/rounds.ts";
+import type { Stage } from "../harness/stage.ts";
+import { processMiB } from "../processes/usage.ts";
+import { atMost, type AnswerCheck, type FigureDraft } from "../report/figures.ts";
+import type { TransferRequest } from "./load.ts";
 
-export interface SidecarMeasurement extends Pick<TransferResult, "compared" | "violations"> {
+export interface SidecarMeasurement extends AnswerCheck {
   readonly idleMiB: number;
   readonly loadedMiB: number;
-}
-
-export interface SidecarRun extends Pick<BenchOptions, "rounds" | "seconds"> {
-  readonly processes: Processes;
-  readonly load: StartedWorker;
-  readonly directory: string;
-  /** By participant. The first one is the sidecar. */
-  readonly urls: Readonly<Record<string, string>>;
-  readonly onRound: (number: number) => void;
 }
 
 /** For each second of a round: how many submits pass through the sidecar, and how long it is idle before, in milliseconds. */
 const [SUBMITS, IDLE_MS] = [1_500, 2_500];
 
-/** Each round has a process of its own. */
-export async function measureSidecar(run: SidecarRun): Promise<SidecarMeasurement[]> {
-  const { processes, load, directory, rounds, seconds } = run;
-  const [own, ...others] = Object.entries(run.urls);
+/** Each round has a process of its own. @param urls by participant; the first one is the sidecar */
+export async function measureSidecar(
+  stage: Stage,
+  urls: Readonly<Record<string, string>>,
+): Promise<SidecarMeasurement[]> {
+  const { processes, load, seconds } = stage;
+  const [own, ...others] = Object.entries(urls);
   if (own === undefined) return [];
-  mkdirSync(directory);
-  const common = (name: string) => [
-    "--cluster",
-    "sidecar",
-    "--listen",
-    "127.0.0.1:0",
-    "--directory",
-    join(directory, name),
-  ];
-  const coordinator = await processes.server(directory, "coordinator", ["coordinator", ...common("coordinator")]);
-  const argsOf = ([name, url]: readonly [string, string]) => [
-    ...common(name),
-    "--coordinators",
-    coordinator.address,
-    "--database",
-    url,
-  ];
-  for (const other of others) await processes.server(directory, other[0], ["participant", ...argsOf(other)]);
-  const measurements: SidecarMeasurement[] = [];
-  for (let number = 1; number <= rounds; number += 1) {
-    run.onRound(number);
-    const { pid, address } = await processes.sidecar("sidecar", ["--node", own[0], ...argsOf(own)]);
+  const cluster = await BenchCluster.start(stage, { name: "sidecar", databases: Object.fromEntries(others) });
+  const run = async (round: number): Promise<SidecarMeasurement[]> => {
+    const { pid, address } = await cluster.startSidecar(...own);
     await setTimeout(IDLE_MS * seconds);
     const idleMiB = processMiB(pid);
-    await load.call("reach", coordinator.address);
-    const loop = { concurrency: 32, first: Math.ceil(SUBMITS * seconds), warmUpMs: 0, measureMs: 0 };
-    const { compared, violations } = await load.call<TransferResult>("run", {
-      way: address,
-      calls: "http",
-      servers: [],
-      ...loop,
-    });
-    measurements.push({ idleMiB, loadedMiB: processMiB(pid), compared, violations });
+    await cluster.reach({}, Object.keys(urls));
+    const request: TransferRequest = { way: "http", round, target: address, servers: [], services: {} };
+    const { compared, violations } = await runCount(await beginIn<AnswerCheck>(load, request), 32, SUBMITS * seconds);
+    const loadedMiB = processMiB(pid);
     await processes.dismiss([pid]);
-  }
-  return measurements;
+    return [{ idleMiB, loadedMiB, compared, violations }];
+  };
+  return runRounds(stage, [{ title: "a sidecar", run }]);
 }
 
-export function sidecarFigures(measurements: readonly SidecarMeasurement[], seconds: number): TransferFigure[] {
-  const figure = (name: string, when: string, target: number, rounds: readonly number[]): TransferFigure => {
-    const spread = spreadOf(rounds);
-    return {
-      name,
-      unit: "MiB",
-      meaning: `resident memory of a sidecar ${when}`,
-      direction: "at most",
-      target,
-      later: null,
-      rounds,
-      spread,
-      reached: spread === null ? null : spread.median <= target,
-      invalid: null,
-    };
-  };
-  if (measurements.length === 0) return [];
+export function sidecarFigures(measurements: readonly SidecarMeasurement[], seconds: number): FigureDraft[] {
+  const figure = (name: string, key: "idleMiB" | "loadedMiB", target: number, when: string): FigureDraft => ({
+    name,
+    unit: "MiB",
+    meaning: `resident memory of a sidecar ${when}`,
+    goal: atMost(target),
+    rounds: measurements.map((each) => each[key]),
+  });
   const submits = Math.ceil(SUBMITS * seconds).toLocaleString("en-US");
   return [
-    figure(
-      "sidecar-mib",
-      "that has had no request",
-      100,
-      measurements.map(({ idleMiB }) => idleMiB),
-    ),
-    figure(
-      "sidecar-mib-loaded",
-      `after ${submits} submits, 32 at a time`,
-      150,
-      measurements.map(({ loadedMiB }) => loadedMiB),
-    ),
+    figure("sidecar-mib", "idleMiB", 100, "that has had no request"),
+    figure("sidecar-mib-loaded", "loadedMiB", 150, `after ${submits} submits, 32 in flight`),
   ];
 }

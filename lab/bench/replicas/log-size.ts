@@ -1,8 +1,8 @@
 /** The size of a shared journal's log, and of the journal that it holds. */
 
-import type { StartedServer } from "../processes.ts";
-import type { BenchCluster } from "./cluster.ts";
-import type { BenchDatabase } from "./databases.ts";
+import type { StartedServer } from "../processes/processes.ts";
+import type { BankCluster } from "./banks.ts";
+import type { BenchDatabase } from "../databases/connections.ts";
 
 export interface LogSize {
   /** The part of the holder's SQLite file that is in use. */
@@ -23,7 +23,7 @@ const JOURNAL =
 
 /** @param database one that has the log of a single name */
 export async function sizeOfLog(
-  cluster: BenchCluster,
+  cluster: BankCluster,
   database: BenchDatabase,
   holder: StartedServer,
 ): Promise<LogSize> {

@@ -5,10 +5,11 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { connect } from "../../../client/index.ts";
-import type { StartedServer } from "../processes.ts";
+import type { StartedServer } from "../processes/processes.ts";
 import { untilCommitted } from "../ways/library.ts";
-import { BANKS, checkTransfers, transfer, type AnswerCheck } from "./accounts.ts";
-import { BenchCluster, type BenchBank, type ReplicaStage } from "./cluster.ts";
+import { BANKS, checkTransfers, transfer } from "../databases/accounts.ts";
+import type { AnswerCheck } from "../report/figures.ts";
+import { BankCluster, type BenchBank, type ReplicaStage } from "./banks.ts";
 import { sizeOfLog, type LogSize } from "./log-size.ts";
 
 export const watchedLogs = {
@@ -34,13 +35,9 @@ const PREPARED = "SELECT gid FROM pg_prepared_xacts WHERE database = current_dat
 const [AGAIN_MS, GIVE_UP_MS] = [20, 60_000];
 
 export async function measureLog(stage: ReplicaStage, transactions: number): Promise<LogGrowth> {
-  const lost: StartedServer[] = [];
-  const cluster = await BenchCluster.start(stage, "log", { journals: "shared", coordinators: 1 }, async (started) => {
-    lost.push(await started.run("coordinator", "lost", ["--node", "lost"]));
-    return lost;
-  });
+  const cluster = await BankCluster.start(stage, "log", { journals: "shared", coordinators: 1 }, ["lost"]);
   const [inDoubt, free] = cluster.banks as [BenchBank, BenchBank];
-  const gid = await leaveInDoubt(stage, cluster, lost[0] as StartedServer);
+  const gid = await leaveInDoubt(stage, cluster, cluster.servers.coordinators.at(-1) as StartedServer);
 
   const samples: LogSample[] = [];
   const beganMs = performance.now();
@@ -67,14 +64,13 @@ export async function measureLog(stage: ReplicaStage, transactions: number): Pro
  *
  * @returns the branch's name in PostgreSQL
  */
-async function leaveInDoubt(stage: ReplicaStage, cluster: BenchCluster, coordinator: StartedServer): Promise<string> {
+async function leaveInDoubt(stage: ReplicaStage, cluster: BankCluster, coordinator: StartedServer): Promise<string> {
   const [{ database }] = cluster.banks as [BenchBank];
   // On the first server, since the second one is to have no long transaction.
   const own = await stage.databases.create(0, "log-slow", []);
-  const flags = ["--node", "slow", "--database", own.url, "--coordinators", coordinator.address];
-  const slow = await cluster.run("participant", "slow", flags);
+  const slow = await cluster.servers.startParticipant("slow", own.url, [coordinator]);
   const at = (participant: string, sql: string) => ({ participant, operations: [{ sql }] });
-  await untilCommitted(connect(coordinator.address), [at(BANKS[0], "SELECT 1"), at("slow", "SELECT 1")]);
+  await untilCommitted(connect(coordinator.address), [BANKS[0], "slow"]);
   const client = connect(coordinator.address);
   try {
     const branches = [...transfer(0).slice(0, 1), at("slow", `SELECT pg_sleep(${GIVE_UP_MS / 1_000})::text`)];

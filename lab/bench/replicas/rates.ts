@@ -2,10 +2,12 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import type { Latency } from "../../index.ts";
-import { processCpuMs } from "../cpu.ts";
-import { checkTransfers, type AnswerCheck } from "./accounts.ts";
-import { BenchCluster, type ClusterShape, type ReplicaStage } from "./cluster.ts";
-import type { TurnResult } from "./load.ts";
+import { processCpuMs } from "../processes/usage.ts";
+import { checkTransfers } from "../databases/accounts.ts";
+import { inTurns, runCount, runRounds, SHORT_TURN_MS } from "../harness/rounds.ts";
+import type { TurnTaker } from "../load/turns.ts";
+import type { AnswerCheck } from "../report/figures.ts";
+import { BankCluster, type ClusterShape, type ReplicaStage } from "./banks.ts";
 
 export interface ClusterRate extends ClusterShape, AnswerCheck {
   readonly part: "rate" | "coordinators";
@@ -28,7 +30,7 @@ export interface ClusterRate extends ClusterShape, AnswerCheck {
 }
 
 /** At each coordinator. */
-export const UNDER_WAY = 32;
+export const IN_FLIGHT = 32;
 
 interface Comparison {
   readonly part: ClusterRate["part"];
@@ -44,10 +46,11 @@ const WARM = { plain: 10_000, keyed: 2_500 } as const;
 /** The part of a turn in which the pipeline fills. */
 const WARM_UP_PART = 0.1;
 
-/** Short turns, so that a slow second meets both clusters. */
+/** The profiled run has only the cluster with shared journals, and plain transactions. */
 export function measureRate(stage: ReplicaStage): Promise<ClusterRate[]> {
   const shapes = (["local", "shared"] as const).map((journals) => ({ journals, coordinators: 1 }));
-  return compare(stage, { part: "rate", shapes, works: ["plain", "keyed"], turnMs: 400, settleMs: 0 });
+  const all: Comparison = { part: "rate", shapes, works: ["plain", "keyed"], turnMs: SHORT_TURN_MS, settleMs: 0 };
+  return compare(stage, stage.profiles === null ? all : { ...all, shapes: shapes.slice(1), works: ["plain"] });
 }
 
 /** Long turns with a pause, since a replica reads the log that it follows up to 200 ms later. */
@@ -57,96 +60,67 @@ export function measureCoordinators(stage: ReplicaStage): Promise<ClusterRate[]>
 }
 
 async function compare(stage: ReplicaStage, comparison: Comparison): Promise<ClusterRate[]> {
-  const { part, shapes, works } = comparison;
-  const { rounds, seconds, warmUpSeconds, progress } = stage;
-  const clusters: BenchCluster[] = [];
+  const { part, shapes, works, turnMs, settleMs } = comparison;
+  const { seconds, warmUpSeconds } = stage;
+  const clusters: BankCluster[] = [];
   for (const shape of shapes)
-    clusters.push(await BenchCluster.start(stage, `${part}-${shape.journals}-${shape.coordinators}`, shape));
-  progress("warm-up");
-  for (const work of warmUpSeconds > 0 ? works : []) {
-    const first = Math.ceil(WARM[work] * Math.min(1, warmUpSeconds));
-    for (const cluster of clusters)
-      await cluster.turn({ work, measurement: "warm-up", concurrency: UNDER_WAY, warmUpMs: 0, measureMs: 0, first });
-  }
-  const turns = Math.max(1, Math.round((seconds * 1_000) / comparison.turnMs));
-  const measureMs = (seconds * 1_000) / turns;
-  const rates: ClusterRate[] = [];
-  for (let round = 1; round <= rounds; round += 1)
-    for (const work of works) {
-      progress(`round ${round} of ${rounds}: ${work}`);
-      const all = clusters.map((cluster) => new Turns(cluster, { part, work, round }));
-      for (let turn = 0; turn < turns; turn += 1)
-        // Otherwise one cluster would always inherit the other's writes.
-        for (const each of (round + turn) % 2 === 0 ? all.toReversed() : all)
-          await each.take(measureMs, comparison.settleMs);
-      for (const each of all) rates.push(await each.finish());
-    }
-  return rates;
+    clusters.push(await BankCluster.start(stage, `${part}-${shape.journals}-${shape.coordinators}`, shape));
+  const warmUp = works.flatMap((work) =>
+    clusters.map((cluster) => ({
+      title: work,
+      run: async () => [await runCount(await cluster.begin(work), IN_FLIGHT, WARM[work] * Math.min(1, warmUpSeconds))],
+    })),
+  );
+  const warmUpMs = (measureMs: number) => [measureMs * WARM_UP_PART, measureMs * WARM_UP_PART] as const;
+  const plan = { seconds, turnMs, warmUpMs, concurrency: IN_FLIGHT };
+  const steps = works.map((work) => ({
+    title: work,
+    run: (round: number) =>
+      inTurns(clusters, (cluster) => begin(cluster, { part, work, round }, settleMs), { ...plan, round }),
+  }));
+  return runRounds(stage, steps, warmUp);
 }
 
 const sum = (values: readonly number[]): number => values.reduce((all, value) => all + value, 0);
 
-/** The turns of one measurement. */
-class Turns {
-  private readonly cluster: BenchCluster;
-  private readonly subject: Pick<ClusterRate, "part" | "work" | "round">;
-  private readonly results: TurnResult[] = [];
-  /** By what has used it. */
-  private readonly cpuMs = new Map<object, number>();
-  private movedBefore: readonly number[] | null = null;
-
-  constructor(cluster: BenchCluster, subject: Turns["subject"]) {
-    this.cluster = cluster;
-    this.subject = subject;
-  }
-
-  async take(measureMs: number, settleMs: number): Promise<void> {
-    const { cluster, subject, cpuMs } = this;
-    const { coordinators, banks, store, shape } = cluster;
-    this.movedBefore ??= await cluster.moved();
-    const servers = [...coordinators, ...banks.map(({ process }) => process)];
-    const databases = [store, ...banks.map(({ database }) => database)];
-    const watches = await Promise.all(databases.map(async (each) => [each, await each.watchCpu()] as const));
-    const before = servers.map((each) => [each, processCpuMs(each.pid)] as const);
-    const loop = { concurrency: UNDER_WAY, warmUpMs: measureMs * WARM_UP_PART, measureMs };
-    const measurement = JSON.stringify([subject, shape]);
-    this.results.push(await cluster.turn({ ...loop, work: subject.work, measurement }));
-    await pause(settleMs);
-    const add = (user: object, usedMs: number) => cpuMs.set(user, (cpuMs.get(user) ?? 0) + usedMs);
-    for (const [server, beforeMs] of before) add(server, processCpuMs(server.pid) - beforeMs);
-    for (const [database, usedMs] of watches) add(database, await usedMs());
-  }
-
-  async finish(): Promise<ClusterRate> {
-    const { cluster, results, movedBefore } = this;
-    const { coordinators, banks, store, shape } = cluster;
-    const told = results.flatMap((each) => each.told);
-    const committed = sum(told.map((each) => each.committed));
-    const micros = (users: readonly object[], count: number): number =>
-      (1_000 * sum(users.map((user) => this.cpuMs.get(user) ?? Number.NaN))) / users.length / count;
-    const moved = (await cluster.moved()).map((cents, at) => cents - (movedBefore?.[at] ?? 0));
-    return {
-      ...this.subject,
-      ...shape,
-      committed,
-      aborted: sum(told.map(({ aborted }) => aborted)),
-      perSecond: (1_000 * sum(results.map((each) => each.committed))) / sum(results.map(({ windowMs }) => windowMs)),
-      latencyMs: (results.at(-1) as TurnResult).latencyMs,
-      cpuMicros: {
+/** Begins a measurement that counts the CPU time of servers and database sessions around each whole turn. */
+async function begin(
+  cluster: BankCluster,
+  subject: Pick<ClusterRate, "part" | "work" | "round">,
+  settleMs: number,
+): Promise<TurnTaker<ClusterRate>> {
+  const { coordinators, banks, store, shape } = cluster;
+  const [participants, databases] = [banks.map(({ process }) => process), banks.map(({ database }) => database)];
+  const [load, movedBefore] = [await cluster.begin(subject.work), await cluster.moved()];
+  const cpuMs = new Map<object, number>();
+  const add = (user: object, usedMs: number) => cpuMs.set(user, (cpuMs.get(user) ?? 0) + usedMs);
+  const micros = (users: readonly object[], count: number): number =>
+    (1_000 * sum(users.map((user) => cpuMs.get(user) ?? Number.NaN))) / users.length / count;
+  return {
+    takeTurn: async (loop) => {
+      const watches = await Promise.all(
+        [store, ...databases].map(async (each) => [each, await each.watchCpu()] as const),
+      );
+      const before = [...coordinators, ...participants].map((each) => [each, processCpuMs(each.pid)] as const);
+      await load.takeTurn(loop);
+      await pause(settleMs);
+      for (const [server, beforeMs] of before) add(server, processCpuMs(server.pid) - beforeMs);
+      for (const [database, usedMs] of watches) add(database, await usedMs());
+    },
+    finish: async () => {
+      const { answers, ...rate } = await load.finish();
+      const all = answers.flat();
+      const [committed, aborted] = [sum(all.map((each) => each.committed)), sum(all.map((each) => each.aborted))];
+      const moved = (await cluster.moved()).map((cents, at) => cents - (movedBefore[at] ?? 0));
+      const cpuMicros = {
         coordinators: coordinators.map((each, at) =>
-          micros([each], sum(results.map((result) => result.told[at]?.committed ?? 0))),
+          micros([each], sum(answers.map((turn) => turn[at]?.committed ?? 0))),
         ),
         store: micros([store], committed),
-        participant: micros(
-          banks.map(({ process }) => process),
-          committed,
-        ),
-        database: micros(
-          banks.map(({ database }) => database),
-          committed,
-        ),
-      },
-      ...checkTransfers(told, moved),
-    };
-  }
+        participant: micros(participants, committed),
+        database: micros(databases, committed),
+      };
+      return { ...subject, ...shape, committed, aborted, ...rate, cpuMicros, ...checkTransfers(all, moved) };
+    },
+  };
 }

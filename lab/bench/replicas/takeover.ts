@@ -2,9 +2,11 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { connect, NemconError, type Client } from "../../../client/index.ts";
-import { processCpuMs } from "../cpu.ts";
-import { checkTransfers, transfer, type AnswerCheck } from "./accounts.ts";
-import { BenchCluster, type BenchBank, type ReplicaStage } from "./cluster.ts";
+import { processCpuMs } from "../processes/usage.ts";
+import { checkTransfers, transfer } from "../databases/accounts.ts";
+import { runRounds } from "../harness/rounds.ts";
+import type { AnswerCheck } from "../report/figures.ts";
+import { BankCluster, type BenchBank, type ReplicaStage } from "./banks.ts";
 import { sizeOfLog, type LogSize } from "./log-size.ts";
 
 export interface TakeoverTimes extends AnswerCheck {
@@ -30,8 +32,8 @@ const GIVE_UP_MS = 120_000;
 const HEAD = "SELECT holder, state FROM nemcon.log ORDER BY cluster DESC, name DESC, sequence DESC LIMIT 1";
 
 export async function measureTakeover(stage: ReplicaStage, keys: number): Promise<TakeoverTimes[]> {
-  const { rounds, progress, processes } = stage;
-  const cluster = await BenchCluster.start(stage, "takeover", { journals: "shared", coordinators: 1 });
+  const { progress, processes } = stage;
+  const cluster = await BankCluster.start(stage, "takeover", { journals: "shared", coordinators: 1 });
   const bank = cluster.banks[0] as BenchBank;
   const client = connect(cluster.coordinators.map(({ address }) => address));
   try {
@@ -40,15 +42,12 @@ export async function measureTakeover(stage: ReplicaStage, keys: number): Promis
       progress(`${done.toLocaleString("en-US")} of ${keys.toLocaleString("en-US")} keys`),
     );
     const filled = told.reduce((sum, { committed }) => sum + committed, 0);
-    const all: TakeoverTimes[] = [];
-    for (let round = 1; round <= rounds; round += 1) {
-      progress(`round ${round} of ${rounds}: a standby reads the log`);
+    const run = async (round: number): Promise<TakeoverTimes[]> => {
       const startedMs = performance.now();
-      const standby = await cluster.replicaOf(bank);
+      const standby = await cluster.servers.startParticipant(bank.name, bank.database.url);
       const followingMs = performance.now() - startedMs;
       const [head] = await bank.database.rows<{ holder: string }>(HEAD);
 
-      progress(`round ${round} of ${rounds}: the standby takes over`);
       const [cpuBeforeMs, killedMs] = [processCpuMs(standby.pid), performance.now()];
       const since = (): number => performance.now() - killedMs;
       await processes.kill([bank.process.pid]);
@@ -69,9 +68,9 @@ export async function measureTakeover(stage: ReplicaStage, keys: number): Promis
         ...(stored === promised ? [] : [`${promised} keys have committed, and the successor has ${stored}`]),
       ];
       const size = await sizeOfLog(cluster, bank.database, standby);
-      all.push({ round, keys: stored, size, followingMs, ...seen, answeredMs, cpuMs, compared: promised, violations });
-    }
-    return all;
+      return [{ round, keys: stored, size, followingMs, ...seen, answeredMs, cpuMs, compared: promised, violations }];
+    };
+    return await runRounds(stage, [{ title: "a standby reads the log and takes over", run }]);
   } finally {
     client.close();
   }

@@ -2,7 +2,6 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { connect, NemconError, type Client, type ConnectOptions, type SubmitOptions } from "../../../client/index.ts";
-import { FLOODED } from "../measurement.ts";
 import type { Tell, Way } from "./way.ts";
 
 const TIMEOUT_MS = 10_000;
@@ -30,8 +29,8 @@ export function clientWay(
 const REFUSED_PAUSE_MS = 250;
 
 /** Sends whatever it is given at once, and nothing twice, so that the coordinator has to refuse what is too much. */
-export function floodWay(address: string, options: ConnectOptions): Way {
-  const way = libraryWay(address, { ...options, inFlight: FLOODED, retryBudget: { ratio: 0, reserve: 0 } });
+export function floodWay(address: string, options: ConnectOptions, inFlight: number): Way {
+  const way = libraryWay(address, { ...options, inFlight, retryBudget: { ratio: 0, reserve: 0 } });
   return {
     submit: (job, tell) =>
       way.submit(job, (told, why) => {
@@ -44,8 +43,9 @@ export function floodWay(address: string, options: ConnectOptions): Way {
 const REACHED_WITHIN_MS = 10_000;
 const TRY_EVERY_MS = 20;
 
-/** Waits until servers that have just started can commit these branches, and closes the client. */
-export async function untilCommitted(client: Client, branches: SubmitOptions["branches"]): Promise<void> {
+/** Waits until servers that have just started can commit at these participants, and closes the client. */
+export async function untilCommitted(client: Client, participants: readonly string[]): Promise<void> {
+  const branches = participants.map((participant) => ({ participant, operations: [{ sql: "SELECT 1" }] }));
   try {
     for (const endMs = performance.now() + REACHED_WITHIN_MS; ; await pause(TRY_EVERY_MS)) {
       // A participant that has not linked yet is unknown.

@@ -4,7 +4,8 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import type { ReplicasReport } from "../../../lab/bench/index.ts";
+import type { BenchReport } from "../../../lab/bench/index.ts";
+import type { ReplicaResults } from "../../../lab/bench/replicas/figures.ts";
 import { nemconAlone } from "../../cli/nemcon.ts";
 import { isMissing } from "../../support/database-servers.ts";
 
@@ -15,9 +16,12 @@ test.skipIf(isMissing("postgres"))(
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
     const page = join(directory, "page.md");
     const sizes = ["--keys", "300", "--transactions", "700", "--quick", "--rows", "1000"];
-    const { code, stdout, stderr } = await nemconAlone(["bench", "--replicas", ...sizes, "--json", "--write", page]);
+    const more = ["--profile", "--json", "--write", page];
+    const { code, stdout, stderr } = await nemconAlone(["bench", "--replicas", ...sizes, ...more]);
     expect({ code, stderr }, stdout).toEqual({ code: 0, stderr: "" });
-    const { verdict, figures, measurements, takeovers, log } = JSON.parse(stdout) as ReplicasReport;
+    const { verdict, figures, measurements, takeovers, log, profiles } = JSON.parse(
+      stdout,
+    ) as BenchReport<ReplicaResults>;
     expect(verdict).toBe("valid");
     expect(figures.map(({ name }) => name).join(" ")).toBe(
       "rate rate-keyed cpu-4-to-1 cpu-4-to-2 takeover log log-in-doubt disk-in-doubt",
@@ -41,6 +45,7 @@ test.skipIf(isMissing("postgres"))(
     expect(transactions).toBe(700);
     for (const size of Object.values(last)) for (const value of Object.values(size)) expect(value).toBeGreaterThan(0);
 
+    expect(profiles.map(({ process }) => process)).toEqual(["load", "coordinator", "bank-1", "bank-2"]);
     expect(readFileSync(page, "utf8")).toContain(`nemcon bench --replicas ${sizes.join(" ")}`);
   },
 );

@@ -4,6 +4,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
+import type { BenchReport } from "../../../lab/bench/index.ts";
+import type { PostgresResults } from "../../../lab/bench/postgres/figures.ts";
 import { nemconAlone, start } from "../../cli/nemcon.ts";
 import { eventually } from "../processes.ts";
 import { inCi, inSoak } from "../../support/counts.ts";
@@ -187,4 +189,17 @@ test.runIf(inSoak)("with PostgreSQL it measures each way, and compares their ans
   );
   for (const { committed, compared } of measurements)
     expect([committed > 0, compared >= committed]).toEqual([true, true]);
+});
+
+test.runIf(inSoak)("one snapshot stays open through all rounds, and tickets are profiled", async () => {
+  const args = "bench --databases postgres --only tickets --rounds 3 --seconds 0.1 --rows 5000";
+  const { code, stdout, stderr } = await nemconAlone([...args.split(" "), "--open-snapshot", "--profile", "--json"]);
+  expect({ code, stderr }, stdout).toEqual({ code: 0, stderr: "" });
+  const { snapshot, measurements, profiles } = JSON.parse(stdout) as BenchReport<PostgresResults>;
+  expect(snapshot.map(({ round }) => round)).toEqual([1, 2, 3]);
+  const earlier = measurements.filter(({ round }) => round < 3).reduce((sum, { compared }) => sum + compared, 0);
+  expect(snapshot[2]?.transactions).toBeGreaterThanOrEqual(earlier);
+  expect(profiles.map(({ process }) => process).join(" ")).toBe(
+    "load coordinator bank-1 bank-1-service bank-2 bank-2-service",
+  );
 });

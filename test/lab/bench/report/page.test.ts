@@ -1,14 +1,13 @@
 /** The page says what was run, explains every figure, and hides no trouble. */
 
 import { expect, test } from "vitest";
-import { figuresOf } from "../../../../lab/bench/report/figures.ts";
-import { pageOf } from "../../../../lab/bench/report/page.ts";
-import type { Profile } from "../../../../lab/bench/profile.ts";
-import { measured } from "../measured.ts";
+import { figuresOf } from "../../../../lab/bench/sqlite/figures.ts";
+import { contentsOf, pageOf, sqliteBenchmark } from "../../../../lab/bench/index.ts";
+import type { Profile } from "../../../../lab/bench/processes/profile.ts";
+import { measured } from "../sqlite/measured.ts";
 
 function page(of: ReturnType<typeof measured>, profiles: readonly Profile[] = []): string {
   const report = {
-    nemcon: "1.2.3",
     verdict: "valid" as const,
     startedAt: "2026-01-02T03:04:05.000Z",
     elapsedSeconds: 60,
@@ -26,10 +25,11 @@ function page(of: ReturnType<typeof measured>, profiles: readonly Profile[] = []
     seconds: 2,
     workload: { seed: 1, records: 100_000, valueBytes: 100 },
     figures: figuresOf(of),
+    profiled: null,
     profiles,
     ...of,
   };
-  return pageOf(report, "nemcon bench --rounds 1");
+  return pageOf(contentsOf(sqliteBenchmark(), report), "1.2.3", "nemcon bench --rounds 1");
 }
 
 test("it names the command, the day and the machine", () => {
@@ -41,7 +41,7 @@ test("it names the command, the day and the machine", () => {
 test("it opens with transactions a second and milliseconds", () => {
   const [, , table = ""] = page(measured()).split("\n\n");
   expect(table.replaceAll(/ +/g, " ").split("\n").toSpliced(1, 1)).toEqual([
-    "| protocol | under way | transactions a second | p50 ms | p99 ms |",
+    "| protocol | in flight | transactions a second | p50 ms | p99 ms |",
     "| two-phase commit | 1 | 50,000 | 1.1 | 1.1 |",
     "| two-phase commit | 128 | 30,000 | 20.0 | 30.0 |",
     "| two-phase commit | 1,024 | 50,000 | 20.0 | 30.0 |",
