@@ -324,7 +324,7 @@ function manualEnd(sightings: readonly Sighting[], inDoubt: readonly Sighting[])
       manual.did,
     ];
   return [
-    `Only if nobody can know the decision, end it manually and the same way at ${where}. DECISION is commit if its client was told committed or any participant has its changes, and abort only if you have ruled out both.${convoy}`,
+    `Only if nobody can know the decision, end the transaction manually and the same way at ${where}. DECISION is commit if its client was told committed or any participant has its changes, and abort only if you have ruled out both.${convoy}`,
     "DECISION",
   ];
 }

@@ -47,7 +47,7 @@ function endsOf(row: MessageRow, place: number, measures: Measures): [from: SvgP
 
 /** Draws a label next to the node that sends on this row, or next to the receiver if the message only arrives here. */
 function labelOf(row: MessageRow, from: SvgPoint, to: SvgPoint, { pitch }: Measures): string {
-  const what = row.kind === "arrival" ? `${row.label} ${row.isCopy ? "again" : "from nowhere"}` : row.label;
+  const what = row.kind === "arrival" ? `${row.label} ${row.isCopy ? "again" : "(send not traced)"}` : row.label;
   const [near, far] = row.kind === "arrival" ? [to, from] : [from, to];
   const sign = Math.sign(far.x - near.x);
   const span = Math.abs(far.x - near.x);

@@ -64,7 +64,7 @@ function textOf(row: Extract<DiagramRow, { label: string }>): string {
   if (row.kind === "message") return row.label;
   const numbered = row.number === null ? row.label : `[${row.number}] ${row.label}`;
   if (row.kind === "send") return numbered;
-  if (row.send === null) return `${numbered} from nowhere`;
+  if (row.send === null) return `${numbered} (send not traced)`;
   return row.isCopy ? `${numbered} again` : numbered;
 }
 

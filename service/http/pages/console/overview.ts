@@ -103,7 +103,7 @@ function Decisions({ decisions, unanswered }: ClusterOverview): ComponentChild {
   const missing = unanswered.filter(({ role }) => role === "coordinator").map(({ node }) => node);
   return section(
     "The last minute",
-    missing.length > 0 && soft(`Without ${missing.join(", ")}.`),
+    missing.length > 0 && soft(`These figures leave out ${missing.join(", ")}.`),
     h(
       "dl",
       { class: "tiles" },
