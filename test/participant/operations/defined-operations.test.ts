@@ -71,7 +71,7 @@ test.each<[what: string, BranchOperation, RegExp]>([
   [
     "an unknown argument",
     call("charge", { customer: 7n, amount: 1, currency: "CHF" }),
-    /no argument currency; there is customer, amount/,
+    /no argument currency; its arguments are customer, amount/,
   ],
   ["a name that all objects have", call("look", { toString: 1n }), /no argument toString; it has none/],
 ])("%s is refused by its name", (_what, operation, detail) => {
