@@ -138,9 +138,11 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
     // Row by row through the key: a scan of the table would wait for the marks of prepared branches.
     deleteMarks: (transactions) => {
       const ids = transactions.map((id) => `SELECT _ascii ${hex(id)} COLLATE ascii_bin AS id`).join(" UNION ALL ");
-      return statement(
-        `DELETE marks FROM (${ids}) ended STRAIGHT_JOIN nemcon_marks marks FORCE INDEX (PRIMARY) ON marks.owner = '${owner}' AND marks.id = ended.id`,
-      );
+      return [
+        statement(
+          `DELETE marks FROM (${ids}) ended STRAIGHT_JOIN nemcon_marks marks FORCE INDEX (PRIMARY) ON marks.owner = '${owner}' AND marks.id = ended.id`,
+        ),
+      ];
     },
     beginQuery: () => [statement("START TRANSACTION READ ONLY")],
   };

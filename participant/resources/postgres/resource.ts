@@ -13,6 +13,7 @@ import {
 } from "../sql-server/server.ts";
 import { Connector, readPostgresAddress, refusedByServer, REQUIRED_SETTINGS } from "../../../runtime/drivers/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
+import { deleteMarks } from "./by-key.ts";
 import { PostgresConnection, type TypeNames } from "./connection.ts";
 import {
   findingsIn,
@@ -194,8 +195,7 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
       }
     },
     probeMark: (transaction) => statement(`${MARK} ON CONFLICT DO NOTHING`, owner, transaction),
-    deleteMarks: (transactions) =>
-      statement(`DELETE FROM nemcon.marks WHERE owner = $1 AND id IN (${transactions.map(literal).join()})`, owner),
+    deleteMarks: (transactions) => deleteMarks(owner, transactions),
     beginQuery: () => [reused(isSerializable() ? "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY" : "BEGIN READ ONLY")],
   };
 }

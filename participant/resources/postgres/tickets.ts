@@ -3,30 +3,14 @@
 import type { ParameterValue, SqlValue } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { PartState } from "../external/tickets.ts";
-import {
-  statement,
-  type RunStatements,
-  type ServerStatement,
-  type ServerTickets,
-  type SqlServerOptions,
-} from "../sql-server/server.ts";
+import { statement, type RunStatements, type ServerTickets, type SqlServerOptions } from "../sql-server/server.ts";
+import { BY_KEY, deleteMarks, listOf } from "./by-key.ts";
 import { hashBits, HERE, REFUSALS } from "./ticket-functions.ts";
 import { ticketSchemaOf } from "./ticket-schema.ts";
 
 /** A ticket that a crash loses only aborts its transaction, and the part's PREPARE forces this row, too. */
 const GIVE = `INSERT INTO nemcon.tickets (owner, id, hash, lock_ms)
   SELECT $1, unnest($2::text[]), unnest($3::text[]) || CASE $5::int WHEN 1 THEN '' ELSE ${HERE} END, $4 FROM set_config('synchronous_commit', 'off', true) ON CONFLICT DO NOTHING`;
-/**
- * Comes before each lookup, and lasts for its round trip. The table is nearly empty when it is analyzed, and behind an old
- * snapshot it is full of dead rows soon after, so the planner must not choose by its statistics. PostgreSQL 11 has no
- * plan_cache_mode.
- */
-const BY_KEY: ServerStatement = {
-  text: `SELECT set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true),
-    CASE WHEN current_setting('plan_cache_mode', true) <> '' THEN set_config('plan_cache_mode', 'force_generic_plan', true) END`,
-  values: [],
-  isReused: true,
-};
 /** The tickets with the ids in $2. OFFSET keeps the planner from reading all rows of the owner, and filtering those. */
 const WANTED = `unnest($2::text[]) wanted
   CROSS JOIN LATERAL (SELECT id, role, xmax FROM nemcon.tickets WHERE owner = $1 AND id = wanted OFFSET 0) own`;
@@ -140,11 +124,8 @@ export class PostgresTickets implements ServerTickets {
 
   /** A PREPARE is listed before a synchronous standby has it. This write returns when the standby has all earlier ones. */
   private async awaitStandby(run: RunStatements, [first]: readonly string[]): Promise<void> {
-    const values = [this.options.owner, `${first} standby`];
-    await run(
-      statement("INSERT INTO nemcon.marks VALUES ($1, $2)", ...values),
-      statement("DELETE FROM nemcon.marks WHERE owner = $1 AND id = $2", ...values),
-    );
+    const [owner, id] = [this.options.owner, `${first} standby`];
+    await run(statement("INSERT INTO nemcon.marks VALUES ($1, $2)", owner, id), ...deleteMarks(owner, [id]));
   }
 
   async withdraw(run: RunStatements, id: string): Promise<"withdrawn" | "held" | "gone"> {
@@ -178,10 +159,6 @@ export class PostgresTickets implements ServerTickets {
       throw error;
     }
   }
-}
-
-function listOf(items: readonly string[]): ParameterValue {
-  return { type: "array", items };
 }
 
 function unlessRefusal(error: unknown): void {

@@ -10,6 +10,7 @@ import type { EarlierBranches, ForeignBranch } from "../external/earlier-branche
 import { transactionOf } from "../external/parts.ts";
 import { SqlTickets } from "./tickets.ts";
 import { LockWatch } from "./lock-watch.ts";
+import { OwnRows } from "./own-rows.ts";
 import { Ownership, type OwnershipOptions } from "./ownership.ts";
 import { ConnectionPool } from "./pool.ts";
 import { unavailable, type BranchEnding, type ExternalDatabase } from "../external/resource.ts";
@@ -47,6 +48,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   private readonly endings: ConnectionPool;
   private readonly queries: ConnectionPool;
   private readonly branches = new Map<TransactionId, SqlBranch>();
+  private readonly marks = new OwnRows();
   private readonly lockWatch: LockWatch;
   /** What the names of this participant's branches begin with. */
   private readonly prefix: string;
@@ -59,7 +61,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     const ownership = (this.ownership = new Ownership(options));
     const onShortage = (error: unknown): void =>
       warn(
-        `The participant goes on with the connections that it has, since it gets no further one: ${(error as Error).message}`,
+        `The participant continues with its existing connections, since it can't open another: ${(error as Error).message}`,
       );
     const poolOf = (purpose: ConnectionUse, size: number): ConnectionPool =>
       new ConnectionPool({ size, connect: () => ownership.connect(purpose), onShortage });
@@ -156,6 +158,15 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   }
 
   async end(transaction: TransactionId, decision: Decision): Promise<BranchEnding> {
+    const ending = await this.endOnServer(transaction, decision);
+    if (ending.did === "commit") {
+      this.marks.ids.add(transaction);
+      this.tickets?.rows.ids.delete(transaction);
+    }
+    return ending;
+  }
+
+  private async endOnServer(transaction: TransactionId, decision: Decision): Promise<BranchEnding> {
     const { server } = this.options;
     const branch = this.branches.get(transaction);
     this.branches.delete(transaction);
@@ -231,12 +242,13 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   async forget(needed: () => ReadonlySet<TransactionId>): Promise<void> {
     const { server } = this.options;
     const { run } = this.ownership;
-    const marks = await this.committed();
-    const kept = needed();
-    const over = marks.filter((id) => !kept.has(transactionOf(id)));
+    const over = await this.marks.unneeded(await this.ownership.held(), () => this.committed(), needed);
     if (over.length > 0 || !this.ownership.hasAdvanced) await this.ownership.advance();
-    for (let at = 0; at < over.length; at += MARKS_AT_ONCE)
-      await run(server.deleteMarks(over.slice(at, at + MARKS_AT_ONCE)));
+    for (let at = 0; at < over.length; at += MARKS_AT_ONCE) {
+      const some = over.slice(at, at + MARKS_AT_ONCE);
+      await run(...server.deleteMarks(some));
+      for (const id of some) this.marks.ids.delete(id);
+    }
   }
 
   /** Reads committed data. @throws Refusal */
@@ -261,7 +273,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     try {
       return await this.queries.use(read, givesUp);
     } catch (error) {
-      if (error instanceof NoAnswer) throw new Refusal("TIMEOUT", "The query's time was over before its last row.");
+      if (error instanceof NoAnswer) throw new Refusal("TIMEOUT", "The query timed out before its last row.");
       throw error instanceof Refusal ? error : new Refusal("RESOURCE_FAILED", unavailable(error));
     }
   }

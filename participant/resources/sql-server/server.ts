@@ -249,6 +249,6 @@ export interface SqlServer {
   finish(run: RunStatements, name: string, decision: Decision, isPinned?: boolean): Promise<boolean>;
   /** Inserts a mark unless it is there. Waits for a branch that has inserted it and has not ended. */
   probeMark(transaction: TransactionId): ServerStatement;
-  deleteMarks(transactions: readonly TransactionId[]): ServerStatement;
+  deleteMarks(transactions: readonly TransactionId[]): readonly ServerStatement[];
   beginQuery(): readonly ServerStatement[];
 }

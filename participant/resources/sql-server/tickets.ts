@@ -2,10 +2,10 @@
 
 import type { TransactionId } from "../../../protocols/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
-import { transactionOf } from "../external/parts.ts";
 import type { BranchFailure } from "../external/resource.ts";
 import type { PartState, TicketStore, WatchedPart } from "../external/tickets.ts";
 import type { LockUser } from "./lock-watch.ts";
+import { OwnRows } from "./own-rows.ts";
 import type { Ownership } from "./ownership.ts";
 import type { RunStatements, ServerLockWait, ServerTickets, SqlServer } from "./server.ts";
 import { together } from "./together.ts";
@@ -22,6 +22,7 @@ export interface SqlTicketsOptions {
 }
 
 export class SqlTickets implements TicketStore {
+  readonly rows = new OwnRows();
   private readonly options: SqlTicketsOptions;
   private parts: () => Iterable<WatchedPart> = () => [];
   private readonly giveTogether = together(async (all: readonly (readonly [id: string, hash: string])[]) => {
@@ -45,6 +46,7 @@ export class SqlTickets implements TicketStore {
   async give(id: string, hash: string): Promise<BranchFailure | null> {
     const { ownership } = this.options;
     if (ownership.cannotPrepare !== null) return { reason: "CANNOT_PREPARE", detail: NO_PREPARE };
+    this.rows.ids.add(id);
     try {
       await this.giveTogether([[id, hash]]);
       return null;
@@ -54,8 +56,10 @@ export class SqlTickets implements TicketStore {
     }
   }
 
-  release(id: string): Promise<boolean> {
-    return this.options.tickets.release(this.options.run, id);
+  async release(id: string): Promise<boolean> {
+    const isDeleted = await this.options.tickets.release(this.options.run, id);
+    if (isDeleted) this.rows.ids.delete(id);
+    return isDeleted;
   }
 
   async look(ids: readonly string[]): Promise<PartState[]> {
@@ -67,16 +71,23 @@ export class SqlTickets implements TicketStore {
   }
 
   async withdraw(id: string): Promise<"withdrawn" | "held" | "gone"> {
-    const { server, tickets, run, prefix } = this.options;
+    const { server, run, prefix } = this.options;
+    // Unused tickets are common, and the server logs an error for the rollback of a name that it lacks.
+    if (await this.release(id)) return "withdrawn";
     await server.finish(run, prefix + id, "abort");
-    return tickets.withdraw(run, id);
+    return this.delete(run, id);
+  }
+
+  private async delete(run: RunStatements, id: string): Promise<"withdrawn" | "held" | "gone"> {
+    const state = await this.options.tickets.withdraw(run, id);
+    if (state !== "held") this.rows.ids.delete(id);
+    return state;
   }
 
   async sweep(needed: () => ReadonlySet<TransactionId>): Promise<void> {
     const { tickets, ownership } = this.options;
-    const ids = await tickets.ids(ownership.run);
-    const kept = ids.length === 0 ? null : needed();
-    for (const id of ids) if (kept?.has(transactionOf(id)) === false) await tickets.withdraw(ownership.run, id);
+    const ids = await this.rows.unneeded(await this.claim(), () => tickets.ids(ownership.run), needed);
+    for (const id of ids) await this.delete(ownership.run, id);
   }
 
   watch(parts: () => Iterable<WatchedPart>): void {

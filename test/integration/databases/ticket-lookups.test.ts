@@ -10,7 +10,7 @@ import { hashOfTicket } from "../../../runtime/values/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { callee } from "./callee.ts";
 
-const READ = "SELECT sum(pg_stat_get_xact_tuples_returned(oid)) FROM pg_class WHERE relname LIKE 'tickets%'";
+const READ = "SELECT sum(pg_stat_get_xact_tuples_returned(oid)) FROM pg_class WHERE relname ~ '^(tickets|marks)'";
 const PAGES = READ.replace("tuples_returned", "blocks_fetched");
 
 for (const kind of ["postgres", "newest-postgres"] as const)
@@ -55,7 +55,7 @@ for (const kind of ["postgres", "newest-postgres"] as const)
     });
 
     test("no lookup reads the dead rows that an old snapshot keeps", async () => {
-      const { url, run, tickets } = await opened("dead");
+      const { url, server, run, tickets } = await opened("dead");
       const report = new Client(url);
       onTestFinished(() => report.end());
       await report.connect();
@@ -68,16 +68,19 @@ for (const kind of ["postgres", "newest-postgres"] as const)
         await tickets.look(run, ["a", "b"]);
         await tickets.sessions(run, ["a", "b"]);
         expect([await tickets.release(run, "a"), await tickets.withdraw(run, "b")]).toEqual([true, "withdrawn"]);
+        await run(server.probeMark("a"), server.probeMark("b"));
+        expect((await run(...server.deleteMarks(["a", "b", "c"]))).rowsAffected).toBe(2);
         const read = (await count()) - before;
         await run(statement("COMMIT"));
         return read;
       };
-      await database.sql("dead", "VACUUM ANALYZE nemcon.tickets");
+      await database.sql("dead", "VACUUM ANALYZE nemcon.tickets, nemcon.marks");
       await lookUp();
       const dead = "INSERT INTO nemcon.tickets SELECT n, 'dead', n, 'none', 1 FROM generate_series(1, 30000) n";
-      await database.sql("dead", dead, "DELETE FROM nemcon.tickets");
+      await database.sql("dead", dead, "INSERT INTO nemcon.marks SELECT owner, id FROM nemcon.tickets");
+      await database.sql("dead", "DELETE FROM nemcon.tickets", "DELETE FROM nemcon.marks");
       expect(await lookUp(), "with the plans of an empty table").toBeLessThan(200);
-      await database.sql("dead", "VACUUM ANALYZE nemcon.tickets");
+      await database.sql("dead", "VACUUM ANALYZE nemcon.tickets, nemcon.marks");
       expect(await lookUp(), "with statistics that show no row").toBeLessThan(200);
     });
   });
