@@ -104,6 +104,7 @@ export class Outbox {
   private readonly version: number;
   private readonly urgent = new FrameQueue();
   private readonly ordinary = new FrameQueue();
+  private readonly gathered: Envelope[] = [];
   private inFlightBytes = 0;
   private inFlightFrames = 0;
   private closed = false;
@@ -122,7 +123,22 @@ export class Outbox {
     return this.inFlightBytes + this.urgent.bytes + this.ordinary.bytes;
   }
 
+  /** Work is sent outside the engine's turns, call by call, so the work of one tick is gathered into one frame. */
   send(envelopes: readonly Envelope[]): void {
+    const [first] = envelopes;
+    if (envelopes.length === 1 && first?.body.kind === "work") {
+      if (this.gathered.push(first) === 1) process.nextTick(() => this.sendGathered());
+      return;
+    }
+    this.sendGathered();
+    this.sendNow(envelopes);
+  }
+
+  private sendGathered(): void {
+    if (this.gathered.length > 0) this.sendNow(this.gathered.splice(0));
+  }
+
+  private sendNow(envelopes: readonly Envelope[]): void {
     if (this.closed) return;
     if (this.flows) {
       for (const frame of encodeEnvelopes(envelopes, this.version)) this.write(frame);
@@ -138,6 +154,7 @@ export class Outbox {
 
   /** Returns false if the message was dropped. */
   sendControl(item: ControlMessage): boolean {
+    this.sendGathered();
     if (this.closed) return false;
     if (this.flows) {
       this.write(encodeControl(item));

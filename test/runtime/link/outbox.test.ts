@@ -56,12 +56,21 @@ test("what finishes transactions leaves before what begins them", () => {
 
 test("nothing passes a queue: a turn after it waits behind it", () => {
   const { box, written, take } = open({ inFlightFrames: 2 });
-  box.send([work]);
-  box.send([work]);
+  box.send([commit]);
+  box.send([commit]);
   box.send([prepare]);
   take();
-  box.send([work]);
-  expect(written).toEqual(["work", "work", "prepare"]);
+  box.send([commit]);
+  expect(written).toEqual(["decision", "decision", "prepare"]);
+});
+
+test("the work of one tick is one write, and no later message passes it", async () => {
+  const { box, written } = open({ inFlightFrames: 10 });
+  for (const each of [work, work, commit, work]) box.send([each]);
+  box.sendControl(watermark);
+  for (const each of [work, work]) box.send([each]);
+  await new Promise((resolve) => process.nextTick(resolve));
+  expect(written).toEqual(["work work", "decision", "work", "watermark", "work work"]);
 });
 
 describe("past the bound", () => {
