@@ -32,6 +32,7 @@ import {
 import { outcomeOf, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
 import { activeTraceContext, inSpan } from "./spans.ts";
+import { Spares } from "./spares.ts";
 import { resultReader, type ResultReader } from "./results.ts";
 import type { SubmissionResult } from "./submit/submission.ts";
 import { systemTime, type Time } from "./time.ts";
@@ -65,6 +66,7 @@ export interface Surroundings {
 
 export class Client {
   private readonly coordinators: Coordinators;
+  private readonly spares: Spares;
   private readonly budget: RetryBudget;
   private readonly defaultTimeoutMs: number;
   private readonly read: ResultReader;
@@ -95,6 +97,7 @@ export class Client {
       dial,
       time,
     });
+    this.spares = new Spares(this.coordinators, time);
   }
 
   /**
@@ -217,7 +220,7 @@ export class Client {
     work: (transaction: Transaction) => Promise<T>,
     options: TransactOptions,
   ): Promise<Transacted<T>> {
-    checkFunction(work, "What runs in the transaction");
+    checkFunction(work, "The transaction's callback");
     warnOfUnknown.transact(options);
     const deadline = this.deadline(options, traceContext);
     const run = async (earlier: Earlier) => {
@@ -225,6 +228,7 @@ export class Client {
       const { used } = transaction;
       if (used !== null) return { outcome: returnedBefore(used), began, wasLost: false };
       const outcome = await runOnce(transaction, work);
+      if (outcome.kind === "aborted" && isOfFailedNode(outcome.reason)) this.spares.discard();
       return { outcome, began, wasLost: transaction.wasLost };
     };
     const runInTime = async (earlier: Earlier) => {
@@ -258,7 +262,7 @@ export class Client {
     options: CallOptions = {},
   ): Promise<T> {
     warnOfUnknown.join(options);
-    checkFunction(work, "What runs in the transaction");
+    checkFunction(work, "The transaction's callback");
     const { coordinators, time, defaultTimeoutMs, read } = this;
     const deadline = this.deadline(options, await activeTraceContext());
     return joinWith({ coordinators, time, defaultTimeoutMs, read }, ticket ?? "", work, deadline);
@@ -277,7 +281,7 @@ export class Client {
     warnOfUnknown.lock(options);
     checkName(name, "The name of a lock");
     checkName(options.at, "The option at, the participant that keeps the lock,");
-    checkFunction(work, "What runs under the lock");
+    checkFunction(work, "The lock's callback");
     const deadline = this.deadline({ timeoutMs: timeoutMs || this.defaultTimeoutMs, ...(signal ? { signal } : {}) });
     const submit: LockSurroundings["submit"] = (participant, operation, call) =>
       this.submit({ ...call, branches: [{ participant, operations: [operation] }], retryConflicts: true });
@@ -328,7 +332,7 @@ export class Client {
     checkName(topic, "The topic");
     checkName(options.at, "The option at, the participant with the topic,");
     checkName(options.as, "The option as, the name of the consumer,");
-    checkFunction(handler, "What handles the messages");
+    checkFunction(handler, "The message handler");
     const transact: ConsumerPorts["transact"] = (work, within) => this.transact(work, within);
     await new Consumer({ coordinators, time, connectMs, closed, transact, bodyOf }, topic, options, handler).run();
   }
@@ -391,7 +395,7 @@ export class Client {
 
   private async beginWithin(
     deadline: Deadline,
-    { protocol = this.protocol, initiator = "", key: given, keyAt }: BeginOptions,
+    { protocol = this.protocol, initiator = "", key: given, keyAt, tickets }: BeginOptions,
     whole: Deadline | null,
     { since, forUpdate }: Earlier,
   ): Promise<{ readonly transaction: Transaction; readonly began: number }> {
@@ -399,22 +403,27 @@ export class Client {
     if (given !== undefined) checkName(given, "An idempotency key");
     if (keyAt !== undefined) checkName(keyAt, "The option keyAt");
     const key = given ?? "";
+    const invited = [...(tickets ?? [])];
     const request = () => ({
       protocol,
       initiator,
       since,
       key,
       keyAt: keyAt ?? "",
+      tickets: invited,
       client: "",
       timeoutMs: timeForServer(deadline.leftMs),
       openTimeoutMs: whole === null ? 0 : timeForServer(whole.leftMs),
     });
-    const { answer, from } = await coordinators.call(
-      (transactions) => transactions.begin(deadline, request()),
-      deadline,
-      null,
-      { awaitsParticipant: true },
-    );
+    const begin = () =>
+      coordinators.call((transactions) => transactions.begin(deadline, request()), deadline, null, {
+        awaitsParticipant: true,
+      });
+    // A spare was begun without this call's key, age and trace.
+    const isPlain = since === 0 && key === "" && keyAt === undefined && initiator === "" && !deadline.traceContext;
+    const { answer, from } = await (whole !== null && isPlain && invited.length > 0
+      ? this.spares.takeOr({ protocol, timeoutMs: timeForServer(whole.timeoutMs), tickets: invited }, begin)
+      : begin());
     if (answer.used === null) coordinators.learn(answer.transaction, from);
     const context = {
       coordinators,
@@ -426,6 +435,7 @@ export class Client {
       forUpdate,
       initiator,
       isKeyed: key !== "",
+      tickets: (answer.tickets ?? []).map((ticket, at) => ({ participant: invited[at] ?? "", ticket })),
     };
     const { used, began } = answer;
     const before = used === null ? null : outcomeOf(used, read);
@@ -442,6 +452,10 @@ export class Client {
 /** Whether the same work may succeed later, and it is certain that nothing of it was done. */
 function isForNow(answer: SubmissionResult): boolean {
   return answer.kind === "refused" ? answer.error.retryable : shouldRetry(abortReasonOf(answer));
+}
+
+function isOfFailedNode(reason: AbortReason): boolean {
+  return isOfRestart(reason) || reason === "PARTICIPANT_UNREACHABLE" || reason === "RESOURCE_FAILED";
 }
 
 function isConflict(answer: SubmissionResult): boolean {

@@ -3,6 +3,28 @@
 import { describeCall, FailedCall, FAILURE_HEADER, TICKET_HEADER } from "../runtime/values/index.ts";
 import type { Deadline } from "./deadline.ts";
 
+/** A ticket that came with its transaction's begin. */
+export interface BroughtTicket {
+  readonly participant: string;
+  readonly ticket: string;
+}
+
+export interface CheckedRequest {
+  readonly request: Request;
+  /** A text stays outside the request, from which `fetch` would copy it through a stream. */
+  readonly body: string | null;
+  readonly signal: AbortSignal | null;
+}
+
+/** @throws TypeError as `fetch` would, but before a ticket is taken, so that the transaction can go on */
+export function checkedRequest(url: string | URL, given: RequestInit): CheckedRequest {
+  // A redirect would take the ticket to another host.
+  const init: RequestInit = { redirect: "manual", ...given };
+  const body = typeof init.body === "string" && !/^(GET|HEAD)$/i.test(init.method ?? "GET") ? init.body : null;
+  const request = new Request(url, body === null ? init : { ...init, body: null });
+  return { request, body, signal: init.signal || url instanceof Request ? request.signal : null };
+}
+
 /** The deadline has passed during a call with a ticket. */
 export class LateCall extends FailedCall {}
 
@@ -23,14 +45,14 @@ export function answerWithin<T>(deadline: Deadline, call: string, answer: T | Pr
 /** @param cancel ends the request, and the reading of its response @throws FailedCall; the reason of a signal */
 export async function fetchWith(
   ticket: string,
-  request: Request,
+  { request, body, signal: own }: CheckedRequest,
   deadline: Deadline,
   cancel: AbortController,
 ): Promise<Response> {
   const call = describeCall(request.method, new URL(request.url));
   request.headers.set(TICKET_HEADER, ticket);
-  const signal = AbortSignal.any([request.signal, cancel.signal]);
-  const answer = fetch(request, { signal }).catch((cause: unknown) => {
+  const signal = own === null ? cancel.signal : AbortSignal.any([own, cancel.signal]);
+  const answer = fetch(request, { signal, body }).catch((cause: unknown) => {
     signal.throwIfAborted();
     throw FailedCall.unanswered(call, cause);
   });

@@ -18,6 +18,10 @@ const positive = expecting("a number above 0", (value) => Number(value) > 0);
 const count = expecting("a number that is not negative", (value) => Number(value) >= 0);
 const wholeNumber = expecting("a whole number", (value) => Number.isInteger(Number(value)) && Number(value) >= 0);
 const text = expecting("a text", (value) => typeof value === "string");
+const names = expecting(
+  "a list of participants' names",
+  (value) => Array.isArray(value) && value.every((name) => typeof name === "string" && name !== ""),
+);
 // A text such as "false" would count as true.
 const flag = expecting("true or false", (value) => typeof value !== "string" || /^(true|1|)$/i.test(value));
 const timeout = expecting(
@@ -40,6 +44,7 @@ const checks: ReadonlyMap<string, Check> = new Map(
     rows: wholeNumber,
     protocol: text,
     initiator: text,
+    tickets: names,
     retryConflicts: flag,
     forUpdate: flag,
     bigint: flag,

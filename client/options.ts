@@ -64,6 +64,11 @@ export interface BeginOptions extends CallOptions {
   readonly protocol?: string;
   /** The participant whose `last` statement also begins the commit, if the protocol allows it. */
   readonly initiator?: string;
+  /**
+   * The participants whose services the transaction will call, once for each call. Their tickets come with the begin,
+   * which saves a round trip for each. A participant that is named and not called still has to vote.
+   */
+  readonly tickets?: readonly string[];
 }
 
 export interface TransactOptions extends BeginOptions {
@@ -108,10 +113,11 @@ export const warnOfUnknown = {
     answerWhen: true,
   }),
   branch: optionNames<SubmitOptions["branches"][number]>("A branch", { participant: true, operations: true }),
-  begin: optionNames<BeginOptions>("begin", { ...ofTransaction, initiator: true }),
+  begin: optionNames<BeginOptions>("begin", { ...ofTransaction, initiator: true, tickets: true }),
   transact: optionNames<TransactOptions>("transact", {
     ...ofTransaction,
     initiator: true,
+    tickets: true,
     attempts: true,
     retryConflicts: true,
   }),

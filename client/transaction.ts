@@ -10,10 +10,7 @@ import {
   toSqlOperation,
   withoutTickets,
   type BranchOperation,
-  type NativeOption,
-  type Parameters,
   type Result,
-  type SqlStatement,
 } from "../runtime/values/index.ts";
 import { timeForServer } from "../service/grpc/index.ts";
 import {
@@ -25,46 +22,16 @@ import {
 } from "../service/index.ts";
 import type { KnownCoordinator, Coordinators } from "./connection/coordinators.ts";
 import { Deadline, LONGEST_MS } from "./deadline.ts";
-import { optionNames } from "./option-names.ts";
-import { answerWithin, fetchWith, LateCall } from "./invite.ts";
+import { warnOfUnknown, type Branch, type CallOptions, type CommitOptions, type LastOption } from "./branch.ts";
+import { answerWithin, checkedRequest, fetchWith, LateCall, type BroughtTicket } from "./invite.ts";
 import { AlreadyCommitted, outcomeOf, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
 import type { ResultReader } from "./results.ts";
 import { inSpan } from "./spans.ts";
 import type { Time } from "./time.ts";
-import {
-  jsonOf,
-  toBranchOperation,
-  type Fence,
-  type MessageOptions,
-  type Operation,
-  type Arguments,
-} from "./values.ts";
+import { jsonOf, toBranchOperation } from "./values.ts";
 
-const ofWork = { timeoutMs: true, signal: true, last: true } as const;
-const warnOfUnknown = {
-  sql: optionNames<CallOptions & LastOption & Pick<SqlStatement, "expect" | "forUpdate"> & NativeOption>("sql", {
-    ...ofWork,
-    expect: true,
-    forUpdate: true,
-    native: true,
-  }),
-  send: optionNames<CallOptions & LastOption & MessageOptions>("send", { ...ofWork, key: true, delayMs: true }),
-  call: optionNames<CallOptions & LastOption>("call", ofWork),
-  commit: optionNames<CommitOptions>("commit", { timeoutMs: true, signal: true, value: true }),
-  run: optionNames<CallOptions & LastOption>("run", ofWork),
-} as const;
-
-export interface CallOptions {
-  /** In milliseconds. Default: the client's. */
-  readonly timeoutMs?: number;
-  readonly signal?: AbortSignal;
-}
-
-export interface CommitOptions extends CallOptions {
-  /** For a transaction with an idempotency key: a JSON value for those who use the key again. Default: none. */
-  readonly value?: unknown;
-}
+export type { Branch, CallOptions, CommitOptions, LastOption };
 
 export interface TransactionContext {
   readonly coordinators: Coordinators;
@@ -83,69 +50,8 @@ export interface TransactionContext {
   readonly isKeyed: boolean;
   /** The ticket with which this client has joined it; absent: this client has begun it. */
   readonly ticket?: string;
-}
-
-export interface Branch {
-  /**
-   * Executes one statement in this participant's branch. It sees the changes of earlier statements, which nobody else
-   * sees before the commit. Statements at one participant run in the order of the calls.
-   *
-   * With `last`, at the transaction's initiator, the statement waits for all others, begins the commit, and returns
-   * when the transaction has ended; `commit` then returns the outcome. If the answer is lost, `commit` aborts the
-   * transaction unless it is already decided, and returns its outcome.
-   *
-   * @throws TransactionAborted if the transaction has ended; NemconError OPERATION_FAILED if only the statement failed
-   * and the branch is unchanged; DEADLINE_EXCEEDED, and then the transaction is aborted, because nobody knows whether
-   * the statement ran
-   */
-  sql(
-    statement: string,
-    parameters?: Parameters,
-    options?: CallOptions & Pick<SqlStatement, "expect" | "forUpdate"> & LastOption & NativeOption,
-  ): Promise<Result>;
-  /**
-   * Calls an operation that the participant's owner has defined, in place of SQL.
-   *
-   * @returns what the operation returns @throws as `sql`
-   */
-  call(operation: string, given?: Arguments, options?: CallOptions & LastOption): Promise<Result>;
-  /**
-   * Adds a message to a topic of this participant. Consumers get it once the transaction has committed, and never if it
-   * aborts. The body is any JSON value.
-   *
-   * @throws as `sql`; NemconError INVALID_REQUEST if the body has no JSON form
-   */
-  send(topic: string, body: unknown, options?: CallOptions & MessageOptions & LastOption): Promise<void>;
-  /**
-   * Aborts the transaction (LOCK_LOST) if somebody else has held the lock since, as far as this participant knows: as it
-   * keeps the lock, or has seen a later fence. Call it before the statements that the lock protects.
-   *
-   * @throws as `sql`
-   */
-  fence(lock: Fence, options?: CallOptions): Promise<void>;
-  /**
-   * Lets the service that owns this participant's database do a part of the transaction with its own code. `call` gets a
-   * ticket, takes it to the service by any transport, and waits for the answer. The transaction commits only if the
-   * service has joined with the ticket and finished; if `call` throws, it aborts (docs/use/tickets.md). It also aborts
-   * if `call` outlasts `timeoutMs` or the deadline of `transact`, or if the signal aborts.
-   *
-   * @returns what `call` returns
-   * @throws what `call` throws; TransactionAborted in its place if the service lost a conflict or was too slow; as `sql`
-   */
-  invite<T>(call: (ticket: string) => T | PromiseLike<T>, options?: CallOptions): Promise<T>;
-  /**
-   * As `invite`, by `fetch` with the ticket in the header Nemcon-Ticket. Redirects are followed only if `init` says so.
-   *
-   * @throws TransactionAborted if there is no answer, or its status is not 2xx: its `cause` is the error or the response
-   */
-  fetch(url: string | URL, init?: RequestInit, options?: CallOptions): Promise<Response>;
-  /** Executes an operation in the form in which `submit` takes it. @throws as `sql` */
-  run(operation: Operation, options?: CallOptions & LastOption): Promise<Result>;
-}
-
-export interface LastOption {
-  /** Whether this operation begins the commit: see `sql`. Default false. */
-  readonly last?: boolean;
+  /** The tickets that came with the begin. */
+  readonly tickets?: readonly BroughtTicket[];
 }
 
 /** After these errors nobody knows whether the work was done. All others come from a server that did nothing. */
@@ -165,6 +71,7 @@ type Last = "open" | "called" | "lost";
 export class Transaction {
   readonly id: string;
   private readonly context: TransactionContext;
+  private readonly unusedTickets: BroughtTicket[];
   private over: Outcome | null = null;
   private ending: Promise<Outcome> | null = null;
   private last: Last = "open";
@@ -185,6 +92,7 @@ export class Transaction {
     this.id = id;
     this.context = context;
     this.over = used;
+    this.unusedTickets = [...(context.tickets ?? [])];
     if (used === null && context.ticket === undefined) context.coordinator.endpoint.open.add(id);
   }
 
@@ -208,22 +116,32 @@ export class Transaction {
     checkName(participant, "The participant of a branch");
     const send = async (convert: () => BranchOperation, options: CallOptions & LastOption = {}): Promise<Result> => {
       const { timeoutMs, signal, last = false } = options;
-      this.checkOpen();
-      if (this.ending !== null || this.over !== null || this.last !== "open")
-        throw new NemconError("NOT_ACTIVE", `${this.id} takes no more work: its commit has started.`);
+      this.checkTakesWork();
       const converted = convert();
       const deadline = this.deadline(timeoutMs, signal);
       const execute = (): Promise<Result> => this.execute(participant, converted, deadline, last);
       const before = this.tails.get(participant);
-      const result = last ? this.endWith(execute) : (before ?? Promise.resolve()).then(execute);
+      const result = last ? this.endWith(execute, deadline) : (before ?? Promise.resolve()).then(execute);
       this.tails.set(participant, this.track(result));
       return result;
     };
     const run: Branch["run"] = (operation, options) => send(() => toBranchOperation(operation), options);
+    const takeTicket = async (options: CallOptions): Promise<string> => {
+      const at = this.unusedTickets.findIndex((each) => each.participant === participant);
+      const brought = this.unusedTickets[at];
+      // After the deadline the request fails, before any service is called.
+      if (brought === undefined || this.context.deadline?.leftMs === 0)
+        return String((await send(ticketOperation, options)).rows[0]?.[0]);
+      this.checkTakesWork();
+      this.unusedTickets.splice(at, 1);
+      await this.tails.get(participant);
+      this.checkOpen();
+      return brought.ticket;
+    };
     const invite = <T>(call: (ticket: string) => T | PromiseLike<T>, options: CallOptions): Promise<T> => {
       const whole = this.context.ticket === undefined ? this.context.deadline : null;
       const hasAllTime = whole !== null && (options.timeoutMs ?? LONGEST_MS) >= whole.leftMs;
-      const result = this.invite(participant, send(ticketOperation, options), call, hasAllTime);
+      const result = this.invite(participant, takeTicket(options), call, hasAllTime);
       void this.track(result);
       return result;
     };
@@ -233,13 +151,12 @@ export class Transaction {
         return run(operation, options);
       },
       invite: async (call, options = {}) => {
-        checkFunction(call, "What takes the ticket to the service");
+        checkFunction(call, "The callback that sends the ticket to the service");
         const deadline = this.deadline(options.timeoutMs ?? LONGEST_MS, options.signal);
         return invite((ticket) => answerWithin(deadline, "it", call(ticket)), options);
       },
       fetch: async (url, init = {}, options = {}) => {
-        // A redirect would take the ticket to another host.
-        const request = new Request(url, { redirect: "manual", ...init });
+        const request = checkedRequest(url, init);
         const deadline = this.deadline(options.timeoutMs, options.signal);
         const cancel = new AbortController();
         const call = (ticket: string) =>
@@ -311,11 +228,11 @@ export class Transaction {
    */
   private async invite<T>(
     participant: string,
-    given: Promise<Result>,
+    given: Promise<string>,
     call: (ticket: string) => T | PromiseLike<T>,
     hasAllTime: boolean,
   ): Promise<T> {
-    const ticket = String((await given).rows[0]?.[0]);
+    const ticket = await given;
     const underWay = { participant };
     this.calls.add(underWay);
     try {
@@ -360,12 +277,13 @@ export class Transaction {
   }
 
   /** Waits for all other statements first: if one of them failed, the commit could no longer be stopped. */
-  private async endWith(execute: () => Promise<Result>): Promise<Result> {
+  private async endWith(execute: () => Promise<Result>, deadline: Deadline): Promise<Result> {
     const { open } = this.context.coordinator.endpoint;
     this.last = "called";
     try {
       const failed = await this.failedOfRunning();
       if (failed !== undefined) throw failed.reason;
+      if (this.unusedTickets.length > 0) await this.returnTickets(deadline);
       open.delete(this.id);
       return await execute();
     } catch (thrown) {
@@ -392,6 +310,7 @@ export class Transaction {
 
   private async endWithin(deadline: Deadline, value: unknown): Promise<Outcome> {
     const failed = await this.failedOfRunning();
+    if (this.over === null && this.unusedTickets.length > 0) await this.returnTickets(deadline);
     if (this.over !== null) return this.over;
     // If the last statement never arrived, a commit would leave it out.
     if (this.isLastLost) return this.abort({ timeoutMs: Math.max(1, deadline.leftMs) });
@@ -407,7 +326,7 @@ export class Transaction {
         `${this.id} is committed by the last statement at ${initiator}, which was not done, and is aborted now. Give that statement { last: true }, or begin without an initiator.`,
       );
     }
-    // The coordinator has aborted it by now, and a commit would have no time to hear that.
+    // The coordinator aborts it about now, and a commit would have no time to hear that.
     if (this.last === "open" && this.context.deadline?.leftMs === 0) {
       const detail = `its client asked for no commit within its ${this.context.deadline.timeoutMs} ms`;
       return this.giveUp(detail, "TIMEOUT");
@@ -561,6 +480,24 @@ export class Transaction {
     coordinator.endpoint.open.delete(this.id);
     coordinators.giveUp(coordinator.endpoint, this.id);
     return this.over;
+  }
+
+  /** The commit needs a service for every ticket that was not returned. */
+  private async returnTickets(deadline: Deadline): Promise<void> {
+    const { coordinators, coordinator, read } = this.context;
+    const giveBack = async ({ ticket }: BroughtTicket): Promise<void> => {
+      const request = { ticket, failed: "", unused: true };
+      const { answer } = await coordinators.call((one) => one.leave(deadline, request), deadline, coordinator);
+      if (answer !== null) this.ended(outcomeOf(answer, read));
+    };
+    // After a failure the commit aborts, and says why.
+    await Promise.allSettled(this.unusedTickets.splice(0).map(giveBack));
+  }
+
+  private checkTakesWork(): void {
+    this.checkOpen();
+    if (this.ending !== null || this.over !== null || this.last !== "open")
+      throw new NemconError("NOT_ACTIVE", `${this.id} takes no more work: its commit has started.`);
   }
 
   private checkOpen(): void {

@@ -269,7 +269,7 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
     metrics: () => coordinator.metrics(),
     waiting: () => waitingTransactions(operated),
     isNeeded,
-    active: () => coordinator.sessions.all(),
+    active: () => coordinator.sessions.shown(),
     serving: () => reconfiguration.follow(),
     drain: () => coordinator.drain(),
     answerWaiting: () => {
@@ -287,7 +287,7 @@ function watch({ log, closing }: NodeHost, coordinator: Coordinator): void {
     if (refused !== null)
       log.warn(
         refused,
-        `More is asked for than can be answered in time: ${refused.refused} requests were refused in ${REFUSALS_MS / 1_000} s`,
+        `The coordinator is overloaded: ${refused.refused} requests were refused in ${REFUSALS_MS / 1_000} s`,
       );
   }, REFUSALS_MS).unref();
   const unanswered = setTimeout(() => warnOfUnanswered(log, coordinator.earlier.waitingFor), ANSWERED_MS).unref();
@@ -311,7 +311,7 @@ function warnOfStaying(log: Log, { version, acceptors, reason }: GroupEntry): vo
   const names = acceptors.map(({ node, address }) => `${node}@${address}`);
   log.warn(
     { version, acceptors: names, reason },
-    `Other acceptors are in force than the configuration names: an operator named ${names.join(", ")}. Put the same into the configuration.`,
+    `The acceptors in use differ from the configuration: an operator named ${names.join(", ")}. Put the same acceptors into the configuration.`,
   );
 }
 
@@ -320,7 +320,7 @@ function warnOfUnanswered(log: Log, participants: readonly NodeId[]): void {
   if (participants.length === 0) return;
   log.warn(
     { participants },
-    `What was under way when this coordinator was killed, or replaced, is kept at all nodes until ${participants.join(", ")} can say what became of it. Start those that are down. Where one is lost, restore a copy of it or retire it; where one has a branch in doubt, end that (docs/operate/recovery.md).`,
+    `All nodes keep the transactions that were in flight when this coordinator was killed or replaced, until ${participants.join(", ")} can report their outcomes. Start the participants that are down. Restore or retire a participant that is lost, and resolve any branch that stays in doubt (docs/operate/recovery.md).`,
   );
 }
 

@@ -8,7 +8,15 @@ export * from "./record.ts";
 export * from "./transaction.ts";
 export * from "./registry.ts";
 export { decisionOfRow, isForced, isLost, reportersOf, withRemark } from "./heuristic.ts";
-export { convoyMemberText, didOf, endedConvoyRemark, purposeOf, READ_DETAIL, reportText } from "./stored-texts.ts";
+export {
+  convoyMemberText,
+  didOf,
+  endedConvoyRemark,
+  purposeOf,
+  READ_DETAIL,
+  reportText,
+  SPARE_DETAIL,
+} from "./stored-texts.ts";
 export { promiseAfter, type ConvoyPromise } from "./paxos-commit/convoy.ts";
 export { recordsOfFound } from "./two-phase/found-branch.ts";
 export { sharedFor } from "./shared.ts";

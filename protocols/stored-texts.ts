@@ -40,7 +40,9 @@ export type Purpose =
   | { readonly kind: "convoy-member"; readonly convoy: TransactionId }
   | { readonly kind: "convoy" }
   /** A branch that was opened to read, and then aborted. */
-  | { readonly kind: "read" };
+  | { readonly kind: "read" }
+  /** A transaction that a client had begun ahead, and did not use. */
+  | { readonly kind: "spare" };
 
 const dids: readonly Did[] = ["committed", "rolled back", "mixed", "unknown"];
 const classifications: readonly Classification[] = ["HEURISTIC_ROLLBACK", "HEURISTIC_COMMIT", "HEURISTIC_MIXED"];
@@ -51,6 +53,8 @@ const ENDED_CONVOY = /\(a convoy of \d+ transactions(, which then ran one by one
 
 /** The detail of `{ kind: "read" }`. */
 export const READ_DETAIL = "it was only to read";
+/** The detail of `{ kind: "spare" }`. */
+export const SPARE_DETAIL = "its client had begun it ahead, and did not use it";
 
 /** A report as it is sent in an acknowledgement, and stored in the branch's outcome: `rolled back: disk was replaced`. */
 export function reportText(did: Did, reason: string): string {
@@ -110,6 +114,7 @@ export function purposeOf(outcome: string, detail: OutcomeRow["detail"]): Purpos
   if (outcome === "committed" && detail.startsWith(IN_CONVOY))
     return { kind: "convoy-member", convoy: detail.slice(IN_CONVOY.length) };
   if ((outcome === "committed" || outcome === "aborted") && ENDED_CONVOY.test(detail)) return { kind: "convoy" };
+  if (detail === SPARE_DETAIL) return { kind: "spare" };
   return { kind: detail === READ_DETAIL ? "read" : "transaction" };
 }
 

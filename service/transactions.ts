@@ -65,6 +65,10 @@ export interface BeginRequest {
   readonly key: string;
   /** The participant that holds the key, and alone is asked for it; empty: each one that the transaction changes does. */
   readonly keyAt?: string;
+  /** The participants whose services will be called. The answer brings a ticket for each entry. */
+  readonly tickets?: readonly string[];
+  /** The client begins it ahead, and uses it or returns it by `leave` within a second (client/spares.ts). */
+  readonly spare?: boolean;
   /** The client that keeps it open (coordinator/transactions/client-presence.ts); empty: only times end it if its client dies. */
   readonly client: string;
 }
@@ -76,10 +80,15 @@ export interface Begun {
   readonly idleTimeoutMs: number;
   /** When it began, in microseconds of a clock shared by all coordinators. In a conflict the older one wins. */
   readonly began: number;
-  /** The outcome of the transaction that has used the key; then none was begun. null: the key is free, or there is none. */
+  /**
+   * The outcome of the transaction that has used the key; then none was begun. With `tickets` it may also be the abort of
+   * the new transaction. null: the new transaction is open.
+   */
   readonly used: TransactionOutcome | null;
   /** The request's `keyAt`, if the transaction has its key there. */
   readonly keyAt?: string;
+  /** In the order of the request's `tickets`. Coordinators before 0.13.0 give none. */
+  readonly tickets?: readonly string[];
 }
 
 export interface ExecuteRequest {
@@ -104,6 +113,10 @@ export interface LeaveRequest {
   readonly ticket: string;
   /** How the holder's work has failed; empty: it has not. */
   readonly failed: string;
+  /** The caller who began the transaction returns a ticket that it has sent to no service. */
+  readonly unused?: boolean;
+  /** With `unused`: the caller returns the whole transaction, which it has begun as a spare. */
+  readonly spare?: boolean;
 }
 
 export interface Executed {

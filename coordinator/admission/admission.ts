@@ -110,14 +110,24 @@ export class Admission {
     const { interactive } = this.most;
     let why = this.fullness(underway, caller);
     if (open >= interactive && !shares.isBelowShare(caller, interactive))
-      why ??= `${open} transactions are open, and ${interactive} may be`;
+      why ??= `${open} transactions are open, and the limit is ${interactive}`;
     // A single participant at its limit is ignored. If most are, the transaction's first work would be refused anyway.
     const full = limits.filter((limit) => limit.isFull);
     if (full.length * 2 > limits.length)
-      why ??= `${full.length} of ${limits.length} participants answer no more in time`;
+      why ??= `${full.length} of ${limits.length} participants can't answer more requests in time`;
     if (why === null) return;
     this.refused += 1;
     throw overloaded(why, Math.min(BEGIN_HINT_MS, ...full.map((limit) => limit.retryAfterMs(this.nowMs()))));
+  }
+
+  /**
+   * Checks that a spare takes no room that another transaction may need. Its refusal is not counted, since no work fails.
+   *
+   * @throws NemconError OVERLOADED
+   */
+  checkSpare(underway: number, caller: string): void {
+    const isBusy = underway >= this.most.interactive / 2 || this.limits.values().some(({ isFull }) => isFull);
+    if (isBusy || this.rateOf(caller) !== null) throw overloaded("there is no room for a spare", BEGIN_HINT_MS);
   }
 
   /** Counts a transaction for the caller's rate. @throws NemconError OVERLOADED, with the time after which it may begin */
@@ -139,7 +149,7 @@ export class Admission {
     if (this.bytes === 0 || this.bytes + sizeBytes <= WORK_BYTES) return;
     if (this.work.isBelowShare(caller, WORK_BYTES)) return;
     this.refused += 1;
-    throw overloaded(`work of ${this.bytes} bytes is under way, and ${WORK_BYTES} may be`, SIZE_HINT_MS);
+    throw overloaded(`${this.bytes} bytes of operations are in flight, and the limit is ${WORK_BYTES}`, SIZE_HINT_MS);
   }
 
   /** Transactions that wait for an answer of this participant. */
@@ -243,7 +253,7 @@ export class Admission {
     const { all } = this.most;
     return underway < all || this.transactions.isBelowShare(caller, all)
       ? null
-      : `${underway} transactions are under way, and ${all} may be`;
+      : `${underway} transactions are in flight, and the limit is ${all}`;
   }
 
   private limitOf(participant: NodeId): ConcurrencyLimit {
@@ -260,7 +270,7 @@ export class Admission {
 function overloaded(why: string, retryAfterMs: number): NemconError {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
-  const message = `Too much to do: ${why}. Nothing was begun; try again in ${retryAfterMs} ms.`;
+  const message = `Overloaded: ${why}. Nothing was begun; retry in ${retryAfterMs} ms.`;
   const error = new NemconError("OVERLOADED", message, { retryAfterMs });
   Error.stackTraceLimit = stackTraceLimit;
   return error;

@@ -46,7 +46,7 @@ import { KeySearch } from "../transactions/key-search.ts";
 import type { KeyedSubmission, UsedKey } from "../transactions/keyed.ts";
 import type { ExecutedWork } from "../transactions/sessions.ts";
 import { hasRun } from "../transactions/shared-branch.ts";
-import type { GivenTicket } from "../transactions/tickets.ts";
+import { ticketsIn, type GivenTicket } from "../transactions/tickets.ts";
 import { Watchers } from "./watchers.ts";
 import type { Coordinator } from "../coordinator.ts";
 
@@ -159,7 +159,31 @@ export class LocalTransactions implements TransactionService {
     return submits.submitWithKey(call, onOutcome);
   }
 
-  async begin(caller: Caller, { protocol, openTimeoutMs, key, keyAt = "", ...request }: BeginRequest): Promise<Begun> {
+  async begin(caller: Caller, request: BeginRequest): Promise<Begun> {
+    const { sessions, interactive, engine } = this.coordinator;
+    const { tickets: participants = [] } = request;
+    if (participants.length > limits.ticketsPerTransaction)
+      throw new NemconError(
+        "TOO_MANY_OPERATIONS",
+        `The begin asks for ${participants.length} tickets, and a transaction may have ${limits.ticketsPerTransaction}.`,
+      );
+    const begun = await this.open(caller, request);
+    const session = sessions.get(begun.transaction);
+    if (participants.length === 0 || session === undefined) return begun;
+    const before = this.keyIn(session.id, ...participants);
+    const nodes = participants.map((participant) => engine.services.nodeOf(participant));
+    const given = await interactive.tickets.giveAll(session, nodes, request.timeoutMs);
+    if (given.kind !== "aborted") return { ...begun, tickets: ticketsIn(given.result) };
+    return {
+      ...begun,
+      used: await this.earlierCommitOr(caller, before, aborted(session.id, given.reason, given.detail)),
+    };
+  }
+
+  private async open(
+    caller: Caller,
+    { protocol, openTimeoutMs, key, keyAt = "", ...request }: BeginRequest,
+  ): Promise<Begun> {
     const { engine, interactive } = this.coordinator;
     const { identity, traceContext } = caller;
     checkKeyHome(key, keyAt);
@@ -285,7 +309,7 @@ export class LocalTransactions implements TransactionService {
       throw new NemconError("INVALID_REQUEST", `Only the caller who began ${transaction} can begin its commit.`);
     const held = interactive.tickets.held(session, ticket);
     if (this.isCaller(caller, held.holder, participant)) return held;
-    throw new NemconError("CALLER_REFUSED", "Another caller has joined with this ticket: only that one can use it.");
+    throw new NemconError("CALLER_REFUSED", "Another caller has joined with this ticket: only that caller can use it.");
   }
 
   async join({ identity }: Caller, text: string): Promise<JoinedTicket> {
@@ -295,7 +319,10 @@ export class LocalTransactions implements TransactionService {
     return { transaction: session.id, participant: engine.services.serviceOf(ticket.participant) };
   }
 
-  async leave(caller: Caller, { ticket: text, failed }: LeaveRequest): Promise<TransactionOutcome | null> {
+  async leave(
+    caller: Caller,
+    { ticket: text, failed, unused, spare }: LeaveRequest,
+  ): Promise<TransactionOutcome | null> {
     const { checks, interactive, sessions, queries } = this.coordinator;
     const transaction = checkTicket(text);
     checks.mine(transaction);
@@ -304,9 +331,16 @@ export class LocalTransactions implements TransactionService {
       if (state === "aborted" || state === "aborting") return aborted(transaction, reason || "CANCELLED", detail);
     }
     const { session, ticket } = interactive.tickets.find(text);
-    if (ticket.state !== "given" && !this.isCaller(caller, ticket.holder, ""))
-      throw new NemconError("CALLER_REFUSED", "Another caller has joined with this ticket: only that one can leave.");
-    const left = await interactive.tickets.leave(session, ticket, failed);
+    const isReturned = unused === true && failed === "";
+    if (isReturned) this.checkOwner(caller, transaction);
+    else if (ticket.state !== "given" && !this.isCaller(caller, ticket.holder, ""))
+      throw new NemconError(
+        "CALLER_REFUSED",
+        "Another caller has joined with this ticket: only that caller can leave.",
+      );
+    const left = await (isReturned
+      ? interactive.tickets.takeBack(session, ticket, spare)
+      : interactive.tickets.leave(session, ticket, failed));
     return left?.kind === "aborted" ? aborted(transaction, left.reason, left.detail) : null;
   }
 
@@ -332,7 +366,7 @@ export class LocalTransactions implements TransactionService {
     if (owner === null || this.isCaller(caller, owner, participant)) return;
     throw new NemconError(
       "CALLER_REFUSED",
-      `${transaction} was begun by another caller: only that one can go on with it.`,
+      `${transaction} was begun by another caller: only that caller can go on with it.`,
     );
   }
 

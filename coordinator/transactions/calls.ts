@@ -40,6 +40,8 @@ export interface BeginCall {
   readonly key?: TransactionKey | null;
   /** The participant that holds the key; "": each one that it changes does. */
   readonly keyAt?: NodeId;
+  /** Its client begins it ahead (client/spares.ts). */
+  readonly spare?: boolean;
   /** The client that keeps it open (client-presence.ts); empty: not known. */
   readonly client?: string;
   /** The caller's trace context; absent: none. */

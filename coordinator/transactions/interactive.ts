@@ -60,6 +60,7 @@ export class InteractiveTransactions {
       client = "",
       traceContext,
       caller = "",
+      spare = false,
     }: BeginCall = {},
   ): {
     readonly id: TransactionId;
@@ -76,6 +77,7 @@ export class InteractiveTransactions {
     }
     this.runner.checkServing();
     this.runner.checkNeeds(protocol, []);
+    if (spare) this.admission.checkSpare(this.runner.underway, caller);
     this.admission.checkBegin(
       this.runner.underway,
       this.sessions.size - this.runner.enlistments.size,
@@ -90,6 +92,7 @@ export class InteractiveTransactions {
       timeoutMs,
       began,
       isRetry: since !== 0,
+      isSpare: spare,
       openMs,
       key,
       keyAt: keyAt === "" ? null : this.engine.services.nodeOf(keyAt),
@@ -99,7 +102,7 @@ export class InteractiveTransactions {
     });
     this.options.recent.begun(id, caller, key?.key ?? "");
     this.options.spans?.begun(id, protocol, traceContext);
-    this.options.queries.changed([id]);
+    if (!spare) this.options.queries.changed([id]);
     return { id, protocol, idleMs: this.options.times.idleMs, began };
   }
 
@@ -124,7 +127,7 @@ export class InteractiveTransactions {
     if (session.isEnding)
       throw new NemconError(
         "NOT_ACTIVE",
-        `${id} takes no more work: its last work is under way, and begins its commit.`,
+        `${id} takes no more work: its last work is in flight, and begins its commit.`,
       );
     if (last) this.checkLast(session, participant);
     const members = new Set([...session.branches.keys(), participant]);
@@ -243,7 +246,7 @@ export class InteractiveTransactions {
     if (this.sessions.isBusy(session))
       throw new NemconError(
         "NOT_ACTIVE",
-        `${session.id} still has operations under way: wait for their answers, then commit.`,
+        `${session.id} still has operations in flight: wait for their answers, then commit.`,
       );
   }
 

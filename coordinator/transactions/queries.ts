@@ -62,7 +62,7 @@ export class Queries {
 
   /**
    * Lists the transactions that clients have begun. What a coordinator did beside them is left out: reads in a branch,
-   * tries that found their idempotency key used, and convoys that have ended.
+   * tries that found their idempotency key used, unused spares, and convoys that have ended.
    *
    * @param token `next` of the previous page; "" for the first page. @throws NemconError INVALID_REQUEST
    */
@@ -80,7 +80,7 @@ export class Queries {
     const status = this.statusNow(id);
     if (status === null || status.reason === "KEY_USED") return null;
     const { kind } = purposeOf(status.state, status.detail);
-    return kind === "read" || kind === "convoy" ? null : status;
+    return kind === "read" || kind === "convoy" || kind === "spare" ? null : status;
   }
 
   /** What a transaction in its commit waits for, as text for people; "": nothing is known to be missing. */
@@ -121,7 +121,7 @@ export class Queries {
   }
 
   openIds(): TransactionId[] {
-    return [...[...this.sessions.all()].map((session) => session.id), ...this.engine.liveIds()];
+    return [...[...this.sessions.shown()].map((session) => session.id), ...this.engine.liveIds()];
   }
 
   /** The status with the participant names that clients use, as far as it is in memory. It may not be durable yet. */

@@ -32,7 +32,7 @@ import type { Queries } from "./queries.ts";
 import type { RecentTransactions } from "./recent.ts";
 import { WaitingRetries } from "./retries.ts";
 import type { Session, Sessions } from "./sessions.ts";
-import { READ } from "./status.ts";
+import { READ, UNUSED_SPARE } from "./status.ts";
 
 /** Shows transactions as spans of OpenTelemetry (runtime/node/spans.ts). */
 export interface TransactionSpans {
@@ -202,7 +202,7 @@ export class TransactionRunner {
     const branches = this.sessions.plans(session);
     this.sessions.end(session, cause);
     this.admission.end(transaction);
-    if (cause !== READ) this.counts.aborted(protocol, cause.reason);
+    if (cause !== READ && cause !== UNUSED_SPARE) this.counts.aborted(protocol, cause.reason);
     this.options.spans?.decided(transaction, { outcome: "aborted", reason: cause.reason });
     const enlistment = this.enlistments.get(transaction);
     this.enlistments.delete(transaction);

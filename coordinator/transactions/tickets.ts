@@ -21,6 +21,7 @@ import {
 import { LocalTurns, STUCK_TURN } from "./local-turns.ts";
 import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
 import { CALLER, SharedBranch } from "./shared-branch.ts";
+import { UNUSED_SPARE } from "./status.ts";
 
 export interface GivenTicket {
   readonly hash: string;
@@ -36,6 +37,8 @@ export interface GivenTicket {
   joinsInSql: boolean;
   /** Whether its holder has done any work through the coordinator. */
   hasWorked: boolean;
+  /** Whether it has left without a holder, by `takeBack`. */
+  isReturned?: boolean;
 }
 
 export interface TicketsOptions {
@@ -89,6 +92,40 @@ export class Tickets {
     return { kind: "done", result: packResults([{ rowsAffected: 1, columns: ["ticket"], rows: [[text]] }]) };
   }
 
+  /**
+   * Makes the tickets of a new transaction, at all their participants at once.
+   *
+   * @returns a result for each, as `give` does @throws NemconError, after the transaction's abort
+   */
+  async giveAll(session: Session, participants: readonly NodeId[], timeoutMs: number): Promise<ExecutedWork> {
+    const all = await Promise.all(
+      participants.map((node) => this.give(session, node, timeoutMs, session.caller)),
+    ).catch((thrown: unknown) => {
+      if (NemconError.is(thrown))
+        this.abort(session, { reason: "CANCELLED", detail: thrown.message, participant: null });
+      throw thrown;
+    });
+    const results = all.flatMap((given) => (given.kind === "done" ? unpackResults(given.result) : []));
+    return all.find(({ kind }) => kind !== "done") ?? { kind: "done", result: packResults(results) };
+  }
+
+  /**
+   * Lets the transaction commit without a ticket that no service was sent. If a service has tried to join with it in the
+   * database nevertheless, the participant keeps that part, and its vote needs it to be prepared.
+   *
+   * @param isWhole whether the transaction is a spare, and is returned with it
+   * @returns null: the transaction goes on @throws NemconError
+   */
+  async takeBack(session: Session, ticket: GivenTicket, isWhole = false): Promise<ExecutedWork | null> {
+    if (isWhole && !session.isSpare) throw refused(`${session.id} was not begun as a spare: abort it.`);
+    if (isWhole) return this.abort(session, UNUSED_SPARE);
+    if (ticket.state !== "given" && !ticket.isReturned)
+      throw refused("A service has joined with this ticket, so it can't be returned.");
+    [ticket.state, ticket.isReturned] = ["left", true];
+    const told = ticket.joinsInSql ? await this.tell(session, ticket, { act: "release", failure: "" }, 0) : null;
+    return told?.kind === "done" ? null : told;
+  }
+
   /** Aborts the transaction, since work under a ticket has failed. The participant is asked first: it may know why. */
   async fail(session: Session, about: Pick<GivenTicket, "participant" | "giver">, how: string): Promise<ExecutedWork> {
     const { participant } = about;
@@ -110,6 +147,7 @@ export class Tickets {
   join(text: string, holder: string): { readonly session: Session; readonly ticket: GivenTicket } {
     const { session, ticket } = this.find(text);
     if (session.isEnding) throw refused(`The commit of ${session.id} has started.`);
+    if (ticket.isReturned) throw refused("The caller has returned this ticket as unused.");
     if (ticket.state !== "given") {
       this.abort(
         session,
@@ -173,7 +211,7 @@ export class Tickets {
 
   /** @param failed empty: the holder has done its part @returns null: the transaction goes on @throws NemconError */
   async leave(session: Session, ticket: GivenTicket, failed: string): Promise<ExecutedWork | null> {
-    if (ticket.state === "given") throw refused("Nobody has joined with this ticket.");
+    if (ticket.state === "given" || ticket.isReturned) throw refused("Nobody has joined with this ticket.");
     if (failed !== "") return this.fail(session, ticket, failed);
     if (ticket.state === "joined" && ticket.joinsInSql && ticket.hasWorked) {
       const told = await this.tell(session, ticket, { act: "release", failure: "" }, 0);
@@ -225,6 +263,11 @@ export class Tickets {
   private cause(participant: NodeId, why: string): Cause {
     return { reason: "NOT_JOINED", detail: `${this.options.serviceOf(participant)}: ${why}`, participant };
   }
+}
+
+/** The tickets in the result of `give` or `giveAll`. */
+export function ticketsIn(result: Uint8Array): string[] {
+  return unpackResults(result).map(({ rows }) => String(rows[0]?.[0]));
 }
 
 function refused(message: string): NemconError {

@@ -380,7 +380,9 @@ export const definitions: object = {
         openTimeoutMs: { type: "uint32", id: 5 },
         key: { type: "string", id: 6 },
         client: { type: "string", id: 7 },
-        keyAt: { type: "string", id: 8 }
+        keyAt: { type: "string", id: 8 },
+        tickets: { rule: "repeated", type: "string", id: 9 },
+        spare: { type: "bool", id: 10 }
        }
       },
       JoinRequest: {
@@ -397,7 +399,9 @@ export const definitions: object = {
       LeaveRequest: {
        fields: {
         ticket: { type: "string", id: 1 },
-        failed: { type: "string", id: 2 }
+        failed: { type: "string", id: 2 },
+        unused: { type: "bool", id: 3 },
+        spare: { type: "bool", id: 4 }
        }
       },
       LeaveResponse: {
@@ -420,7 +424,8 @@ export const definitions: object = {
         idleTimeoutMs: { type: "uint32", id: 3 },
         began: { type: "uint64", id: 4 },
         used: { type: "Outcome", id: 5 },
-        keyAt: { type: "string", id: 6 }
+        keyAt: { type: "string", id: 6 },
+        tickets: { rule: "repeated", type: "string", id: 7 }
        }
       },
       CommitRequest: {

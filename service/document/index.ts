@@ -81,7 +81,7 @@ function fields<T extends z.core.$ZodLooseShape>(shape: T, noObject = expected(`
 
 const anyText = z
   .string(expected("text"))
-  .refine((text) => text.isWellFormed(), "half of a surrogate pair is no text; use a blob for bytes");
+  .refine((text) => text.isWellFormed(), "half of a surrogate pair is not valid text; use a blob for bytes");
 const text = anyText.min(1, expected("text"));
 
 /** Names from elsewhere in the product, which people try first. */
@@ -221,7 +221,7 @@ function tableOperation<const K extends TableOperation["kind"], T extends z.core
     .optional();
 }
 
-const failed = text.optional().describe("How the work under a ticket has failed. The transaction aborts.");
+const failed = text.optional().describe("Why the call that carried the ticket failed. The transaction aborts.");
 
 /** Operations on nemcon's own tables. */
 const tableOperations = {
@@ -310,14 +310,14 @@ const branch = fields({ participant: text, operations: operationList });
 
 const keyAt = text
   .optional()
-  .describe("The participant that holds the idempotency key, whatever else the transaction changes.");
+  .describe("The participant that stores the idempotency key, whichever participants the transaction changes.");
 
 const transaction = fields({
   $schema: z.string().optional().describe("For editors; not read."),
   key: anyText
     .min(1, "the idempotency key is empty: give the transaction one, or leave it out")
     .optional()
-    .describe("An idempotency key: the same transaction again changes nothing."),
+    .describe("An idempotency key: a retry of a committed transaction changes nothing."),
   keyAt,
   protocol: text.optional().describe("The commit protocol; default: the coordinator's."),
   timeoutMs: whole(2 ** 32 - 1)
@@ -327,7 +327,7 @@ const transaction = fields({
     .enum(["decided", "applied"], expected('"decided" or "applied"'))
     .optional()
     .describe(
-      "When a commit is answered: when it can't be lost, or when any read sees it; default: applied if a participant has an external database.",
+      "When a commit is reported: once the decision is durable, or once every read sees the changes; default: applied if a participant has an external database.",
     ),
   branches: z.array(branch, expected("a list of branches")).min(1, "expected at least one branch"),
 }).transform(({ key = "", keyAt: home, protocol = null, timeoutMs = null, answerWhen, branches }) => ({
@@ -345,9 +345,14 @@ const begin = fields({
   protocol: text.optional().describe("The commit protocol; default: the coordinator's."),
   timeoutMs: timeoutMs.describe("How long votes may take, in milliseconds; default: the coordinator's."),
   openTimeoutMs: timeoutMs.describe("How long the transaction may stay open, in milliseconds; default: no limit."),
-  initiator: text.optional().describe("The participant whose last work begins the commit; default: none."),
+  initiator: text.optional().describe("The participant whose last operation begins the commit; default: none."),
   keyAt,
-}).transform(({ protocol = "", timeoutMs: votes = 0, openTimeoutMs = 0, initiator = "", keyAt: home }) => ({
+  tickets: z
+    .array(text, expected("a list of participants"))
+    .optional()
+    .describe("The participants whose services will be called. The response brings a ticket for each entry."),
+}).transform(({ protocol = "", timeoutMs: votes = 0, openTimeoutMs = 0, initiator = "", keyAt: home, tickets }) => ({
+  ...(tickets !== undefined && { tickets }),
   ...(home !== undefined && { keyAt: home }),
   protocol,
   timeoutMs: votes,
@@ -363,10 +368,18 @@ const work = fields({
 
 const commit = fields({
   timeoutMs: timeoutMs.describe("How long votes may take, in milliseconds; default: the transaction's."),
-  value: message.optional().describe("Any JSON that is stored with the idempotency key, for those who use it again."),
+  value: message
+    .optional()
+    .describe("Any JSON that is stored with the idempotency key, and returned to retries with the same key."),
 }).transform(({ timeoutMs: votes = 0, value: kept = "" }) => ({ timeoutMs: votes, value: kept }));
 
-const leave = fields({ failed }).transform(({ failed: how = "" }) => ({ failed: how }));
+const leave = fields({
+  failed,
+  unused: z
+    .boolean(expected("true or false"))
+    .optional()
+    .describe("The caller who began the transaction returns a ticket that it has sent to no service."),
+}).transform(({ failed: how = "", unused }) => ({ failed: how, ...(unused === true && { unused }) }));
 
 /** How an interactive transaction is opened. */
 export type BeginDocument = z.output<typeof begin>;

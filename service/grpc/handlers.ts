@@ -47,7 +47,7 @@ export function transactionHandlers(
     coordinator: {
       Begin: answered(async ({ since, ...request }, call) => {
         const { used, ...begun } = await service.begin(callerOf(call), { ...request, since: Number(since) });
-        return { ...begun, used: used && outcomeMessage(used) };
+        return { ...begun, tickets: [...(begun.tickets ?? [])], used: used && outcomeMessage(used) };
       }),
       Commit: answered(async (request, call) => ({
         outcome: outcomeMessage(await service.commit(callerOf(call), request)),

@@ -77,7 +77,8 @@ export class RemoteTransactions implements TransactionService {
   }
 
   async begin(caller: Caller, request: BeginRequest): Promise<Begun> {
-    const { began, used, ...begun } = await this.connection.call(coordinator.Begin, request, caller);
+    const message = { ...request, tickets: [...(request.tickets ?? [])] };
+    const { began, used, ...begun } = await this.connection.call(coordinator.Begin, message, caller);
     // Such a coordinator skips the fields that it does not know, an idempotency key among them.
     if (used === null && Number(began) === 0)
       throw new NemconError(

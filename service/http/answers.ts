@@ -32,7 +32,9 @@ export function answerSchemas(place: (name: string) => string): Readonly<Record<
     columns: texts,
     types: texts.optional().describe("The type of each column, as PostgreSQL, MariaDB or MySQL names it."),
     rows: z.array(z.array(ofRequests("value"))),
-    unlocked: flag.optional().describe("The statement was to lock rows, and the database had no such lock."),
+    unlocked: flag
+      .optional()
+      .describe("The statement asked to lock rows, but the database can't lock rows for such a statement."),
   });
   const outcome = z.object({
     transaction: text.nullable(),
@@ -41,8 +43,8 @@ export function answerSchemas(place: (name: string) => string): Readonly<Record<
     detail: text.optional(),
     participant: text.optional(),
     retryable: flag.optional().describe("After an abort: the same transaction may commit if it is run again."),
-    sqlState: text.optional().describe("Where a database server refused a statement, such as 23505."),
-    errorNumber: count.optional().describe("Of that error at MariaDB and MySQL."),
+    sqlState: text.optional().describe("The SQLSTATE with which a database server refused a statement, such as 23505."),
+    errorNumber: count.optional().describe("The error number from MariaDB or MySQL."),
     constraint: text.optional().describe("The constraint or unique index that the statement violated."),
     heuristic: flag.optional(),
     value: z.unknown().optional().describe("After a used idempotency key: the value that its commit stored."),
@@ -82,7 +84,7 @@ export function answerSchemas(place: (name: string) => string): Readonly<Record<
   return schemasOf(place, {
     result,
     outcome,
-    begun: z.object({ transaction: text, protocol: text, idleTimeoutMs: count }),
+    begun: z.object({ transaction: text, protocol: text, idleTimeoutMs: count, tickets: z.array(text).optional() }),
     joined: z.object({ transaction: text, participant: text }),
     status,
     list: z.object({ transactions: z.array(status), next: text.optional() }),

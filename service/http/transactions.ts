@@ -47,9 +47,10 @@ export function transactionRoutes(service: TransactionService): Hono {
   for (const path of ["/begin", "/join", "/leave"]) routes.get(path, (context) => context.notFound());
   routes.post("/begin", async (context) => {
     const request = { ...readBegin(await textOf(context), BODY), since: 0, key: keyOf(context, ""), client: "" };
-    const { transaction, protocol, idleTimeoutMs, used } = await service.begin(callerOf(context), request);
+    const { transaction, protocol, idleTimeoutMs, used, tickets } = await service.begin(callerOf(context), request);
     if (used !== null) return told(context, used);
-    return context.json({ transaction, protocol, idleTimeoutMs }, 201, { Location: placeOf(transaction) });
+    const begun = { transaction, protocol, idleTimeoutMs, ...(request.tickets && { tickets: tickets ?? [] }) };
+    return context.json(begun, 201, { Location: placeOf(transaction) });
   });
   routes.post("/join", async (context) => {
     const { transaction, participant } = await service.join(callerOf(context), ticketOf(context));
@@ -141,6 +142,6 @@ function quoted(header: string): string {
   try {
     return String(parseItem(header)[0]);
   } catch {
-    throw new NemconError("INVALID_REQUEST", `The Idempotency-Key ${header} is no text in double quotes.`);
+    throw new NemconError("INVALID_REQUEST", `The Idempotency-Key ${header} is not a valid string in double quotes.`);
   }
 }

@@ -46,9 +46,13 @@ export function enlistedCallerWay(address: string, origins: Readonly<Record<stri
   return wayOver(origins, async (calls) => {
     const { kind } = await caller.transact(async () => {
       for (const call of calls) await post(call, "/local");
-    });
+    }, ticketsFor(calls));
     return kind === "forgotten" ? "unknown" : kind;
   });
+}
+
+function ticketsFor(calls: readonly Call[]): { tickets: string[] } {
+  return { tickets: calls.map(({ participant }) => participant) };
 }
 
 function wayOver(origins: Readonly<Record<string, string>>, transfer: Transfer): Way {
@@ -81,7 +85,7 @@ async function commitManually(calls: readonly Call[]): Promise<WayAnswer> {
 function withTickets(address: string, path: string, isKeyed: boolean): Transfer {
   const client = connect(address);
   return async (calls) => {
-    const options = isKeyed ? { key: randomUUID() } : {};
+    const options = { ...ticketsFor(calls), ...(isKeyed && { key: randomUUID() }) };
     const { kind } = await client.transact(async (tx) => {
       for (const { participant, origin, init } of calls) await tx.on(participant).fetch(origin + path, init);
     }, options);

@@ -60,7 +60,10 @@ export interface DialogueWorld {
   readonly timeline: Timeline;
   readonly clients: SimulatedClients;
   readonly probes: readonly Probe[];
-  readonly services: { invite(dialogue: Dialogue, participant: NodeId, invitation: Invitation): Promise<boolean> };
+  readonly services: {
+    bring(dialogue: Dialogue, participants: readonly NodeId[]): Promise<boolean>;
+    invite(dialogue: Dialogue, participant: NodeId, invitation: Invitation): Promise<boolean>;
+  };
   answered(id: TransactionId, answer: Answer, to: "begin"): void;
 }
 
@@ -99,6 +102,12 @@ export class Dialogue {
     const { world } = this;
     this.await(true);
     try {
+      const aheadMs = statements.map(({ item }) => invitationIn(item)?.aheadMs ?? -1);
+      const named = statements.filter((_, at) => aheadMs[at] !== -1).map(({ participant }) => participant);
+      if (named.length > 0) {
+        if (!(await world.services.bring(this, named))) return;
+        await this.think(Math.max(...aheadMs));
+      }
       const last = isBegunByLast ? statements.at(-1) : undefined;
       const others = last === undefined ? statements : statements.slice(0, -1);
       if (this.manner.isHasty) {

@@ -11,9 +11,10 @@
  */
 
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
+import { ticketsIn } from "../../../coordinator/transactions/tickets.ts";
 import type { NodeId } from "../../../protocols/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { hashOfTicket, unpackResults } from "../../../runtime/values/index.ts";
+import { hashOfTicket } from "../../../runtime/values/index.ts";
 import { bytes, statementsOf, type Invitation } from "../world/work.ts";
 import type { ParticipantHost } from "../world/hosts.ts";
 import type { SimulatedSurroundings } from "../setting.ts";
@@ -44,6 +45,8 @@ export class Services {
   private readonly world: ServicesWorld;
   /** How many handlers and requests wait for their time. */
   private paused = 0;
+  /** The unused tickets that came with each transaction's begin, by participant. */
+  private readonly brought = new WeakMap<Dialogue, Map<NodeId | undefined, string[]>>();
 
   constructor(world: ServicesWorld) {
     this.world = world;
@@ -53,14 +56,36 @@ export class Services {
     return this.paused === 0;
   }
 
-  /** Asks for a ticket, and calls a service with it. @returns whether the caller goes on */
-  async invite(dialogue: Dialogue, participant: NodeId, invitation: Invitation): Promise<boolean> {
-    const ask = (what: string, send: SendRequest) => dialogue.request(participant, what, send);
-    const given = await ask("a ticket", (at) =>
-      at.interactive.tickets.give(sessionOf(at, dialogue), participant, dialogue.manner.statementMs, ""),
+  /** Asks for several tickets at once, and for one more, which it returns. @returns whether the caller goes on */
+  async bring(dialogue: Dialogue, participants: readonly NodeId[]): Promise<boolean> {
+    const [first = ""] = participants;
+    const given = await dialogue.request(first, "its tickets", (at) =>
+      at.interactive.tickets.giveAll(sessionOf(at, dialogue), [first, ...participants], dialogue.manner.statementMs),
     );
     if (given === null) return false;
-    const ticket = String(unpackResults(given)[0]?.rows[0]?.[0]);
+    const [unused = "", ...others] = ticketsIn(given);
+    this.brought.set(
+      dialogue,
+      Map.groupBy(others, (_, at) => participants[at]),
+    );
+    const returned = await dialogue.request(first, "an unused ticket", async ({ interactive: { tickets } }) => {
+      const { session, ticket } = tickets.find(unused);
+      return (await tickets.takeBack(session, ticket)) ?? DONE;
+    });
+    return returned !== null;
+  }
+
+  /** Takes a ticket, or asks for one, and calls a service with it. @returns whether the caller goes on */
+  async invite(dialogue: Dialogue, participant: NodeId, invitation: Invitation): Promise<boolean> {
+    const ask = (what: string, send: SendRequest) => dialogue.request(participant, what, send);
+    let ticket = this.brought.get(dialogue)?.get(participant)?.shift();
+    if (ticket === undefined) {
+      const given = await ask("a ticket", (at) =>
+        at.interactive.tickets.give(sessionOf(at, dialogue), participant, dialogue.manner.statementMs, ""),
+      );
+      if (given === null) return false;
+      [ticket = ""] = ticketsIn(given);
+    }
     if (await this.call({ dialogue, participant, invitation, ticket })) return true;
     this.excuse(dialogue);
     await ask("a failed call", (at) =>

@@ -4,6 +4,7 @@
  */
 
 import type { NodeId } from "../../../protocols/index.ts";
+import { SPARE_MS } from "../../../runtime/values/index.ts";
 import { randomFor, type SeededRandom } from "../../random.ts";
 import { lettered } from "../setting.ts";
 import { hashOf } from "../world/digest.ts";
@@ -18,8 +19,12 @@ export function withInvitations(schedule: Schedule): Schedule {
   const faultRate = random.pick([0, 0.2, 0.5]);
   const withoutJoin = lettered("P", schedule.setup.participants).filter(() => random.chance(0.2));
   const setup = { ...schedule.setup, hasTickets: true, withoutJoin };
+  const ofBegins = randomFor(hashOf(`${schedule.seed} tickets ahead`));
+  const aheadRate = ofBegins.pick([0, 0.7]);
+  const ahead = (): Pick<Invitation, "aheadMs"> =>
+    ofBegins.chance(aheadRate) ? { aheadMs: Math.round(ofBegins.next() ** 4 * SPARE_MS) } : {};
   const transactions = schedule.transactions.map((planned) =>
-    random.chance(0.8) ? inviting(planned, setup, random, faultRate) : planned,
+    random.chance(0.8) ? inviting(planned, setup, random, faultRate, ahead) : planned,
   );
   return { ...schedule, setup, transactions };
 }
@@ -29,6 +34,7 @@ function inviting(
   { withoutPrepare = [], withoutJoin = [] }: Setup,
   random: SeededRandom,
   faultRate: number,
+  ahead: () => Pick<Invitation, "aheadMs">,
 ): PlannedTransaction {
   const itemsOf = (node: NodeId, own: readonly string[]): readonly string[] => {
     // A database that can't prepare refuses tickets, and is seldom asked for one.
@@ -43,6 +49,7 @@ function inviting(
         isNoticed: random.chance(0.5),
         key: random.chance(0.05) ? "t" : key,
         by: random.between(1, 9),
+        ...ahead(),
       };
       items.splice(random.between(0, items.length), 0, invitationText(invitation));
     }

@@ -72,18 +72,22 @@ export interface Invitation {
   readonly delayMs: number;
   /** Whether the caller learns that the service is late or dead. */
   readonly isNoticed: boolean;
+  /** Its ticket comes with the begin, and waits so long for its use, as in a spare. Absent: the call asks for it. */
+  readonly aheadMs?: number;
 }
 
-export function invitationText({ key, by, joinsAt, fault, delayMs, isNoticed }: Invitation): string {
+export function invitationText({ key, by, joinsAt, fault, delayMs, isNoticed, aheadMs }: Invitation): string {
   const call = `invite ${key} ${by} ${joinsAt}`;
-  if (fault === "none") return call;
-  return `${call} ${fault} ${delayMs}${fault === "repeated" ? "" : isNoticed ? " noticed" : " unnoticed"}`;
+  const ahead = aheadMs === undefined ? "" : ` ahead ${aheadMs}`;
+  if (fault === "none") return call + ahead;
+  return `${call} ${fault} ${delayMs}${fault === "repeated" ? "" : isNoticed ? " noticed" : " unnoticed"}${ahead}`;
 }
 
 /** null: the item is other work. */
 export function invitationIn(item: string): Invitation | null {
   if (!item.startsWith("invite ")) return null;
-  const [, key = "", by, joinsAt, fault = "none", delayMs = 0, noticed] = item.split(" ");
+  const [call = "", aheadMs] = item.split(" ahead ");
+  const [, key = "", by, joinsAt, fault = "none", delayMs = 0, noticed] = call.split(" ");
   return {
     key,
     by: Number(by),
@@ -91,6 +95,7 @@ export function invitationIn(item: string): Invitation | null {
     fault: fault as Invitation["fault"],
     delayMs: Number(delayMs),
     isNoticed: noticed === "noticed",
+    ...(aheadMs !== undefined && { aheadMs: Number(aheadMs) }),
   };
 }
 

@@ -70,6 +70,28 @@ interface JoinedBranch {
   hasOwn: boolean;
 }
 
+/** A class, since V8 is slow to make objects with getters of their own, and the lock watch asks for all parts often. */
+class PartView implements WatchedPart {
+  readonly id: string;
+  readonly transaction: TransactionId;
+  readonly began: number;
+  readonly stop: WatchedPart["stop"];
+  private readonly branch: JoinedBranch;
+
+  constructor(id: string, branch: JoinedBranch, stop: WatchedPart["stop"]) {
+    [this.id, this.transaction, this.began] = [id, branch.transaction, branch.began];
+    [this.branch, this.stop] = [branch, stop];
+  }
+
+  get phase(): LockHolder["phase"] {
+    return this.branch.phase;
+  }
+
+  get stopped(): BranchFailure | null {
+    return this.branch.stopped;
+  }
+}
+
 /** How often a part is looked for that its service may still prepare after the abort, in milliseconds. */
 const LATE_MS = 100;
 const SERVER_CHANGED: BranchFailure = {
@@ -193,19 +215,7 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
 
   private *watched(): Generator<WatchedPart> {
     for (const branch of this.branches.values())
-      for (const id of branch.parts.keys())
-        yield {
-          id,
-          transaction: branch.transaction,
-          began: branch.began,
-          get phase() {
-            return branch.phase;
-          },
-          get stopped() {
-            return branch.stopped;
-          },
-          stop: (why) => this.stop(branch, why),
-        };
+      for (const id of branch.parts.keys()) yield new PartView(id, branch, (why) => this.stop(branch, why));
   }
 
   private stop(branch: JoinedBranch, why: BranchFailure): void {

@@ -244,7 +244,7 @@ test("interactive transactions: a part of all may be open, and none begins while
   const admission = new Admission({ nowMs: () => clock.ms, limit: 10 });
   admission.checkBegin(4, 4);
   expect(() => admission.checkBegin(5, 5)).toThrow(/5 transactions are open/);
-  expect(() => admission.checkBegin(10, 0)).toThrow(/under way/);
+  expect(() => admission.checkBegin(10, 0)).toThrow(/in flight/);
   for (let id = 0; id < 8; id += 1) admission.begin(String(id), ["p"], 1, 1_000);
   expect(() => admission.checkBegin(0, 0)).toThrow(/1 of 1 participants/);
   expect(admission.report()).toEqual({ refused: 3, waiting: { p: 8 } });

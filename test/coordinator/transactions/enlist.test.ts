@@ -175,5 +175,5 @@ test("nobody else works in it, and admission counts it once", () =>
     await world.run(TIMEOUT_MS + 500);
     // All that waited is over, and so are its places: as many are taken again.
     for (let count = 0; count < ALWAYS; count += 1) submit({ P2: ["add a 1"] });
-    expect(() => submit({ P2: ["add a 1"] })).toThrow(/Too much to do/);
+    expect(() => submit({ P2: ["add a 1"] })).toThrow(/Overloaded/);
   }));

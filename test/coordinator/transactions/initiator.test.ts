@@ -167,7 +167,7 @@ describe.each(names)("%s", (protocol) => {
     for (const refused of refusals)
       await expect(refused()).rejects.toThrow(expect.objectContaining({ reason: "INVALID_REQUEST" }) as NemconError);
     const busy = coordinator.interactive.execute(id, "P2", bytes("add b 1"), 0);
-    await expect(coordinator.interactive.execute(id, "P1", bytes("add a 1"), 0, true)).rejects.toThrow(/under way/);
+    await expect(coordinator.interactive.execute(id, "P1", bytes("add a 1"), 0, true)).rejects.toThrow(/in flight/);
     await within(world, busy);
   });
 

@@ -57,6 +57,69 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       },
     );
 
+    test("tickets that come with the begin serve calls, and an unused one leaves nothing behind", async () => {
+      const { cluster, client, service, balances } = await oneBank();
+      const b = await cluster.bank(server, "b");
+      const tx = await client.begin({ tickets: ["a", "b", "a"] });
+      expect(await b.sql("TABLE nemcon.tickets")).toHaveLength(1);
+      await tx.on("a").invite(service.adds(5));
+      expect([(await tx.commit()).kind, await balances(), await b.sql("TABLE nemcon.tickets")]).toEqual([
+        "committed",
+        [105, 100],
+        [],
+      ]);
+      expect(await client.transact((own) => own.on("a").invite(String), { tickets: ["a"] })).toMatchObject(
+        notJoined("Nobody joined with ticket 1"),
+      );
+    });
+
+    test("a ticket that is returned by HTTP although a service has failed with it lets nothing commit", async () => {
+      const { cluster, service, balances } = await oneBank();
+      const post = async (path: string, body: object, ticket = "") => {
+        const headers = { "content-type": "application/json", "nemcon-ticket": ticket };
+        const url = `http://${cluster.coordinator.address}/v1/transactions/${path}`;
+        return (await fetch(url, { method: "POST", headers, body: JSON.stringify(body) })).json() as Promise<{
+          transaction: string;
+          tickets: [string, string];
+        }>;
+      };
+      const { transaction, tickets } = await post("begin", { tickets: ["a", "a"] });
+      await service.adds(5)(tickets[0]);
+      await service.join(tickets[1]);
+      await service.db.query("ROLLBACK");
+      expect(await post("leave", { unused: true }, tickets[1])).toEqual({});
+      expect(JSON.stringify(await post(`${transaction}/commit`, {}))).toContain("ticket 2 rolled back");
+      expect(await balances()).toEqual([100, 100]);
+    });
+
+    test("marks and tickets are deleted without a listing of their tables, which would read dead rows", async () => {
+      const { cluster, client, bank, service } = await oneBank();
+      const commitAndWait = async () => {
+        await client.transact((tx) => tx.on("a").invite(service.adds(1)));
+        await until(
+          "its mark is deleted",
+          async () => (await bank.sql("SELECT 1 FROM nemcon.marks WHERE id <> 'stray'")).length === 0,
+        );
+      };
+      const strays = async () =>
+        (await bank.sql("SELECT id FROM nemcon.marks UNION ALL SELECT id FROM nemcon.tickets")).length;
+      await commitAndWait();
+      await commitAndWait();
+      const own = "FROM nemcon.nodes WHERE participant = 'a'";
+      await bank.sql(
+        `INSERT INTO nemcon.marks SELECT owner, 'stray' ${own}`,
+        `INSERT INTO nemcon.tickets SELECT 'stray', owner, 'stray', 'none', 1 ${own}`,
+      );
+      await commitAndWait();
+      expect(await strays()).toBe(2);
+      await server.sql(
+        "",
+        `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '${bank.database}' AND application_name LIKE 'nemcon %'`,
+      );
+      await until("a new claim has listed both tables", async () => (await strays()) === 0);
+      expect(cluster.said).not.toContain("lost-commits");
+    });
+
     test("in one phase, with a part that only reads, and with one that works within a savepoint", async () => {
       const { client, service, balances } = await oneBank();
       const outcome = await client.transact(async (tx) => {
@@ -250,13 +313,10 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       const { client, service, bank, balances } = await oneBank();
       const tx = await client.begin();
       const ticket = await ticketAt(tx);
-      const over = "SELECT id FROM nemcon.tickets WHERE hash = 'over'";
-      // When the second sweep has begun, the first one has seen every ticket.
+      // Tickets are swept after marks. So when the second mark is gone, a whole sweep has seen this ticket.
       for (const _ of [1, 2]) {
-        await bank.sql(
-          "INSERT INTO nemcon.tickets SELECT 'over', owner, 'c.0000.00000001/1', role, lock_ms FROM nemcon.tickets",
-        );
-        await until("it is swept", async () => (await bank.sql(over)).length === 0);
+        await client.transact((other) => other.on("a").invite(service.adds(0, 2)));
+        await until("its mark is swept", async () => (await bank.sql("TABLE nemcon.marks")).length === 0);
       }
       await service.adds(1)(ticket);
       expect([(await tx.commit()).kind, await balances()]).toEqual(["committed", [101, 100]]);
@@ -396,7 +456,7 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       onTestFinished(async () => void (await standbys("")));
       const outcome = tx.commit();
       const waiting =
-        "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query LIKE 'DELETE FROM nemcon.marks WHERE owner = $1 AND id = $2'";
+        "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query LIKE 'DELETE FROM nemcon.marks%'";
       await until("the vote waits", async () => (await bank.sql(waiting)).length === 1);
       expect(cluster.stateOf("a", tx.id)).not.toMatch(/in-doubt|committing/);
       await standbys("");

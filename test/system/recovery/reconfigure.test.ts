@@ -173,7 +173,7 @@ test("at the address of the lost one: what is open finishes with the old group, 
 
   await coordinator.kill();
   await coordinator.start();
-  expect(coordinator.stderr).toContain("Other acceptors are in force than the configuration names");
+  expect(coordinator.stderr).toContain("The acceptors in use differ from the configuration");
   expect((await listed(coordinator)).groups[0]).toMatchObject({ version: 2, reason: REASON });
   // With one of the old ones away as well, only the new one makes a quorum: everybody has found it.
   await member(2).kill();
@@ -187,7 +187,7 @@ test("at the address of the lost one: what is open finishes with the old group, 
   await coordinator.kill("SIGTERM");
   const before = coordinator.stderr.length;
   await coordinator.start(["--acceptors", group.map(named).join(",")]);
-  expect(coordinator.stderr.slice(before)).not.toContain("Other acceptors are in force");
+  expect(coordinator.stderr.slice(before)).not.toContain("The acceptors in use differ");
   expect((await listed(coordinator)).groups[0]).toMatchObject({ version: 2, reason: "" });
   await cluster.settled();
   expect(judged()).toEqual([[], []]);

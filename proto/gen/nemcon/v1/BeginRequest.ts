@@ -12,6 +12,8 @@ export interface BeginRequest {
   'key'?: (string);
   'client'?: (string);
   'keyAt'?: (string);
+  'tickets'?: (string)[];
+  'spare'?: (boolean);
 }
 
 export interface BeginRequest__Output {
@@ -23,4 +25,6 @@ export interface BeginRequest__Output {
   'key': (string);
   'client': (string);
   'keyAt': (string);
+  'tickets': (string)[];
+  'spare': (boolean);
 }

@@ -11,6 +11,7 @@ export interface BeginResponse {
   'began'?: (number | string | Long);
   'used'?: (_nemcon_v1_Outcome | null);
   'keyAt'?: (string);
+  'tickets'?: (string)[];
 }
 
 export interface BeginResponse__Output {
@@ -20,4 +21,5 @@ export interface BeginResponse__Output {
   'began': (string);
   'used': (_nemcon_v1_Outcome__Output | null);
   'keyAt': (string);
+  'tickets': (string)[];
 }

@@ -27,7 +27,9 @@ const handlers = {
       await fetch(`${NEXT}/${id}`, { method: "POST" }).catch(() => undefined);
       await tx.on("orders").send("placed", id);
     };
-    const outcome = await service.transact(order, { protocol, key: `order-${id}`, keyAt: "orders" });
+    // Orders without a key can run in spares.
+    const options = id % 4 === 0 ? { key: `order-${id}`, keyAt: "orders" } : { tickets: ["orders", "stock"] };
+    const outcome = await service.transact(order, { protocol, ...options });
     return outcome.kind === "aborted" ? `aborted ${outcome.reason}` : outcome.kind;
   },
   stock: async (id) => {

@@ -21,7 +21,7 @@ async function order(id, protocol) {
       await (await tx.on("stock").fetch(`${NEXT}/${id}`, { method: "POST" })).text();
       await tx.on("orders").send("placed", id);
     },
-    { protocol, key: `order-${id}`, keyAt: "orders" },
+    { protocol, key: `order-${id}`, keyAt: "orders", ...(id % 2 === 0 && { tickets: ["orders", "stock", "ledger"] }) },
   );
   return outcome.kind === "aborted" ? `aborted ${outcome.reason}` : outcome.kind;
 }
