@@ -116,7 +116,9 @@ test("under load and after a rolling restart of replicas, no alert fires or is a
       const load = [1, 2, 3, 4, 5, 6].map((id) => cluster.client.submit({ branches: [entry, update("bank-a", id)] }));
       for (const { kind } of await Promise.all([...load, send("orders")])) expect(kind).toBe("committed");
       alerts = await prometheus.query(ringing);
-      return (await prometheus.query(quiet)).length > 0;
+      // Later tests need the consumer, which a participant knows only after its first commit.
+      const hasConsumed = (await prometheus.query('{__name__=~"nemcon_.+",consumer="billing"}')).length > 0;
+      return hasConsumed && (await prometheus.query(quiet)).length > 0;
     },
     RECOVERY_MS + HEALTHY_MINUTES * MINUTE_MS,
   ).finally(() => stop.abort());
