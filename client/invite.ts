@@ -52,7 +52,7 @@ export async function fetchWith(
   const call = describeCall(request.method, new URL(request.url));
   request.headers.set(TICKET_HEADER, ticket);
   const signal = own === null ? cancel.signal : AbortSignal.any([own, cancel.signal]);
-  const answer = fetch(request, { signal, body }).catch((cause: unknown) => {
+  const answer = fetch(request, { signal, method: request.method, body }).catch((cause: unknown) => {
     signal.throwIfAborted();
     throw FailedCall.unanswered(call, cause);
   });

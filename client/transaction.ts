@@ -31,7 +31,7 @@ import { inSpan } from "./spans.ts";
 import type { Time } from "./time.ts";
 import { jsonOf, toBranchOperation } from "./values.ts";
 
-export type { Branch, CallOptions, CommitOptions, LastOption };
+export type { Branch, CallOptions, CommitOptions };
 
 export interface TransactionContext {
   readonly coordinators: Coordinators;

@@ -11,6 +11,7 @@ import {
   type BranchOperation,
   type OperationResult,
   type SqlOperation,
+  ticketsIn,
   timeOfKey,
   type TransactionKey,
   withHeading,
@@ -46,7 +47,7 @@ import { KeySearch } from "../transactions/key-search.ts";
 import type { KeyedSubmission, UsedKey } from "../transactions/keyed.ts";
 import type { ExecutedWork } from "../transactions/sessions.ts";
 import { hasRun } from "../transactions/shared-branch.ts";
-import { ticketsIn, type GivenTicket } from "../transactions/tickets.ts";
+import type { GivenTicket } from "../transactions/tickets.ts";
 import { Watchers } from "./watchers.ts";
 import type { Coordinator } from "../coordinator.ts";
 

@@ -265,11 +265,6 @@ export class Tickets {
   }
 }
 
-/** The tickets in the result of `give` or `giveAll`. */
-export function ticketsIn(result: Uint8Array): string[] {
-  return unpackResults(result).map(({ rows }) => String(rows[0]?.[0]));
-}
-
 function refused(message: string): NemconError {
   return new NemconError("TICKET_REFUSED", message);
 }

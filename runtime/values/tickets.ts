@@ -2,6 +2,7 @@
 
 import { hash, randomBytes } from "node:crypto";
 import { NemconError } from "../errors/index.ts";
+import { unpackResults } from "./packed.ts";
 import type { OperationResult, TicketOperation } from "./values.ts";
 
 export const TICKET_HEADER = "Nemcon-Ticket";
@@ -41,4 +42,9 @@ export function ticketOperation(failure = ""): TicketOperation {
 /** A participant's answer to a `TicketOperation`. @param joinsInSql whether its database has `nemcon.join` */
 export function ticketAnswer(joinsInSql: boolean): OperationResult {
   return { rowsAffected: 1, columns: ["joinsInSql"], rows: [[BigInt(joinsInSql)]] };
+}
+
+/** The tickets in a coordinator's answer to requests for them. */
+export function ticketsIn(result: Uint8Array): string[] {
+  return unpackResults(result).map(({ rows }) => String(rows[0]?.[0]));
 }

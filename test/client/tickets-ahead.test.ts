@@ -29,7 +29,10 @@ async function shop(options = {}) {
     await cluster.until(Promise.all(Array.from({ length: 8 }, () => client.transact(callBoth, { ...BOTH, ...more }))));
     return open();
   };
-  const listed = async () => (await cluster.until(Array.fromAsync(client.transactions()))).map(({ state }) => state);
+  const listed = () =>
+    coordinator()
+      .queries.list("", 100, "")
+      .transactions.map(({ state }) => state);
   return { cluster, client, coordinator, serve, callBoth, order, open, entries, rush, listed };
 }
 
@@ -143,14 +146,10 @@ describe("spares", () => {
     const { cluster, client, coordinator, rush, open, listed } = await shop();
     const aborted = vi.spyOn(coordinator().runner.counts, "aborted");
     expect(await rush()).not.toEqual([]);
-    expect(await listed()).toHaveLength(8);
+    expect(listed()).toHaveLength(8);
     if (how === "close") client.close();
     await cluster.run(how === "close" ? 200 : 1_200);
-    expect([open(), aborted.mock.calls, coordinator().queries.list("", 100, "").transactions.length]).toEqual([
-      [],
-      [],
-      8,
-    ]);
+    expect([open(), aborted.mock.calls, listed().length]).toEqual([[], [], 8]);
   });
 
   test("in use have their call's whole time, and are listed when they last", async () => {
@@ -159,7 +158,7 @@ describe("spares", () => {
     await cluster.run(700);
     const outcome = client.transact((tx) => callBoth(tx).then(() => slow.promise), { ...BOTH, timeoutMs: 2_500 });
     await cluster.run(2_100);
-    expect(await listed()).toContain("active");
+    expect(listed()).toContain("active");
     slow.resolve();
     expect(await cluster.until(outcome)).toMatchObject({ kind: "committed", transaction: expect.toBeOneOf(spares) });
   });
@@ -187,8 +186,8 @@ describe("spares", () => {
 
   test("that the coordinator refuses fail no call, and are not asked for again at once", async () => {
     const { coordinator, rush, entries } = await shop();
-    Object.assign(coordinator().admission, { rateOf: () => 1_000 });
-    const asked = vi.spyOn(coordinator().admission, "checkSpare");
+    Object.assign(coordinator()["admission"], { rateOf: () => 1_000 });
+    const asked = vi.spyOn(coordinator()["admission"], "checkSpare");
     expect([await rush(), await rush(), await entries(), asked.mock.calls.length]).toEqual([[], [], [16, 16], 4]);
   });
 });

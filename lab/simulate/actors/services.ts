@@ -11,10 +11,9 @@
  */
 
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
-import { ticketsIn } from "../../../coordinator/transactions/tickets.ts";
 import type { NodeId } from "../../../protocols/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { hashOfTicket } from "../../../runtime/values/index.ts";
+import { hashOfTicket, ticketsIn } from "../../../runtime/values/index.ts";
 import { bytes, statementsOf, type Invitation } from "../world/work.ts";
 import type { ParticipantHost } from "../world/hosts.ts";
 import type { SimulatedSurroundings } from "../setting.ts";

@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import type { ExecutedWork, Session } from "../../../coordinator/transactions/sessions.ts";
-import { Tickets, ticketsIn } from "../../../coordinator/transactions/tickets.ts";
-import { packResults, ticketAnswer } from "../../../runtime/values/index.ts";
+import { Tickets } from "../../../coordinator/transactions/tickets.ts";
+import { packResults, ticketAnswer, ticketsIn } from "../../../runtime/values/index.ts";
 
 test("no commit may begin once a call has failed, though its participant is still asked why", async () => {
   const session = { id: "c.0001.00000001" } as Session;
