@@ -120,6 +120,7 @@ public class Transfers {
       threads.shutdown();
     }
     long[] took = all.stream().filter(t -> t[1] >= from && t[1] < until).mapToLong(t -> t[1] - t[0]).sorted().toArray();
-    System.out.println("measured " + all.size() + " " + took.length * 1e3 / measureMs + " " + took[took.length / 2] / 1e6);
+    double p50Ms = took.length == 0 ? Double.NaN : took[took.length / 2] / 1e6;
+    System.out.println("measured " + all.size() + " " + took.length * 1e3 / measureMs + " " + p50Ms);
   }
 }

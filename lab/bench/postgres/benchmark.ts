@@ -5,15 +5,7 @@ import { accountsSchema, BANKS } from "../databases/accounts.ts";
 import type { BenchDatabases } from "../databases/connections.ts";
 import { withServers } from "../databases/with-servers.ts";
 import { BenchCluster } from "../harness/cluster.ts";
-import {
-  beginIn,
-  inTurns,
-  runCount,
-  runRounds,
-  SHORT_TURN_MS,
-  type RoundStep,
-  type TurnPlan,
-} from "../harness/rounds.ts";
+import { beginIn, inTurns, runCount, runRounds, type RoundStep, type TurnPlan } from "../harness/rounds.ts";
 import type { Benchmark } from "../harness/run.ts";
 import { withStage, type Stage } from "../harness/stage.ts";
 import { comparedGroups, postgresChecks, postgresFigures, type PostgresResults } from "./figures.ts";
@@ -44,6 +36,8 @@ const WARM = 10_000;
 const WARM_SLOW = 2_500;
 /** How many transactions are in flight during the warm-up and the profile. */
 const LOADED = 32;
+/** Each turn also costs two scans of the accounts, which shorter turns would add to the length of a run. */
+const TURN_MS = 500;
 /** For ways whose latency is a tenth of a second or more: a turn must be several times as long as a transaction. */
 const LONG_TURN_MS = 1_000;
 const ENTRIES = "CREATE TABLE entry (transfer int PRIMARY KEY, account int NOT NULL, cents int NOT NULL)";
@@ -108,7 +102,7 @@ function sideStep(title: string, act: (round: number) => Promise<unknown>): Roun
 
 function planOf(group: readonly TransferWay[], concurrency: number, round: number, seconds: number): TurnPlan {
   const isSlow = concurrency > (group.some((way) => servicesOf(way) !== undefined) ? 1 : LOADED);
-  const turnMs = isSlow ? LONG_TURN_MS : SHORT_TURN_MS;
+  const turnMs = isSlow ? LONG_TURN_MS : TURN_MS;
   // Every turn also warms up until as many transactions are answered as are in flight.
   const firstMs = (seconds * 1_000) / (group.length === 1 ? 4 : 10);
   return { round, seconds, concurrency, turnMs, warmUpMs: (measureMs) => [firstMs, measureMs / 20] };
