@@ -1,4 +1,4 @@
-/** The kept snapshots, a folder for each release, and what today's surface has lost of them. */
+/** The kept snapshots, each in a folder named after its release, and what today's surface has lost of them. */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
