@@ -216,7 +216,7 @@ function abortList(runs: readonly ReportRun[]): string {
     const text = abortsText(run);
     return text === "" ? [] : [`${titleOf(run)}: ${text}`];
   });
-  return reasons.length === 0 ? "" : `<p class="soft">Aborted because of ${escaped(reasons.join("; "))}.</p>`;
+  return reasons.length === 0 ? "" : `<p class="soft">Reasons for aborts. ${escaped(reasons.join("; "))}.</p>`;
 }
 
 /** How many violations of a run the page lists. */

@@ -149,9 +149,12 @@ function listed(all: readonly string[]): string {
 /** Why transactions of a run aborted, the most frequent reason first; empty: none did. */
 export function abortsText({ answers }: Pick<ComparedRun, "answers">): string {
   const counts = new Map<string, number>();
-  for (const { answered } of answers)
-    if (answered.outcome.kind === "aborted")
-      counts.set(answered.outcome.reason, (counts.get(answered.outcome.reason) ?? 0) + 1);
+  for (const { outcome } of answers.map(({ answered }) => answered)) {
+    // A run counts refused requests among its aborts.
+    const reason =
+      outcome.kind === "aborted" ? outcome.reason : outcome.kind === "refused" ? "a refused request" : null;
+    if (reason !== null) counts.set(reason, (counts.get(reason) ?? 0) + 1);
+  }
   const sorted = [...counts].toSorted(([, a], [, b]) => b - a);
   return sorted.map(([reason, count]) => `${reason} (${count})`).join(", ");
 }

@@ -1,7 +1,7 @@
 /** The sentences for those who read nothing else. */
 
 import { expect, test } from "vitest";
-import { conclusions } from "../../../lab/compare/summary.ts";
+import { abortsText, conclusions } from "../../../lab/compare/summary.ts";
 import { comparedRun } from "./runs.ts";
 
 const inDoubtFor = (max: number) => ({ inDoubtMs: { p50: 10, p99: 10, max } });
@@ -56,4 +56,15 @@ test("replicas that ran alone are not called quicker than protocols that ran tog
   ];
   expect(conclusions(runs).join()).not.toContain("quickest");
   expect(conclusions(runs, "kv").join()).toContain("two-phase commit with a shared journal is the quickest");
+});
+
+test("the reasons for aborts include the refused requests, which a run counts as aborted", () => {
+  const outcomes = [
+    { kind: "refused" },
+    { kind: "committed" },
+    { kind: "aborted", reason: "CONFLICT" },
+    { kind: "refused" },
+  ];
+  const answers = outcomes.map((outcome) => ({ answered: { outcome } }));
+  expect(abortsText({ answers } as never)).toBe("a refused request (2), CONFLICT (1)");
 });
