@@ -13,10 +13,13 @@ export class Shell {
   readonly output: Output;
   /** An `ExitCode`, or that of a command which nemcon has run. */
   exitCode: number = exit.done;
+  private readonly signals: NodeJS.EventEmitter;
   private stop: AbortController | null = null;
 
-  constructor(output: Output) {
+  /** @param signals where the process's signals arrive */
+  constructor(output: Output, signals: NodeJS.EventEmitter = process) {
     this.output = output;
+    this.signals = signals;
   }
 
   /**
@@ -28,7 +31,7 @@ export class Shell {
     const stop = new AbortController();
     this.stop = stop;
     for (const name of stopSignals) {
-      process.on(name, () => {
+      this.signals.on(name, () => {
         if (stop.signal.aborted) process.exit(SIGNAL_EXIT[name]);
         stop.abort();
       });
@@ -39,7 +42,7 @@ export class Shell {
 
   /** Calls `take` for each signal, which then does not end this process. In place of `signal`. */
   onSignal(take: (name: (typeof passedSignals)[number]) => void): void {
-    for (const name of passedSignals) process.on(name, () => take(name));
+    for (const name of passedSignals) this.signals.on(name, () => take(name));
     whenLeftByNpm(() => take("SIGTERM"));
   }
 }

@@ -1,7 +1,7 @@
 /** The command, in this process or as a child process. */
 
 import { spawn, type ChildProcessByStdio } from "node:child_process";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -70,7 +70,7 @@ export async function nemcon(
 ): Promise<Finished> {
   const [stdout, stderr] = [new Captured(), new Captured()];
   const output = new Output({ json: wantsJson(args), stdout, stderr, environment });
-  const shell = new Shell(output);
+  const shell = new Shell(output, new EventEmitter());
   for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value);
   try {
     await run(args, shell);
