@@ -151,9 +151,8 @@ export function abortsText({ answers }: Pick<ComparedRun, "answers">): string {
   const counts = new Map<string, number>();
   for (const { outcome } of answers.map(({ answered }) => answered)) {
     // A run counts refused requests among its aborts.
-    const reason =
-      outcome.kind === "aborted" ? outcome.reason : outcome.kind === "refused" ? "a refused request" : null;
-    if (reason !== null) counts.set(reason, (counts.get(reason) ?? 0) + 1);
+    if (outcome.kind === "aborted" || outcome.kind === "refused")
+      counts.set(outcome.reason, (counts.get(outcome.reason) ?? 0) + 1);
   }
   const sorted = [...counts].toSorted(([, a], [, b]) => b - a);
   return sorted.map(([reason, count]) => `${reason} (${count})`).join(", ");

@@ -60,11 +60,11 @@ test("replicas that ran alone are not called quicker than protocols that ran tog
 
 test("the reasons for aborts include the refused requests, which a run counts as aborted", () => {
   const outcomes = [
-    { kind: "refused" },
+    { kind: "refused", reason: "OVERLOADED" },
     { kind: "committed" },
     { kind: "aborted", reason: "CONFLICT" },
-    { kind: "refused" },
+    { kind: "refused", reason: "OVERLOADED" },
   ];
   const answers = outcomes.map((outcome) => ({ answered: { outcome } }));
-  expect(abortsText({ answers } as never)).toBe("a refused request (2), CONFLICT (1)");
+  expect(abortsText({ answers } as never)).toBe("OVERLOADED (2), CONFLICT (1)");
 });
