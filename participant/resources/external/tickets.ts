@@ -164,6 +164,8 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
   private async handle(branch: JoinedBranch, { act, hash, failure }: TicketOperation): Promise<BranchFailure | null> {
     const { store } = this.options;
     if (act === "fail") {
+      // A restart of the server voids tickets, so the call may succeed in another run.
+      if (branch.claim !== undefined && (await store.claim?.()) !== branch.claim) return SERVER_CHANGED;
       // With a hash, the holder has joined at the coordinator, and need not have used the database.
       const known = hash === "" ? await this.whyUnprepared(branch, "briefly") : null;
       return { reason: "NOT_JOINED", detail: `The call with its ticket failed: ${failure} ${known ?? ""}`.trim() };

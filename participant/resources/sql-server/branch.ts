@@ -211,7 +211,10 @@ export class SqlBranch implements LockHolder {
 
   private async closeUnlessNeeded(): Promise<void> {
     const { ownership, server } = this.setting;
-    const isNeeded = this.connection?.isOpen && (await server.mayChangeSchema?.(ownership.run).catch(() => true));
+    const isNeeded =
+      this.connection?.isOpen &&
+      server.mayChangeSchema &&
+      (await server.mayChangeSchema(ownership.run).catch(() => true));
     if (this.unpin === undefined) return;
     if (isNeeded) return void this.unpin.refresh();
     this.connection?.close();

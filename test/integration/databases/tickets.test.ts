@@ -73,6 +73,23 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       );
     });
 
+    test("a call that fails after the participant has lost its server runs again, since its ticket may be void", async () => {
+      const { client, bank, service, balances } = await oneBank();
+      const sessions = `FROM pg_stat_activity WHERE datname = '${bank.database}' AND application_name LIKE 'nemcon %'`;
+      let runs = 0;
+      const call = async (ticket: string) => {
+        if ((runs += 1) > 1) return service.adds(1)(ticket);
+        await server.sql("", `SELECT pg_terminate_backend(pid, 20000) ${sessions}`);
+        await until(
+          "it serves again",
+          async () => (await client.submit({ branches: [add("a", 0)] })).kind === "committed",
+        );
+        throw new Error("The ticket is void.");
+      };
+      const outcome = await client.transact((tx) => tx.on("a").invite(call), { tickets: ["a"] });
+      expect([outcome.kind, runs, await balances()]).toEqual(["committed", 2, [101, 100]]);
+    });
+
     test("a ticket that is returned by HTTP although a service has failed with it lets nothing commit", async () => {
       const { cluster, service, balances } = await oneBank();
       const post = async (path: string, body: object, ticket = "") => {
