@@ -32,7 +32,7 @@ import {
 import { outcomeOf, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
 import { activeTraceContext, inSpan } from "./spans.ts";
-import { Spares } from "./spares.ts";
+import { Spares, type BegunAt } from "./spares.ts";
 import { resultReader, type ResultReader } from "./results.ts";
 import type { SubmissionResult } from "./submit/submission.ts";
 import { systemTime, type Time } from "./time.ts";
@@ -391,6 +391,7 @@ export class Client {
   close(): void {
     this.closed.abort();
     this.coordinators.close();
+    this.spares.discard();
   }
 
   private async beginWithin(
@@ -415,13 +416,17 @@ export class Client {
       timeoutMs: timeForServer(deadline.leftMs),
       openTimeoutMs: whole === null ? 0 : timeForServer(whole.leftMs),
     });
-    const begin = () =>
+    const begin = (): Promise<BegunAt> =>
       coordinators.call((transactions) => transactions.begin(deadline, request()), deadline, null, {
         awaitsParticipant: true,
       });
     // A spare was begun without this call's key, age and trace.
     const isPlain = since === 0 && key === "" && keyAt === undefined && initiator === "" && !deadline.traceContext;
-    const { answer, from } = await (whole !== null && isPlain && invited.length > 0
+    const {
+      answer,
+      from,
+      isSpare = false,
+    } = await (whole !== null && isPlain && invited.length > 0
       ? this.spares.takeOr({ protocol, timeoutMs: timeForServer(whole.timeoutMs), tickets: invited }, begin)
       : begin());
     if (answer.used === null) coordinators.learn(answer.transaction, from);
@@ -435,6 +440,7 @@ export class Client {
       forUpdate,
       initiator,
       isKeyed: key !== "",
+      isSpare,
       tickets: (answer.tickets ?? []).map((ticket, at) => ({ participant: invited[at] ?? "", ticket })),
     };
     const { used, began } = answer;

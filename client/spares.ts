@@ -13,6 +13,7 @@ import type { Time } from "./time.ts";
 export interface BegunAt {
   readonly answer: Begun;
   readonly from: KnownCoordinator;
+  readonly isSpare?: true;
 }
 
 /** What the transactions that share their spares have in common. */
@@ -21,6 +22,8 @@ export type SpareShape = Required<Pick<BeginRequest, "protocol" | "timeoutMs" | 
 interface Spare extends BegunAt {
   readonly over: Connected;
   readonly untilMs: number;
+  /** Returns it at `untilMs`. */
+  readonly timer: { cancel(): void };
 }
 
 interface Stock {
@@ -79,7 +82,8 @@ export class Spares {
 
   private take({ ready }: Stock): Spare | null {
     for (let spare = ready.shift(); spare !== undefined; spare = ready.shift()) {
-      const { answer, from, over, untilMs } = spare;
+      const { answer, from, over, untilMs, timer } = spare;
+      timer.cancel();
       // The time is checked here too, since a blocked event loop delays the timer.
       const isFresh = over.open.isReady && !from.endpoint.isDown && this.time.nowMs() < untilMs;
       if (isFresh && from.endpoint.spares.delete(answer.transaction)) return spare;
@@ -96,7 +100,6 @@ export class Spares {
       const spare = await this.begin(from, shape, untilMs).catch(() => null);
       if (spare === null) return false;
       stock.ready.push(spare);
-      this.time.after(Math.max(0, untilMs - this.time.nowMs()), () => giveBack(spare));
       return true;
     };
     const areBegun = await Promise.all(Array.from({ length }, begin));
@@ -117,10 +120,13 @@ export class Spares {
     }
     endpoint.open.add(answer.transaction);
     endpoint.spares.set(answer.transaction, ticket);
-    return { answer, from, over, untilMs };
+    const timer = this.time.after(Math.max(0, untilMs - this.time.nowMs()), () => giveBack(spare));
+    const spare: Spare = { answer, from, isSpare: true, over, untilMs, timer };
+    return spare;
   }
 }
 
-function giveBack({ answer, from }: Spare): void {
+function giveBack({ answer, from, timer }: Spare): void {
+  timer.cancel();
   void from.endpoint.returnSpare(answer.transaction);
 }

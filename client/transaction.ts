@@ -52,6 +52,8 @@ export interface TransactionContext {
   readonly ticket?: string;
   /** The tickets that came with the begin. */
   readonly tickets?: readonly BroughtTicket[];
+  /** It was begun ahead, so its coordinator does not know its deadline. */
+  readonly isSpare?: boolean;
 }
 
 /** After these errors nobody knows whether the work was done. All others come from a server that did nothing. */
@@ -82,7 +84,7 @@ export class Transaction {
   private readonly tails = new Map<string, Promise<unknown>>();
   /** The calls with a ticket that are under way, oldest first. */
   private readonly calls = new Set<{ readonly participant: string }>();
-  /** Each frees a response's body from the deadline; null: the transaction's function has ended. */
+  /** Each frees a response's body, or a spare, from the deadline; null: the transaction's function has ended. */
   private responses: (() => void)[] | null = [];
   /** Whether the connection was lost during a statement. The whole work may then run again. */
   wasLost = false;
@@ -94,6 +96,10 @@ export class Transaction {
     this.over = used;
     this.unusedTickets = [...(context.tickets ?? [])];
     if (used === null && context.ticket === undefined) context.coordinator.endpoint.open.add(id);
+    // An operation in flight ends at the deadline by itself, and can say more.
+    const passed = (): void => void (this.isBusy || this.ending !== null || this.timeOut());
+    if (context.isSpare && context.deadline)
+      this.responses?.push(context.deadline.watch({ passed, cancelled: () => undefined }));
   }
 
   /** Another transaction had committed with the same idempotency key before this one began. */
@@ -327,10 +333,7 @@ export class Transaction {
       );
     }
     // The coordinator aborts it about now, and a commit would have no time to hear that.
-    if (this.last === "open" && this.context.deadline?.leftMs === 0) {
-      const detail = `its client asked for no commit within its ${this.context.deadline.timeoutMs} ms`;
-      return this.giveUp(detail, "TIMEOUT");
-    }
+    if (this.last === "open" && this.context.deadline?.leftMs === 0) return this.timeOut();
     const stored = await this.toStore(value);
     coordinator.endpoint.open.delete(this.id);
     const stop = deadline.watch({
@@ -470,6 +473,10 @@ export class Transaction {
       this.context.coordinator.endpoint.open.delete(this.id);
     }
     return this.over ?? outcome;
+  }
+
+  private timeOut(): Outcome {
+    return this.giveUp(`its client asked for no commit within its ${this.context.deadline?.timeoutMs} ms`, "TIMEOUT");
   }
 
   /** Aborts the transaction. Only this object could commit it, so the outcome is certain. */

@@ -30,6 +30,8 @@ export class Queries {
   private readonly sessions: Sessions;
   private readonly checks: RequestChecks;
   private readonly watchers = new Set<(status: TransactionStatus) => void>();
+  /** Unused spares whose abort is in flight. */
+  private readonly hidden = new Set<TransactionId>();
 
   constructor(options: QueriesOptions) {
     this.options = options;
@@ -108,12 +110,18 @@ export class Queries {
     return () => this.watchers.delete(listener);
   }
 
+  /** Keeps an unused spare from lists and watchers, until its outcome says what it was. */
+  hide(id: TransactionId): void {
+    this.hidden.add(id);
+  }
+
   /** Tells the watchers that these transactions have changed. */
   changed(ids: readonly TransactionId[]): void {
+    if (this.hidden.size > 0) for (const id of ids) if (!this.engine.isLive(id)) this.hidden.delete(id);
     if (this.watchers.size === 0) return;
     for (const id of new Set(ids)) {
       const status = this.statusNow(id);
-      if (status !== null)
+      if (status !== null && !this.hidden.has(id) && purposeOf(status.state, status.detail).kind !== "spare")
         this.engine.durability.after(() => {
           for (const listener of this.watchers) listener(status);
         });
@@ -121,7 +129,9 @@ export class Queries {
   }
 
   openIds(): TransactionId[] {
-    return [...[...this.sessions.shown()].map((session) => session.id), ...this.engine.liveIds()];
+    return [...[...this.sessions.shown()].map((session) => session.id), ...this.engine.liveIds()].filter(
+      (id) => !this.hidden.has(id),
+    );
   }
 
   /** The status with the participant names that clients use, as far as it is in memory. It may not be durable yet. */

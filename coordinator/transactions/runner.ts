@@ -202,7 +202,8 @@ export class TransactionRunner {
     const branches = this.sessions.plans(session);
     this.sessions.end(session, cause);
     this.admission.end(transaction);
-    if (cause !== READ && cause !== UNUSED_SPARE) this.counts.aborted(protocol, cause.reason);
+    if (cause === UNUSED_SPARE) this.options.queries.hide(transaction);
+    else if (cause !== READ) this.counts.aborted(protocol, cause.reason);
     this.options.spans?.decided(transaction, { outcome: "aborted", reason: cause.reason });
     const enlistment = this.enlistments.get(transaction);
     this.enlistments.delete(transaction);

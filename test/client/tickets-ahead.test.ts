@@ -163,6 +163,29 @@ describe("spares", () => {
     expect(await cluster.until(outcome)).toMatchObject({ kind: "committed", transaction: expect.toBeOneOf(spares) });
   });
 
+  test.for([{}, { protocol: "2pc-presumed-nothing" }, { protocol: "3pc" }, { acceptors: 3 }])(
+    "end unseen by watchers: %j",
+    async (options) => {
+      const { cluster, coordinator, rush } = await shop(options);
+      const seen = new Set<string>();
+      coordinator().queries.watch(({ transaction }) => seen.add(transaction));
+      expect(await rush()).not.toEqual([]);
+      await cluster.run(3_000);
+      expect([seen.size, coordinator().queries["hidden"].size]).toEqual([8, 0]);
+    },
+  );
+
+  test("in use abort at their call's deadline, although the function goes on", async () => {
+    const { cluster, client, rush, open, callBoth } = await shop();
+    const slow = Promise.withResolvers<void>();
+    await rush({ timeoutMs: 1_500 });
+    const outcome = client.transact((tx) => callBoth(tx).then(() => slow.promise), { ...BOTH, timeoutMs: 1_500 });
+    await cluster.run(1_600);
+    expect(open()).toEqual([]);
+    slow.resolve();
+    expect(await cluster.until(outcome)).toMatchObject({ reason: "TIMEOUT" });
+  });
+
   test("of a coordinator that has restarted are not used", async () => {
     const { cluster, order, rush } = await shop();
     await rush();
