@@ -2,6 +2,8 @@
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Transaction, TransactOptions } from "../../client/index.ts";
+import { Admission } from "../../coordinator/admission/admission.ts";
+import { LocalTransactions } from "../../coordinator/api/transactions.ts";
 import { simulatedCluster } from "../../lab/testing/index.ts";
 import type { World } from "../../lab/simulate/world/world.ts";
 
@@ -59,6 +61,17 @@ describe("tickets that come with the begin", () => {
     const last = async (tx: Transaction) =>
       void (await tx.on("a").sql("INSERT INTO entry VALUES ('last')", [], { last: true }));
     expect([(await order({ initiator: "a" }, last)).kind, await entries()]).toEqual(["committed", [2, 0]]);
+  });
+
+  test("can be returned only by the caller who began the transaction", async () => {
+    const { cluster, coordinator } = await shop();
+    const service = new LocalTransactions(coordinator(), {} as never);
+    const as = (identity: string) => ({ identity, leftMs: 1_000, signal: null });
+    const request = { protocol: "", timeoutMs: 0, initiator: "", since: 0, openTimeoutMs: 0, key: "", client: "" };
+    const [ticket = ""] = (await cluster.until(service.begin(as("orders"), { ...request, ...BOTH }))).tickets ?? [];
+    const returnAs = (name: string) => service.leave(as(name), { ticket, failed: "", unused: true });
+    await expect(returnAs("stock")).rejects.toMatchObject({ reason: "CALLER_REFUSED" });
+    expect(await returnAs("orders")).toBeNull();
   });
 
   test("are not returned once a call has had them", async () => {
@@ -184,6 +197,43 @@ describe("spares", () => {
     expect(open()).toEqual([]);
     slow.resolve();
     expect(await cluster.until(outcome)).toMatchObject({ reason: "TIMEOUT" });
+  });
+
+  test("in use are not called aborted at the deadline if their commit has begun", async () => {
+    const { cluster, order, rush, callBoth, entries } = await shop();
+    await rush({ timeoutMs: 1_500 });
+    const outcome = await order({ timeoutMs: 1_500 }, async (tx) => {
+      await callBoth(tx);
+      cluster.kill("coordinator-1", "after write", { downMs: 3_000 });
+      await tx.commit();
+      await tx.abort({ timeoutMs: 10_000 }).then(({ kind }) => expect(kind).toBe("committed"));
+    });
+    expect([outcome.kind, await entries()]).toEqual(["unknown", [9, 9]]);
+  });
+
+  test("serve neither a retry, which keeps its age, nor a transaction with an initiator", async () => {
+    const { coordinator, order, rush, callBoth } = await shop();
+    const wereSpares: unknown[] = [];
+    const note = (tx: Transaction) => wereSpares.push(coordinator().sessions.get(tx.id)?.isSpare);
+    const conflict = Object.assign(new Error("could not serialize"), { code: "40001" });
+    await rush();
+    await order({}, (tx) => (note(tx) === 1 ? tx.on("a").invite(() => Promise.reject(conflict)) : callBoth(tx)));
+    await order({ initiator: "a" }, async (tx) => void (await tx.on("a").sql("SELECT ?", [note(tx)], { last: true })));
+    expect(wereSpares).toEqual([true, false, false]);
+  });
+
+  test("leave nothing in the client's memory", async () => {
+    const { cluster, client, rush } = await shop();
+    for (const _ of [1, 2]) await rush();
+    await cluster.run(1_200);
+    const [{ endpoint }] = client["coordinators"].all;
+    expect([endpoint.spares.size, endpoint.open.size]).toEqual([0, 0]);
+  });
+
+  test("are refused from a quarter of the coordinator's limit on", () => {
+    const admission = new Admission({ nowMs: () => 0, limit: 100 });
+    admission.checkSpare(24, "");
+    expect(() => admission.checkSpare(25, "")).toThrow("no room for a spare");
   });
 
   test("of a coordinator that has restarted are not used", async () => {
