@@ -11,7 +11,7 @@ import type { RunStatements, ServerLockWait, ServerTickets, SqlServer } from "./
 import { together } from "./together.ts";
 
 export interface SqlTicketsOptions {
-  readonly server: Pick<SqlServer, "finish">;
+  readonly server: Pick<SqlServer, "finish" | "prepared">;
   readonly tickets: ServerTickets;
   readonly ownership: Pick<Ownership, "run" | "held" | "cannotPrepare">;
   /** On a connection that no branch can hold up. */
@@ -33,6 +33,10 @@ export class SqlTickets implements TicketStore {
   private readonly lookTogether = together((ids: readonly string[]) =>
     this.options.tickets.look(this.options.run, ids),
   );
+  private readonly arePrepared = together(async (names: readonly string[]) => {
+    const prepared = new Set(await this.options.server.prepared(this.options.run));
+    return names.map((name) => prepared.has(name));
+  });
 
   constructor(options: SqlTicketsOptions) {
     this.options = options;
@@ -73,8 +77,9 @@ export class SqlTickets implements TicketStore {
   async withdraw(id: string): Promise<"withdrawn" | "held" | "gone"> {
     const { server, run, prefix } = this.options;
     // Unused tickets are common, and the server logs an error for the rollback of a name that it lacks.
-    if (await this.release(id)) return "withdrawn";
-    await server.finish(run, prefix + id, "abort");
+    // The table can't tell: a read may wait behind VACUUM FULL, which waits for this part.
+    const [isPrepared] = await this.arePrepared([prefix + id]);
+    if (isPrepared) await server.finish(run, prefix + id, "abort");
     return this.delete(run, id);
   }
 
