@@ -62,21 +62,26 @@ export class Participant extends EngineHost {
   private readonly scheduler: Scheduler;
   private readonly refusals: UnsentRefusals;
   readonly votes: UnforcedVotes | undefined;
-  /** From its begin on no new branch begins. Messages that arrived earlier may still prepare one. */
+  /** While draining, new branches are dropped. Messages that arrived earlier may still prepare one. */
   private readonly draining: Drain;
   /** For each coordinator without a link, the timer that aborts its unprepared branches. */
   private readonly unlinked = new Map<NodeId, { cancel(): void }>();
 
   constructor(options: ParticipantOptions) {
-    const { lockWaitMs, resource, scheduler } = options;
+    const { lockWaitMs, resource, scheduler, votes } = options;
     const refusals: UnsentRefusals = new UnsentRefusals(options.network, (node) => this.up.has(node));
     super(
       { ...options, network: refusals },
-      { machines: (protocol) => protocols[protocol].participant, resource, lockWaitMs },
+      {
+        machines: (protocol) => protocols[protocol].participant,
+        resource,
+        lockWaitMs,
+        scan: () => votes?.scan ?? null,
+      },
     );
     this.refusals = refusals;
-    this.votes = options.votes;
-    this.votes?.attach(this.engine, options.network);
+    this.votes = votes;
+    votes?.attach(this.engine);
     this.scheduler = scheduler;
     this.draining = new Drain(scheduler, () => this.prepared > 0 || this.engine.queuedCount > 0);
   }
@@ -140,8 +145,7 @@ export class Participant extends EngineHost {
       ((transaction < first && transaction.startsWith(`${from}.`)) ||
         (this.draining.hasBegun && !this.engine.isLive(transaction)));
     const timely = envelopes.some(isLate) ? envelopes.filter((each) => !isLate(each)) : envelopes;
-    const mayTell = this.engine.cluster.peer(from)?.role === "coordinator" && !this.engine.services.isRetired(from);
-    super.onEnvelopes(from, mayTell ? (this.votes?.screen(from, timely) ?? timely) : timely);
+    super.onEnvelopes(from, timely);
   }
 
   /**

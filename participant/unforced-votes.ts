@@ -1,18 +1,10 @@
 /**
- * Votes that are durable in the database alone (protocols §A.20). A crash may take their records, so the next process
- * reads what the database has prepared or committed, and takes each branch that its journal lacks as in doubt. Until
- * then it acts on no message about such an id.
+ * Votes that are durable in the database alone (protocols §A.20). This file keeps the journal's flag, and reports the
+ * first scan of the database to the machines. Their rules are in protocols/two-phase/unscanned-branch.ts.
  */
 
-import {
-  recordsOfFound,
-  sequenceEndOf,
-  type Message,
-  type MessageKind,
-  type NodeId,
-  type TransactionId,
-} from "../protocols/index.ts";
-import { REFUSED_MS, type Engine, type Envelope, type Network } from "../runtime/engine/index.ts";
+import type { Input, Scan, TransactionId } from "../protocols/index.ts";
+import type { Engine } from "../runtime/engine/index.ts";
 
 /** Whether the journal may lack votes. Earlier releases refuse it then: they would roll those branches back. */
 export interface VotesFlag {
@@ -31,31 +23,30 @@ export interface UnforcedVotesOptions {
 
 /** The only protocol whose participants need nothing but the id to find the decision. */
 const PROTOCOL = "2pc";
-const ASKS_FOR_WORK: ReadonlySet<MessageKind> = new Set(["work", "prepare", "last-work"]);
 
 export class UnforcedVotes {
   private readonly options: UnforcedVotesOptions;
-  private node: { readonly engine: Engine; readonly network: Network } | null = null;
-  /** The ids whose messages wait for the database's list; null: the journal lacks no vote of an earlier process. */
-  private waiting: Set<TransactionId> | null;
-  /** Those of them that are told to commit. */
-  private readonly toCommit = new Set<TransactionId>();
-  /** Why the database has given no list; null: it has not failed. */
-  private failure: string | null = null;
+  private engine: Engine | null = null;
+  private progress: Scan;
   private isClosed = false;
 
   constructor(options: UnforcedVotesOptions) {
     this.options = options;
-    this.waiting = options.flag.isSet ? new Set() : null;
+    this.progress = { kind: options.flag.isSet ? "pending" : "done", redo: options.redo };
   }
 
-  attach(engine: Engine, network: Network): void {
-    this.node = { engine, network };
+  attach(engine: Engine): void {
+    this.engine = engine;
   }
 
   /** Whether votes of an earlier process may be missing. */
   get areMissing(): boolean {
-    return this.waiting !== null;
+    return this.progress.kind !== "done";
+  }
+
+  /** The value of `Env.scan`. */
+  get scan(): Scan | null {
+    return this.areMissing || this.options.isAllowed ? this.progress : null;
   }
 
   /** Whether a vote may leave unforced. To be called outside of any turn. */
@@ -68,77 +59,31 @@ export class UnforcedVotes {
 
   /** @param listed the branches that the database has as prepared or committed */
   found(listed: readonly TransactionId[]): void {
-    this.adopt([...new Set([...listed, ...this.toCommit])].filter((id) => this.isLost(id)));
-    this.toCommit.clear();
-    for (const id of this.waiting ?? []) this.node?.engine.endReservation(id);
-    this.waiting = null;
+    this.report(listed, this.engine?.liveIds() ?? []);
+    this.progress = { kind: "done", redo: this.options.redo };
     this.options.flag.set(false);
   }
 
-  /** Adopts prepared branches while the committed ones can't be listed. Messages about other ids go on waiting. */
+  /** Reports the prepared branches while the committed ones can't be listed. Other ids go on waiting. */
   foundPrepared(listed: readonly TransactionId[]): void {
-    const lost = listed.filter((id) => this.isLost(id));
-    if (lost.length > 0) this.adopt(lost);
-    for (const id of lost) {
-      this.toCommit.delete(id);
-      if (this.waiting?.delete(id) === true) this.node?.engine.endReservation(id);
-    }
+    this.report(listed, []);
   }
 
   failed(why: string): void {
-    this.failure = why;
-  }
-
-  /** To be called before the engine gets messages. @returns those that it gets */
-  screen(from: NodeId, envelopes: readonly Envelope[]): readonly Envelope[] {
-    if (this.waiting !== null) return envelopes.flatMap((each) => this.holdBack(from, each));
-    // The database has lost it too, as by a manual rollback. The commit finds that out, and reports it as damage.
-    for (const each of envelopes)
-      if (isCommit(each) && this.options.isAllowed && this.isLost(each.transaction)) this.adopt([each.transaction]);
-    return envelopes;
+    if (this.areMissing) this.progress = { kind: "failed", why, redo: this.options.redo };
   }
 
   /** To be called after the engine's last write. */
   close(): void {
     this.isClosed = true;
-    if (this.waiting === null && this.options.flag.isSet) this.options.flag.set(false);
+    if (!this.areMissing && this.options.flag.isSet) this.options.flag.set(false);
   }
 
-  /** While the database is away, callers are refused at once. That leaves no record, since the branch may be prepared. */
-  private holdBack(from: NodeId, envelope: Envelope): Envelope[] {
-    const { node, waiting, failure } = this;
-    const { transaction, protocol, body } = envelope;
-    if (node === null || waiting === null || protocol !== PROTOCOL || !this.isLost(transaction)) return [envelope];
-    const refusal = failure === null ? null : refusalOf(body, failure);
-    if (refusal !== null) node.network.send(from, [{ transaction, protocol, body: refusal }]);
-    // Earlier requests may wait from before the database failed.
-    if (refusal !== null && waiting.has(transaction)) node.engine.dropWaiting(transaction, ASKS_FOR_WORK);
-    if (refusal?.kind === "work-failed") return [];
-    // A branch in one phase has a forced record before its commit. Without one it may be aborted.
-    if (body.kind === "commit-one-phase" || body.kind === "resolve-one-phase") return [envelope];
-    if (!waiting.has(transaction) && node.engine.reserve(transaction)) waiting.add(transaction);
-    if (isCommit(envelope)) this.toCommit.add(transaction);
-    return [refusal === null ? envelope : { ...envelope, timeoutMs: REFUSED_MS }];
+  /** Found branches are durable when this returns: before the flag is cleared, and before orphans are rolled back. */
+  private report(listed: readonly TransactionId[], others: Iterable<TransactionId>): void {
+    const inputs = new Map<TransactionId, Input>();
+    for (const id of others) inputs.set(id, { kind: "scanned", isListed: false });
+    for (const id of listed) inputs.set(id, { kind: "scanned", isListed: true });
+    this.engine?.handleNow(PROTOCOL, inputs);
   }
-
-  private isLost(id: TransactionId): boolean {
-    return sequenceEndOf(id) === id.length && this.node?.engine.mayBeLost(id) === true;
-  }
-
-  private adopt(ids: readonly TransactionId[]): void {
-    const { engine } = this.node ?? {};
-    engine?.adopt(PROTOCOL, new Map(ids.map((id) => [id, recordsOfFound(engine.env.self, id, this.options.redo)])));
-  }
-}
-
-function isCommit({ protocol, body }: Envelope): boolean {
-  return body.kind === "decision" && body.decision === "commit" && protocol === PROTOCOL;
-}
-
-/** @returns null: the message asks for no work */
-function refusalOf(body: Message, detail: string): Message | null {
-  const reason = "RESOURCE_FAILED";
-  if (body.kind === "prepare" || body.kind === "last-work") return { kind: "vote", vote: "no", reason, detail };
-  if (body.kind !== "work") return null;
-  return { kind: "work-failed", token: body.token, item: body.item, reason, detail, usable: false };
 }

@@ -18,5 +18,5 @@ export {
   SPARE_DETAIL,
 } from "./stored-texts.ts";
 export { promiseAfter, type ConvoyPromise } from "./paxos-commit/convoy.ts";
-export { recordsOfFound } from "./two-phase/found-branch.ts";
+export { mayLackVote } from "./two-phase/unscanned-branch.ts";
 export { sharedFor } from "./shared.ts";

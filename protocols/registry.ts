@@ -74,9 +74,10 @@ export function areAlike(one: ProtocolName, other: ProtocolName): boolean {
 }
 
 function twoPhaseBy(presumption: twoPhase.Presumption): Protocol {
+  const participant = twoPhase.participantBy(presumption);
   return {
     coordinator: twoPhase.coordinatorBy(presumption),
-    participant: twoPhase.participantBy(presumption),
+    participant: presumption.forcesListed ? participant : twoPhase.withUnforcedVotes(participant),
     acceptor: null,
     oneShot: presumption.oneShot,
     readOnlyVotes: true,

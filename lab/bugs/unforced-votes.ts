@@ -22,7 +22,29 @@ export const unforcedVoteBugs: readonly Bug[] = [
     ...ofVotes,
     name: "acts-before-reading",
     what: "after a crash a participant answers for an id before it has read its database",
-    ports: { changeVotes: (votes) => void (votes.screen = (_from, envelopes) => envelopes) },
+    machines: {
+      participant: (machine) => ({
+        ...machine,
+        stepWithoutState: (env, id, absence, input) =>
+          machine.stepWithoutState(input.kind === "scanned" ? env : { ...env, scan: undefined }, id, absence, input),
+      }),
+    },
     seenBy: ["no alarm", "agreement"],
+    explored: { external: true, votes: ["yes"] },
+  },
+  {
+    ...ofVotes,
+    name: "refused-prepare-runs-later",
+    what: "a participant refuses a PREPARE while its database is away, and runs a copy when the database is back",
+    machines: {
+      participant: (machine) => ({
+        ...machine,
+        step: (env, state, input) =>
+          machine.step(env, input.kind === "scanned" ? { ...(state as object), refusal: null } : state, input),
+      }),
+    },
+    seenBy: ["refinement"],
+    foundBy: "explorer",
+    explored: { external: true, votes: ["yes"] },
   },
 ];

@@ -93,6 +93,7 @@ function step(env: Env, rules: Rules, state: State, input: Input): CoordinatorSt
     case "resource":
       return { state, ignored: "late-resource-result" };
     case "closed":
+    case "scanned":
       return { state, ignored: "nothing-to-do" };
     default:
       return unreachable(input);

@@ -112,6 +112,7 @@ function stepBy(rules: Presumption, env: Env, state: State, input: Input): Parti
     case "operator":
       return ended(env, state, input);
     case "start":
+    case "scanned":
       return { state, ignored: "nothing-to-do" };
     default:
       return unreachable(input);

@@ -6,6 +6,7 @@
 import {
   endOfIds,
   parseTransactionId,
+  type Env,
   type NodeId,
   type ProtocolName,
   type Times,
@@ -39,6 +40,7 @@ export interface EngineHostRole {
   readonly resource: Resource | null;
   /** How long a resource request may wait for locks, in milliseconds; 0: not at all. */
   readonly lockWaitMs: number;
+  readonly scan?: Env["scan"];
 }
 
 const FLUSH_MS = 100;
@@ -49,7 +51,7 @@ export class EngineHost {
   protected readonly up = new Set<NodeId>();
   private readonly mostPeers: number;
 
-  constructor(options: EngineHostOptions, role: EngineHostRole) {
+  constructor(options: EngineHostOptions, { scan, ...role }: EngineHostRole) {
     const { node, incarnation, times, limits, clock, scheduler, random, journal, network, observer, retention } =
       options;
     this.mostPeers = limits.peers;
@@ -61,6 +63,7 @@ export class EngineHost {
         coordinators: () => namesOf(this.engine.cluster, "coordinator"),
         group: () => null,
         isLinked: (peer) => this.up.has(peer),
+        scan,
       },
       ...role,
       identity: otherIdKnowledge,

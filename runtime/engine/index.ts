@@ -4,7 +4,6 @@ export { beganBefore, type BeginRecord } from "./locks/start-order.ts";
 export { Durability } from "./turn/durability.ts";
 export { Drain } from "./drain.ts";
 export { reportBranches, type BranchesReport, type BranchesRequest } from "./cluster/earlier-branches.ts";
-export { REFUSED_MS } from "./turn/inbox.ts";
 export { Engine, type AnyMachine, type WriteHooks, type EngineOptions } from "./engine.ts";
 export { EngineHost, type EngineHostOptions } from "./engine-host.ts";
 export { otherIdKnowledge, type IdKnowledge } from "./outcomes/id-knowledge.ts";

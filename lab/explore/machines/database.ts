@@ -1,6 +1,6 @@
 /** A participant's external database, reduced to one branch (participant/resources/external/resource.ts). */
 
-import type { ResourceRequest, ResourceResult } from "../../../protocols/index.ts";
+import type { ResourceRequest, ResourceResult, Scan } from "../../../protocols/index.ts";
 
 export interface ExploredDatabase {
   /** open: ready for a one-phase commit, and lost with the participant's connection. */
@@ -8,13 +8,34 @@ export interface ExploredDatabase {
   /** The request that is not answered yet. */
   readonly request: "prepare" | "work and prepare" | "commit" | null;
   readonly isOnePhase: boolean;
-  /** The journal may lack a vote (§A.20). missing: an earlier process has cast it, and the database is not read yet. */
-  readonly votes?: "unforced" | "missing" | undefined;
+  /**
+   * The journal may lack a vote (§A.20). missing: an earlier process may have cast it, and the database is not scanned
+   * yet. unreadable: the same, and a scan has failed.
+   */
+  readonly votes?: "unforced" | "missing" | "unreadable" | undefined;
+  /** Work was refused before the scan. Only a crash before the scan may make the participant forget that. */
+  readonly hasRefused?: true | undefined;
 }
 
 export const emptyDatabase: ExploredDatabase = { branch: "none", request: null, isOnePhase: false };
 
 export const LAST_REDO = Uint8Array.of(1);
+
+const FOUND_REDO = new Uint8Array(1);
+
+export function isUnscanned(database: ExploredDatabase | null): boolean {
+  return database?.votes === "missing" || database?.votes === "unreadable";
+}
+
+export function scanOf({ votes }: ExploredDatabase): Scan {
+  if (votes === "unreadable") return { kind: "failed", why: "", redo: FOUND_REDO };
+  return { kind: votes === "missing" ? "pending" : "done", redo: FOUND_REDO };
+}
+
+/** The database after a rollback of its branch. */
+export function rolledBack({ votes, hasRefused }: ExploredDatabase): ExploredDatabase {
+  return { ...emptyDatabase, votes, hasRefused };
+}
 
 export function asked(database: ExploredDatabase, request: ResourceRequest): ExploredDatabase {
   switch (request.act) {
@@ -27,7 +48,7 @@ export function asked(database: ExploredDatabase, request: ResourceRequest): Exp
     case "commit":
       return { ...database, request: "commit" };
     case "abort":
-      return database.branch === "committed" ? database : { ...emptyDatabase, votes: database.votes };
+      return database.branch === "committed" ? database : rolledBack(database);
     case "adopt":
       // The abort of a last resource is not forced, so its record may come back without its branch.
       return request.redo[0] === LAST_REDO[0] ? { ...database, isOnePhase: true } : database;
@@ -45,6 +66,7 @@ export function disconnected(database: ExploredDatabase, isRecorded: boolean): E
     request: null,
     isOnePhase: database.isOnePhase && isRecorded,
     votes,
+    hasRefused: isUnscanned(database) ? undefined : database.hasRefused,
   };
 }
 

@@ -2,22 +2,12 @@
 
 import type { Input, Timer } from "../../../protocols/index.ts";
 import { envOf } from "../../simulate/setting.ts";
-import { commitResult, emptyDatabase } from "./database.ts";
+import { commitResult, emptyDatabase, isUnscanned, scanOf } from "./database.ts";
 import { descriptorOf, FIRST, ID, groupOf, isTimed, nodesOf, type Model, type Node, type Vote } from "./model.ts";
 import { Letters, roundOf } from "./network.ts";
 import { normal, Register, textOf, type Counters } from "./normal.ts";
 import { crashed, siteOf, withBranch, written, type SiteFacts, type Site } from "./site.ts";
-import {
-  lacksVote,
-  noted,
-  restarted,
-  resultOf,
-  scanned,
-  turn,
-  type Nature,
-  type ExploredTurn,
-  type Watch,
-} from "./turn.ts";
+import { noted, restarted, resultOf, scanned, turn, type Nature, type ExploredTurn, type Watch } from "./turn.ts";
 
 type AnyStep = Parameters<Watch>[0];
 
@@ -38,6 +28,8 @@ export interface MoveResult {
    * The node's state if it crashes after its forced write and before anything leaves it; -1: the move forces no write.
    */
   readonly dead: number;
+  /** The receiver has postponed the message, which therefore stays in flight. */
+  readonly isPostponed?: boolean;
 }
 
 export const TOLD_COMMIT = 1;
@@ -131,7 +123,7 @@ export class Moves {
     const site = this.sites.at(number);
     const { from, body } = this.letters.at(letter);
     const input: Input = { kind: "message", from: this.name(from), body, expired: isLate };
-    const result = isCommitting(site) || lacksVote(site) ? null : this.resultOf(site, this.turn(site, input));
+    const result = isCommitting(site) ? null : this.resultOf(site, this.turn(site, input));
     row[key] = result;
     return result;
   }
@@ -201,10 +193,15 @@ export class Moves {
     };
     const on = (input: Input, from = site): MoveResult | null => this.resultOf(from, this.turn(from, input));
     if (!site.isUp) {
-      add(
-        `${name} starts again`,
-        this.resultOf(site, restarted(this.nature(site.node), site, this.lifeAfter(site), this.watch)),
-      );
+      const start = (down: Site): MoveResult | null =>
+        this.resultOf(site, restarted(this.nature(site.node), down, this.lifeAfter(site), this.watch));
+      add(`${name} starts again`, start(site));
+      const { database } = site;
+      if (database !== null && database.votes === undefined && this.model.protocol === "2pc")
+        add(
+          `${name} starts again, after unforced votes on other transactions`,
+          start({ ...site, database: { ...database, votes: "missing" } }),
+        );
       return moves;
     }
     this.databaseMoves(site, on, add);
@@ -226,7 +223,12 @@ export class Moves {
     const { database } = site;
     if (database?.votes === "missing")
       add(
-        `${this.name(site.node)} reads its database`,
+        `${this.name(site.node)} fails to scan its database`,
+        this.still({ ...site, database: { ...database, votes: "unreadable" } }),
+      );
+    if (isUnscanned(database))
+      add(
+        `${this.name(site.node)} scans its database`,
         this.resultOf(site, scanned(this.nature(site.node), site, this.watch)),
       );
     if (database === null || database.request === null) return;
@@ -243,7 +245,7 @@ export class Moves {
     const branch = !isYes ? database.branch : isOnePhase ? "open" : "prepared";
     const answered = { ...database, branch, isOnePhase, request: null } as const;
     add(`${name} answers`, on({ kind: "resource", result }, { ...site, database: answered }));
-    if (!isYes || isOnePhase || this.model.protocol !== "2pc" || database.votes === "missing") return;
+    if (!isYes || isOnePhase || this.model.protocol !== "2pc" || isUnscanned(database)) return;
     const listed = { ...site, database: { ...answered, votes: "unforced" as const } };
     add(
       `${name} answers, and lists the branch`,
@@ -293,7 +295,7 @@ export class Moves {
     if (this.role(site.node) !== "participant" || this.model.oneShot) return;
     const isActive = site.state !== null && this.nature(site.node).machine.view(site.state).state === "active";
     if (isActive) add(`${name} hears that ${FIRST} is back`, on({ kind: "closed" }), { needs: "reborn", node: 0 });
-    if (!lacksVote(site)) add(`a late copy of its work reaches ${name}`, on(this.workFor()), { costs: "duplicate" });
+    add(`a late copy of its work reaches ${name}`, on(this.workFor()), { costs: "duplicate" });
   }
 
   private suspicions(site: Site, about: Node, on: On, add: Add): void {
@@ -338,7 +340,8 @@ export class Moves {
     return { site: this.siteNumber(site), letters: [], told: 0, alarm: 0, isSecond: false, dead: -1 };
   }
 
-  private resultOf(before: Site, { site, sends, told, alarm, isSecond, isForced }: ExploredTurn): MoveResult | null {
+  private resultOf(before: Site, explored: ExploredTurn): MoveResult | null {
+    const { site, sends, told, alarm, isSecond, isForced, isPostponed } = explored;
     if (sends.some(({ body }) => roundOf(body) > this.model.rounds)) return CUT;
     const asked = sends.some(({ body }) => REQUESTS.has(body.kind));
     const isAgain = asked && (before.life > 1 || before.facts.decided !== null);
@@ -349,6 +352,7 @@ export class Moves {
       told: (told.includes("committed") ? TOLD_COMMIT : 0) | (told.includes("aborted") ? TOLD_ABORT : 0),
       alarm: this.alarms.of(what ?? "", () => what ?? ""),
       isSecond,
+      isPostponed,
       dead: isForced && sends.length + told.length > 0 ? this.siteNumber(crashed(site, 0)) : -1,
     };
   }
@@ -389,7 +393,7 @@ export class Moves {
       isUp,
       isReborn: isUp && life > 1,
       isLive,
-      isArmed: timers.length > 0 || (site.database?.request ?? null) !== null || site.database?.votes === "missing",
+      isArmed: timers.length > 0 || (site.database?.request ?? null) !== null || isUnscanned(site.database),
       isForgotten: disk.isForgotten,
       saysClosed: node === 0 && isUp && isBegun && !isLive && tail.length === 0 && knows,
       facts,
@@ -407,13 +411,14 @@ export class Moves {
       role,
       machine,
       used: role === "coordinator" && group !== null ? usedByLeader : (state) => state,
-      envOf: ({ life, suspects }) =>
+      envOf: ({ life, suspects, database }) =>
         envOf(name, {
           incarnation: life,
           isLinked: (node) => !suspects.includes(node),
           coordinators: () => coordinators,
           group: () => (role === "coordinator" ? group : null),
           sharesLog: !this.model.isExternal,
+          scan: () => database && scanOf(database),
         }),
     };
   }
@@ -441,7 +446,7 @@ function usedByLeader(state: unknown): unknown {
   return leader.phase === "proposing" ? { ...leader, promises: [], over: [] } : leader;
 }
 
-/** Whether its inputs wait for the database (runtime/engine/turn/later-answers.ts). */
+/** Whether its inputs wait for the database (`Engine.dispatch`). */
 function isCommitting({ database }: Site): boolean {
   return database?.request === "commit";
 }

@@ -5,7 +5,6 @@
 
 import {
   AssertionError,
-  recordsOfFound,
   type NoStateReason,
   type OutcomeRow,
   type Effect,
@@ -22,7 +21,7 @@ import {
 } from "../../../protocols/index.ts";
 import { otherIdKnowledge, Outcomes, type IdKnowledge } from "../../../runtime/engine/index.ts";
 import { coordinatorIdKnowledge, Ids } from "../../../coordinator/coordinator.ts";
-import { asked, emptyDatabase, LAST_REDO } from "./database.ts";
+import { asked, emptyDatabase, isUnscanned, LAST_REDO, rolledBack } from "./database.ts";
 import { replayedAll, type ExploredRow } from "./disk.ts";
 import { END, FIRST, ID, type ExploredRole, type Vote } from "./model.ts";
 import { branchAfter, decisionAfter, withBranch, written, type Site } from "./site.ts";
@@ -51,6 +50,8 @@ export interface ExploredTurn {
   readonly isSecond: boolean;
   /** Whether the turn had a forced write. */
   readonly isForced: boolean;
+  /** Whether the machine has postponed the input. */
+  readonly isPostponed: boolean;
 }
 
 interface Gathered {
@@ -58,12 +59,13 @@ interface Gathered {
   readonly sends: Send[];
   readonly told: ("committed" | "aborted")[];
   isForced: boolean;
+  isPostponed: boolean;
   alarm: string | null;
   isSecond: boolean;
 }
 
 function nothing(): Gathered {
-  return { entries: [], sends: [], told: [], isForced: false, alarm: null, isSecond: false };
+  return { entries: [], sends: [], told: [], isForced: false, isPostponed: false, alarm: null, isSecond: false };
 }
 
 const NOTHING = new Uint8Array(0);
@@ -115,24 +117,18 @@ export function restarted(nature: Nature, down: Site, life: number, watch: Watch
   return wrote(taken(nature, site, step, gathered, []), gathered);
 }
 
-/** Whether the node may have voted, and acts on no message until it has read its database (participant/unforced-votes.ts). */
-export function lacksVote(site: Site): boolean {
-  if (site.database?.votes !== "missing" || site.state !== null) return false;
-  const { row, isForgotten } = written(site);
-  return row === null && !isForgotten;
-}
-
-/** The first scan of the database after a crash with unforced votes. */
+/** The first scan of the database after a crash with unforced votes, in the order of participant/unforced-votes.ts. */
 export function scanned(nature: Nature, site: Site, watch: Watch | null = null): ExploredTurn {
-  const database = { ...emptyDatabase, ...site.database, votes: undefined };
-  if (lacksVote(site) && database.branch !== "none") {
-    const records = recordsOfFound(nature.name, ID, new Uint8Array(1));
-    const found = records.reduce((now, record) => noted(now, { kind: "record", record }, true), site);
-    return restarted(nature, { ...found, database }, site.life, watch);
-  }
-  const isOrphan = site.state === null && database.branch === "prepared";
-  const after = isOrphan ? { database: emptyDatabase, facts: withBranch(site.facts, "aborted") } : { database };
-  return wrote({ ...site, ...after }, nothing());
+  const isListed = site.database?.branch !== "none";
+  const result = turn(nature, site, { kind: "scanned", isListed }, false, watch);
+  // Clearing the journal's flag writes all entries that wait.
+  const flushed = { ...result.site, disk: written(result.site), tail: [] };
+  const database = { ...emptyDatabase, ...flushed.database, votes: undefined };
+  const isOrphan = flushed.state === null && database.branch === "prepared";
+  const after = isOrphan
+    ? { database: rolledBack(database), facts: withBranch(flushed.facts, "aborted") }
+    : { database };
+  return { ...result, site: { ...flushed, ...after } };
 }
 
 /** Adds an entry that the engine writes without a step of the machine. */
@@ -142,10 +138,10 @@ export function noted(site: Site, entry: ExploredRow, isForced: boolean): Site {
   return { ...site, disk: replayedAll(disk, [...tail, entry]), tail: [] };
 }
 
-function wrote(site: Site, { entries, sends, told, alarm, isSecond, isForced }: Gathered): ExploredTurn {
+function wrote(site: Site, { entries, ...output }: Gathered): ExploredTurn {
   const tail = [...site.tail, ...entries];
-  const after = isForced ? { ...site, disk: replayedAll(site.disk, tail), tail: [] } : { ...site, tail };
-  return { site: after, sends, told, alarm, isSecond, isForced };
+  const after = output.isForced ? { ...site, disk: replayedAll(site.disk, tail), tail: [] } : { ...site, tail };
+  return { site: after, ...output };
 }
 
 /** The reason why there is no state for the id, by the same rules as in the servers. */
@@ -179,6 +175,7 @@ function taken(
 ): Site {
   if (step.ignored !== undefined) return site;
   const { entries, sends } = gathered;
+  if (step.postpone === true) gathered.isPostponed = true;
   for (const { record, force } of step.records ?? []) {
     entries.push({ kind: "record", record });
     if (force) gathered.isForced = true;
@@ -186,6 +183,10 @@ function taken(
   // These two answers go to the coordinator's interactive transactions, which end when the commit begins.
   sends.push(...(step.sends ?? []).filter(({ body }) => body.kind !== "worked" && body.kind !== "work-failed"));
   let { database } = site;
+  if (database?.hasRefused === true && step.effects?.some(startsWork) === true)
+    gathered.alarm ??= `${name} runs work that it has refused`;
+  if (database !== null && isUnscanned(database) && step.sends?.some(isRefusal) === true)
+    database = { ...database, hasRefused: true };
   for (const effect of step.effects ?? [])
     if (database !== null && effect.kind === "resource" && effect.request.act !== "work")
       database = asked(database, effect.request);
@@ -197,6 +198,14 @@ function taken(
   else if (site.state !== null && replayedAll(written(site), entries).records.length > 0)
     entries.push({ kind: "dropped" });
   return { ...site, state: null, timers: [], suspects: [], facts, database };
+}
+
+function startsWork(effect: Effect): boolean {
+  return effect.kind === "resource" && (effect.request.act === "work" || effect.request.act === "prepare");
+}
+
+function isRefusal({ body }: Send): boolean {
+  return "reason" in body && body.reason === "RESOURCE_FAILED";
 }
 
 function end(gathered: Gathered, { outcome, force }: { readonly outcome: OutcomeRow; readonly force: boolean }): void {

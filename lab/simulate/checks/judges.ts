@@ -7,6 +7,7 @@ import { transactionOf } from "../../../participant/resources/external/parts.ts"
 import {
   decisionOfRow,
   isForced,
+  mayLackVote,
   parseTransactionId,
   protocols,
   type Answer,
@@ -17,7 +18,7 @@ import {
   type NodeId,
   type TransactionId,
 } from "../../../protocols/index.ts";
-import type { Entry, Envelope } from "../../../runtime/engine/index.ts";
+import { otherIdKnowledge, type Entry, type Envelope } from "../../../runtime/engine/index.ts";
 import { mustHave } from "./write-ahead.ts";
 import { ClosedRules } from "./closed-rules.ts";
 import { Disk, type DiskRow } from "../world/disk.ts";
@@ -137,7 +138,11 @@ export class Judges implements Probe {
     this.isListed = (node, id) => world.participant(node).database?.lists(id) === true;
     this.isHeld = (node, id) => {
       const { votes, engine } = world.participant(node).participant;
-      return votes?.areMissing === true && engine.mayBeLost(id);
+      if (votes?.areMissing !== true || engine.outcomes.get(id) !== undefined) return false;
+      // Before the scan, only a branch in one phase or one with a record is in another state.
+      const view = engine.live(id)?.view;
+      const isUnscanned = view === undefined || (view.state === "preparing" && view.waitingFor !== undefined);
+      return isUnscanned && mayLackVote(id, otherIdKnowledge.absence(id, engine.outcomes));
     };
     this.nowMs = () => world.timeline.nowMs;
     this.nextTurnMs = (node) => {

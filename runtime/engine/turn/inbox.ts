@@ -1,4 +1,7 @@
-/** The inputs that no machine has seen yet: those for the next turn, and those that are held for a reserved id. */
+/**
+ * The inputs that wait for a machine: those for the next turn, and postponed ones. An input is postponed by its machine
+ * (`Step.postpone`), while its id is reserved, or while its branch's commit is under way in an external resource.
+ */
 
 import type { Input, MessageKind, ProtocolName, TransactionId } from "../../../protocols/index.ts";
 import { SequenceMap } from "../../packing/index.ts";
@@ -15,13 +18,14 @@ export interface InboxJob {
   readonly began: number;
 }
 
-/** The deadline of a request that was refused without a record: it starts no work, and leaves a tombstone. */
-export const REFUSED_MS = Number.NEGATIVE_INFINITY;
+/** The values of a `SequenceMap` are objects. */
+const RESERVED = {};
 
 export class Inbox {
   private queue: InboxJob[] = [];
-  /** Ids that are neither begun nor ended here, each with the inputs that wait until it is one of both. */
-  private readonly reserved = new SequenceMap<TransactionId, InboxJob[]>();
+  private readonly postponed = new Map<TransactionId, InboxJob[]>();
+  /** Ids whose inputs are postponed until the transaction starts or ends. */
+  private readonly reserved = new SequenceMap<TransactionId, typeof RESERVED>();
   private readonly onQueued: () => void;
 
   constructor(onQueued: () => void) {
@@ -57,47 +61,57 @@ export class Inbox {
     this.queue = [...jobs, ...this.queue];
   }
 
-  /** Holds a taken job if its id is reserved; a fresh start ends the reservation. @returns whether the job runs now */
+  /**
+   * Keeps a job until `release`. Senders repeat their messages for as long as they get no answer, so a repetition
+   * replaces the earlier job. Every protocol allows for that loss.
+   */
+  postpone(job: InboxJob): void {
+    const jobs = this.postponed.get(job.id) ?? [];
+    this.postponed.set(job.id, jobs);
+    const at = jobs.findIndex((each) => each.protocol === job.protocol && isRepetition(each.input, job.input));
+    jobs[at === -1 ? jobs.length : at] = job;
+  }
+
+  /** Queues a transaction's postponed jobs again. */
+  release(id: TransactionId): void {
+    // Even a lookup in an empty `Map` makes V8 add the id to its table of strings.
+    const jobs = this.postponed.size === 0 ? undefined : this.postponed.get(id);
+    if (jobs === undefined) return;
+    this.postponed.delete(id);
+    for (const job of jobs) this.add(job);
+  }
+
+  /** Postpones a taken job if its id is reserved; a fresh start ends the reservation. @returns whether it runs now */
   admit(job: InboxJob): boolean {
-    const held = this.reserved.get(job.id);
-    if (held === undefined) return true;
+    if (!this.reserved.has(job.id)) return true;
     if (job.fresh) this.endReservation(job.id);
-    else hold(held, job);
+    else this.postpone(job);
     return job.fresh;
   }
 
   reserve(id: TransactionId): void {
-    this.reserved.set(id, []);
+    this.reserved.set(id, RESERVED);
   }
 
   /** @returns false: the id was not reserved */
   endReservation(id: TransactionId): boolean {
-    const held = this.reserved.get(id);
-    if (held === undefined) return false;
-    this.reserved.delete(id);
-    for (const job of held) this.add(job);
+    if (!this.reserved.delete(id)) return false;
+    this.release(id);
     return true;
   }
 
-  /** Drops queued and held messages. Refused ones stay, for their tombstones. */
+  /** Drops queued and postponed messages. */
   dropMessages(isDropped: (id: TransactionId, kind: MessageKind) => boolean): void {
-    const stays = ({ id, input, expiresAtMs }: InboxJob): boolean =>
-      expiresAtMs === REFUSED_MS || input.kind !== "message" || !isDropped(id, input.body.kind);
+    const stays = ({ id, input }: InboxJob): boolean => input.kind !== "message" || !isDropped(id, input.body.kind);
     this.queue = this.queue.filter(stays);
-    for (const [id, held] of this.reserved) this.reserved.set(id, held.filter(stays));
+    for (const [id, jobs] of this.postponed) this.postponed.set(id, jobs.filter(stays));
   }
 }
 
-/**
- * Senders repeat their messages for as long as a reservation lasts, so only a sender's last one of each kind is held.
- * Every protocol allows for the loss of the others.
- */
-function hold(held: InboxJob[], job: InboxJob): void {
-  const at = held.findIndex((each) => each.protocol === job.protocol && isRepeat(each.input, job.input));
-  if (at === -1) held.push(job);
-  else if (held[at]?.expiresAtMs !== REFUSED_MS) held[at] = job;
-}
-
-function isRepeat(a: Input, b: Input): boolean {
-  return a.kind === "message" && b.kind === "message" && a.from === b.from && a.body.kind === b.body.kind;
+/** Whether the later input makes the earlier one needless. */
+function isRepetition(earlier: Input, later: Input): boolean {
+  if (earlier.kind === "message" && later.kind === "message")
+    return earlier.from === later.from && earlier.body.kind === later.body.kind;
+  if (earlier.kind === "suspicion" && later.kind === "suspicion") return earlier.node === later.node;
+  return earlier.kind === "closed" && later.kind === "closed";
 }

@@ -21,8 +21,8 @@ export interface ResourceRequestPorts {
   readonly step: (instance: Instance, input: Input) => void;
   /** The same for one that may have ended. */
   readonly dispatch: (id: TransactionId, protocol: ProtocolName, input: Input) => void;
-  /** The same in a later turn. */
-  readonly enqueue: (id: TransactionId, protocol: ProtocolName, input: Input) => void;
+  /** Queues a transaction's postponed inputs again. */
+  readonly release: (id: TransactionId) => void;
 }
 
 /** Requests that the resource carried out inside the journal's transaction, and their results. */
@@ -74,8 +74,10 @@ export class ResourceRequests {
   }
 
   /** Queues the inputs that have waited for the resource's answer. */
-  stopExpecting({ id, protocol }: Instance): void {
-    if (!this.later.isEmpty) for (const input of this.later.end(id)) this.ports.enqueue(id, protocol, input);
+  stopExpecting({ id }: Instance): void {
+    if (this.later.isEmpty) return;
+    this.later.end(id);
+    this.ports.release(id);
   }
 
   /**

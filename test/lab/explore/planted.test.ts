@@ -28,6 +28,8 @@ const found: readonly Found[] = [
   ["star-ignored", "client truth", 618_481, 25],
   ["acceptance-without-promise", "collected once, no alarm", 10_784, 9],
   ["vote-after-promise", "collected once, no alarm", 12_627, 9],
+  ["acts-before-reading", "agreement", 34_465, 10],
+  ["refused-prepare-runs-later", "collected once, no alarm", 3895, 7],
 ];
 
 test("all that have such a model are here", () => {

@@ -2,7 +2,8 @@
 
 import { expect, test } from "vitest";
 import { envOf } from "../../../lab/simulate/setting.ts";
-import { protocols, recordsOfFound, reportText, type Input, type Message } from "../../../protocols/index.ts";
+import { protocols, reportText, type Input, type Message } from "../../../protocols/index.ts";
+import { recordsOfFound } from "../../../protocols/two-phase/found-branch.ts";
 
 const ID = "C.0001.00000001";
 const env = envOf("P1", { sharesLog: false });

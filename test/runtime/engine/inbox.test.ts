@@ -1,7 +1,7 @@
-/** What waits for a reserved id. */
+/** Inputs that are postponed. */
 
 import { beforeEach, expect, test } from "vitest";
-import { Inbox, REFUSED_MS, type InboxJob } from "../../../runtime/engine/turn/inbox.ts";
+import { Inbox, type InboxJob } from "../../../runtime/engine/turn/inbox.ts";
 
 const id = "C.0001.00000001";
 let inbox: Inbox;
@@ -27,14 +27,28 @@ test("a repeated message is held once, in its first place and with its last dead
   expect(released([message("C", 1), ...others, message("C", 4)])).toEqual([message("C", 4), ...others]);
 });
 
-test("a refused message stays refused", () => {
-  expect(released([message("C", REFUSED_MS), message("C", 2)])).toEqual([message("C", REFUSED_MS)]);
+test("a link's last state replaces its earlier one, and each caller's input is kept", () => {
+  const job = (input: InboxJob["input"]): InboxJob => ({ ...message("C", 1), input });
+  const link = (node: string, suspected: boolean) => job({ kind: "suspicion", node, suspected });
+  const [closed, ask] = [job({ kind: "closed" }), job({ kind: "ask", reply: 1 })];
+  const held = [link("C", true), link("P2", true), closed, ask, link("C", false), closed, ask];
+  expect(released(held)).toEqual([link("C", false), link("P2", true), closed, ask, ask]);
 });
 
-test("messages are dropped whether they are queued or held, unless they are refused", () => {
+test("a postponed input is queued again once, and only with its own transaction", () => {
+  inbox.postpone(message("C", 1));
+  inbox.release("C.0001.00000002");
+  expect(inbox.take()).toEqual([]);
+  inbox.release(id);
+  inbox.release(id);
+  expect(inbox.take()).toEqual([message("C", 1)]);
+});
+
+test("messages are dropped whether they are queued or postponed, and other inputs stay", () => {
+  const closed: InboxJob = { ...message("C", 1), input: { kind: "closed" } };
   inbox.admit(message("C", 1));
-  inbox.admit(message("C2", REFUSED_MS));
+  inbox.admit(closed);
   inbox.add(message("C", 2));
   inbox.dropMessages(() => true);
-  expect(released()).toEqual([message("C2", REFUSED_MS)]);
+  expect(released()).toEqual([closed]);
 });

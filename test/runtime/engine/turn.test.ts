@@ -2,8 +2,6 @@
 import { describe, expect, test } from "vitest";
 import { protocols, transactionId } from "../../../protocols/index.ts";
 import { otherIdKnowledge, Engine, type Entry, type Resource } from "../../../runtime/engine/index.ts";
-import { LaterAnswers } from "../../../runtime/engine/turn/later-answers.ts";
-import type { PendingRequest } from "../../../runtime/engine/locks/waits.ts";
 import { Disk } from "../../../lab/simulate/world/disk.ts";
 import type { Probe } from "../../../lab/simulate/world/probe.ts";
 import { C, envOf } from "../../../lab/simulate/setting.ts";
@@ -330,16 +328,6 @@ test("where the disk is full when the votes are confirmed, all are confirmed at 
   await timeline.run(10);
   expect(asked).toEqual([2, 2]);
   expect(votes.map(({ vote }) => vote)).toEqual(["yes", "yes"]);
-});
-
-test("while a commit waits for the resource, one message of a kind is kept from each sender", () => {
-  const transaction = transactionId(C, 1, 1);
-  const decisionFrom = (from: string) =>
-    ({ kind: "message", from, body: { kind: "decision", decision: "commit" }, expired: false }) as const;
-  const later = new LaterAnswers();
-  later.expect({ transaction, request: { act: "commit" } } as PendingRequest);
-  for (const from of [C, "P2", C]) later.keeps(transaction, decisionFrom(from));
-  expect([...later.end(transaction)]).toEqual([decisionFrom(C), decisionFrom("P2")]);
 });
 
 describe("more work than a turn should take", () => {
