@@ -19,18 +19,15 @@ import {
   retireService,
   type AnyMachine,
   type BranchesReport,
-  type BranchesRequest,
   type Clock,
   type Entry,
   type Envelope,
   type GroupEntry,
   type Journal,
-  type Network,
   type Observer,
   type Random,
   type RetentionTimes,
   type Admittance,
-  type Retirement,
   type NodeHello,
   type Scheduler,
   type Shortage,
@@ -61,21 +58,10 @@ import { ConvoyNotices } from "./convoys/notices.ts";
 import { ConvoyPromises } from "./convoys/promises.ts";
 import { ClosedIds } from "./ids/closed-ids.ts";
 import type { EarlierIds } from "./ids/earlier-ids.ts";
+import { durableNetwork, type CoordinatorNetwork } from "./network.ts";
 
 /** The lab explores these together with the machines. */
 export { coordinatorIdKnowledge, Ids };
-
-export interface CoordinatorNetwork extends Network {
-  /** Tells a node which ids are closed: all below `below`, except the ids and ranges in `except`. */
-  sendWatermark(to: NodeId, below: TransactionId, except: readonly string[]): void;
-  /** Asks a participant for branches of this coordinator's earlier incarnations, and of those that it has replaced. */
-  sendBranchesRequest(to: NodeId, request: BranchesRequest): void;
-  /** Tells a participant that an operator retired another one: it may wait for that one, too. */
-  sendRetirement(to: NodeId, retirement: Retirement): void;
-  isUp(node: NodeId): boolean;
-  /** The set of acceptors that need a link has changed: see `groups.members()`. */
-  acceptorsChanged(): void;
-}
 
 export interface CoordinatorOptions {
   readonly node: NodeId;
@@ -128,6 +114,7 @@ export class Coordinator {
   private readonly ids: Ids;
   private readonly closed: ClosedIds;
   private readonly options: CoordinatorOptions;
+  private readonly network: CoordinatorNetwork;
   private readonly up = new Set<NodeId>();
   readonly resources = new ResourceKinds();
   readonly applied: AppliedAnswers;
@@ -141,10 +128,10 @@ export class Coordinator {
   private readonly draining: Drain;
 
   constructor(options: CoordinatorOptions) {
-    const { node, incarnation, times, clock, scheduler, random, journal, network, retention, observer } = options;
+    const { node, incarnation, times, clock, scheduler, random, journal, retention, observer } = options;
     this.options = options;
     this.ids = new Ids(node, incarnation, options.firstId);
-    const isUp = (peer: NodeId): boolean => network.isUp(peer);
+    const isUp = (peer: NodeId): boolean => options.network.isUp(peer);
     const { limits, rateOf } = options;
     this.admission = new Admission({ nowMs: () => clock.nowMs(), limit: limits.queue, ...(rateOf && { rateOf }) });
     this.downNodes = new DownNodes(scheduler, (participant) => this.lost(participant));
@@ -163,7 +150,7 @@ export class Coordinator {
       scheduler,
       random,
       journal,
-      network,
+      network: options.network,
       resource: null,
       observer: {
         ...observer,
@@ -177,6 +164,8 @@ export class Coordinator {
       lockWaitMs: 0,
       flushMs: 100,
     });
+    const network = durableNetwork(options.network, this.engine.durability);
+    this.network = network;
     this.groups = new Groups(this.engine.cluster, () => clock.calendarMs());
     this.disks = new FullDisks({
       self: node,
@@ -201,18 +190,18 @@ export class Coordinator {
       neededBy: (open) => this.notices.neededBy(open),
       up: () => this.up,
       send: (to, below, except) => {
-        this.engine.durability.after(() => network.sendWatermark(to, below, except));
+        network.sendWatermark(to, below, except);
         // Repeated with these reports, since a node may have missed the message.
         this.tellRetirements(to);
       },
-      ask: (to, request) => this.engine.durability.after(() => network.sendBranchesRequest(to, request)),
+      ask: (to, request) => network.sendBranchesRequest(to, request),
       acceptorsChanged: () => this.acceptorsChanged(),
     });
     this.sessions = new Sessions(
       {
         clock,
         scheduler,
-        send: (to, envelopes) => this.engine.durability.after(() => network.send(to, envelopes)),
+        send: (to, envelopes) => network.send(to, envelopes),
         isUp,
         abandon: (session, ending) => this.runner.abandon(session, ending),
       },
@@ -413,13 +402,13 @@ export class Coordinator {
 
   private acceptorsChanged(): void {
     this.downNodes.keep((node) => this.isNeeded(node));
-    this.options.network.acceptorsChanged();
+    this.network.acceptorsChanged();
   }
 
   /** Participants that can be asked now. */
   linkedParticipants(): readonly NodeId[] {
     const { services } = this.engine;
-    const isOpen = (node: NodeId): boolean => this.options.network.isUp(node) && !services.isRetired(node);
+    const isOpen = (node: NodeId): boolean => this.network.isUp(node) && !services.isRetired(node);
     return namesOf(this.engine.cluster, "participant").filter(isOpen);
   }
 
@@ -460,8 +449,7 @@ export class Coordinator {
 
   private tellRetirements(to: NodeId): void {
     if (this.engine.cluster.peer(to)?.role !== "participant" || this.engine.services.isRetired(to)) return;
-    for (const retirement of this.engine.services.retirements())
-      this.engine.durability.after(() => this.options.network.sendRetirement(to, retirement));
+    for (const retirement of this.engine.services.retirements()) this.network.sendRetirement(to, retirement);
   }
 
   /** What it has decided, and what it refused. */

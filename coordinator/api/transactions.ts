@@ -453,7 +453,7 @@ export class LocalTransactions implements TransactionService {
       pageSize === 0 ? PAGE : Math.min(pageSize, limits.itemsPerPage),
       pageToken,
     );
-    return new Promise((resolve) => this.coordinator.engine.durability.after(() => resolve(page)));
+    return this.coordinator.engine.durability.answer(page);
   }
 
   watch({ signal }: Caller, transaction: string): AsyncIterable<TransactionStatus> {

@@ -14,7 +14,7 @@ import type { Engine, Network, Scheduler } from "../../runtime/engine/index.ts";
 import type { Groups } from "../cluster/groups.ts";
 
 export interface ConvoyNoticesOptions {
-  readonly engine: Pick<Engine, "keepConvoy" | "durability" | "outcomes">;
+  readonly engine: Pick<Engine, "keepConvoy" | "outcomes">;
   readonly groups: Pick<Groups, "name" | "all">;
   readonly network: Network;
   readonly scheduler: Pick<Scheduler, "after">;
@@ -77,9 +77,7 @@ export class ConvoyNotices {
     for (const member of members) this.awaited.set(member, { convoy, silent: acceptors });
     const body = { kind: "convoy-notice", convoy: transaction } as const;
     const envelopes = members.map((member) => ({ transaction: member, protocol, body }));
-    engine.durability.after(() => {
-      for (const acceptor of acceptors) network.send(acceptor, envelopes);
-    });
+    for (const acceptor of acceptors) network.send(acceptor, envelopes);
     engine.keepConvoy(transaction, members);
   }
 

@@ -60,11 +60,10 @@ export function ownerOfId(transaction: TransactionId): string {
 export function consoleCalls(asked: AskedNode, described: DescribedNode, role: DescribedRole | null): OperatorCalls {
   const { node, engine } = asked;
   const waiting = new KeptAnswer(() => (role === null ? {} : waitingAt(role.operated)));
-  const durable = <Answer>(answer: Answer): Promise<Answer> =>
-    new Promise((resolve) => engine.durability.after(() => resolve(answer)));
+  const { durability } = engine;
   const reads: OperatorCalls = {
     Describe: () =>
-      durable({
+      durability.answer({
         node,
         role: asked.role,
         service: engine.services.serviceOf(node),
@@ -76,13 +75,17 @@ export function consoleCalls(asked: AskedNode, described: DescribedNode, role: D
       }),
     FindTransactions: async (request) => {
       const { transaction } = request;
-      if (transaction === "") return durable({ transactions: role === null ? [] : pageAt(role, request).map(shown) });
+      if (transaction === "")
+        return durability.answer({ transactions: role === null ? [] : pageAt(role, request).map(shown) });
       const events = (await described.eventsOf(transaction)).map(eventWithoutValues);
       const found = (await role?.find(transaction)) ?? null;
       if (role === null || found === null) return { events };
       // A member is repaired and forgotten with its convoy.
       const listed = waitingOf(role.operated, (found.state === "heuristic" && found.convoy) || transaction);
-      return durable({ events, transactions: [shown({ ...found, waiting: listed && waitingShown(listed) })] });
+      return durability.answer({
+        events,
+        transactions: [shown({ ...found, waiting: listed && waitingShown(listed) })],
+      });
     },
   };
   if (role === null) return reads;

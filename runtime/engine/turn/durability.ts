@@ -24,7 +24,12 @@ export class Durability {
 
   /** Resolves when all rows written so far are durable; never if the node ends before. */
   reached(): Promise<void> {
-    return new Promise((resolve) => this.after(resolve));
+    return this.answer(undefined);
+  }
+
+  /** Resolves with a caller's answer when all rows written so far are durable, since it may rest on them. */
+  answer<Answer>(answer: Answer): Promise<Answer> {
+    return new Promise((resolve) => this.after(() => resolve(answer)));
   }
 
   /** Drops what waits, as a crash would. */
