@@ -7,6 +7,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { RemoteMessages, RemoteTransactions, type Connection } from "../../service/grpc/index.ts";
 import {
   unknown,
+  withResults,
   type AwaitLockRequest,
   type BeginRequest,
   type Begun,
@@ -71,7 +72,7 @@ export class AnyCoordinator implements TransactionService {
       if (answer.kind === "refused") throw answer.error;
       if (answer.kind === "unknown") return unknown(answer.transaction, answer.detail);
       this.coordinators.learn(answer.outcome.transaction, at);
-      return answer.outcome;
+      return withResults(answer.outcome, (results) => results, branches);
     });
   }
 

@@ -3,6 +3,7 @@
 import { RemoteMessages, RemoteTransactions, type Connection } from "../../service/grpc/index.ts";
 import {
   unknown,
+  withResults,
   type Caller,
   type MessageService,
   type TransactionOutcome,
@@ -57,7 +58,8 @@ export class RemoteCoordinator extends RemoteTransactions {
     const { protocol, branches, ...more } = request;
     const answer = await this.pipeline.run(workOf(protocol, branches, more), deadlineOf(caller));
     if (answer.kind === "refused") throw answer.error;
-    return answer.kind === "outcome" ? answer.outcome : unknown(answer.transaction, answer.detail);
+    if (answer.kind === "unknown") return unknown(answer.transaction, answer.detail);
+    return withResults(answer.outcome, (results) => results, branches);
   }
 
   close(): void {

@@ -105,6 +105,21 @@ test("an application makes its tables, and its transactions reach the whole clus
   database.close();
 });
 
+test("the branches of an answer are in the order of the request, whoever votes first", async () => {
+  const application = `
+    const read = (participant) => ({ participant, operations: [{ sql: "SELECT 1" }] });
+    for (let time = 0; time < 10; time += 1)
+      for (const names of [["ordered", "bank-a"], ["bank-a", "ordered"]]) {
+        const body = JSON.stringify({ branches: names.map(read) });
+        const headers = { "content-type": "application/json" };
+        const response = await fetch(process.env.NEMCON_URL + "/v1/transactions", { method: "POST", headers, body });
+        console.log((await response.json()).branches.map(({ participant }) => participant).join());
+      }`;
+  const { said, ended } = beside("ordered.db", application);
+  await ended;
+  expect(said()).toContain("ordered,bank-a\nbank-a,ordered\n".repeat(10));
+});
+
 test.runIf(inSoak)("an application's database is of use with the next cluster, too", async () => {
   for (const time of ["first", "second"]) {
     const own = dev(["--port", "0", "--acceptors", "0", "--coordinators", "1", "--participants", "1"]);
