@@ -18,10 +18,12 @@ const positive = expecting("a number above 0", (value) => Number(value) > 0);
 const count = expecting("a number that is not negative", (value) => Number(value) >= 0);
 const wholeNumber = expecting("a whole number", (value) => Number.isInteger(Number(value)) && Number(value) >= 0);
 const text = expecting("a text", (value) => typeof value === "string");
-const names = expecting(
-  "a list of participants' names",
-  (value) => Array.isArray(value) && value.every((name) => typeof name === "string" && name !== ""),
-);
+const list = expecting("a list of participants' names", Array.isArray);
+const name = expecting("a participant's name", (value) => typeof value === "string" && value !== "");
+const names: Check = (value, what) => {
+  list(value, what);
+  for (const [at, each] of (value as readonly unknown[]).entries()) name(each, `${what}[${at}]`);
+};
 // A text such as "false" would count as true.
 const flag = expecting("true or false", (value) => typeof value !== "string" || /^(true|1|)$/i.test(value));
 const timeout = expecting(
@@ -55,6 +57,6 @@ const checks: ReadonlyMap<string, Check> = new Map(
 );
 
 /** @throws NemconError INVALID_REQUEST */
-export function checkOptionValue(name: string, value: unknown): void {
-  if (value !== undefined && value !== null) checks.get(name)?.(value, `The option ${name}`);
+export function checkOptionValue(option: string, value: unknown): void {
+  if (value !== undefined && value !== null) checks.get(option)?.(value, `The option ${option}`);
 }
