@@ -11,9 +11,7 @@ export const notSimulated = [
       "runtime/node/peering.ts",
       "runtime/operator/acceptor-groups.ts",
       "runtime/packing/names-and-ids.ts",
-      "runtime/packing/numbered.ts",
       "runtime/packing/recent-ids.ts",
-      "runtime/packing/unreadable.ts",
     ],
     tests: ["test/runtime/", "test/system/protocols/mesh.test.ts"],
   },
@@ -42,7 +40,6 @@ export const notSimulated = [
     files: [
       "coordinator/api/handlers.ts",
       "coordinator/transactions/key-search.ts",
-      "coordinator/transactions/lost-results.ts",
       "coordinator/api/outcome.ts",
       "coordinator/admission/pace.ts",
       "coordinator/api/stream.ts",
@@ -147,6 +144,7 @@ export const notSimulated = [
       "coordinator/replicas/",
       "participant/coordinator-links.ts",
       "participant/reach.ts",
+      "participant/takeover-rights.ts",
     ],
     tests: [
       "test/runtime/shared/",
@@ -163,6 +161,7 @@ export const notSimulated = [
       "runtime/operator/calls.ts",
       "runtime/operator/description.ts",
       "runtime/operator/kept.ts",
+      "runtime/operator/orphans.ts",
       "runtime/operator/values.ts",
       "runtime/text/acts.ts",
     ],
@@ -172,6 +171,15 @@ export const notSimulated = [
       "test/runtime/node/claims.test.ts",
       "test/system/console/",
     ],
+  },
+  {
+    files: [
+      "coordinator/transactions/local-turns.ts",
+      "coordinator/transactions/shared-branch.ts",
+      "runtime/values/mysql-packets.ts",
+      "runtime/values/native.ts",
+    ],
+    tests: ["test/coordinator/transactions/shared-branch.test.ts", "test/integration/databases/enlist/branch.test.ts"],
   },
   { files: ["cli/", "trace/"], tests: ["test/cli/", "test/trace/"] },
   {

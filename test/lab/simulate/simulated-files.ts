@@ -19,7 +19,8 @@ for (const protocol of [...protocolNames, "mixed"] as const)
   }
 for (let seed = 1; seed <= 25; seed += 1)
   await runSchedule(drawSchedule("2pc", seed, { storage: "external-databases" }));
-for (let seed = 1; seed <= 25; seed += 1) await runSchedule(drawSchedule("2pc", seed, { workload: "tickets" }));
+for (const workload of ["tickets", "convoys"] as const)
+  for (let seed = 1; seed <= 25; seed += 1) await runSchedule(drawSchedule("2pc", seed, { workload }));
 const { result } = await session.post("Profiler.takePreciseCoverage");
 const files = result.filter(
   ({ url, functions }) =>
