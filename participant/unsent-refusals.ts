@@ -1,5 +1,5 @@
 /**
- * Keeps no votes for acceptors without a link, and sends them when the link is there. A branch that has voted no has
+ * Buffers NO votes for disconnected acceptors, and sends them when the link is up. A branch that has voted no has
  * ended, so nothing else would send its vote again, and the other branches would keep their locks until the vote timeout.
  * This happens after each start: a participant links with its coordinator before it learns where the acceptors are.
  */

@@ -1,6 +1,6 @@
 /**
  * Holds back the promises for a convoy's member until this coordinator has found the convoy's decision (protocols
- * §C.10-3). To the member's machine they are only late, and if no decision is found, lost.
+ * §C.10-3). The member's machine sees held promises as delayed or dropped messages.
  */
 
 import {

@@ -111,6 +111,7 @@ function machine(fast: boolean): Machine<State, AcceptorRecord> {
   function onMessage(env: Env, state: State, from: NodeId, body: Message): AcceptorStep {
     switch (body.kind) {
       case "phase-1a":
+        if (mustYield(env, state.transaction, from, body)) return { state, sends: [{ to: from, body: PENDING }] };
         return onPhase1a(state, from, body);
       case "phase-2a":
         if (body.membership === null) return onStar(state, from, body.ballot);
@@ -242,6 +243,7 @@ function machine(fast: boolean): Machine<State, AcceptorRecord> {
             return { state: null, sends: [forgotten(from, absence.closed)] };
           case "forgotten":
           case "lost":
+            if (mustYield(env, id, from, body)) return { state: null, sends: [{ to: from, body: PENDING }] };
             return { state: null, sends: [forgotten(from, null)] };
           case "foreign":
             return { state: null, ignored: "no-such-branch" };
@@ -270,6 +272,19 @@ function machine(fast: boolean): Machine<State, AcceptorRecord> {
   }
 
   return { init, step, restore, stepWithoutState, view };
+}
+
+const PENDING: Message = { kind: "pending" };
+
+/**
+ * Whether a ballot that only a client's question caused is refused, because the transaction's own coordinator has a link
+ * to this node. The ballot could abort a transaction that is still open there, for example an interactive one before its
+ * commit. An acceptor may always refuse a promise: the message could also have been lost.
+ */
+function mustYield(env: Env, id: TransactionId, from: NodeId, body: Phase1a | Phase2a): boolean {
+  if (body.kind !== "phase-1a" || !body.yields) return false;
+  const own = parseTransactionId(id)?.coordinator ?? "";
+  return own !== from && env.isLinked(own);
 }
 
 /** Notes a convoy only before any promise: the leader that has one may rely on there being no convoy. */

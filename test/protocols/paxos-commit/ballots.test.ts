@@ -26,6 +26,9 @@ const quick: readonly Size[] = [
   [{ branches: 1, ballots: 1, closes: true }, 1487],
   [{ branches: 2, ballots: 1, closes: true }, 24_264],
   [{ branches: 1, ballots: 1, notices: 2 }, 1632],
+  // A refused ballot changes no acceptor, so these have as many states as without it.
+  [{ branches: 1, ballots: 1, closes: true, yields: true }, 1487],
+  [{ branches: 1, ballots: 1, notices: 2, yields: true }, 1632],
 ];
 
 const long: readonly Size[] = [
@@ -139,6 +142,33 @@ function afterOneCast(machine: AcceptorMachine): unknown {
   ]);
   return proposalsAfter(["P2"], [one, other])[0]?.value;
 }
+
+test.each([
+  ["is refused while the transaction's own coordinator has a link", "C2", true, true, "pending"],
+  ["is promised once that link is down", "C2", true, false, "phase-1b"],
+  ["is promised to that coordinator itself", "C", true, true, "phase-1b"],
+  ["is promised if a branch in doubt needs it too", "C2", false, true, "phase-1b"],
+])("a ballot for a client's question %s", (_what, from, yields, isLinked, answer) => {
+  const id = "C.0001.00000001";
+  const env = envOf("A1", { isLinked: (node) => node === "C" && isLinked });
+  const body = { kind: "phase-1a", ballot: { counter: 1, node: from, incarnation: 1 }, yields } as const;
+  const input = { kind: "message", from, body, expired: false } as const;
+  const answered = ({ sends = [] }: ReturnType<AcceptorMachine["step"]>) => sends.map((send) => send.body.kind);
+  expect(answered(shipped.stepWithoutState(env, id, { kind: "fresh" }, input))).toEqual([answer]);
+  expect(answered(shipped.step(env, shipped.init(env, id), input))).toEqual([answer]);
+  const closed = {
+    outcome: "committed",
+    reason: null,
+    detail: "",
+    result: null,
+    participants: [],
+    until: "closed",
+  } as const;
+  expect(answered(shipped.stepWithoutState(env, id, { kind: "closed", closed }, input))).toEqual(["forgotten"]);
+  expect(answered(shipped.stepWithoutState(env, id, { kind: "forgotten" }, input))).toEqual([
+    answer === "pending" ? answer : "forgotten",
+  ]);
+});
 
 function messageOf(body: Message | undefined): { kind: "message"; from: string; body: Message; expired: boolean } {
   if (body === undefined) throw new Error("nothing to send");

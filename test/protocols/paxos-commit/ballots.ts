@@ -1,5 +1,6 @@
 /**
- * One transaction over three acceptors, as a system for lab/explore: the shipped acceptor and leader machines, and up to
+ * One transaction over three acceptors, as a system for lab/explore: the shipped acceptor and leader machines, the
+ * shipped rules for promises that name a convoy, and up to
  * three leaders that compete. The system of lab/explore/machines can't replace it: that one runs whole nodes, in which
  * each further leader takes a crash, so that two leaders make 75 million states and three too many. Here a leader is
  * only what it proposes after a quorum's promises, which leaves half a million states for three.
@@ -10,9 +11,9 @@
 
 import {
   BALLOT_ZERO,
-  promiseAfter,
   protocols,
   type AcceptorRecord,
+  type Answer,
   type Ballot,
   type BallotValue,
   type Input,
@@ -22,9 +23,11 @@ import {
   type NoStateReason,
   type OutcomeRow,
 } from "../../../protocols/index.ts";
+import { ConvoyPromises } from "../../../coordinator/convoys/promises.ts";
 import type { State as AcceptorState } from "../../../protocols/paxos-commit/acceptor.ts";
 import { normal, Register, textOf } from "../../../lab/explore/machines/normal.ts";
 import type { Picture, System } from "../../../lab/explore/system.ts";
+import { Outcomes } from "../../../runtime/engine/index.ts";
 import { envOf } from "../../../lab/simulate/setting.ts";
 
 export type AcceptorMachine = Machine<AcceptorState, AcceptorRecord>;
@@ -51,9 +54,15 @@ export interface BallotModel {
   readonly notices?: number;
   /** A leader takes the convoy for aborted. */
   readonly ignoresConvoy?: boolean;
+  /** Each ballot is also asked for by another coordinator, for a client's question, while the first one has a link. */
+  readonly yields?: boolean;
 }
 
 const ID = "C.0001.00000001";
+const protocol = "paxos-commit" as const;
+const ABORTED: Answer = { outcome: "aborted", reason: "TIMEOUT", detail: "", participant: null };
+const COMMITTED: Answer = { outcome: "committed", results: new Map(), heuristic: false };
+const UNDECIDED: Answer = { outcome: "pending", state: "preparing", participants: [] };
 const acceptors = ["A1", "A2", "A3"] as const;
 const shipped = protocols["paxos-commit"].acceptor as AcceptorMachine;
 const coordinator = protocols["paxos-commit"].coordinator;
@@ -125,6 +134,7 @@ export class CompetingBallots implements System<State> {
   private readonly branches: readonly Branch[];
   /** By leader: its phase 1a. */
   private readonly asks: readonly number[];
+  private readonly yielding: readonly number[];
   private readonly flush: number;
   private readonly notice: number;
   private readonly close: Readonly<Record<"commit" | "abort", number>>;
@@ -157,6 +167,10 @@ export class CompetingBallots implements System<State> {
     this.asks = Array.from({ length: model.ballots }, (_, leader) =>
       this.message({ kind: "phase-1a", ballot: ballotOf(leader), yields: false }),
     );
+    this.yielding = this.asks.map((_, leader) => {
+      const body = { kind: "phase-1a", ballot: ballotOf(leader), yields: true } as const;
+      return this.input({ kind: "message", from: "C2", body, expired: false });
+    });
   }
 
   initial(): State[] {
@@ -241,6 +255,7 @@ export class CompetingBallots implements System<State> {
   private inputsIn(state: State): number[] {
     const sent = state.slice(FIRST_LEADER, -1).filter((input) => input !== NOTHING);
     if (this.model.notices !== undefined) sent.push(this.notice);
+    if (this.model.yields === true) sent.push(...this.yielding);
     const asked = this.asks.filter((_, leader) => state[FIRST_LEADER + leader] !== NOTHING);
     const decision = this.model.closes === true ? this.decisionIn(state) : null;
     return [...new Set([this.flush, ...asked, ...sent, ...(decision === null ? [] : [this.close[decision]])])];
@@ -266,25 +281,41 @@ export class CompetingBallots implements System<State> {
   /** What a leader may propose: the shipped machine is told the promises of each quorum that has answered. */
   private proposalsOf(state: State, leader: number): readonly number[] {
     const pasts = state.slice(0, FIRST_LEADER);
-    const waits = state.at(-1) !== convoy.aborted && this.model.ignoresConvoy !== true;
-    return kept(this.proposals, (waits ? -1 : 1) * (1 + numberOf([leader, ...pasts])), () => {
-      const promises = pasts
-        .map((past) => this.pasts.at(past).said[leader] ?? null)
-        .map((said) => (said?.kind !== "convoy-promise" ? said : waits ? null : promiseAfter(said, "abort")));
+    const isAborted = state.at(-1) === convoy.aborted || this.model.ignoresConvoy === true;
+    const answers = isAborted ? [ABORTED] : [UNDECIDED, COMMITTED];
+    return kept(this.proposals, (isAborted ? 1 : -1) * (1 + numberOf([leader, ...pasts])), () => {
+      const promises = pasts.map((past) => this.pasts.at(past).said[leader] ?? null);
       return (this.model.promises === 1 ? singles : pairs)
         .map((quorum) => quorum.flatMap((at) => promises[at] ?? []))
-        .map((heard) => (heard.length < (this.model.promises ?? 2) ? NOTHING : this.propose(leader, heard)))
+        .filter((heard) => heard.length >= (this.model.promises ?? 2))
+        .flatMap((heard) => answers.map((answer) => this.propose(leader, heard, answer)))
         .filter((proposal) => proposal !== NOTHING);
     });
   }
 
-  /** NOTHING: the leader was told the outcome. */
-  private propose(leader: number, promises: readonly Message[]): number {
+  /**
+   * @param ofConvoy what the leader learns when it asks for the convoy's decision
+   * @returns NOTHING: the leader was told the outcome, or waits
+   */
+  private propose(leader: number, promises: readonly Message[], ofConvoy: Answer): number {
     const env = envOf(LEADER, { incarnation: leader + 1, group: () => this.membership.group });
     const told = (from: string, body: Message) => ({ kind: "message", from, body, expired: false }) as const;
     const membership = this.model.informed === true ? this.membership : null;
     const request = told("A1", { kind: "outcome-request", membership });
     let step = coordinator.stepWithoutState(env, ID, { kind: "lost" }, request);
+    const tell = (from: string, body: Message): void => {
+      if (step.state !== null) step = coordinator.step(env, step.state, told(from, body));
+    };
+    const live = (id: string) =>
+      id === ID && step.state !== null ? { protocol, view: coordinator.view(step.state), sinceMs: 0 } : undefined;
+    const held = new ConvoyPromises({
+      live,
+      isLive: (id) => live(id) !== undefined,
+      outcomes: new Outcomes(),
+      ask: (_id, _protocol, onOutcome) => onOutcome(ofConvoy),
+      deliver: (from, envelopes) => envelopes.forEach(({ body }) => tell(from, body)),
+      hook: () => undefined,
+    });
     // A quorum of one counts twice.
     for (const [at, acceptor] of ["A1", "A2"].entries()) {
       const said = promises[at % promises.length];
@@ -293,7 +324,8 @@ export class CompetingBallots implements System<State> {
       const promise: Message = isForgotten
         ? { kind: "phase-1b", ballot: ballotOf(leader), membership: null, casts: [], star: null, words: [] }
         : said;
-      step = coordinator.step(env, step.state, told(acceptor, promise));
+      if (promise.kind === "convoy-promise") held.take(acceptor, { transaction: ID, protocol, body: promise });
+      else tell(acceptor, promise);
     }
     const proposal = step.sends?.find(({ body }) => body.kind === "phase-2a")?.body;
     return proposal === undefined ? NOTHING : this.message(proposal);
