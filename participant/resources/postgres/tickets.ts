@@ -137,8 +137,9 @@ export class PostgresTickets implements ServerTickets {
     return "held";
   }
 
-  async ids(run: RunStatements): Promise<string[]> {
-    const rows = this.isSetUp ? await this.ask(run, "SELECT id FROM nemcon.tickets WHERE owner = $1") : [];
+  async ids(run: RunStatements): Promise<string[] | null> {
+    if (!this.isSetUp) return null;
+    const rows = await this.ask(run, "SELECT id FROM nemcon.tickets WHERE owner = $1");
     return rows.map(([id]) => String(id));
   }
 

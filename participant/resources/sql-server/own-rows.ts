@@ -10,14 +10,19 @@ export class OwnRows {
   readonly ids = new Set<string>();
   private listedUnder: object | null = null;
 
-  /** The rows of transactions that `needed` does not return. A new claim may be on a server that has other rows. */
+  /**
+   * The rows of transactions that `needed` does not return. A new claim may be on a server that has other rows.
+   *
+   * @param list returns null while the table can't be listed, and is then called again the next time
+   */
   async unneeded(
     claim: object,
-    list: () => Promise<readonly string[]>,
+    list: () => Promise<readonly string[] | null>,
     needed: () => ReadonlySet<TransactionId>,
   ): Promise<string[]> {
-    if (claim !== this.listedUnder) for (const id of await list()) this.ids.add(id);
-    this.listedUnder = claim;
+    const listed = claim === this.listedUnder ? null : await list();
+    for (const id of listed ?? []) this.ids.add(id);
+    if (listed !== null) this.listedUnder = claim;
     const kept = needed();
     return [...this.ids].filter((id) => !kept.has(transactionOf(id)));
   }

@@ -148,8 +148,8 @@ export interface ServerTickets {
   look(run: RunStatements, ids: readonly string[]): Promise<PartState[]>;
   /** Deletes a ticket unless a transaction holds it. That one's wait for a lock is cancelled. */
   withdraw(run: RunStatements, id: string): Promise<"withdrawn" | "held" | "gone">;
-  /** Of all tickets of this owner. */
-  ids(run: RunStatements): Promise<string[]>;
+  /** Of all tickets of this owner; null: their table is not set up, so it was not read. */
+  ids(run: RunStatements): Promise<string[] | null>;
   /** Those of these parts that are not prepared yet, by their sessions. */
   sessions(run: RunStatements, ids: readonly string[]): Promise<Map<number, string>>;
 }

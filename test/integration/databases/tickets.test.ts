@@ -137,6 +137,41 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       expect(cluster.said).not.toContain("lost-commits");
     });
 
+    test("a mark is deleted only once, so the participant's memory of marks does not grow", async () => {
+      const { client, bank } = await oneBank();
+      const marks = async () => (await bank.sql("SELECT id FROM nemcon.marks")).flat();
+      const commitAndWait = async () => {
+        const { transaction } = await client.submit({ branches: [add("a", 1)] });
+        await until("its mark is deleted", async () => !(await marks()).includes(transaction ?? ""));
+        return transaction;
+      };
+      const first = await commitAndWait();
+      await bank.sql(`INSERT INTO nemcon.marks SELECT owner, '${first}' FROM nemcon.nodes WHERE participant = 'a'`);
+      await commitAndWait();
+      expect(await marks()).toEqual([first]);
+    });
+
+    test("an earlier process's tickets are deleted also if nemcon.join could not be created at the start", async () => {
+      const { cluster, client, bank, service } = await oneBank();
+      await client.begin({ tickets: ["a"] });
+      await cluster.stop("a");
+      await bank.sql(
+        "DROP FUNCTION nemcon.join",
+        "CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN RAISE 'frozen'; END$$",
+        "CREATE EVENT TRIGGER frozen ON ddl_command_start WHEN TAG IN ('CREATE FUNCTION') EXECUTE FUNCTION refuse()",
+      );
+      await cluster.serve("a");
+      const isEmpty = (table: string) => async () => (await bank.sql(`TABLE nemcon.${table}`)).length === 0;
+      // The sweep of tickets follows that of marks, so the second mark shows that one has run.
+      for (const _ of [1, 2]) {
+        await cluster.rows("a", "UPDATE account SET balance = balance + 1");
+        await until("a sweep has deleted the mark", isEmpty("marks"));
+      }
+      await bank.sql("DROP EVENT TRIGGER frozen");
+      expect((await client.transact((tx) => tx.on("a").invite(service.adds(1)))).kind).toBe("committed");
+      await until("no ticket is left", isEmpty("tickets"));
+    });
+
     test("in one phase, with a part that only reads, and with one that works within a savepoint", async () => {
       const { client, service, balances } = await oneBank();
       const outcome = await client.transact(async (tx) => {
