@@ -74,6 +74,18 @@ describe("tickets that come with the begin", () => {
     expect(await returnAs("orders")).toBeNull();
   });
 
+  test("are not returned by a request that also reports a failure", async () => {
+    const { cluster, coordinator } = await shop();
+    const service = new LocalTransactions(coordinator(), {} as never);
+    const caller = { identity: "", leftMs: 1_000, signal: null };
+    const request = { protocol: "", timeoutMs: 0, initiator: "", since: 0, openTimeoutMs: 0, key: "", client: "" };
+    const [ticket = ""] = (await cluster.until(service.begin(caller, { ...request, ...BOTH }))).tickets ?? [];
+    const leave = () => cluster.until(service.leave(caller, { ticket, failed: "it answered 500.", unused: true }));
+    await expect(leave()).rejects.toMatchObject({ reason: "TICKET_REFUSED" });
+    await service.join(caller, ticket);
+    expect(await leave()).toMatchObject({ kind: "aborted", reason: "NOT_JOINED" });
+  });
+
   test("are not returned once a call has had them", async () => {
     const { order } = await shop();
     expect(await order({}, (tx) => tx.on("a").invite(() => undefined))).toMatchObject({ reason: "NOT_JOINED" });
@@ -197,6 +209,22 @@ describe("spares", () => {
     expect(open()).toEqual([]);
     slow.resolve();
     expect(await cluster.until(outcome)).toMatchObject({ reason: "TIMEOUT" });
+  });
+
+  test("in use name the participant whose service has not answered by the deadline", async () => {
+    const { order, rush } = await shop();
+    const spares = await rush({ timeoutMs: 1_500 });
+    const outcome = await order({ timeoutMs: 1_500 }, (tx) => tx.on("b").invite(() => new Promise<never>(() => {})));
+    expect(outcome).toMatchObject({ reason: "TIMEOUT", participant: "b", transaction: expect.toBeOneOf(spares) });
+  });
+
+  test("are not taken after their second, even if a blocked event loop has delayed their timers", async () => {
+    const { client, order, rush } = await shop();
+    const [spares, time] = [await rush(), client["time"]];
+    const later = { nowMs: () => time.nowMs() + 1_000, after: time.after.bind(time), wheel: time.wheel };
+    Object.assign(client["spares"], { time: later });
+    const { kind, transaction } = await order();
+    expect([kind, spares.length > 0, spares.includes(transaction ?? "")]).toEqual(["committed", true, false]);
   });
 
   test("in use are not called aborted at the deadline if their commit has begun", async () => {

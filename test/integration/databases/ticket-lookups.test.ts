@@ -54,6 +54,13 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       expect(trips, "with one wait for the standby").toBe(4);
     });
 
+    test("a participant deletes only its own mark of a transaction", async () => {
+      const { server, run } = await opened("own");
+      await database.sql("own", "INSERT INTO nemcon.marks VALUES ('own', 'a'), ('other', 'a')");
+      await run(...server.deleteMarks(["a"]));
+      expect(await database.sql("own", "SELECT owner FROM nemcon.marks")).toEqual([["other"]]);
+    });
+
     test("no lookup reads the dead rows that an old snapshot keeps", async () => {
       const { url, server, run, tickets } = await opened("dead");
       const report = new Client(url);

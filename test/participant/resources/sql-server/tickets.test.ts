@@ -1,0 +1,43 @@
+/** What a participant remembers of its table of tickets, and when it reads that table. */
+
+import { expect, test, vi } from "vitest";
+import type { ServerTickets } from "../../../../participant/resources/sql-server/server.ts";
+import { SqlTickets } from "../../../../participant/resources/sql-server/tickets.ts";
+
+const PART = "c.0001.00000001/1";
+
+/** A table with one ticket that an earlier process has left. */
+function leftOver() {
+  const table = {
+    ids: vi.fn<ServerTickets["ids"]>(async () => [PART]),
+    release: vi.fn<ServerTickets["release"]>(async () => false),
+    withdraw: vi.fn<ServerTickets["withdraw"]>(async () => "withdrawn"),
+  };
+  const server = { prepared: async () => [PART], finish: vi.fn<() => Promise<boolean>>(async () => true) };
+  const run = () => expect.unreachable();
+  const ownership = { run, held: async () => server as never, cannotPrepare: null };
+  const store = new SqlTickets({ server, tickets: table as never, ownership, run, prefix: "", beginWatch: String });
+  return { table, server, store, sweep: () => store.sweep(() => new Set()) };
+}
+
+test("a listing that has failed is repeated by the next sweep", async () => {
+  const { table, sweep } = leftOver();
+  table.ids.mockRejectedValueOnce(new Error("lock timeout"));
+  await expect(sweep()).rejects.toThrow("lock timeout");
+  await sweep();
+  expect(table.withdraw).toHaveBeenCalledOnce();
+});
+
+test("sweeps try to delete a ticket for as long as its service holds it, and no longer", async () => {
+  const { table, sweep } = leftOver();
+  table.withdraw.mockResolvedValueOnce("held");
+  for (const _ of [1, 2, 3]) await sweep();
+  expect(table.withdraw).toHaveBeenCalledTimes(2);
+});
+
+test("a prepared part is rolled back although its table is locked, as by a VACUUM FULL that waits for it", async () => {
+  const { table, server, store } = leftOver();
+  for (const read of Object.values(table)) read.mockRejectedValue(new Error("lock timeout"));
+  await expect(store.withdraw(PART)).rejects.toThrow("lock timeout");
+  expect(server.finish).toHaveBeenCalledExactlyOnceWith(expect.anything(), PART, "abort");
+});
