@@ -15,13 +15,14 @@ import type { Engine, Envelope } from "../../runtime/engine/index.ts";
 import { memberOutcome } from "./outcomes.ts";
 
 type HeldPromise = Envelope & { readonly body: ConvoyPromise };
+type LeadersEngine = Pick<Engine, "ask" | "live" | "isLive" | "outcomes" | "deliver" | "hook">;
 
 export class ConvoyPromises {
-  private readonly engine: Pick<Engine, "ask" | "live" | "isLive" | "outcomes" | "deliver" | "hook">;
+  private readonly engine: LeadersEngine;
   /** By convoy, and by acceptor and member: the latest promise. */
   private readonly held = new Map<TransactionId, Map<string, readonly [NodeId, HeldPromise]>>();
 
-  constructor(engine: ConvoyPromises["engine"]) {
+  constructor(engine: LeadersEngine) {
     this.engine = engine;
   }
 
