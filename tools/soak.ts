@@ -1,6 +1,6 @@
 /**
  * `npm run soak -- --minutes M`: runs what is too long for CI, with fresh seeds, until the time is over or a job fails.
- * The kinds of work in tools/soak/work.ts share the time.
+ * The kinds of work in tools/soak/work.ts share the time, and the simulations go first.
  * `--seed N` begins where an earlier soak began. A failure prints its output, and the command that repeats it.
  */
 
@@ -26,7 +26,7 @@ if (!(minutes > 0 && minutes <= MOST_MINUTES && Number.isSafeInteger(seed) && se
 /** How many jobs run at a time. Most of them keep one processor busy, and some wait much. */
 const AT_ONCE = Math.min(availableParallelism() + 1, 8);
 
-const kinds = kindsIn(root);
+const kinds = await kindsIn(root);
 const turns = new Turns(kinds, seed);
 const passed = new Map(kinds.map(({ name }) => [name, 0]));
 const failures: string[] = [];

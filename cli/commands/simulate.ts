@@ -24,7 +24,10 @@ import { type Output, counted } from "../output.ts";
 import { withExamples, type Shell } from "../shell.ts";
 import { commandFor, tellFaults, tellReplay } from "../simulate/tell.ts";
 
-type WorkloadKind = "operations" | "money" | "messages" | "tickets" | "convoys";
+/** The choices of `--workload`. The soak runs each of them. */
+export const workloads = ["operations", "money", "messages", "tickets", "convoys", "takeovers"] as const;
+
+type WorkloadKind = Exclude<(typeof workloads)[number], "takeovers">;
 
 interface Options {
   readonly protocol?: string;
@@ -81,7 +84,7 @@ export function define(command: Command, shell: Shell): void {
           "convoys: bursts of submits, with and without keys, that run as one transaction; also implies external databases; " +
           `takeovers: replicas share journals, and paused ones wake beside their successors; ${DEFAULT_TAKEOVERS} schedules by default ` +
           "(default: operations; mixed: either)",
-      ).choices(["operations", "money", "messages", "tickets", "convoys", "takeovers"]),
+      ).choices(workloads),
     )
     .addOption(
       new Option(

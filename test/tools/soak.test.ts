@@ -4,6 +4,7 @@ import { existsSync, globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { workloads } from "../../cli/commands/simulate.ts";
 import { runJob } from "../../tools/soak/job.ts";
 import { kindsIn, Turns, type Job } from "../../tools/soak/work.ts";
 import { leftOut } from "../../tools/tiers.ts";
@@ -11,7 +12,7 @@ import { freshDirectory } from "../cli/nemcon.ts";
 import { isAlive } from "../system/dev.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const kinds = kindsIn(root);
+const kinds = await kindsIn(root);
 
 test.each([
   ["kills", "test/system/kill-at-write/3pc.test.ts"],
@@ -22,6 +23,7 @@ test.each([
   ["schedules", "test/lab/simulate/databases-money.test.ts"],
   ["releases", "test/soak/upgrade.test.ts"],
   ["simulations", "--workload messages"],
+  ["simulations", "--workload takeovers"],
   ["specifications", "--only PaxosCommit-2-3-2"],
 ])("the kind %s has %s", (kind, words) => {
   const commands = kinds.find(({ name }) => name === kind)?.jobs.map((job) => job(1).command);
@@ -55,6 +57,40 @@ test("every job is the first one of some soak", () => {
   const withoutSeed = (command: string): string => command.replace(/(SEED=|--seed )\d+/, "");
   const firsts = Array.from({ length: 1_000 }, (_, seed) => withoutSeed(turnsFrom(seed, 1)[0]?.command ?? ""));
   expect(new Set(firsts)).toEqual(new Set(kinds.flatMap(({ jobs }) => jobs.map((job) => withoutSeed(job(1).command)))));
+});
+
+/** The commands that end within a soak of 30 minutes on two processors, which run three jobs at a time. */
+function endedInHalfAnHour(seed: number, minutesOf: (kind: string) => number): string[] {
+  const turns = new Turns(kinds, seed);
+  const begin = (now: number) => {
+    const turn = turns.next();
+    const minutes = minutesOf(turn.kind);
+    return { turn, minutes, endsAt: now + minutes };
+  };
+  const ended: string[] = [];
+  for (let running = [begin(0), begin(0), begin(0)]; ;) {
+    const [first, ...others] = running.toSorted((a, b) => a.endsAt - b.endsAt);
+    if (first === undefined || first.endsAt > 30) return ended;
+    first.turn.end(first.minutes * 60_000);
+    ended.push(first.turn.job.command);
+    running = [...others, begin(first.endsAt)];
+  }
+}
+
+test.each([0.1, 5, 60])("every long simulation runs in each soak of 30 minutes, if other jobs take %d", (minutes) => {
+  const files = globSync("test/{lab/simulate,conformance}/*.test.ts", { cwd: root }).filter((file) =>
+    /\b(inSoak|byTier|brokenOverDatabases)\b/.test(readFileSync(join(root, file), "utf8")),
+  );
+  expect(files).toContain("test/lab/simulate/tickets.test.ts");
+  const simulations = [...files, ...workloads.map((workload) => `--workload ${workload} `)];
+  const minutesOf = (kind: string): number => (["schedules", "simulations"].includes(kind) ? 2 : minutes);
+  for (let seed = 1; seed <= 200; seed += 1) {
+    const ended = endedInHalfAnHour(seed, minutesOf).join("\n");
+    expect(
+      simulations.filter((each) => !ended.includes(each)),
+      `seed ${seed}`,
+    ).toEqual([]);
+  }
 });
 
 const script = (source: string): Job => ({ args: ["--eval", source], environment: {}, command: "" });

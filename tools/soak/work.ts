@@ -3,6 +3,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { readManifest } from "../spec/manifest.ts";
+import { moduleOf } from "../surface/checkout.ts";
 import { leftOut, soakOnly } from "../tiers.ts";
 
 /** One run of Node, in the root of the repository. */
@@ -16,6 +17,8 @@ export interface Job {
 export interface Kind {
   readonly name: string;
   readonly jobs: readonly ((seed: number) => Job)[];
+  /** Whether each of its jobs is due in every soak. Of the other kinds, a soak runs as many jobs as its time allows. */
+  readonly isDue?: boolean;
 }
 
 /** The kind of a test file is the first one whose pattern it matches. */
@@ -30,7 +33,6 @@ const patterns = {
 
 /** What a test file names if it does more in the soak, or takes a seed: itself, or by one of these two modules. */
 const DOES_MORE = /\b(inSoak|byTier|firstSeed|killAtWrites|brokenOverDatabases)\b|env\["SEED"\]/;
-const SCHEDULES = 1_000;
 
 function testFile(file: string, seed: number): Job {
   return {
@@ -40,9 +42,12 @@ function testFile(file: string, seed: number): Job {
   };
 }
 
-/** A schedule that breaks a rule is shrunk and shown, with the command that runs it again. */
+/**
+ * Runs the workload's default number of schedules, under all safe protocols. A schedule that breaks a rule is shrunk and
+ * shown, with the command that runs it again.
+ */
 function simulation(workload: string, seed: number): Job {
-  const args = `simulate --protocol safe --workload ${workload} --seed ${seed} --schedules ${SCHEDULES}`;
+  const args = `simulate --workload ${workload} --seed ${seed}`;
   return { args: ["cli/main.ts", ...args.split(" ")], environment: {}, command: `bin/nemcon.cjs ${args}` };
 }
 
@@ -52,7 +57,8 @@ function configuration(name: string): Job {
 }
 
 /** All that CI leaves out, or that does more in the soak. A new test file is found by what it imports. */
-export function kindsIn(root: string): Kind[] {
+export async function kindsIn(root: string): Promise<Kind[]> {
+  const { workloads } = await moduleOf<{ readonly workloads: readonly string[] }>(root, "cli/commands/simulate.ts");
   const notInCi = new Set(globSync(leftOut("ci", []), { cwd: root }));
   const files = globSync("test/**/*.test.ts", { cwd: root, exclude: [soakOnly] })
     .filter((file) => notInCi.has(file) || DOES_MORE.test(readFileSync(join(root, file), "utf8")))
@@ -64,6 +70,7 @@ export function kindsIn(root: string): Kind[] {
     ...Object.keys(patterns).map((name) => ({
       name,
       jobs: files.filter((file) => kindOf(file) === name).map((file) => (seed: number) => testFile(file, seed)),
+      isDue: name === "schedules",
     })),
     {
       name: "releases",
@@ -73,9 +80,8 @@ export function kindsIn(root: string): Kind[] {
     },
     {
       name: "simulations",
-      jobs: ["operations", "money", "messages", "tickets", "convoys"].map(
-        (workload) => (seed: number) => simulation(workload, seed),
-      ),
+      jobs: workloads.map((workload) => (seed: number) => simulation(workload, seed)),
+      isDue: true,
     },
     { name: "specifications", jobs: configurations.map((entry) => () => configuration(entry.config)) },
   ];
@@ -90,7 +96,8 @@ export interface Turn {
 
 /**
  * Gives each kind a turn first, and then always the kind that has had the least time. The seed decides which kind is the
- * first, and with which job each kind begins.
+ * first, and with which job each kind begins. Until every job that is due has begun, the other kinds run only one job at
+ * a time, since some of theirs take longer than a whole soak.
  */
 export class Turns {
   private readonly kinds: { readonly kind: Kind; begun: number; running: number; ms: number }[];
@@ -108,7 +115,10 @@ export class Turns {
   }
 
   next(): Turn {
-    const [chosen] = this.kinds.toSorted((a, b) => a.running - b.running || a.ms - b.ms);
+    const due = this.kinds.filter(({ kind, begun }) => kind.isDue === true && begun < kind.jobs.length);
+    const isOtherRunning = this.kinds.some(({ kind, running }) => running > 0 && kind.isDue !== true);
+    const candidates = due.length > 0 && isOtherRunning ? due : this.kinds;
+    const [chosen] = candidates.toSorted((a, b) => a.running - b.running || a.ms - b.ms);
     if (chosen === undefined) throw new Error("there is no work");
     const { name, jobs } = chosen.kind;
     const make = jobs[(Math.floor(this.seed / this.kinds.length) + chosen.begun) % jobs.length];
