@@ -1,4 +1,7 @@
-/** Builds dist/, as the package has it: the modules, also as CommonJS, their types, the protocol buffers, and the command. */
+/**
+ * Builds dist/, as the package has it: the modules, also as CommonJS, their types, the protocol buffers, and the command.
+ * Modules and types that nothing reaches are left out.
+ */
 
 import { execFileSync } from "node:child_process";
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -6,6 +9,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildCommonJs } from "./commonjs.ts";
 import { joinModules } from "./join-modules.ts";
+import { removeUnreachable, targetsOf } from "./reachable.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const dist = join(root, "dist");
@@ -18,8 +22,10 @@ const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
 execFileSync(process.execPath, [tsc, "--build", "--noCheck"], { cwd: root, stdio: "inherit" });
 cpSync(join(root, "proto"), join(dist, "proto"), { recursive: true, filter: (file) => !file.endsWith(".ts") });
 
-const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+const { exports, types, typesVersions } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
   readonly exports: Readonly<Record<string, string | { readonly default: string }>>;
+  readonly types: string;
+  readonly typesVersions: unknown;
 };
 const entries = Object.values(exports).flatMap((target) =>
   typeof target === "string" ? [] : target.default.slice("./dist/".length, -"/index.js".length),
@@ -32,3 +38,7 @@ const minify = { compress: false, mangle: false, codegen: { removeWhitespace: fa
 await built.write({ dir: bundle, format: "esm", comments: false, minify });
 await built.close();
 writeFileSync(command, 'import "../bundle/command.js";\n');
+
+const exported = targetsOf([exports, types, typesVersions]).filter((path) => /^\.\/dist\/.*\.[jt]s$/.test(path));
+// bin/nemcon.cjs starts cli/main.js.
+removeUnreachable(dist, [...exported.map((path) => join(root, path)), join(dist, "cli", "main.js")]);
