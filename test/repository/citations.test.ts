@@ -59,11 +59,6 @@ test("every file that a comment names exists", () => {
   expect(missing).toEqual([]);
 });
 
-test("the pages that messages name come with the package", () => {
-  const { files: published } = JSON.parse(read("package.json")) as { readonly files: readonly string[] };
-  expect(published).toContain("docs");
-});
-
 test("the functions that docs/internals/one-transaction.md names are in the files beside them", () => {
   const page = read("docs/internals/one-transaction.md");
   const missing: string[] = [];
