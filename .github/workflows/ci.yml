@@ -13,7 +13,13 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  ci:
+  part:
+    name: ${{ matrix.part }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # The checks, and Vitest's shards of the test files.
+        part: [checks, 1/6, 2/6, 3/6, 4/6, 5/6, 6/6]
     runs-on: ubuntu-24.04
     # Debian 12 with Node 20, as root: .ci/run installs Debian's packages, and the oldest Node must get a clone going.
     container:
@@ -31,4 +37,17 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: bash .ci/run
+      - run: bash .ci/run "$PART"
+        env:
+          PART: ${{ matrix.part }}
+
+  # One status for branch protection, whatever the number of parts. GitHub would count a skipped job as passed.
+  ci:
+    needs: part
+    if: always()
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - run: test "$RESULT" = success
+        env:
+          RESULT: ${{ needs.part.result }}
