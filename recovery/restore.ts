@@ -6,7 +6,7 @@
 import { existsSync, statSync } from "node:fs";
 import type * as proto from "../proto/gen/index.ts";
 import { hasExternalDatabase, restoreParticipant, type Restored } from "../participant/index.ts";
-import { protocols, type ProtocolName } from "../protocols/index.ts";
+import { isProtocolName } from "../protocols/index.ts";
 import type { Entry } from "../runtime/engine/index.ts";
 import { NemconError, usage } from "../runtime/errors/index.ts";
 import {
@@ -154,14 +154,10 @@ export function databaseIn(target: string): string {
 
 /** The entry by which a restored coordinator knows a transaction that the copy lacks. */
 function outcomeOf({ transaction, protocol, state, nodes, endedAtMs }: proto.Committed__Output): readonly Entry[] {
-  if (state === "heuristic" || !isProtocol(protocol)) return [];
+  if (state === "heuristic" || !isProtocolName(protocol)) return [];
   const committed = { outcome: "committed", reason: null, detail: "", result: null, until: "retention" } as const;
   const outcome = { ...committed, participants: nodes };
   return [{ kind: "closed", transaction, protocol, outcome, atMs: Number(endedAtMs) }];
-}
-
-function isProtocol(name: string): name is ProtocolName {
-  return Object.hasOwn(protocols, name);
 }
 
 /**

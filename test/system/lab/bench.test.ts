@@ -7,6 +7,7 @@ import { afterAll, expect, onTestFinished, test } from "vitest";
 import type { BenchReport } from "../../../lab/bench/index.ts";
 import type { PostgresResults } from "../../../lab/bench/postgres/figures.ts";
 import { nemconAlone, start } from "../../cli/nemcon.ts";
+import { isAlive } from "../dev.ts";
 import { eventually } from "../processes.ts";
 import { inCi, inSoak } from "../../support/counts.ts";
 
@@ -142,15 +143,6 @@ function childrenOf(parent: number): number[] {
       return [];
     }
   });
-}
-
-function isAlive(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 test.runIf(inSoak)("Ctrl-C ends every process and leaves nothing behind", async () => {
