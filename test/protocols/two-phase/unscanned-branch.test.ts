@@ -96,6 +96,7 @@ describe("before the scan", () => {
       sends: [{ to: "P2", body: { kind: "decision-reply", answer: "unknown" } }],
     });
     const effects = [{ kind: "reply", to: 1, answer: { outcome: "unknown" } }];
+    expect(after(pending, { kind: "ask", reply: 1 })).toEqual({ state: null, effects });
     expect(after(pending, PREPARE, { kind: "ask", reply: 1 })).toEqual({ state, effects });
     expect(after(pending, PREPARE, { kind: "operator", act: "force-abort", reason: "", reply: 1 })).toEqual({
       state,
