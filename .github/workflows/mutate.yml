@@ -1,0 +1,46 @@
+name: Mutation tests
+
+on:
+  schedule:
+    - cron: "43 3 * * 0"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: mutate
+
+jobs:
+  mutate:
+    runs-on: ubuntu-24.04
+    # The same machine as in ci.yml.
+    container:
+      image: node:20-bookworm
+      options: --init
+    timeout-minutes: 350
+    strategy:
+      fail-fast: false
+      matrix:
+        area: [protocols, engine, shared-journal, external, transactions, orm]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory '*'
+      - run: apt-get update && apt-get install -y --no-install-recommends postgresql mariadb-server
+      - run: node tools/ensure.cjs
+      # With the results of the last run, only changed code and tests are mutated again.
+      - uses: actions/cache/restore@v4
+        with:
+          path: node_modules/.cache/mutate
+          key: mutate-${{ matrix.area }}-${{ github.run_id }}
+          restore-keys: mutate-${{ matrix.area }}-
+      - run: npm run mutate -- "$AREA"
+        env:
+          AREA: ${{ matrix.area }}
+      - if: always()
+        uses: actions/cache/save@v4
+        with:
+          path: node_modules/.cache/mutate
+          key: mutate-${{ matrix.area }}-${{ github.run_id }}

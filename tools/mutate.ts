@@ -1,0 +1,75 @@
+/**
+ * `npm run mutate -- AREA [--only FILE]…`: runs Stryker on one area of tools/mutate/areas.ts, lists the mutants that no
+ * test notices, and fails below 90 %. Results are kept, so the next run tests only what has changed; `--force` tests all.
+ */
+
+import { execFileSync, spawnSync } from "node:child_process";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
+import { areas, patternOf } from "./mutate/areas.ts";
+
+const root = fileURLToPath(new URL("../", import.meta.url));
+const tool = join(root, "tools", "mutate");
+const results = join(root, "node_modules", ".cache", "mutate");
+const LEAST_SCORE = 90;
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { only: { type: "string", multiple: true }, force: { type: "boolean", default: false } },
+});
+const [name = ""] = positionals;
+const area = Object.hasOwn(areas, name) && positionals.length === 1 ? areas[name] : undefined;
+if (area === undefined) {
+  process.stderr.write(`usage: npm run mutate -- ${Object.keys(areas).join("|")} [--only FILE]… [--force]\n`);
+  process.exit(64);
+}
+
+/** Stryker rewrites the sources in place, so it gets a copy of the working tree, with links to the installed packages. */
+function copyTree(copy: string): void {
+  const list = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
+  for (const file of execFileSync("git", list, { cwd: root, encoding: "utf8" }).split("\0"))
+    if (file !== "" && existsSync(join(root, file))) cpSync(join(root, file), join(copy, file));
+  symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
+}
+
+const configuration = {
+  testRunner: "vitest",
+  plugins: [join(tool, "node_modules", "@stryker-mutator", "vitest-runner", "dist", "src", "index.js")],
+  vitest: { configFile: "tools/mutate/vitest.config.ts", related: false },
+  inPlace: true,
+  disableTypeChecks: false,
+  mutate: (values.only ?? area.sources).map((path) => patternOf(path, ".ts")),
+  // Texts for people change no outcome, and the type checker holds the names of kinds.
+  mutator: { excludedMutations: ["StringLiteral"] },
+  incremental: true,
+  incrementalFile: join(results, `${name}.json`),
+  force: values.force,
+  concurrency: availableParallelism(),
+  dryRunTimeoutMinutes: 30,
+  reporters: ["progress-append-only", "clear-text", "html"],
+  clearTextReporter: { logTests: false, reportTests: false },
+  htmlReporter: { fileName: join(results, `${name}.html`) },
+  thresholds: { high: LEAST_SCORE, low: LEAST_SCORE, break: LEAST_SCORE },
+};
+
+execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"], {
+  cwd: tool,
+  stdio: "inherit",
+});
+mkdirSync(results, { recursive: true });
+const copy = mkdtempSync(join(tmpdir(), "nemcon-mutate-"));
+// Stryker gets the terminal's interrupt too, and this process must outlive it to delete the copy.
+process.on("SIGINT", () => undefined);
+try {
+  copyTree(copy);
+  writeFileSync(join(copy, "stryker.config.json"), JSON.stringify(configuration));
+  const stryker = join(tool, "node_modules", "@stryker-mutator", "core", "bin", "stryker.js");
+  const tests = area.tests.map((path) => patternOf(path, ".test.ts")).join();
+  const env = { ...process.env, TIER: "quick", MUTATION_TESTS: tests };
+  process.exitCode = spawnSync(process.execPath, [stryker, "run"], { cwd: copy, env, stdio: "inherit" }).status ?? 1;
+} finally {
+  rmSync(copy, { recursive: true, force: true });
+}
