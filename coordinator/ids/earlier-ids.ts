@@ -9,13 +9,7 @@
  * reported commits are stored here as outcomes, and all these ids are closed (protocols §E.2, spec/EarlierIds.tla).
  */
 
-import {
-  endOfIds,
-  parseTransactionId,
-  type OutcomeRow,
-  type NodeId,
-  type TransactionId,
-} from "../../protocols/index.ts";
+import { ownerOf, endOfIds, type OutcomeRow, type NodeId, type TransactionId } from "../../protocols/index.ts";
 import {
   IdRanges,
   namesOf,
@@ -159,8 +153,4 @@ export class EarlierIds {
     for (const [id, { protocol, closed, atMs }] of recovered)
       engine.keepOutcome(id, protocol, { ...closed, until: "retention" }, atMs);
   }
-}
-
-function ownerOf(id: TransactionId): NodeId {
-  return parseTransactionId(id)?.coordinator ?? "";
 }

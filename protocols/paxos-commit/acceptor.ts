@@ -6,6 +6,7 @@
  * fires. Then they share one forced write and one answer. An answer never reports what is not in the journal.
  */
 
+import { withWords } from "./words.ts";
 import { withoutState } from "../without-state.ts";
 import {
   BALLOT_ZERO,
@@ -21,13 +22,7 @@ import { unreachable } from "../machine.ts";
 import type { Message, VoteDetail } from "../message.ts";
 import { effectiveCast, isSameMembership, type Membership } from "../quorum.ts";
 import type { AcceptorRecord } from "../record.ts";
-import {
-  parseTransactionId,
-  type NoStateReason,
-  type OutcomeRow,
-  type NodeId,
-  type TransactionId,
-} from "../transaction.ts";
+import { ownerOf, type NoStateReason, type OutcomeRow, type NodeId, type TransactionId } from "../transaction.ts";
 
 export interface State {
   readonly transaction: TransactionId;
@@ -283,7 +278,7 @@ const PENDING: Message = { kind: "pending" };
  */
 function mustYield(env: Env, id: TransactionId, from: NodeId, body: Phase1a | Phase2a): boolean {
   if (body.kind !== "phase-1a" || !body.yields) return false;
-  const own = parseTransactionId(id)?.coordinator ?? "";
+  const own = ownerOf(id);
   return own !== from && env.isLinked(own);
 }
 
@@ -360,11 +355,6 @@ function withCasts(
   return [...others, ...proposals.map(({ participant, value }) => ({ participant, value, ballot }))];
 }
 
-function withWords(known: readonly VoteDetail[], words: readonly VoteDetail[]): readonly VoteDetail[] {
-  const fresh = words.filter(({ participant }) => !known.some((each) => each.participant === participant));
-  return fresh.length === 0 ? known : [...known, ...fresh];
-}
-
 /** If the initiator has prepared, tells the leader to ask the others. This needs no forced write. */
 function beginCommit(membership: Membership, { begins }: Phase2a): Send[] {
   return begins ? [{ to: membership.coordinator, body: { kind: "begin-commit", membership } }] : [];
@@ -434,7 +424,7 @@ function nudge(env: Env, state: State): AcceptorStep {
 }
 
 function coordinatorOf({ membership, transaction }: State): NodeId {
-  return membership?.coordinator ?? parseTransactionId(transaction)?.coordinator ?? "";
+  return membership?.coordinator ?? ownerOf(transaction);
 }
 
 function pending(state: State, to: number): Effect {

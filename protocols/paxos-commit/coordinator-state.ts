@@ -104,11 +104,6 @@ export function isForeign({ membership }: State, said: Membership | null): boole
   return membership !== null && said !== null && !isSameMembership(membership, said);
 }
 
-export function withWords(known: readonly VoteDetail[], words: readonly VoteDetail[]): readonly VoteDetail[] {
-  const fresh = words.filter(({ participant }) => !known.some((each) => each.participant === participant));
-  return fresh.length === 0 ? known : [...known, ...fresh];
-}
-
 /** The acceptors that decide the transaction; null: they are not known here. */
 export function groupOf(env: Env, { transaction, membership }: State): AcceptorGroup | null {
   return membership?.group ?? env.group(transaction);

@@ -8,6 +8,7 @@
  * acceptors must choose "aborted". A leader that did not start the commit asks no branch to prepare; it only recovers.
  */
 
+import { withWords } from "./words.ts";
 import { backoff } from "../backoff.ts";
 import { isSameBallot } from "../ballot.ts";
 import { heuristicRow } from "../heuristic.ts";
@@ -46,7 +47,6 @@ import {
   decisionIn,
   hasVoted,
   isForeign,
-  withWords,
   acceptorsOf,
   toAll,
   withEffects,

@@ -3,12 +3,13 @@
  * its commit (heuristic-branch.ts).
  */
 
+import { secondDecision } from "../effects.ts";
 import { resource } from "../branch.ts";
 import { reportText } from "../stored-texts.ts";
 import { lockReleaseEffects, hasFollowed, reportOf, reportTo, wentAgainst } from "../heuristic-branch.ts";
 import type { Effect, Env, ResourceRequest } from "../machine.ts";
 import type { Decision, NodeId } from "../transaction.ts";
-import { acknowledgement, rowOf, secondDecision, type ParticipantStep, type State } from "./participant-state.ts";
+import { acknowledgement, rowOf, type ParticipantStep, type State } from "./participant-state.ts";
 
 /** A branch that wrote nothing needs no request: the resource holds nothing of it. */
 export function applying({ readOnly }: State, request: ResourceRequest): Effect[] {

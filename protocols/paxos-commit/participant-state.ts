@@ -136,10 +136,6 @@ export function acknowledgement(to: NodeId, decision: Decision, heuristic: strin
   return { to, body: { kind: "ack", decision, heuristic } };
 }
 
-export function secondDecision(detail: string): Effect {
-  return { kind: "alarm", alarm: "second-decision", detail };
-}
-
 export function shown(state: State, to: ReplyId): Effect {
   const { participants } = state;
   return { kind: "reply", to, answer: { outcome: "pending", state: view(state).state, participants } };

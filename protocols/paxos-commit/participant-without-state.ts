@@ -1,20 +1,13 @@
 /** How a branch without a state answers: by its outcome row, if it has one. A late copy of a message starts no work. */
 
+import { secondDecision } from "../effects.ts";
 import { withoutState } from "../without-state.ts";
 import { absentWork, impossible, lostMemory, WORK_MISSING, tombstone } from "../branch.ts";
 import type { Env, Input } from "../machine.ts";
 import { unreachable } from "../machine.ts";
 import type { Message } from "../message.ts";
 import type { NoStateReason, OutcomeRow, Decision, NodeId, TransactionId } from "../transaction.ts";
-import {
-  acknowledgement,
-  init,
-  joined,
-  refuse,
-  secondDecision,
-  toResource,
-  type ParticipantStep,
-} from "./participant-state.ts";
+import { acknowledgement, init, joined, refuse, toResource, type ParticipantStep } from "./participant-state.ts";
 
 type Prepare = Message & { kind: "paxos-prepare" | "paxos-last-work" };
 

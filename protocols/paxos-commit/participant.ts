@@ -6,6 +6,7 @@
  * "prepared". A forgotten branch leaves an outcome row, which answers late copies of messages without work.
  */
 
+import { secondDecision } from "../effects.ts";
 import { backoff } from "../backoff.ts";
 import {
   impossible,
@@ -42,7 +43,6 @@ import {
   proposalsWithout,
   refuse,
   rowOf,
-  secondDecision,
   shown,
   toResource,
   view,

@@ -1,5 +1,6 @@
 /** The coordinator's state of a transaction that is under way, and functions that its files share. */
 
+import { reply } from "../effects.ts";
 import type { HeuristicReport } from "../stored-texts.ts";
 import type { Answer, Effect, Env, ReplyId, Send, Step, View } from "../machine.ts";
 import type { CoordinatorRecord } from "../record.ts";
@@ -79,16 +80,8 @@ export function tell(state: State, answer: Answer): Effect[] {
   return state.replies.map((to) => reply(to, answer));
 }
 
-export function reply(to: ReplyId, answer: Answer): Effect {
-  return { kind: "reply", to, answer };
-}
-
 export function acknowledgement(to: NodeId, decision: Decision): Send {
   return { to, body: { kind: "ack", decision, heuristic: null } };
-}
-
-export function second(from: NodeId, sent: Decision, known: Decision): Effect {
-  return { kind: "alarm", alarm: "second-decision", detail: `${from} sent ${sent} after ${known}` };
 }
 
 export function closedAs(

@@ -1,5 +1,6 @@
 /** How a coordinator answers without a state for an id: clients as answer.ts says, other sites with the presumed state. */
 
+import { second, reply } from "../effects.ts";
 import { answerFor } from "../answer.ts";
 import { impossible } from "../branch.ts";
 import { decisionOfRow, heuristicRow, isForced } from "../heuristic.ts";
@@ -9,7 +10,7 @@ import type { Env, Input, ReplyId } from "../machine.ts";
 import { unreachable } from "../machine.ts";
 import type { Message } from "../message.ts";
 import type { NoStateReason, OutcomeRow, Decision, NodeId } from "../transaction.ts";
-import { acknowledgement, reply, second, type CoordinatorStep } from "./coordinator-state.ts";
+import { acknowledgement, type CoordinatorStep } from "./coordinator-state.ts";
 import { report } from "./termination.ts";
 
 export function stepWithoutState(env: Env, absence: NoStateReason, input: Input): CoordinatorStep {

@@ -12,6 +12,7 @@
  * can be in p before every YES, and a branch that was not asked to vote aborts when it is asked for its state.
  */
 
+import { second, reply } from "../effects.ts";
 import { impossible } from "../branch.ts";
 import { forcedRow, heuristicRow } from "../heuristic.ts";
 import { answerFor } from "../answer.ts";
@@ -40,8 +41,6 @@ import {
   hasVoted,
   init,
   isUndecided,
-  reply,
-  second,
   type State,
   tell,
   verdictOf,

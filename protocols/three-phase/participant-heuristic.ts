@@ -7,6 +7,7 @@
  * itself.
  */
 
+import { second } from "../effects.ts";
 import { tombstone } from "../branch.ts";
 import {
   lockReleaseEffects,
@@ -19,7 +20,7 @@ import {
 import type { Env } from "../machine.ts";
 import type { Message } from "../message.ts";
 import type { Decision, NodeId } from "../transaction.ts";
-import { acknowledge, committed, type ParticipantStep, second, type State } from "./participant-state.ts";
+import { acknowledge, committed, type ParticipantStep, type State } from "./participant-state.ts";
 import { ask, doings, onMessage, onSuspicion, report, isTermination, type TerminationStep } from "./termination.ts";
 import type { Rules } from "./rules.ts";
 

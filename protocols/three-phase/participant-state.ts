@@ -2,7 +2,7 @@
 
 import { openBranch, resource, tombstone } from "../branch.ts";
 import { heuristicView, type HeuristicBranch } from "../heuristic-branch.ts";
-import type { Answer, Effect, Env, ReplyId, Send, Step, View } from "../machine.ts";
+import type { Answer, Env, Send, Step, View } from "../machine.ts";
 import type { ParticipantRecord } from "../record.ts";
 import type { AbortReason, OutcomeRow, Decision, NodeId, TransactionId } from "../transaction.ts";
 import type { Announcement } from "./announcement.ts";
@@ -57,10 +57,6 @@ export function committed({ participants }: State, detail: string): OutcomeRow {
   return { outcome: "committed", reason: null, detail, result: null, participants, until: "closed" };
 }
 
-export function no(to: NodeId, reason: AbortReason, detail: string): Send {
-  return { to, body: { kind: "vote", vote: "no", reason, detail } };
-}
-
 export function acknowledge(to: NodeId | null, decision: Decision, heuristic: string | null = null): Send[] {
   return to === null ? [] : [acknowledgement(to, decision, heuristic)];
 }
@@ -68,14 +64,6 @@ export function acknowledge(to: NodeId | null, decision: Decision, heuristic: st
 /** @param heuristic what the branch did instead of following the decision; null: it followed */
 export function acknowledgement(to: NodeId, decision: Decision, heuristic: string | null = null): Send {
   return { to, body: { kind: "ack", decision, heuristic } };
-}
-
-export function second(from: NodeId, sent: Decision, known: Decision): Effect {
-  return { kind: "alarm", alarm: "second-decision", detail: `${from} sent ${sent} after ${known}` };
-}
-
-export function reply(to: ReplyId, answer: Answer): Effect {
-  return { kind: "reply", to, answer };
 }
 
 export function answerOf(state: State): Answer {

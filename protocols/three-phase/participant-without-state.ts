@@ -1,5 +1,6 @@
 /** How a site answers without a state for an id. A missing record proves nothing, so never "aborted" (§B.3, §B.10). */
 
+import { no, second } from "../effects.ts";
 import { withoutState } from "../without-state.ts";
 import { absentWork, impossible, lostMemory, WORK_MISSING, tombstone } from "../branch.ts";
 import { didOf } from "../stored-texts.ts";
@@ -7,7 +8,7 @@ import type { Env, Input } from "../machine.ts";
 import { unreachable } from "../machine.ts";
 import type { Message, SiteState } from "../message.ts";
 import type { NoStateReason, Decision, NodeId, TransactionId } from "../transaction.ts";
-import { acknowledgement, ASKED, CANCELLED, init, no, type ParticipantStep, second } from "./participant-state.ts";
+import { acknowledgement, ASKED, CANCELLED, init, type ParticipantStep } from "./participant-state.ts";
 import { report } from "./termination.ts";
 
 export function stepWithoutState(env: Env, id: TransactionId, absence: NoStateReason, input: Input): ParticipantStep {

@@ -6,6 +6,7 @@
  * decision to all sites before it forgets (announcing).
  */
 
+import { no, second, reply } from "../effects.ts";
 import {
   impossible,
   isIdle,
@@ -45,10 +46,7 @@ import {
   CANCELLED,
   committed,
   init,
-  no,
   type ParticipantStep,
-  reply,
-  second,
   type State,
   undo,
   view,

@@ -6,7 +6,7 @@
 import type { Env } from "../machine.ts";
 import type { Message } from "../message.ts";
 import type { ParticipantRecord } from "../record.ts";
-import { parseTransactionId, type NodeId, type TransactionId } from "../transaction.ts";
+import { ownerOf, type NodeId, type TransactionId } from "../transaction.ts";
 import type { State } from "./participant-state.ts";
 
 export const FOUND_VOTE = {
@@ -23,7 +23,7 @@ export function provesNoVote({ kind }: Message): boolean {
 
 /** Its records name no other participant: it asks no peer, and is no witness for one. */
 export function recordsOfFound(self: NodeId, id: TransactionId, redo: Uint8Array): readonly ParticipantRecord[] {
-  const coordinator = parseTransactionId(id)?.coordinator ?? "";
+  const coordinator = ownerOf(id);
   return [
     { kind: "prepare", coordinator, participants: [self], token: null, redo, result: new Uint8Array(0) },
     { kind: "prepared-after-restart" },

@@ -1,17 +1,12 @@
 /** Two-phase commit for a branch that an operator ended, or that could not apply its commit (heuristic-branch.ts). */
 
+import { secondDecision } from "../effects.ts";
 import { tombstone } from "../branch.ts";
 import { lockReleaseEffects, hasFollowed, reportOf, reportTo, wentAgainst } from "../heuristic-branch.ts";
 import type { Env } from "../machine.ts";
 import type { Decision, NodeId } from "../transaction.ts";
 import { participantsForTombstone } from "./cooperation.ts";
-import {
-  acknowledgement,
-  committedRow,
-  type ParticipantStep,
-  secondDecision,
-  type State,
-} from "./participant-state.ts";
+import { acknowledgement, committedRow, type ParticipantStep, type State } from "./participant-state.ts";
 import type { Presumption } from "./presumption.ts";
 
 /** The decision arrives for such a branch. */

@@ -73,10 +73,6 @@ export function acknowledgement(to: NodeId, decision: Decision, heuristic: strin
   return { to, body: heuristic === null ? acknowledgements[decision] : { kind: "ack", decision, heuristic } };
 }
 
-export function secondDecision(detail: string): Effect {
-  return { kind: "alarm", alarm: "second-decision", detail };
-}
-
 export const committedRow = sharedFor((participants: readonly NodeId[]): OutcomeRow => {
   return { outcome: "committed", reason: null, detail: "", result: null, participants, until: "closed" };
 });

@@ -1,18 +1,18 @@
 /** How a participant answers without a state for an id (protocols §A.4): a late copy of a message starts no work. */
 
+import { secondDecision, no } from "../effects.ts";
 import { withoutState } from "../without-state.ts";
 import { absentWork, impossible, lostMemory, NO_RESULT, WORK_MISSING, tombstone, workFailed } from "../branch.ts";
-import type { Env, Input, Send } from "../machine.ts";
+import type { Env, Input } from "../machine.ts";
 import { unreachable } from "../machine.ts";
 import type { Message } from "../message.ts";
-import type { AbortReason, NoStateReason, Decision, NodeId } from "../transaction.ts";
+import type { NoStateReason, Decision, NodeId } from "../transaction.ts";
 import { absentPeerRequest } from "./cooperation.ts";
 import { didOf, reportText } from "../stored-texts.ts";
 import {
   acknowledgement,
   abortOnePhase,
   type ParticipantStep,
-  secondDecision,
   type State,
   toResource,
   UNASKED,
@@ -69,10 +69,6 @@ function absentMessage(
     default:
       return { state: null, effects: [impossible(from, body)] };
   }
-}
-
-function no(to: NodeId, reason: AbortReason, detail: string): Send {
-  return { to, body: { kind: "vote", vote: "no", reason, detail } };
 }
 
 function absentPrepare(

@@ -9,6 +9,7 @@
  * acknowledges it. A branch whose database can't prepare is "last" instead of "prepared" (§A.16).
  */
 
+import { secondDecision } from "../effects.ts";
 import { backoff } from "../backoff.ts";
 import {
   impossible,
@@ -47,7 +48,6 @@ import {
   abortOnePhase,
   isInDoubt,
   type ParticipantStep,
-  secondDecision,
   shown,
   type State,
   toResource,

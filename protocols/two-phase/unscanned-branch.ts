@@ -15,15 +15,10 @@ import {
   type Step,
   type View,
 } from "../machine.ts";
+import { no } from "../effects.ts";
 import type { Message } from "../message.ts";
 import type { ParticipantRecord } from "../record.ts";
-import {
-  parseTransactionId,
-  sequenceEndOf,
-  type NodeId,
-  type NoStateReason,
-  type TransactionId,
-} from "../transaction.ts";
+import { ownerOf, sequenceEndOf, type NodeId, type NoStateReason, type TransactionId } from "../transaction.ts";
 import { recordsOfFound } from "./found-branch.ts";
 import { abortOnePhase, type ParticipantStep, type State } from "./participant-state.ts";
 
@@ -149,14 +144,14 @@ function isCommit(input: Input): boolean {
 
 function refusalOf(to: NodeId, body: WorkRequest, detail: string): Send {
   if (body.kind === "work") return workFailed(to, body.token, body.item, detail, REFUSED);
-  return { to, body: { kind: "vote", vote: "no", reason: REFUSED, detail } };
+  return no(to, REFUSED, detail);
 }
 
 function viewOf({ transaction }: UnscannedBranch): View {
   return {
     state: "preparing",
     participants: [],
-    coordinator: parseTransactionId(transaction)?.coordinator ?? null,
+    coordinator: ownerOf(transaction),
     waitingFor: "the database, which has not yet listed the branches that were prepared before the restart",
   };
 }

@@ -4,8 +4,8 @@
  */
 
 import {
+  ownerOf,
   endOfIds,
-  parseTransactionId,
   type Env,
   type NodeId,
   type ProtocolName,
@@ -93,7 +93,7 @@ export class EngineHost {
    * ignored.
    */
   onWatermark(from: NodeId, below: TransactionId, except: readonly string[]): void {
-    const owner = parseTransactionId(below)?.coordinator ?? "";
+    const owner = ownerOf(below);
     const { services, outcomes } = this.engine;
     if (owner === from) this.engine.close(from, below, except);
     else if (services.successorOf(owner) === from)

@@ -10,6 +10,7 @@ import { dirname } from "node:path";
 import type Database from "better-sqlite3";
 
 import {
+  ownerOf,
   parseTransactionId,
   type Decision,
   type LogRecord,
@@ -148,7 +149,7 @@ class CopyReader {
       acceptors: [...new Set([...this.groups.values()].flatMap(addressesOf))],
       lastId: this.lastId,
       has: (id) => {
-        const coordinator = parseTransactionId(id)?.coordinator ?? "";
+        const coordinator = ownerOf(id);
         // Ids that a coordinator's own journal calls closed prove nothing: a start on the copy, which peers refused, may
         // have begun the same incarnation as the lost coordinator, and closed ids that only that one used.
         if (meta?.role === "coordinator")

@@ -9,8 +9,8 @@ import type { ServerWritableStream } from "@grpc/grpc-js";
 
 import type * as proto from "../../proto/gen/index.ts";
 import {
+  ownerOf,
   endOfIds,
-  parseTransactionId,
   protocols,
   type OutcomeRow,
   type NodeId,
@@ -181,8 +181,4 @@ class Question {
     if (!this.isAboutCoordinator && !isNotKnown && !participants.includes(this.service)) return null;
     return { transaction, state, participants, endedAtMs, protocol, nodes };
   }
-}
-
-function ownerOf(id: TransactionId): NodeId {
-  return parseTransactionId(id)?.coordinator ?? "";
 }

@@ -5,6 +5,7 @@
 
 import { transactionOf } from "../../../participant/resources/external/parts.ts";
 import {
+  ownerOf,
   decisionOfRow,
   isForced,
   mayLackVote,
@@ -525,9 +526,7 @@ export class Judges implements Probe {
       this.violated(rule, `${id}: ${facts.decided.by} ${facts.decided.decision}, ${by} ${decision}`);
     if (decision !== "commit") return;
     if (work.size === 1 && facts.firstVotes.size === 0) {
-      const told = [parseTransactionId(id)?.coordinator ?? "", ...work.keys()].some((node) =>
-        this.durable.has(`${node} ${id} committed`),
-      );
+      const told = [ownerOf(id), ...work.keys()].some((node) => this.durable.has(`${node} ${id} committed`));
       if (!told) this.violated("commit validity", `${id} committed in one phase, and no row says so`);
       return;
     }

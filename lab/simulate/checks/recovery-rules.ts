@@ -6,6 +6,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import {
+  ownerOf,
   isForced,
   parseTransactionId,
   protocols,
@@ -221,7 +222,7 @@ function mayFollow({ outcome: before }: Outcome, { outcome: now }: Outcome): boo
  */
 function mayForget({ outcomes }: Engine, { transaction: id, outcome: { until } }: Outcome): boolean {
   if (until === "retention") return outcomes.isForgotten(id);
-  return until === "closed" && outcomes.isClosed(parseTransactionId(id)?.coordinator ?? "", id);
+  return until === "closed" && outcomes.isClosed(ownerOf(id), id);
 }
 
 function knows(engine: Engine, note: Note): boolean {

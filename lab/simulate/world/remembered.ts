@@ -4,7 +4,7 @@
  * the start.
  */
 
-import { parseTransactionId } from "../../../protocols/index.ts";
+import { ownerOf } from "../../../protocols/index.ts";
 import { Engine, otherIdKnowledge, type Entry, type StoredOutcome } from "../../../runtime/engine/index.ts";
 import { SequenceMap } from "../../../runtime/packing/index.ts";
 import { Disk, type DiskRow } from "./disk.ts";
@@ -156,7 +156,7 @@ function isOverIn({ outcomes }: Engine): IsOver {
     if ("records" in value) return (value as { readonly records: readonly unknown[] }).records.length === 0;
     if (!("closed" in value) || (value as StoredOutcome).closed.until !== "closed") return false;
     const id = String(key);
-    return outcomes.isClosed(parseTransactionId(id)?.coordinator ?? "", id);
+    return outcomes.isClosed(ownerOf(id), id);
   };
 }
 

@@ -3,13 +3,7 @@
  * are still open there, and which committed. The coordinator's own journal does not tell (coordinator/ids/earlier-ids.ts).
  */
 
-import {
-  parseTransactionId,
-  protocols,
-  type NodeId,
-  type ProtocolName,
-  type TransactionId,
-} from "../../../protocols/index.ts";
+import { ownerOf, protocols, type NodeId, type ProtocolName, type TransactionId } from "../../../protocols/index.ts";
 import type { Engine } from "../engine.ts";
 import { namesOf } from "./membership.ts";
 import { IdRanges, rangeOf } from "../outcomes/ranges.ts";
@@ -53,7 +47,7 @@ export function reportBranches(
   const { services } = engine;
   const replaced = new Set(services.replacedBy(coordinator));
   const isAsked = (id: TransactionId): boolean => {
-    const owner = parseTransactionId(id)?.coordinator ?? "";
+    const owner = ownerOf(id);
     return owner === coordinator ? asked.has(id) : replaced.has(owner);
   };
   // A journal that may be an older copy proves nothing, and a replaced coordinator must not close ids.
