@@ -50,7 +50,7 @@ const ANSWERED_MS = 60_000;
 const SWEEP_MS = 60_000;
 /** How long an acceptor that an operator names may take to link. */
 const REACH_MS = 5_000;
-/** The replicas are told again after so many looks at the store. */
+/** The list of replicas is sent again after this many polls of the store. */
 const ROSTER_LOOKS = 5;
 /** Of so many finished transactions it remembers start, caller, key and votes. */
 const RECENT = 10_000;

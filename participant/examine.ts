@@ -5,7 +5,7 @@ import type { ParticipantConfig } from "../runtime/config/index.ts";
 import { databaseKindOf } from "../runtime/values/index.ts";
 import { DefinedOperations } from "./operations/defined-operations.ts";
 import { parameterNamesFor, sqlServerOf } from "./open-resource.ts";
-import { ServerConnection } from "./resources/sql-server/connections.ts";
+import { ServerConnection } from "./resources/sql-common/connections.ts";
 import { unavailable } from "./resources/external/resource.ts";
 import {
   statement,
@@ -13,7 +13,7 @@ import {
   type Inspection,
   type RunStatements,
   type SqlServer,
-} from "./resources/sql-server/server.ts";
+} from "./resources/sql-common/server.ts";
 import { HttpApplication } from "./resources/http/index.ts";
 import { Refusal } from "./sql/refusal.ts";
 

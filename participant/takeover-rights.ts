@@ -4,8 +4,8 @@ import type { ParticipantConfig } from "../runtime/config/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
 import { unownedServer } from "./examine.ts";
-import { ServerConnection } from "./resources/sql-server/connections.ts";
-import type { Finding } from "./resources/sql-server/server.ts";
+import { ServerConnection } from "./resources/sql-common/connections.ts";
+import type { Finding } from "./resources/sql-common/server.ts";
 
 /** @throws NemconError DATABASE_UNUSABLE if this replica could not end the branches of the one that serves */
 export async function checkTakeoverRights(config: ParticipantConfig, log: Pick<Log, "warn">): Promise<void> {

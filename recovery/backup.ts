@@ -95,7 +95,7 @@ function hasMoved(source: string, file: string): boolean {
   return [join(source, "cache"), ...Object.values(movedFiles(file))].some((each) => existsSync(each));
 }
 
-/** A replica builds a journal in `cache/NUMBER/NAME/`, and locks that number (runtime/shared/cache.ts). */
+/** A replica builds a journal in `cache/NUMBER/NAME/`, and locks that number (runtime/shared-journal/cache.ts). */
 function isCache(file: string): boolean {
   const numbered = dirname(dirname(file));
   return /[\\/]cache[\\/]\d+$/.test(numbered) && existsSync(`${numbered}-lock`);

@@ -69,7 +69,7 @@ export interface BeginRequest {
   readonly tickets?: readonly string[];
   /** The client begins it ahead, and uses it or returns it by `leave` within a second (client/spares.ts). */
   readonly spare?: boolean;
-  /** The client that keeps it open (coordinator/transactions/client-presence.ts); empty: only times end it if its client dies. */
+  /** The client that keeps it open (coordinator/transactions/client-presence.ts); empty: if its client dies, only a timeout aborts it. */
   readonly client: string;
 }
 

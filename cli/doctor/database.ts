@@ -44,7 +44,7 @@ export async function checkParticipant(config: ParticipantConfig): Promise<reado
 export async function checkStore(config: Configs[Role]): Promise<readonly Check[]> {
   if (!("journal" in config) || config.journal === "") return [];
   const url = "database" in config && config.journal === "database" ? config.database : config.journal;
-  const { PostgresStore } = await import("../../runtime/shared/index.ts");
+  const { PostgresStore } = await import("../../runtime/shared-journal/index.ts");
   try {
     const store = PostgresStore.at(url, config.cluster);
     return (await store.warnings().finally(() => store.close())).map((detail) => warning("journal", detail));

@@ -1,7 +1,7 @@
 /** `nemcon operator move-out`: takes a stopped node's journal from the shared store into a directory. */
 
 import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
-import { moveOut } from "../../runtime/shared/index.ts";
+import { moveOut } from "../../runtime/shared-journal/index.ts";
 import { databaseKindOf } from "../../runtime/values/index.ts";
 import type { Shell } from "../shell.ts";
 

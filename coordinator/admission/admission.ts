@@ -40,7 +40,7 @@ export interface Refusals {
 }
 
 /** The resources that an admitted transaction uses until it ends. */
-export interface Ticket {
+export interface Permit {
   readonly caller: string;
   readonly sizeBytes: number;
   readonly timeoutMs: number;
@@ -53,7 +53,7 @@ export class Admission {
   private readonly nowMs: () => number;
   private readonly most: { readonly all: number; readonly participant: number; readonly interactive: number };
   private readonly limits = new Map<NodeId, ConcurrencyLimit>();
-  private readonly tickets = new SequenceMap<TransactionId, Ticket>();
+  private readonly permits = new SequenceMap<TransactionId, Permit>();
   /** By caller: transactions under way, and the bytes of their work. */
   private readonly transactions = new Shares();
   private readonly work = new Shares();
@@ -154,7 +154,7 @@ export class Admission {
 
   /** Transactions that wait for an answer of this participant. */
   waitingFor(participant: NodeId): TransactionId[] {
-    const waiting = [...this.tickets].filter(([, { places }]) =>
+    const waiting = [...this.permits].filter(([, { places }]) =>
       places.some((place) => place?.limit.participant === participant),
     );
     return waiting.map(([id]) => id);
@@ -162,7 +162,7 @@ export class Admission {
 
   /** How many transactions have begun and are not decided. */
   get underway(): number {
-    return this.tickets.size;
+    return this.permits.size;
   }
 
   /** Requests refused since the start. */
@@ -183,7 +183,7 @@ export class Admission {
   }
 
   /** Counts a transaction. It occupies a slot at each participant until that answers, or until the transaction ends. */
-  enter(participants: readonly NodeId[], sizeBytes: number, timeoutMs: number, caller = ""): Ticket {
+  enter(participants: readonly NodeId[], sizeBytes: number, timeoutMs: number, caller = ""): Permit {
     this.bytes += sizeBytes;
     this.transactions.add(caller, 1);
     this.work.add(caller, sizeBytes);
@@ -199,12 +199,12 @@ export class Admission {
     timeoutMs: number,
     caller?: string,
   ): void {
-    this.tickets.set(id, this.enter(participants, sizeBytes, timeoutMs, caller));
+    this.permits.set(id, this.enter(participants, sizeBytes, timeoutMs, caller));
   }
 
   /** Who began a transaction that is under way; undefined: it is not counted. */
   callerOf(id: TransactionId): string | undefined {
-    return this.tickets.get(id)?.caller;
+    return this.permits.get(id)?.caller;
   }
 
   /**
@@ -214,9 +214,9 @@ export class Admission {
    * @param mayHaveWaited whether it may have waited for another transaction before it answered
    */
   answered(id: TransactionId, participant: NodeId, nowMs: number, mayHaveWaited = false): void {
-    const ticket = this.tickets.get(id);
-    if (ticket === undefined) return;
-    const { places, sinceMs, timeoutMs } = ticket;
+    const permit = this.permits.get(id);
+    if (permit === undefined) return;
+    const { places, sinceMs, timeoutMs } = permit;
     for (let at = 0; at < places.length; at += 1) {
       const place = places[at] ?? null;
       if (place?.limit.participant !== participant) continue;
@@ -228,21 +228,21 @@ export class Admission {
 
   /** @returns how long the transaction was under way, in milliseconds; 0: it was not counted */
   end(id: TransactionId): number {
-    const ticket = this.tickets.get(id);
-    if (ticket === undefined) return 0;
-    this.tickets.delete(id);
-    const tookMs = this.nowMs() - ticket.sinceMs;
+    const permit = this.permits.get(id);
+    if (permit === undefined) return 0;
+    this.permits.delete(id);
+    const tookMs = this.nowMs() - permit.sinceMs;
     // If it ended before its timeout, the participants that did not answer were not necessarily slow.
-    this.free(ticket, tookMs >= ticket.timeoutMs ? tookMs : null);
+    this.free(permit, tookMs >= permit.timeoutMs ? tookMs : null);
     return tookMs;
   }
 
   /** Frees the slots of work whose participants have answered, or that was abandoned. */
-  leave(ticket: Ticket): void {
-    this.free(ticket, this.nowMs() - ticket.sinceMs);
+  leave(permit: Permit): void {
+    this.free(permit, this.nowMs() - permit.sinceMs);
   }
 
-  private free({ caller, sizeBytes, timeoutMs, places }: Ticket, tookMs: number | null): void {
+  private free({ caller, sizeBytes, timeoutMs, places }: Permit, tookMs: number | null): void {
     this.bytes -= sizeBytes;
     this.transactions.add(caller, -1);
     this.work.add(caller, -sizeBytes);

@@ -16,7 +16,7 @@ import {
   type OperatorMethod,
   type RequestOf,
 } from "../../runtime/operator/index.ts";
-import { isInDirectory } from "../../runtime/shared/index.ts";
+import { isInDirectory } from "../../runtime/shared-journal/index.ts";
 import { isServed } from "../replicas/others.ts";
 
 export interface NodePlace {

@@ -122,6 +122,6 @@ export class ClosedIds {
    * closed, and an acceptor that knows more would refer to an outcome that this coordinator does not keep.
    */
   private note({ below, except }: ClosedIdsReport): void {
-    if (!this.decidesAlone) this.options.engine.close(this.options.node, below, except, true);
+    if (!this.decidesAlone) this.options.engine.applyWatermark(this.options.node, below, except, true);
   }
 }

@@ -138,7 +138,7 @@ export class EarlierIds {
     this.left = [];
     if (replaced.length === 0) return;
     const service = engine.services.serviceOf(node);
-    engine.close(service, endOfIds(service), [], true);
+    engine.applyWatermark(service, endOfIds(service), [], true);
   }
 
   /**

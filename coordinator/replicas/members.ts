@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import type { Replicas } from "../../runtime/node/index.ts";
-import { shortHolder } from "../../runtime/shared/index.ts";
+import { shortHolder } from "../../runtime/shared-journal/index.ts";
 import type { Caller, MemberList, MemberPeer, MemberService, MembersRequest } from "../../service/index.ts";
 
 const LONGEST_WAIT_MS = 60_000;

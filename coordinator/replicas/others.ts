@@ -7,7 +7,7 @@ import { CoordinatorStub, errorOfCall, metadataFor } from "../../runtime/grpc/in
 import type { RosterMember } from "../../runtime/link/index.ts";
 import type { Security } from "../../runtime/net/index.ts";
 import { authorizationFor, type NodeHost, type Replicas } from "../../runtime/node/index.ts";
-import { isInDirectory, type WatchedHead } from "../../runtime/shared/index.ts";
+import { isInDirectory, type WatchedHead } from "../../runtime/shared-journal/index.ts";
 import { setTraceContext } from "../../runtime/trace-context/index.ts";
 import { RemoteTransactions, type Connection, type Method } from "../../service/grpc/index.ts";
 import type { Caller, TransactionService } from "../../service/index.ts";

@@ -86,7 +86,7 @@ export class InteractiveTransactions {
     );
     this.admission.checkRate(caller);
     const id = this.ids.next(this.protocolSelector.groupNameFor(protocol));
-    const now = this.engine.begins.next();
+    const now = this.engine.startClock.next();
     const began = since === 0 ? now : Math.min(since, now);
     this.sessions.begin(id, protocol, {
       timeoutMs,
@@ -152,14 +152,14 @@ export class InteractiveTransactions {
       const whole = this.sessions.withHeadings(session, participant, work);
       return this.lastInCommit(session, participant, whole);
     }
-    const ticket = this.admission.enter([participant], work.length, timeMs, session.caller);
+    const permit = this.admission.enter([participant], work.length, timeMs, session.caller);
     let executed: ExecutedWork;
     if (last) session.isEnding = true;
     try {
       executed = await this.sessions.execute(session, participant, work, timeMs, caller);
     } finally {
       if (last) session.isEnding = false;
-      this.admission.leave(ticket);
+      this.admission.leave(permit);
     }
     if (!last || executed.kind !== "done" || this.sessions.get(id) !== session) return executed;
     const { result } = executed;
@@ -215,7 +215,7 @@ export class InteractiveTransactions {
     }
     // It may wait for a lock, which says nothing about how fast the participant is.
     this.admission.check(this.runner.underway, [], timeoutMs, caller);
-    const times = { timeoutMs, began: this.engine.begins.next() };
+    const times = { timeoutMs, began: this.engine.startClock.next() };
     const session = this.sessions.begin(this.ids.next(""), READING, { ...times, caller });
     this.sessions.work(session, participant, work, timeoutMs, (worked) => {
       if (this.sessions.get(session.id) === session) this.runner.abandon(session, READ);

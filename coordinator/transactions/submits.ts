@@ -111,10 +111,10 @@ export class Submits {
     const isTraced = this.options.spans?.begun(transaction, protocol, traceContextOf(request)) === true;
     this.admission.begin(transaction, participants, sizeBytes, timeoutMs, caller);
 
-    const began = this.engine.begins.next() - ageMs * 1_000;
+    const began = this.engine.startClock.next() - ageMs * 1_000;
     const started = { transaction, protocol, branches, timeoutMs, began, answerWhen };
     if (!protocols[protocol].oneShot) this.enlist(started, onOutcome);
-    // Participants have no spans of a member. A submit that has had a conflict needs its own age.
+    // Traced submits run alone: convoys have no per-member spans. A submit that has had a conflict needs its own age.
     else if (!isTraced && ageMs === 0 && this.runner.convoys.serves(participants))
       this.offerToConvoy(started, request, onOutcome);
     else this.runner.start(started, onOutcome);
@@ -145,7 +145,7 @@ export class Submits {
       timeoutMs,
       // It begins now: only a younger transaction may wait for the rows of its convoy, which is being rolled back.
       runAlone: (leftMs, decided) =>
-        this.runner.start({ ...request, timeoutMs: leftMs, began: this.engine.begins.next() }, onOutcome, decided),
+        this.runner.start({ ...request, timeoutMs: leftMs, began: this.engine.startClock.next() }, onOutcome, decided),
       ended: (answer, convoy) => {
         const nowMs = this.options.clock.nowMs();
         for (const { participant } of branches) this.admission.answered(transaction, participant, nowMs);

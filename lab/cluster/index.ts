@@ -2,7 +2,7 @@
 
 export { DevBranches, type ListedBranch } from "./branches.ts";
 export { BreakableCluster } from "./breakable-cluster.ts";
-export { how, launch } from "./launch.ts";
+export { describeExit, launch } from "./launch.ts";
 export { layOut, startCluster, type DevLayout } from "./layout.ts";
 export { LinkProxies } from "./link-proxies.ts";
 export { linked, untilLinked } from "./linked.ts";

@@ -48,7 +48,7 @@ export function launch({ name, args, nodeFlags = [], environment, onLine, logFil
       });
     child.once("error", reject);
     child.once("close", (code, signal) => {
-      const message = `${name} ended before it served (${how(code, signal)}): ${lastWords.join(" ")}. Its log: ${logFile}`;
+      const message = `${name} ended before it served (${describeExit(code, signal)}): ${lastWords.join(" ")}. Its log: ${logFile}`;
       reject(fatal() ?? new NemconError("INTERNAL", message));
     });
   });
@@ -56,7 +56,7 @@ export function launch({ name, args, nodeFlags = [], environment, onLine, logFil
 }
 
 /** How a process has ended. */
-export function how(code: number | null, signal: NodeJS.Signals | null): string {
+export function describeExit(code: number | null, signal: NodeJS.Signals | null): string {
   return signal ?? `exit ${code}`;
 }
 

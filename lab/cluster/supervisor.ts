@@ -4,7 +4,7 @@ import { openSync } from "node:fs";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { Lines } from "../../runtime/logs/index.ts";
 import { signalAtTheEnd } from "../../runtime/process/index.ts";
-import { how, launch, type Launched } from "./launch.ts";
+import { describeExit, launch, type Launched } from "./launch.ts";
 
 export interface ServerSpec {
   readonly name: string;
@@ -191,7 +191,7 @@ export class Supervisor {
       server.goOn?.();
       server.goOn = null;
       if (this.stopping || server.held || !server.hasServed) return;
-      this.events.died(spec.name, how(code, signal), fatal());
+      this.events.died(spec.name, describeExit(code, signal), fatal());
       server.deaths = performance.now() - startedMs > LIVED_MS ? 1 : server.deaths + 1;
       server.retry = setTimeout(
         () => this.relaunch(server),

@@ -5,7 +5,7 @@ import { Coordinator } from "../../coordinator/coordinator.ts";
 import { parseTransactionId, type TransactionId } from "../../protocols/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { silentLog } from "../../runtime/logs/index.ts";
-import { Replica, type Claimed, type ReplicaReach } from "../../runtime/shared/index.ts";
+import { Replica, type Claimed, type ReplicaReach } from "../../runtime/shared-journal/index.ts";
 import { link } from "./links.ts";
 import { ReplicatedNode } from "./node.ts";
 import { SimulatedProcess } from "./process.ts";

@@ -2,9 +2,9 @@
 
 import type { DatabaseCall } from "../../participant/resources/external/branch.ts";
 import type { BranchEnding, ExternalDatabase } from "../../participant/resources/external/resource.ts";
-import type { ServerConnection } from "../../participant/resources/sql-server/connections.ts";
-import { Ownership } from "../../participant/resources/sql-server/ownership.ts";
-import { statement, type RunStatements, type SqlServer } from "../../participant/resources/sql-server/server.ts";
+import type { ServerConnection } from "../../participant/resources/sql-common/connections.ts";
+import { Ownership } from "../../participant/resources/sql-common/ownership.ts";
+import { statement, type RunStatements, type SqlServer } from "../../participant/resources/sql-common/server.ts";
 import { assert, type Decision, type ResourceResult, type TransactionId } from "../../protocols/index.ts";
 import { packResults } from "../../runtime/values/index.ts";
 import type { JudgedNode } from "./judges.ts";

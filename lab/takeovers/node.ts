@@ -8,7 +8,7 @@ import { ExternalResource } from "../../participant/resources/external/resource.
 import type { Answer, Message, TransactionId } from "../../protocols/index.ts";
 import type { EngineHostOptions, Envelope, JournalPosition, NodeHello } from "../../runtime/engine/index.ts";
 import { openJournal, type SqliteJournal } from "../../runtime/journal/index.ts";
-import type { Claimed, HeldNode } from "../../runtime/shared/index.ts";
+import type { Claimed, HeldNode } from "../../runtime/shared-journal/index.ts";
 import { simulatedTimes } from "../index.ts";
 import { OwnedDatabase } from "./database.ts";
 import type { JudgedNode } from "./judges.ts";
@@ -214,14 +214,14 @@ export class ReplicatedNode implements HeldNode, JudgedNode {
     if (link === undefined || this.process.isKilled) return;
     this.process.scene.judges.told(this, `${what} to ${to}`, forced);
     const { name: node, incarnation, durableSequence: sequence } = this;
-    const { begins, cluster } = this.core.engine;
+    const { startClock, cluster } = this.core.engine;
     const positions: JournalPosition[] = [
-      { node, incarnation, sequence, latestBegin: begins.latestHeard },
+      { node, incarnation, sequence, latestBegin: startClock.latestHeard },
       ...cluster.peers.positionsForFrame(),
     ];
     link.send(() => {
       const { core } = link.peer;
-      for (const position of positions) core.engine.heard(position);
+      for (const position of positions) core.engine.recordPeerPosition(position);
       deliver(core);
     });
   }

@@ -1,4 +1,4 @@
-/** The store of the logs, in memory: what the statements of runtime/shared/postgres.ts do, and a standby. */
+/** The store of the logs, in memory: what the statements of runtime/shared-journal/postgres.ts do, and a standby. */
 
 import {
   ROW_BYTES,
@@ -7,7 +7,7 @@ import {
   type LogPosition,
   type LogRow,
   type ReplicaStore,
-} from "../../runtime/shared/index.ts";
+} from "../../runtime/shared-journal/index.ts";
 import { SimulatedChannel, type SimulatedProcess } from "./process.ts";
 import type { TakeoverScene } from "./scene.ts";
 

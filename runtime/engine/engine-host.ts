@@ -95,12 +95,12 @@ export class EngineHost {
   onWatermark(from: NodeId, below: TransactionId, except: readonly string[]): void {
     const owner = ownerOf(below);
     const { services, outcomes } = this.engine;
-    if (owner === from) this.engine.close(from, below, except);
+    if (owner === from) this.engine.applyWatermark(from, below, except);
     else if (services.successorOf(owner) === from)
       for (const replaced of services.replacedBy(from)) {
         const end = endOfIds(replaced);
         // The coordinator repeats this watermark all the time; it is written only once.
-        if (outcomes.watermark(replaced)?.below !== end) this.engine.close(replaced, end, []);
+        if (outcomes.watermark(replaced)?.below !== end) this.engine.applyWatermark(replaced, end, []);
       }
   }
 

@@ -67,7 +67,7 @@ export interface Hooks {
   onForcedWrite(count: number, sequence: number): void;
 }
 
-/** Keeps what is written to a journal's file on other machines (runtime/shared/holder.ts). */
+/** Keeps what is written to a journal's file on other machines (runtime/shared-journal/holder.ts). */
 export interface Replication extends LaterJournal {
   /** How long writes took to become durable. */
   readonly commitTimes: Durations;

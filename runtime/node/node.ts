@@ -29,7 +29,7 @@ import {
 import { openNode, type NodeFile, type OpenNode } from "./opening.ts";
 import { loggedObserver, openLinks, type LinkedNode } from "./peering.ts";
 import { exitWith, Readiness, type Misconfiguration } from "./serving.ts";
-import { shortHolder, type Claimed, type WatchedHead } from "../shared/index.ts";
+import { shortHolder, type Claimed, type WatchedHead } from "../shared-journal/index.ts";
 import { openSpans } from "../spans/index.ts";
 import { schedulerUntilClosed, systemClock, systemRandom } from "./system.ts";
 

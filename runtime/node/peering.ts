@@ -33,7 +33,7 @@ const endsNode: ReadonlySet<Reason> = new Set([
 export interface LinkedNode {
   readonly engine: Pick<
     Engine,
-    "cluster" | "begins" | "heard" | "liveIds" | "live" | "services" | "durability" | "disputeJournal"
+    "cluster" | "startClock" | "recordPeerPosition" | "liveIds" | "live" | "services" | "durability" | "disputeJournal"
   > &
     MeasuredEngine;
   admit(hello: NodeHello): Admittance;
@@ -97,7 +97,7 @@ export function openLinks(options: PeeringOptions): Links {
     dials,
     sequence: () => journal.durableSequence,
     heard: () => member.engine.cluster.peers.positionsForFrame(),
-    latestBegin: () => member.engine.begins.latestHeard,
+    latestBegin: () => member.engine.startClock.latestHeard,
     admit: (hello, trust) =>
       trust.kind === "none" && replacesLinked(hello, member.engine, links)
         ? refusal(
@@ -109,7 +109,8 @@ export function openLinks(options: PeeringOptions): Links {
       onHeard: (positions, trust) => {
         // A position that a node never had would get it refused at its next start.
         const isBelieved = claims.isBelieved(positions[0]?.node ?? null, trust);
-        for (const position of isBelieved ? positions : positions.slice(0, 1)) member.engine.heard(position);
+        for (const position of isBelieved ? positions : positions.slice(0, 1))
+          member.engine.recordPeerPosition(position);
       },
       onEnvelopes: (from, envelopes) => {
         tracing?.tracer.received(from, envelopes);

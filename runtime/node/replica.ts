@@ -6,7 +6,7 @@ import { changingServices, joinServices, OpenCalls, type ServedService } from ".
 import { refusal } from "../link/index.ts";
 import type { Metric } from "../metrics/index.ts";
 import { hostOf, securityOf, type Security } from "../net/index.ts";
-import { Replica, type Claimed, type HeldNode, type ReplicaReach } from "../shared/index.ts";
+import { Replica, type Claimed, type HeldNode, type ReplicaReach } from "../shared-journal/index.ts";
 import { POOL } from "../values/index.ts";
 import type { Configs } from "../config/index.ts";
 import { listen, type Listening } from "./listening.ts";

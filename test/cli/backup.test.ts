@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { backUp } from "../../recovery/index.ts";
 import type { PeerRole } from "../../runtime/engine/index.ts";
 import { NOBODY, openJournal, readCopy, restoreUnderNewName } from "../../runtime/journal/index.ts";
-import { openCache } from "../../runtime/shared/cache.ts";
+import { openCache } from "../../runtime/shared-journal/cache.ts";
 import { freshDirectory, nemcon } from "./nemcon.ts";
 
 /** More pages than one step copies, and rowids with gaps. */

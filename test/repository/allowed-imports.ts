@@ -20,7 +20,7 @@ const base = ["protocols", "trace", "leaf", "proto"];
 const calls = [...base, ...runtime("net", "grpc")];
 const node = [
   ...calls,
-  ...runtime("engine", "journal", "link", "port", "config", "logs", "operator", "drivers", "shared"),
+  ...runtime("engine", "journal", "link", "port", "config", "logs", "operator", "drivers", "shared-journal"),
 ];
 const server = [...node, "runtime/node", "service", "service/grpc", "service/http"];
 const roles = ["coordinator", "participant", "acceptor"];
@@ -38,7 +38,7 @@ const allowed: Readonly<Record<string, Row>> = {
   "runtime/drivers": { folders: ["leaf"], packages: /^(node:|pg$)/ },
   "runtime/config": { folders: ["protocols", "leaf"], packages: /^(node:|yaml$|zod$)/ },
   "runtime/logs": { folders: ["leaf"], packages: /^(node:|pino$)/ },
-  "runtime/shared": {
+  "runtime/shared-journal": {
     folders: ["protocols", "leaf", ...runtime("engine", "journal", "drivers", "logs")],
     packages: /^(node:|better-sqlite3$|pg$)/,
   },
@@ -68,7 +68,7 @@ const allowed: Readonly<Record<string, Row>> = {
       "tables/index.ts",
       "messaging/*",
       "resources/external/{resource,tickets,parts,branch,own-tables,journal-tables}.ts",
-      "resources/sql-server/{ownership,connections,server}.ts",
+      "resources/sql-common/{ownership,connections,server}.ts",
     ],
   },
   acceptor: { folders: server, packages: any, entries: ["acceptor.ts"] },
@@ -90,7 +90,7 @@ const allowed: Readonly<Record<string, Row>> = {
   },
   // Apart from lab/simulate, since it runs journals in SQLite.
   "lab/takeovers": {
-    folders: [...base, ...runtime("engine", "journal", "logs", "shared"), "lab", ...roles],
+    folders: [...base, ...runtime("engine", "journal", "logs", "shared-journal"), "lab", ...roles],
     packages: /^node:/,
   },
   "lab/testing": { folders: [...processes, ...roles], packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/ },
@@ -114,7 +114,7 @@ const allowed: Readonly<Record<string, Row>> = {
   test: { folders: "any", packages: any },
 };
 
-/** The kinds of resources. None imports another: what they share is in external/, sql-server/ and participant/sql/. */
+/** The kinds of resources. None imports another: what they share is in external/, sql-common/ and participant/sql/. */
 const resource = /^participant\/resources\/(sqlite|postgres|mariadb|http)\//;
 
 /** What a file must not reach by any chain of imports. */

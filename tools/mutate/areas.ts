@@ -20,8 +20,8 @@ export const areas: Readonly<Record<string, Area>> = {
     tests: ["test/runtime/engine", "test/participant/unforced-votes.test.ts", "test/coordinator"],
   },
   "shared-journal": {
-    sources: ["runtime/shared"],
-    tests: ["test/runtime/shared", "test/lab/simulate/takeovers.test.ts", `${databases}/shared-log.test.ts`],
+    sources: ["runtime/shared-journal"],
+    tests: ["test/runtime/shared-journal", "test/lab/simulate/takeovers.test.ts", `${databases}/shared-log.test.ts`],
   },
   external: {
     sources: ["participant/resources/external"],

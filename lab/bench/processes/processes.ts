@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { commandFile, serverNode } from "../../../runtime/process/index.ts";
-import { how, launch } from "../../cluster/index.ts";
+import { describeExit, launch } from "../../cluster/index.ts";
 import { BenchCaller, type WorkerRole } from "./calls.ts";
 import { profiling } from "./profile.ts";
 
@@ -159,7 +159,7 @@ export class Processes {
     child.once("exit", (code, signal) => {
       this.children.delete(child);
       // The last lines of the log come before `close`. Node does not send that event after a `disconnect`.
-      if (!this.dismissed.delete(child)) child.once("close", () => this.lose(ended(log, how(code, signal))));
+      if (!this.dismissed.delete(child)) child.once("close", () => this.lose(ended(log, describeExit(code, signal))));
     });
   }
 }

@@ -58,7 +58,7 @@ const kept: ReadonlySet<string> = new Set([
   // Facts about this run of the process.
   "engine.startSequence",
   "engine.confirmation",
-  "engine.begins",
+  "engine.startClock",
   "engine.serving",
   "engine.nextReply",
   "ids.nextSequence",

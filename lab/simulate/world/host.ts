@@ -340,15 +340,15 @@ export abstract class Host implements Receiver {
   }
 
   private hear(heard: readonly JournalPosition[]): void {
-    for (const position of heard) this.engine.heard(position);
+    for (const position of heard) this.engine.recordPeerPosition(position);
   }
 
   /** The positions of journals that each of its frames carries. */
   protected get positions(): readonly JournalPosition[] {
     const { name: node, incarnation, lastRow: sequence } = this;
-    const { begins } = this.engine;
+    const { startClock } = this.engine;
     const { peers } = this.engine.cluster;
-    return [{ node, incarnation, sequence, latestBegin: begins.latestHeard }, ...peers.positionsForFrame()];
+    return [{ node, incarnation, sequence, latestBegin: startClock.latestHeard }, ...peers.positionsForFrame()];
   }
 
   receiveBranchesRequest(from: NodeId, request: BranchesRequest): void {

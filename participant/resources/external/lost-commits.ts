@@ -1,6 +1,6 @@
 /**
  * Lists the committed transactions that an older copy of the database lacks. The copy holds the journal row up to which
- * it has all commits, and a mark of each later commit that it has (../sql-server/continuity.ts).
+ * it has all commits, and a mark of each later commit that it has (../sql-common/continuity.ts).
  */
 
 import { setTimeout as delay } from "node:timers/promises";
@@ -84,7 +84,7 @@ const RECORDED_MS = 100;
 /** How many rows before a commit its vote is looked for at first. */
 const FIRST_LOOK_BACK = 256;
 
-/** Makes `confirmedAfter` of ../sql-server/continuity.ts. */
+/** Makes `confirmedAfter` of ../sql-common/continuity.ts. */
 export function confirmedCommitsIn(journal: LostCommitsOptions["journal"]): (after: number) => Promise<string[]> {
   let hasServed = false;
   return async (after) => {

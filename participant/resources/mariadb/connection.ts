@@ -6,7 +6,7 @@
 import type { Socket } from "node:net";
 import type { Connection, FieldInfo, SqlError, UpsertResult } from "mariadb";
 import type { OperationResult } from "../../../runtime/values/index.ts";
-import { isCallers, mostWireBytes, type DriverConnection, type ServerStatement } from "../sql-server/server.ts";
+import { isCallers, mostWireBytes, type DriverConnection, type ServerStatement } from "../sql-common/server.ts";
 import { countRow, resultsTooLarge, type ResultLimits } from "../../sql/results.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { MariadbSession } from "./connect.ts";

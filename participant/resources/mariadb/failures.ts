@@ -2,7 +2,7 @@
 
 import type { SqlError } from "mariadb";
 import type { AbortReason } from "../../../protocols/index.ts";
-import { isCallers, ServerRefusal, type ServerStatement } from "../sql-server/server.ts";
+import { isCallers, ServerRefusal, type ServerStatement } from "../sql-common/server.ts";
 import { messageOf } from "./connect.ts";
 
 const reasons: Readonly<Record<number, AbortReason>> = {

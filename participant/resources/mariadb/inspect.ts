@@ -1,7 +1,7 @@
 /** What a participant needs of MariaDB and MySQL, each with the statement that mends it. */
 
 import { Refusal } from "../../sql/refusal.ts";
-import { statement, type Finding, type RunStatements } from "../sql-server/server.ts";
+import { statement, type Finding, type RunStatements } from "../sql-common/server.ts";
 
 export const TABLES = [
   "nemcon_marks (owner CHAR(22), id VARCHAR(100), PRIMARY KEY (owner, id))",

@@ -19,7 +19,7 @@ import {
 } from "../../../runtime/values/index.ts";
 import { refused } from "../../sql/refusal.ts";
 import { resultsTooLarge, type ResultLimits } from "../../sql/results.ts";
-import { ServerRefusal, type ServerStatement } from "../sql-server/server.ts";
+import { ServerRefusal, type ServerStatement } from "../sql-common/server.ts";
 import { failureOf } from "./failures.ts";
 
 /** What the driver has beside its declared types. It has no other way to the socket under TLS. */

@@ -3,7 +3,7 @@
  * belong to the whole server, and a copy of the journal gives the same names (protocols §A.14).
  */
 
-import { ServerRefusal, statement, type RunStatements } from "../sql-server/server.ts";
+import { ServerRefusal, statement, type RunStatements } from "../sql-common/server.ts";
 
 /** The row of nemcon_nodes with a checksum of the name under which the database was first served. A copy inherits it. */
 const HOME = "home";

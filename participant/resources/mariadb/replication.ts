@@ -1,6 +1,6 @@
 /** Warns of replicas of MariaDB and MySQL whose promotion can lose writes. */
 
-import { statement, type Finding, type RunStatements } from "../sql-server/server.ts";
+import { statement, type Finding, type RunStatements } from "../sql-common/server.ts";
 
 /** After its timeout a semisynchronous server confirms writes that no replica has. A day counts as never. */
 const NEVER_MS = 86_400_000;

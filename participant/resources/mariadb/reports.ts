@@ -1,6 +1,6 @@
 /** What MariaDB and MySQL tell for people: their free room, a branch's locks, and who is connected. */
 
-import { statement, type ServerReports } from "../sql-server/server.ts";
+import { statement, type ServerReports } from "../sql-common/server.ts";
 
 export const mariadbReports: ServerReports = {
   capacity: async (run) => {

@@ -1,6 +1,6 @@
 /** MariaDB and MySQL, by XA (protocols §A.14). */
 
-import { statement, type ConnectionUse, type SqlServer, type SqlServerOptions } from "../sql-server/server.ts";
+import { statement, type ConnectionUse, type SqlServer, type SqlServerOptions } from "../sql-common/server.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { readAddress } from "./address.ts";
 import {

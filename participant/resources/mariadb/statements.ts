@@ -1,9 +1,9 @@
 /** Callers' statements for MariaDB and MySQL. */
 
 import type { SqlOperation } from "../../../runtime/values/index.ts";
-import { savepointIn } from "../sql-server/savepoints.ts";
-import { lockFor, noLock } from "../sql-server/locks.ts";
-import type { CallerStatement } from "../sql-server/server.ts";
+import { savepointIn } from "../sql-common/savepoints.ts";
+import { lockFor, noLock } from "../sql-common/locks.ts";
+import type { CallerStatement } from "../sql-common/server.ts";
 import {
   edited,
   endingWith,
@@ -12,7 +12,7 @@ import {
   type SqlEdit,
   type SqlOutline,
   type SqlPiece,
-} from "../sql-server/text.ts";
+} from "../sql-common/text.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { geometryOf, isGeoJson, literalOf } from "./values.ts";
 

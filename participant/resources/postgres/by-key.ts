@@ -1,7 +1,7 @@
 /** Statements on nemcon's own tables that read no more than the rows that they name, whatever the statistics say. */
 
 import type { ParameterValue } from "../../../runtime/values/index.ts";
-import type { ServerStatement } from "../sql-server/server.ts";
+import type { ServerStatement } from "../sql-common/server.ts";
 
 /**
  * Comes before each lookup, and lasts for its round trip. A table is nearly empty when it is analyzed, and behind an old

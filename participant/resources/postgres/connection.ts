@@ -10,7 +10,7 @@ import {
   statement,
   type DriverConnection,
   type ServerStatement,
-} from "../sql-server/server.ts";
+} from "../sql-common/server.ts";
 import { countRow, resultsTooLarge, type ResultLimits } from "../../sql/results.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { PostgresSession } from "../../../runtime/drivers/index.ts";

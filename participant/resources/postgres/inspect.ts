@@ -8,7 +8,7 @@ import {
   standbyWarning,
   type ReplicationFacts,
 } from "../../../runtime/drivers/index.ts";
-import { statement, type Finding, type RunStatements, type SqlServerOptions } from "../sql-server/server.ts";
+import { statement, type Finding, type RunStatements, type SqlServerOptions } from "../sql-common/server.ts";
 import { TICKETS_TABLE } from "./ticket-schema.ts";
 
 export const TABLES = [

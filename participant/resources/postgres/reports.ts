@@ -1,6 +1,6 @@
 /** What PostgreSQL tells for people: its free room, a branch's locks, and who is connected. */
 
-import { statement, type ServerReports } from "../sql-server/server.ts";
+import { statement, type ServerReports } from "../sql-common/server.ts";
 
 /**
  * Roles without pg_read_all_stats see no backend_type of other roles' sessions, but their database and role. Workers of

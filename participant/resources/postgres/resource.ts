@@ -1,6 +1,6 @@
 /** PostgreSQL, by PREPARE TRANSACTION (protocols §A.13). */
 
-import { ServerConnection } from "../sql-server/connections.ts";
+import { ServerConnection } from "../sql-common/connections.ts";
 import {
   statement,
   type DriverConnection,
@@ -10,7 +10,7 @@ import {
   type ServerStatement,
   type SqlServer,
   type SqlServerOptions,
-} from "../sql-server/server.ts";
+} from "../sql-common/server.ts";
 import { Connector, readPostgresAddress, refusedByServer, REQUIRED_SETTINGS } from "../../../runtime/drivers/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { deleteMarks } from "./by-key.ts";

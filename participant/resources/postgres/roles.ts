@@ -1,8 +1,8 @@
 /** Takeovers between logins: only the role that has prepared a transaction, or a superuser, may end it. */
 
 import { Refusal } from "../../sql/refusal.ts";
-import type { ServerConnection } from "../sql-server/connections.ts";
-import { statement, type Finding, type RunStatements, type ServerStatement } from "../sql-server/server.ts";
+import type { ServerConnection } from "../sql-common/connections.ts";
+import { statement, type Finding, type RunStatements, type ServerStatement } from "../sql-common/server.ts";
 
 /** The first key of an advisory lock, "nemc" in ASCII. */
 const ROLE_KEY = 0x6e_65_6d_63;

@@ -1,10 +1,10 @@
 /** Callers' statements for PostgreSQL. */
 
 import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
-import { savepointIn } from "../sql-server/savepoints.ts";
-import type { CallerStatement, ServerRefusal } from "../sql-server/server.ts";
-import { lockFor, noLock } from "../sql-server/locks.ts";
-import { edited, endingWith, outlines, placesOf, type SqlPiece } from "../sql-server/text.ts";
+import { savepointIn } from "../sql-common/savepoints.ts";
+import type { CallerStatement, ServerRefusal } from "../sql-common/server.ts";
+import { lockFor, noLock } from "../sql-common/locks.ts";
+import { edited, endingWith, outlines, placesOf, type SqlPiece } from "../sql-common/text.ts";
 import { Refusal } from "../../sql/refusal.ts";
 
 const PIECE = new RegExp(

@@ -1,6 +1,6 @@
 /** Checks and creates what services need in PostgreSQL to join with a ticket: tables, functions and triggers. */
 
-import { statement, type Finding, type RunStatements } from "../sql-server/server.ts";
+import { statement, type Finding, type RunStatements } from "../sql-common/server.ts";
 import { FUNCTIONS_VERSION, GUARDS, JOIN, REFUSALS, REFUSE_COMMIT, TRIGGER } from "./ticket-functions.ts";
 
 export const TICKETS_TABLE = `CREATE TABLE IF NOT EXISTS nemcon.tickets (hash text PRIMARY KEY, owner text NOT NULL,

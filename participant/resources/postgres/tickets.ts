@@ -3,7 +3,7 @@
 import type { ParameterValue, SqlValue } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { PartState } from "../external/tickets.ts";
-import { statement, type RunStatements, type ServerTickets, type SqlServerOptions } from "../sql-server/server.ts";
+import { statement, type RunStatements, type ServerTickets, type SqlServerOptions } from "../sql-common/server.ts";
 import { BY_KEY, deleteMarks, listOf } from "./by-key.ts";
 import { hashBits, HERE, REFUSALS } from "./ticket-functions.ts";
 import { ticketSchemaOf } from "./ticket-schema.ts";

@@ -3,10 +3,10 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { sqlServerOf } from "../../../participant/open-resource.ts";
 import type { DatabaseCall } from "../../../participant/resources/external/branch.ts";
-import { ServerConnection } from "../../../participant/resources/sql-server/connections.ts";
-import { Ownership } from "../../../participant/resources/sql-server/ownership.ts";
-import { SqlDatabase } from "../../../participant/resources/sql-server/database.ts";
-import { statement, type SqlServer } from "../../../participant/resources/sql-server/server.ts";
+import { ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
+import { Ownership } from "../../../participant/resources/sql-common/ownership.ts";
+import { SqlDatabase } from "../../../participant/resources/sql-common/database.ts";
+import { statement, type SqlServer } from "../../../participant/resources/sql-common/server.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { until } from "./cluster.ts";
 

@@ -2,8 +2,8 @@
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { sqlServerOf } from "../../../participant/open-resource.ts";
-import { ServerConnection } from "../../../participant/resources/sql-server/connections.ts";
-import { statement, type SqlServerOptions } from "../../../participant/resources/sql-server/server.ts";
+import { ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
+import { statement, type SqlServerOptions } from "../../../participant/resources/sql-common/server.ts";
 import type { ParameterValue } from "../../../runtime/values/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { isPgbouncerMissing, pgbouncer } from "../../support/pgbouncer.ts";

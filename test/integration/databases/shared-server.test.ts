@@ -4,9 +4,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { sqlServerOf } from "../../../participant/open-resource.ts";
 import type { DatabaseCall } from "../../../participant/resources/external/branch.ts";
 import { PostgresTickets } from "../../../participant/resources/postgres/tickets.ts";
-import { ServerConnection } from "../../../participant/resources/sql-server/connections.ts";
-import { SqlDatabase } from "../../../participant/resources/sql-server/database.ts";
-import { statement } from "../../../participant/resources/sql-server/server.ts";
+import { ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
+import { SqlDatabase } from "../../../participant/resources/sql-common/database.ts";
+import { statement } from "../../../participant/resources/sql-common/server.ts";
 import { hashOfTicket } from "../../../runtime/values/index.ts";
 import { byTier } from "../../support/counts.ts";
 import {

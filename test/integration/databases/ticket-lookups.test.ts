@@ -3,9 +3,9 @@
 import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { postgresServer } from "../../../participant/resources/postgres/resource.ts";
-import { ServerConnection } from "../../../participant/resources/sql-server/connections.ts";
-import { statement, type RunStatements, type ServerTickets } from "../../../participant/resources/sql-server/server.ts";
-import { SqlTickets } from "../../../participant/resources/sql-server/tickets.ts";
+import { ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
+import { statement, type RunStatements, type ServerTickets } from "../../../participant/resources/sql-common/server.ts";
+import { SqlTickets } from "../../../participant/resources/sql-common/tickets.ts";
 import { hashOfTicket } from "../../../runtime/values/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { callee } from "./callee.ts";

@@ -119,7 +119,7 @@ export const notSimulated = [
     files: [
       "participant/open-resource.ts",
       "participant/resources/postgres/",
-      "participant/resources/sql-server/",
+      "participant/resources/sql-common/",
       "participant/examine.ts",
       "participant/resources/external/earlier-branches.ts",
       "participant/resources/external/inheritance.ts",
@@ -137,7 +137,7 @@ export const notSimulated = [
   },
   {
     files: [
-      "runtime/shared/",
+      "runtime/shared-journal/",
       "runtime/node/replica.ts",
       "runtime/node/listening.ts",
       "runtime/values/pool.ts",
@@ -147,7 +147,7 @@ export const notSimulated = [
       "participant/takeover-rights.ts",
     ],
     tests: [
-      "test/runtime/shared/",
+      "test/runtime/shared-journal/",
       "test/integration/databases/shared-log.test.ts",
       "test/system/replicas/",
       "test/lab/simulate/takeovers.test.ts",

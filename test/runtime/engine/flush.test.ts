@@ -14,7 +14,7 @@ test("how far a peer was heard is written after the note of its link, and known 
   // The flush of that note comes while the process takes no turn.
   coordinator.occupy(world.timeline.nowMs + 1_000);
   coordinator.engine.cluster.notePeer("P1", seen, false);
-  coordinator.engine.heard({ node: "P1", incarnation, sequence: sequence + 5 });
+  coordinator.engine.recordPeerPosition({ node: "P1", incarnation, sequence: sequence + 5 });
   await world.run(500);
   expect(coordinator.forgotten()).toBeNull();
 });

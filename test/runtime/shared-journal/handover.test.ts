@@ -2,7 +2,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { Handover } from "../../../runtime/shared/handover.ts";
+import { Handover } from "../../../runtime/shared-journal/handover.ts";
 
 const [LEASE_MS, LOOK_MS] = [3_000, 200];
 

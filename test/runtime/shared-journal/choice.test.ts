@@ -1,9 +1,9 @@
 /** When a name counts as free, and which replica of the coordinators takes it. */
 
 import { expect, test } from "vitest";
-import { wishesOfCoordinator } from "../../../runtime/shared/choice.ts";
-import { Leases, type WatchedHead } from "../../../runtime/shared/leases.ts";
-import type { Head } from "../../../runtime/shared/log.ts";
+import { wishesOfCoordinator } from "../../../runtime/shared-journal/choice.ts";
+import { Leases, type WatchedHead } from "../../../runtime/shared-journal/leases.ts";
+import type { Head } from "../../../runtime/shared-journal/log.ts";
 
 const head = (number: number, more: Partial<WatchedHead> = {}): WatchedHead => ({
   name: `coordinator-${number}`,

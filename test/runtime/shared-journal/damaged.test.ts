@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { silentLog } from "../../../runtime/logs/index.ts";
-import { Replica, type ReplicaStore } from "../../../runtime/shared/index.ts";
+import { Replica, type ReplicaStore } from "../../../runtime/shared-journal/index.ts";
 
 const unexpected = (): never => {
   throw new Error("a damaged log is neither written nor opened");

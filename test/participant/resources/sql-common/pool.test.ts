@@ -1,7 +1,7 @@
 /** Who gets which connection, where the server has room for only so many. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { ConnectionPool } from "../../../../participant/resources/sql-server/pool.ts";
+import { ConnectionPool } from "../../../../participant/resources/sql-common/pool.ts";
 
 afterEach(() => void vi.useRealTimers());
 

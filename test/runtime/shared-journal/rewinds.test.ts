@@ -11,7 +11,7 @@ import { ReplicatedCluster } from "../../../lab/takeovers/cluster.ts";
 import { TakeoverJudges } from "../../../lab/takeovers/judges.ts";
 import { LEASE_MS } from "../../../lab/takeovers/scene.ts";
 import { SimulatedStoreConnection } from "../../../lab/takeovers/store.ts";
-import { markStale } from "../../../runtime/shared/stale.ts";
+import { markStale } from "../../../runtime/shared-journal/stale.ts";
 
 /** A store whose journals of P1 and P2 were served once, and are released. */
 async function usedStore() {

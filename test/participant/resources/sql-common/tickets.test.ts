@@ -1,8 +1,8 @@
 /** What a participant remembers of its table of tickets, and when it reads that table. */
 
 import { expect, test, vi } from "vitest";
-import type { ServerTickets } from "../../../../participant/resources/sql-server/server.ts";
-import { SqlTickets } from "../../../../participant/resources/sql-server/tickets.ts";
+import type { ServerTickets } from "../../../../participant/resources/sql-common/server.ts";
+import { SqlTickets } from "../../../../participant/resources/sql-common/tickets.ts";
 
 const PART = "c.0001.00000001/1";
 

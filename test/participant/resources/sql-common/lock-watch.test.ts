@@ -1,8 +1,8 @@
 /** The order of locks at a database server, in virtual time. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { LockWatch } from "../../../../participant/resources/sql-server/lock-watch.ts";
-import type { SqlBranch } from "../../../../participant/resources/sql-server/branch.ts";
+import { LockWatch } from "../../../../participant/resources/sql-common/lock-watch.ts";
+import type { SqlBranch } from "../../../../participant/resources/sql-common/branch.ts";
 import { BRIEF_MS } from "../../../../runtime/engine/index.ts";
 
 afterEach(() => void vi.useRealTimers());

@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { readBody, STALE_BODY } from "../../../runtime/shared/body.ts";
-import { StoreWitness } from "../../../runtime/shared/witness.ts";
+import { readBody, STALE_BODY } from "../../../runtime/shared-journal/body.ts";
+import { StoreWitness } from "../../../runtime/shared-journal/witness.ts";
 
 const SEEN = { log: "L", incarnation: 2, boot: 22, sequence: 50, restoredMs: 700 };
 /** In format 1. */
