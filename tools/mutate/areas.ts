@@ -38,7 +38,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   orm: {
     sources: ["orm"],
-    tests: ["test/orm/*.test.ts", `${databases}/enlist`, `${databases}/pinned-branch.test.ts`],
+    tests: ["test/orm", `${databases}/enlist`, `${databases}/pinned-branch.test.ts`],
   },
 };
 
