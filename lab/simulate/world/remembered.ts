@@ -23,7 +23,7 @@ const passing: Readonly<Record<string, ReadonlySet<string>>> = {
     "durability",
     "retention",
     // The order of transactions that wait for locks; a restart ends all waits.
-    "begins",
+    "startClock",
     // For GET /metrics.
     "counts",
     // The current turn, and what waits for the next one.
