@@ -60,10 +60,9 @@ export function ownerOfId(transaction: TransactionId): string {
 export function consoleCalls(asked: AskedNode, described: DescribedNode, role: DescribedRole | null): OperatorCalls {
   const { node, engine } = asked;
   const waiting = new KeptAnswer(() => (role === null ? {} : waitingAt(role.operated)));
-  const { durability } = engine;
   const reads: OperatorCalls = {
     Describe: () =>
-      durability.answer({
+      engine.durability.answer({
         node,
         role: asked.role,
         service: engine.services.serviceOf(node),
@@ -76,13 +75,13 @@ export function consoleCalls(asked: AskedNode, described: DescribedNode, role: D
     FindTransactions: async (request) => {
       const { transaction } = request;
       if (transaction === "")
-        return durability.answer({ transactions: role === null ? [] : pageAt(role, request).map(shown) });
+        return engine.durability.answer({ transactions: role === null ? [] : pageAt(role, request).map(shown) });
       const events = (await described.eventsOf(transaction)).map(eventWithoutValues);
       const found = (await role?.find(transaction)) ?? null;
       if (role === null || found === null) return { events };
       // A member is repaired and forgotten with its convoy.
       const listed = waitingOf(role.operated, (found.state === "heuristic" && found.convoy) || transaction);
-      return durability.answer({
+      return engine.durability.answer({
         events,
         transactions: [shown({ ...found, waiting: listed && waitingShown(listed) })],
       });
