@@ -299,6 +299,12 @@ class Run {
     if (this.workers !== null) this.workers.running.isOver = true;
     deliveries.over = true;
     if (applied.length > 0 || deliveries.drawn.length > 0 || (this.schedule.messages?.length ?? 0) > 0) judges.excuse();
+    // A pause can't be cut short, so it may still fail a transaction that begins later at that participant.
+    world.probes.push({
+      begun: ({ id, work }) => {
+        if (world.participants.some(({ name, isPaused }) => isPaused && work.has(name))) judges.excuse(id);
+      },
+    });
     world.note("all faults stop");
     world.network.oneWay.clear();
     world.healLinks();

@@ -19,3 +19,8 @@ test("a key stays free of an aborted branch whose records the journal carries fo
   expect(schedule.setup.journalBytes).toBeGreaterThan(0);
   expect((await runSchedule(schedule)).violations).toEqual([]);
 });
+
+test("a pause that outlasts all other faults is still a cause for an abort at its participant", async () => {
+  const { violations } = await runSchedule(drawSchedule("2pc-presumed-commit", 601_105_393, { workload: "messages" }));
+  expect(violations).toEqual([]);
+});
