@@ -20,6 +20,7 @@ import {
   type TransactionId,
 } from "../../../protocols/index.ts";
 import { otherIdKnowledge, type Entry, type Envelope } from "../../../runtime/engine/index.ts";
+import { hasBranch } from "./unscanned.ts";
 import { mustHave } from "./write-ahead.ts";
 import { ClosedRules } from "./closed-rules.ts";
 import { Disk, type DiskRow } from "../world/disk.ts";
@@ -139,11 +140,8 @@ export class Judges implements Probe {
     this.isListed = (node, id) => world.participant(node).database?.lists(id) === true;
     this.isHeld = (node, id) => {
       const { votes, engine } = world.participant(node).participant;
-      if (votes?.areMissing !== true || engine.outcomes.get(id) !== undefined) return false;
-      // Before the scan, only a branch in one phase or one with a record is in another state.
-      const view = engine.live(id)?.view;
-      const isUnscanned = view === undefined || (view.state === "preparing" && view.waitingFor !== undefined);
-      return isUnscanned && mayLackVote(id, otherIdKnowledge.absence(id, engine.outcomes));
+      if (votes?.areMissing !== true || hasBranch(engine, id) || engine.outcomes.get(id) !== undefined) return false;
+      return mayLackVote(id, otherIdKnowledge.absence(id, engine.outcomes));
     };
     this.nowMs = () => world.timeline.nowMs;
     this.nextTurnMs = (node) => {

@@ -3,6 +3,8 @@
 import { expect, test } from "vitest";
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
 import { runBatch } from "../../../lab/simulate/batch.ts";
+import { runSchedule } from "../../../lab/simulate/run.ts";
+import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
 import { byTier, firstSeed } from "../../support/counts.ts";
 
 test.each([
@@ -19,4 +21,9 @@ test.each([
   );
   expect(broken, `nemcon simulate --workload convoys --protocol ${protocol} --storage ${storage}`).toEqual([]);
   expect(started.some(({ runner }) => runner.convoys.counts.committed > 0)).toBe(true);
+});
+
+test("a branch that is found in its database was not begun by a late copy of its work", async () => {
+  const { violations } = await runSchedule(drawSchedule("3pc", 323_817_710, { workload: "convoys" }));
+  expect(violations).toEqual([]);
 });
