@@ -140,7 +140,12 @@ test("a connection that does not finish its TLS handshake is closed, whatever it
   for (const said of ["", "\x16\x03\x01", "GET / HTTP/1.1\r\n\r\n"]) {
     const client = connect({ port, host: "127.0.0.1" }).resume();
     client.write(said);
-    expect(await once(client, "close")).toEqual([false]);
+    // If the timeout passes before the server has read these bytes, the system closes the connection with a reset.
+    const end = await once(client, "close").then(
+      () => "closed",
+      (error: NodeJS.ErrnoException) => error.code,
+    );
+    expect(end).toBeOneOf(["closed", "ECONNRESET"]);
   }
 });
 
