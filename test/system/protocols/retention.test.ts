@@ -80,7 +80,7 @@ test("a retry gives the same outcome, also after both sides restarted; later it 
 
   // Aborts fill the journal with outcomes and leave the money alone: details make them long.
   const long = "x".repeat(2_000);
-  await eventually("the outcome is forgotten", async () => {
+  await eventually("both outcomes are forgotten", async () => {
     await Promise.all(
       Array.from({ length: 64 }, () =>
         cluster.client.submit({
@@ -91,7 +91,8 @@ test("a retry gives the same outcome, also after both sides restarted; later it 
         }),
       ),
     );
-    return (await again(done)) === "OUTCOME_KIND_FORGOTTEN";
+    // The two may leave the journal in different writes.
+    return (await again(done)) === "OUTCOME_KIND_FORGOTTEN" && (await again(refused)) === "OUTCOME_KIND_FORGOTTEN";
   });
   await cluster.settled();
   await Promise.all(cluster.servers.map((server) => server.kill()));
