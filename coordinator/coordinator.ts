@@ -50,6 +50,7 @@ import { Queries } from "./transactions/queries.ts";
 import { RecentTransactions } from "./transactions/recent.ts";
 import { ClientPresence } from "./transactions/client-presence.ts";
 import { InteractiveTransactions } from "./transactions/interactive.ts";
+import { InteractiveCalls } from "./transactions/interactive-calls.ts";
 import { Submits } from "./transactions/submits.ts";
 import type { KeyedSubmits } from "./transactions/keyed.ts";
 import { TransactionRunner, type TransactionSpans } from "./transactions/runner.ts";
@@ -123,6 +124,7 @@ export class Coordinator {
   readonly runner: TransactionRunner;
   readonly submits: Submits;
   readonly interactive: InteractiveTransactions;
+  readonly interactiveCalls: InteractiveCalls;
   readonly keyed: KeyedSubmits;
   readonly clients: ClientPresence;
   private readonly draining: Drain;
@@ -254,6 +256,15 @@ export class Coordinator {
     this.draining = new Drain(scheduler, () => this.runner.underway + this.applied.size > 0);
     this.clients = new ClientPresence({ scheduler, onGone: (client) => this.clientGone(client) });
     this.keyed = this.submits.keyed;
+    this.interactiveCalls = new InteractiveCalls({
+      ...parts,
+      scheduler,
+      services: engine.services,
+      runner: this.runner,
+      interactive: this.interactive,
+      keyed: this.keyed,
+      linkedParticipants: () => this.linkedParticipants(),
+    });
   }
 
   /**

@@ -1,9 +1,9 @@
 /** What callers ask of a coordinator's core. */
 
 import type { AbortReason, NodeId, TransactionId } from "../../protocols/index.ts";
-import type { TransactionKey } from "../../runtime/values/index.ts";
+import type { BranchOperation, TransactionKey } from "../../runtime/values/index.ts";
 import type { TraceContext } from "../../runtime/trace-context/index.ts";
-import type { AnswerWhen } from "../../service/index.ts";
+import type { AnswerWhen, ExecuteRequest } from "../../service/index.ts";
 
 export interface SubmitCall {
   /** The name of the caller, which its work carries; empty, or absent: none is known. */
@@ -46,6 +46,23 @@ export interface BeginCall {
   readonly client?: string;
   /** The caller's trace context; absent: none. */
   readonly traceContext?: TraceContext | undefined;
+}
+
+/** Who sends a call in an interactive transaction. */
+export interface Sender {
+  /** Its name; empty: none is known. */
+  readonly identity: string;
+  /** The caller whose request it passes on; null: it asks for itself. */
+  readonly askedBy: string | null;
+  /** The nodes for which it speaks when it passes a request on. */
+  readonly nodes: readonly string[];
+  /** How long it waits for an answer, in milliseconds. */
+  readonly leftMs: number;
+}
+
+export interface WorkCall extends ExecuteRequest {
+  /** @throws what is wrong with the work */
+  readonly pack: (operations: readonly BranchOperation[]) => Uint8Array;
 }
 
 /** What a branch has returned that only reads, or why there is nothing. */

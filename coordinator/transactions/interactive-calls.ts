@@ -1,0 +1,111 @@
+/**
+ * What callers ask in interactive transactions, under the rules of keys (interactive-keys.ts) and of tickets (parties.ts).
+ * The coordinator's service and the simulator's clients both enter here.
+ */
+
+import type { Answer, NodeId, TransactionId } from "../../protocols/index.ts";
+import { NemconError } from "../../runtime/errors/index.ts";
+import { limits, ticketsIn } from "../../runtime/values/index.ts";
+import type { CommitRequest } from "../../service/index.ts";
+import type { BeginCall, Sender, WorkCall } from "./calls.ts";
+import { InteractiveKeys, type InteractiveKeysOptions, type KeyOutcome } from "./interactive-keys.ts";
+import type { InteractiveTransactions } from "./interactive.ts";
+import { Parties, type PartiesOptions } from "./parties.ts";
+import type { ExecutedWork } from "./sessions.ts";
+
+export type InteractiveCallsOptions = InteractiveKeysOptions &
+  PartiesOptions & { readonly interactive: InteractiveTransactions };
+
+export interface Opened extends ReturnType<InteractiveTransactions["begin"]> {
+  readonly kind: "opened";
+  /** The tickets that were asked for, or why the transaction has ended instead; null: it has none. */
+  readonly tickets: readonly string[] | Ending | null;
+}
+
+/** The outcome of the caller's own transaction, or the one that its key puts in its place. */
+export type Ending =
+  | KeyOutcome
+  | { readonly kind: "own"; readonly transaction: TransactionId; readonly answer: Answer };
+
+/** Ends the wait for a promise early, with null. */
+export type Bounded = <T>(waiting: Promise<T>) => Promise<T | null>;
+
+const unbounded: Bounded = (waiting) => waiting;
+
+export class InteractiveCalls {
+  readonly keys: InteractiveKeys;
+  readonly parties: Parties;
+  private readonly options: InteractiveCallsOptions;
+
+  constructor(options: InteractiveCallsOptions) {
+    this.options = options;
+    this.keys = new InteractiveKeys(options);
+    this.parties = new Parties(options);
+  }
+
+  /**
+   * A client that repeats a request gets the first outcome before it does anything.
+   *
+   * @param invited the participants for which the begin brings a ticket each
+   * @throws NemconError
+   */
+  async begin(
+    { identity, leftMs }: Sender,
+    protocol: string,
+    call: BeginCall,
+    invited: readonly NodeId[] = [],
+  ): Promise<Opened | KeyOutcome> {
+    const { sessions, interactive, services } = this.options;
+    const { key = null, keyAt = "", timeoutMs = 0 } = call;
+    if (invited.length > limits.ticketsPerTransaction)
+      throw new NemconError(
+        "TOO_MANY_OPERATIONS",
+        `The begin asks for ${invited.length} tickets, and a transaction may have at most ${limits.ticketsPerTransaction}.`,
+      );
+    const found = key === null || keyAt !== "" ? null : await this.keys.find(key, leftMs);
+    if (found !== null) return found;
+    const opened = { kind: "opened", ...interactive.begin(protocol, { ...call, caller: identity }) } as const;
+    const taken = key === null || keyAt === "" ? null : await this.keys.take(opened.id, key, keyAt, leftMs);
+    if (taken !== null) return taken;
+    const session = sessions.get(opened.id);
+    if (invited.length === 0 || session === undefined) return { ...opened, tickets: null };
+    const place = this.keys.placeOf(session.id, invited);
+    const nodes = invited.map((participant) => services.nodeOf(participant));
+    const given = await interactive.tickets.giveAll(session, nodes, timeoutMs);
+    if (given.kind !== "aborted") return { ...opened, tickets: ticketsIn(given.result) };
+    const { reason, detail } = given;
+    const answer = { outcome: "aborted", reason, detail, participant: null } as const;
+    const earlier = await this.keys.insteadOfAbort(place, reason, leftMs);
+    return { ...opened, tickets: earlier ?? { kind: "own", transaction: session.id, answer } };
+  }
+
+  /** @returns null: `bounded` has ended the wait for the work @throws NemconError */
+  async execute(sender: Sender, call: WorkCall, bounded = unbounded): Promise<ExecutedWork | KeyOutcome | null> {
+    const holder = this.parties.holderOf(sender, call);
+    // What an earlier transaction with the key has returned is for the caller who has the key.
+    const place = holder === null ? this.keys.placeOf(call.transaction, [call.participant]) : null;
+    const executed = await bounded(this.parties.work(call, holder));
+    if (executed === null || executed.kind === "done") return executed;
+    const ending = executed.kind === "ended" ? executed.answer : { outcome: executed.kind, ...executed };
+    if (ending.outcome !== "aborted") return executed;
+    return (await this.keys.insteadOfAbort(place, ending.reason, sender.leftMs)) ?? executed;
+  }
+
+  /** @returns null: `bounded` has ended the wait for the outcome @throws NemconError */
+  async commit(
+    sender: Sender,
+    { transaction, timeoutMs, value }: CommitRequest,
+    bounded = unbounded,
+  ): Promise<Ending | null> {
+    this.parties.checkOwner(sender, transaction);
+    const place = this.keys.placeOf(transaction);
+    if (value !== "") await this.keys.store(transaction, value, timeoutMs);
+    const { promise, resolve } = Promise.withResolvers<Answer>();
+    this.options.interactive.commit(transaction, timeoutMs, resolve);
+    const answer = await bounded(promise);
+    if (answer === null) return null;
+    const own = { kind: "own", transaction, answer } as const;
+    if (answer.outcome !== "aborted") return own;
+    return (await this.keys.insteadOfAbort(place, answer.reason, sender.leftMs)) ?? own;
+  }
+}

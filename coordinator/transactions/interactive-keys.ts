@@ -1,0 +1,170 @@
+/**
+ * The idempotency keys of interactive transactions. As under a submit (keyed.ts), an abort is the answer only if no
+ * earlier transaction with the key has committed. The coordinator can't run the client's function again, so it gives the
+ * earlier outcome as soon as it learns of it: at the begin, or in place of an abort.
+ */
+
+import type { AbortReason, Answer, NodeId, TransactionId } from "../../protocols/index.ts";
+import type { Engine, Scheduler } from "../../runtime/engine/index.ts";
+import { aborts, NemconError, reasonForAbort } from "../../runtime/errors/index.ts";
+import { limits, packWork, withHeading, type TransactionKey } from "../../runtime/values/index.ts";
+import type { AppliedAnswers } from "./applied-answers.ts";
+import type { InteractiveTransactions } from "./interactive.ts";
+import { KeySearch } from "./key-search.ts";
+import type { KeyedSubmits, UsedKey } from "./keyed.ts";
+import type { Sessions } from "./sessions.ts";
+
+/** An outcome that is told in place of a begin or an abort, because of the key. */
+export interface KeyOutcome {
+  readonly kind: "key";
+  /** The earlier transaction that has committed; or the caller's own, if it is not known whether there is one. */
+  readonly transaction: TransactionId;
+  readonly answer: Answer;
+  /** What the client's function returned then, as JSON; empty: nothing. */
+  readonly value: string;
+}
+
+/** The key of an open transaction, and the participants that may know it. */
+export interface KeyPlace {
+  readonly transaction: TransactionId;
+  readonly key: TransactionKey;
+  readonly participants: readonly NodeId[];
+}
+
+export interface InteractiveKeysOptions {
+  readonly sessions: Pick<Sessions, "get">;
+  readonly services: Pick<Engine["services"], "names" | "serviceOf">;
+  readonly interactive: Pick<InteractiveTransactions, "execute" | "abort">;
+  readonly keyed: Pick<KeyedSubmits, "ask" | "recall">;
+  readonly applied: Pick<AppliedAnswers, "passAgain">;
+  readonly scheduler: Pick<Scheduler, "after">;
+  readonly linkedParticipants: () => readonly NodeId[];
+}
+
+const NO_WORK = packWork([]);
+const KEY_AGAIN_MS = 100;
+/** How long a participant is waited for at most, when it is asked for a key. */
+const ASKING_MS = 10_000;
+
+export class InteractiveKeys {
+  private readonly options: InteractiveKeysOptions;
+  private readonly search: KeySearch;
+  /** Each function fails one question for a key at once. */
+  private readonly asking = new Set<() => void>();
+
+  constructor(options: InteractiveKeysOptions) {
+    this.options = options;
+    this.search = new KeySearch(options.keyed, options.scheduler);
+  }
+
+  /** To be called before the server stops: callers no longer wait for participants. */
+  stopAsking(): void {
+    for (const fail of this.asking) fail();
+  }
+
+  /** Looks for a key without a home, before its transaction begins. @returns null: no participant knows it in time */
+  async find(key: TransactionKey, leftMs: number): Promise<KeyOutcome | null> {
+    const { services, linkedParticipants } = this.options;
+    const linked = linkedParticipants().map((node) => services.serviceOf(node));
+    const used = await this.search.find(key, linked);
+    return used && this.committedWith(used, leftMs);
+  }
+
+  /**
+   * Locks the key at its home for a new transaction, so that no other run with it begins meanwhile.
+   *
+   * @returns the outcome of an earlier transaction with the key; then this one has aborted
+   * @throws NemconError if it is not known now whether the key was used
+   */
+  async take(id: TransactionId, key: TransactionKey, home: NodeId, leftMs: number): Promise<KeyOutcome | null> {
+    const { sessions, interactive } = this.options;
+    const timeoutMs = Math.max(1, Math.floor(Math.min(leftMs, ASKING_MS)));
+    const taken = await interactive.execute(id, home, NO_WORK, timeoutMs).catch((thrown: unknown) => {
+      if (sessions.get(id) !== undefined) interactive.abort(id, () => undefined);
+      throw thrown;
+    });
+    if (taken.kind !== "aborted") return null;
+    const used = await this.recall(key, [home], leftMs);
+    if (used !== null) return this.committedWith(used, leftMs);
+    // After a refusal that lasts, such as KEY_EXPIRED, the transaction's first call gets that outcome.
+    if (aborts[taken.reason]?.retryable === false && taken.reason !== "KEY_USED") return null;
+    const message = `${home} could not give the key "${key.key}" to a new transaction: ${taken.detail}`;
+    throw new NemconError(reasonForAbort(taken.reason, "OPERATION_FAILED"), message, { retryAfterMs: KEY_AGAIN_MS });
+  }
+
+  /**
+   * To be called before a request, since an abort ends the session.
+   *
+   * @param more the participants that the request adds
+   * @returns null: the transaction is not open, or has no key
+   */
+  placeOf(transaction: TransactionId, more: readonly NodeId[] = []): KeyPlace | null {
+    const { sessions, services } = this.options;
+    const session = sessions.get(transaction);
+    if (session === undefined || session.key === null) return null;
+    const { key, keyAt, branches } = session;
+    if (keyAt !== null) return { transaction, key, participants: services.names([keyAt]) };
+    return { transaction, key, participants: [...new Set([...services.names([...branches.keys()]), ...more])] };
+  }
+
+  /**
+   * If an earlier transaction with the same key has committed, its outcome counts, and not the abort of this one. A
+   * conflict is tried again anyway, and is asked about then.
+   *
+   * @returns null: the abort is the answer
+   */
+  async insteadOfAbort(place: KeyPlace | null, reason: AbortReason, leftMs: number): Promise<KeyOutcome | null> {
+    if (place === null || reason === "CONFLICT") return null;
+    try {
+      const used = await this.recall(place.key, place.participants, leftMs);
+      return used && (await this.committedWith(used, leftMs));
+    } catch (thrown) {
+      if (!NemconError.is(thrown)) throw thrown;
+      const answer = {
+        outcome: "aborted",
+        reason: "KEY_IN_PROGRESS",
+        detail: thrown.message,
+        participant: null,
+      } as const;
+      return { kind: "key", transaction: place.transaction, answer, value: "" };
+    }
+  }
+
+  /** Stores a value with the transaction's key, wherever that is held. @throws NemconError MESSAGE_TOO_LARGE */
+  async store(transaction: TransactionId, value: string, timeoutMs: number): Promise<void> {
+    const { sessions, interactive } = this.options;
+    const session = sessions.get(transaction);
+    if (session === undefined || session.key === null) return;
+    if (value.length > limits.keyValueLength)
+      throw new NemconError(
+        "MESSAGE_TOO_LARGE",
+        `The value that the commit stores with the idempotency key has ${value.length} characters, and it may have at most ${limits.keyValueLength}. Store a reference to it.`,
+      );
+    const work = withHeading({ kind: "value", value });
+    // Where it fails, the transaction has aborted, and the commit says why.
+    const holders = session.keyAt === null ? [...session.branches.keys()] : [session.keyAt];
+    await Promise.allSettled(
+      holders.map((participant) => interactive.execute(transaction, participant, work, timeoutMs)),
+    );
+  }
+
+  /** What an earlier transaction has left under the key. @throws NemconError if that is not known in time, or before the server stops */
+  private recall(key: TransactionKey, participants: readonly NodeId[], leftMs: number): Promise<UsedKey | null> {
+    const { promise: stopped, reject } = Promise.withResolvers<never>();
+    const fail = (): void =>
+      reject(new NemconError("SHUTTING_DOWN", `It was not known whether the key "${key.key}" was used.`));
+    this.asking.add(fail);
+    const recalled = this.options.keyed.recall(key, participants, Math.min(leftMs, ASKING_MS));
+    return Promise.race([recalled, stopped]).finally(() => this.asking.delete(fail));
+  }
+
+  /** One participant knows the earlier transaction, and others may not have committed it yet. */
+  private committedWith({ transaction, results, value }: UsedKey, leftMs: number): Promise<KeyOutcome> {
+    const committed = { outcome: "committed", results, heuristic: false } as const;
+    return new Promise((resolve) =>
+      this.options.applied.passAgain(transaction, committed, undefined, leftMs / 2, (answer) =>
+        resolve({ kind: "key", transaction, answer, value }),
+      ),
+    );
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Who may act in an open transaction: the caller who began it, and the holders of its tickets. Participants take work for
+ * that of the party in whose name it comes, so nobody else may add any.
+ */
+
+import type { NodeId, TransactionId } from "../../protocols/index.ts";
+import type { Engine } from "../../runtime/engine/index.ts";
+import { NemconError } from "../../runtime/errors/index.ts";
+import { checkTicket, type BranchOperation } from "../../runtime/values/index.ts";
+import type { LeaveRequest } from "../../service/index.ts";
+import type { Sender, WorkCall } from "./calls.ts";
+import type { RequestChecks } from "./checks.ts";
+import type { InteractiveTransactions } from "./interactive.ts";
+import type { Queries } from "./queries.ts";
+import type { TransactionRunner } from "./runner.ts";
+import type { ExecutedWork, Sessions } from "./sessions.ts";
+import { hasRun } from "./shared-branch.ts";
+import type { GivenTicket } from "./tickets.ts";
+
+export interface PartiesOptions {
+  readonly sessions: Pick<Sessions, "get">;
+  readonly services: Pick<Engine["services"], "nodeOf" | "serviceOf">;
+  readonly interactive: Pick<InteractiveTransactions, "execute" | "tickets">;
+  readonly runner: Pick<TransactionRunner, "callerOf">;
+  readonly checks: Pick<RequestChecks, "mine">;
+  readonly queries: Pick<Queries, "status">;
+}
+
+export class Parties {
+  private readonly options: PartiesOptions;
+
+  constructor(options: PartiesOptions) {
+    this.options = options;
+  }
+
+  /** @param participant where the sender asks for work @throws NemconError CALLER_REFUSED */
+  checkOwner(sender: Sender, transaction: TransactionId, participant = ""): void {
+    const owner = this.options.runner.callerOf(transaction);
+    if (owner === null || this.isParty(sender, owner, participant)) return;
+    throw new NemconError(
+      "CALLER_REFUSED",
+      `${transaction} was begun by another caller: only that caller can go on with it.`,
+    );
+  }
+
+  /** The ticket under which work is sent; null: the owner sends it, or the transaction is over. @throws NemconError */
+  holderOf(sender: Sender, { transaction, participant, ticket = "", last }: WorkCall): GivenTicket | null {
+    const { sessions, interactive } = this.options;
+    const session = ticket === "" ? undefined : sessions.get(transaction);
+    if (session === undefined) {
+      this.checkOwner(sender, transaction, participant);
+      return null;
+    }
+    if (last)
+      throw new NemconError("INVALID_REQUEST", `Only the caller who began ${transaction} can begin its commit.`);
+    const held = interactive.tickets.held(session, ticket);
+    if (this.isParty(sender, held.holder, participant)) return held;
+    throw new NemconError("CALLER_REFUSED", "Another caller has joined with this ticket: only that caller can use it.");
+  }
+
+  /** Sends a party's work. A native statement waits for its turn in the branch. @param holder as from `holderOf` */
+  work(call: WorkCall, holder: GivenTicket | null): Promise<ExecutedWork> {
+    const { sessions, interactive, services } = this.options;
+    const first = call.operations[0];
+    const session = first?.kind === "sql" && first.native && sessions.get(call.transaction);
+    if (!session) return this.send(call, holder);
+    const node = services.nodeOf(call.participant);
+    return interactive.tickets.inTurn(session, node, holder, first.statement, () => this.send(call, holder));
+  }
+
+  /** @throws NemconError */
+  join({ identity }: Sender, text: string): { readonly transaction: TransactionId; readonly participant: NodeId } {
+    const { checks, interactive, services } = this.options;
+    checks.mine(checkTicket(text));
+    const { session, ticket } = interactive.tickets.join(text, identity);
+    return { transaction: session.id, participant: services.serviceOf(ticket.participant) };
+  }
+
+  /** A holder leaves, or the owner returns an unused ticket. @returns null: the transaction goes on @throws NemconError */
+  async leave(sender: Sender, { ticket: text, failed, unused, spare }: LeaveRequest): Promise<ExecutedWork | null> {
+    const { checks, interactive, sessions, queries } = this.options;
+    const transaction = checkTicket(text);
+    checks.mine(transaction);
+    if (sessions.get(transaction) === undefined) {
+      const { state, reason, detail } = await queries.status(transaction);
+      if (state === "aborted" || state === "aborting")
+        return { kind: "aborted", reason: reason || "CANCELLED", detail };
+    }
+    const { session, ticket } = interactive.tickets.find(text);
+    if (unused === true && failed === "") {
+      this.checkOwner(sender, transaction);
+      return interactive.tickets.takeBack(session, ticket, spare);
+    }
+    if (ticket.state === "given" || this.isParty(sender, ticket.holder, ""))
+      return interactive.tickets.leave(session, ticket, failed);
+    throw new NemconError("CALLER_REFUSED", "Another caller has joined with this ticket: only that caller can leave.");
+  }
+
+  private async send(call: WorkCall, holder: GivenTicket | null): Promise<ExecutedWork> {
+    const { transaction, participant, timeoutMs, last } = call;
+    const { sessions, interactive, services } = this.options;
+    const { tickets } = interactive;
+    const session = sessions.get(transaction);
+    const node = services.nodeOf(participant);
+    const operations = session?.isRetry === true ? call.operations.map(withOptionalLock) : call.operations;
+    const ticket = operations.find((operation) => operation.kind === "ticket");
+    if (ticket !== undefined && (last || operations.length > 1))
+      throw new NemconError("INVALID_REQUEST", "Ask for a ticket in a call of its own, which is not the last work.");
+    const giver = holder?.holder ?? session?.caller ?? "";
+    const note = (): ExecutedWork | null =>
+      session === undefined ? null : tickets.noteWork(session, node, holder, operations);
+    // The last work begins the commit, so it can't be judged afterwards.
+    const refused = last ? note() : null;
+    if (refused !== null) return refused;
+    const executed = await (ticket === undefined || session === undefined
+      ? interactive.execute(transaction, participant, call.pack(operations), timeoutMs, last, giver)
+      : ticket.act === "fail"
+        ? tickets.fail(session, { participant: node, giver }, ticket.failure)
+        : tickets.give(session, node, timeoutMs, giver));
+    if (holder !== null && executed.kind === "done") holder.hasWorked = true;
+    return (executed.kind === "done" && !last && hasRun(operations, executed.result) ? note() : null) ?? executed;
+  }
+
+  /**
+   * Whether the sender has this name, or is the participant and passes on what a caller with this name asks. Then that
+   * caller counts, and not the participant, which may have begun the transaction for its own application.
+   */
+  private isParty({ identity, askedBy, nodes }: Sender, name: string, participant: string): boolean {
+    const { services } = this.options;
+    if (name !== (askedBy ?? identity)) return false;
+    return name === identity || nodes.some((node) => services.nodeOf(node) === services.nodeOf(participant));
+  }
+}
+
+/** In a retry, libraries before 0.3.0 ask for a lock with every statement, and do not say that they can do without. */
+function withOptionalLock(operation: BranchOperation): BranchOperation {
+  return operation.kind === "sql" && operation.forUpdate === true ? { isLockOptional: true, ...operation } : operation;
+}
