@@ -47,6 +47,14 @@ export const tableBugs: readonly Bug[] = [
     seenBy: ["one effect per key"],
   },
   {
+    name: "abort-hides-commit",
+    what: "a function with a key is told its own abort, though an earlier run has committed",
+    protocol: "2pc",
+    ports: { changeKeys: (keys) => void (keys.insteadOfAbort = () => Promise.resolve(null)) },
+    workload: "messages",
+    seenBy: ["equal answers"],
+  },
+  {
     name: "position-at-prepare",
     what: "a message gets its position when its branch prepares, and not when it commits",
     protocol: "2pc",

@@ -12,6 +12,7 @@ import { packedWork, unpacked } from "../world/work.ts";
 import type { SentRequest } from "../schedule/plan.ts";
 import type { Probe } from "../world/probe.ts";
 import type { World } from "../world/world.ts";
+import { KeyedFunctions } from "./keyed-functions.ts";
 
 type Submits = Coordinator["submits"];
 type SubmitCall = Parameters<Submits["submit"]>[0];
@@ -23,18 +24,22 @@ const patienceMs = Number.POSITIVE_INFINITY;
 
 export class KeyedClients implements Probe {
   private readonly world: World;
+  private readonly functions: KeyedFunctions;
   /** By coordinator and request: the id that a client has chosen for its request. */
   private readonly chosen = new Map<string, TransactionId>();
   private readonly known = new Set<TransactionId>();
 
   constructor(world: World) {
     this.world = world;
+    this.functions = new KeyedFunctions(world);
     world.probes.push(this);
   }
 
   restored(node: NodeId): void {
     const at = this.world.coordinators.find(({ name }) => name === node);
-    if (at !== undefined) this.watch(at, at.coordinator.submits);
+    if (at === undefined) return;
+    this.watch(at, at.coordinator.submits);
+    this.functions.watch(at);
   }
 
   /** Sends a request. @returns false if the coordinator refused it */
@@ -43,6 +48,10 @@ export class KeyedClients implements Probe {
     const { key, protocol, timeoutMs, id: own, keyAt } = sent;
     // As `withKeyHome` does: a home that has no work gets a branch without operations.
     const work = keyAt === undefined ? sent.work : { [keyAt]: [], ...sent.work };
+    if (sent.isFunction === true) {
+      void this.functions.run(at, { ...sent, work });
+      return true;
+    }
     const id = own === null || !at.isAlive ? null : this.idFor(at, sent, own);
     const all = Object.entries(work).map(([participant, items]) => ({
       participant,

@@ -10,11 +10,18 @@
  * early, asks for the commit.
  */
 
+import assert from "node:assert/strict";
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
 import type { NodeId } from "../../../protocols/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { hashOfTicket, ticketsIn } from "../../../runtime/values/index.ts";
-import { bytes, statementsOf, type Invitation } from "../world/work.ts";
+import {
+  hashOfTicket,
+  packWork,
+  ticketsIn,
+  type BranchOperation,
+  type TicketOperation,
+} from "../../../runtime/values/index.ts";
+import { asStatement, statementsOf, type Invitation } from "../world/work.ts";
 import type { ParticipantHost } from "../world/hosts.ts";
 import type { SimulatedSurroundings } from "../setting.ts";
 import type { Dialogue, SendRequest } from "./dialogue.ts";
@@ -31,6 +38,8 @@ interface Call {
   readonly ticket: string;
 }
 
+type Sender = Parameters<Coordinator["interactiveCalls"]["execute"]>[0];
+
 /** Called between a handler's two statements. @returns whether it goes on */
 type HalfWay = () => Promise<boolean>;
 
@@ -38,6 +47,7 @@ type HalfWay = () => Promise<boolean>;
 const LATENCY_MS = 4;
 const LOCK_RETRY_MS = 10;
 const DONE = { kind: "done", result: new Uint8Array(0) } as const;
+const [CALLER, SERVICE] = [senderNamed(""), senderNamed("service")];
 const goOn: HalfWay = () => Promise.resolve(true);
 
 export class Services {
@@ -67,9 +77,8 @@ export class Services {
       dialogue,
       Map.groupBy(others, (_, at) => participants[at]),
     );
-    const returned = await dialogue.request(first, "an unused ticket", async ({ interactive: { tickets } }) => {
-      const { session, ticket } = tickets.find(unused);
-      return (await tickets.takeBack(session, ticket)) ?? DONE;
+    const returned = await dialogue.request(first, "an unused ticket", async ({ interactiveCalls: { parties } }) => {
+      return (await parties.leave(CALLER, { ticket: unused, failed: "", unused: true })) ?? DONE;
     });
     return returned !== null;
   }
@@ -79,17 +88,13 @@ export class Services {
     const ask = (what: string, send: SendRequest) => dialogue.request(participant, what, send);
     let ticket = this.brought.get(dialogue)?.get(participant)?.shift();
     if (ticket === undefined) {
-      const given = await ask("a ticket", (at) =>
-        at.interactive.tickets.give(sessionOf(at, dialogue), participant, dialogue.manner.statementMs, ""),
-      );
+      const given = await ask("a ticket", executing(CALLER, dialogue, participant, aboutTicket("give", "")));
       if (given === null) return false;
       [ticket = ""] = ticketsIn(given);
     }
     if (await this.call({ dialogue, participant, invitation, ticket })) return true;
     this.excuse(dialogue);
-    await ask("a failed call", (at) =>
-      at.interactive.tickets.fail(sessionOf(at, dialogue), { participant, giver: "" }, "it failed."),
-    );
+    await ask("a failed call", executing(CALLER, dialogue, participant, aboutTicket("fail", "it failed.")));
     return false;
   }
 
@@ -143,25 +148,11 @@ export class Services {
     const ask = async (what: string, send: SendRequest): Promise<boolean> =>
       (await dialogue.request(participant, what, send)) !== null;
     const run = (statement: string): Promise<boolean> =>
-      ask(statement, async (at) => {
-        const { interactive } = at;
-        const held = interactive.tickets.held(sessionOf(at, dialogue), ticket);
-        const executed = await interactive.execute(
-          dialogue.id,
-          participant,
-          bytes(statement),
-          dialogue.manner.statementMs,
-        );
-        if (executed.kind === "done") held.hasWorked = true;
-        return executed;
-      });
+      ask(statement, executing(SERVICE, dialogue, participant, asStatement(statement), ticket));
     const leave = (failed: string): Promise<boolean> =>
-      ask("a leave", async ({ interactive: { tickets } }) => {
-        const found = tickets.find(ticket);
-        return (await tickets.leave(found.session, found.ticket, failed)) ?? DONE;
-      });
-    const hasJoined = await ask("a join", ({ interactive }) => {
-      interactive.tickets.join(ticket, "");
+      ask("a leave", async (at) => (await at.interactiveCalls.parties.leave(SERVICE, { ticket, failed })) ?? DONE);
+    const hasJoined = await ask("a join", (at) => {
+      at.interactiveCalls.parties.join(SERVICE, ticket);
       return Promise.resolve(DONE);
     });
     if (!hasJoined) return false;
@@ -192,6 +183,37 @@ export class Services {
       });
     });
   }
+}
+
+/** A caller that waits without a time limit. */
+export function senderNamed(identity: string): Sender {
+  return { identity, askedBy: null, nodes: [], leftMs: Number.POSITIVE_INFINITY };
+}
+
+function aboutTicket(act: TicketOperation["act"], failure: string): TicketOperation {
+  return { kind: "ticket", act, hash: "", failure };
+}
+
+function executing(
+  sender: Sender,
+  { id: transaction, manner }: Dialogue,
+  participant: NodeId,
+  operation: BranchOperation,
+  ticket = "",
+): SendRequest {
+  const call = {
+    transaction,
+    participant,
+    operations: [operation],
+    timeoutMs: manner.statementMs,
+    last: false,
+    ticket,
+  };
+  return async ({ interactiveCalls }) => {
+    const executed = await interactiveCalls.execute(sender, { ...call, pack: packWork });
+    assert(executed !== null && executed.kind !== "key", "These transactions have no key and no deadline.");
+    return executed;
+  };
 }
 
 /** @throws NemconError */

@@ -11,6 +11,8 @@ import type { SimulatedWork } from "./plan.ts";
 const SHARE = 0.1;
 /** The share of those that also have a key with a home, and for how long that is repeated, in milliseconds. */
 const [HOME_SHARE, REPEATED_MS] = [0.25, 2_000];
+/** The share of those that also have a function with a key. */
+const FUNCTION_SHARE = 0.3;
 
 /**
  * The random numbers come from a source of their own, so that all other schedules stay the same. Runs with transfers
@@ -42,7 +44,32 @@ export function withKeyedRequests(schedule: Schedule, chaosMs: number): Schedule
       });
   }
   const drawn = { ...schedule, setup, keyed };
-  return participants.length > 1 && random.chance(HOME_SHARE) ? withHome(drawn, random, participants, chaosMs) : drawn;
+  const hasHome = participants.length > 1 && random.chance(HOME_SHARE);
+  return withFunction(hasHome ? withHome(drawn, random, participants, chaosMs) : drawn, participants, chaosMs);
+}
+
+/** Adds the runs of a function with a key. It changes each participant that it uses, so that each knows the key. */
+function withFunction(schedule: Schedule, participants: readonly string[], chaosMs: number): Schedule {
+  const { seed, protocol, setup, keyed } = schedule;
+  const random = randomFor(hashOf(`${seed} functions`));
+  if (!random.chance(FUNCTION_SHARE)) return schedule;
+  const nodes = random.some(participants, random.pick([1, 2, 2]));
+  const work = Object.fromEntries(nodes.map((node) => [node, [`add ${random.pick(["x", "f"])} 1`]]));
+  const home = random.chance(0.5) ? { keyAt: random.pick(participants) } : {};
+  const beganMs = random.next() * (chaosMs - REPEATED_MS);
+  const withinMs = random.pick([1, 100, REPEATED_MS]);
+  const runs = Array.from({ length: random.between(2, 5) }, () => ({
+    key: "function",
+    ...home,
+    isFunction: true as const,
+    atMs: beganMs + random.next() * withinMs,
+    coordinator: random.between(0, setup.coordinators - 1),
+    protocol: random.pick(namesIn(protocol)),
+    timeoutMs: random.pick([0, 0, 60, 400]),
+    id: null,
+    work,
+  }));
+  return { ...schedule, keyed: [...keyed, ...runs] };
 }
 
 /**

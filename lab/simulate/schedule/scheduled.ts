@@ -88,6 +88,8 @@ export interface KeyedRequest {
   readonly work: SimulatedWork;
   /** The participant that holds the key, wherever the work is; absent: each one that has work does. */
   readonly keyAt?: NodeId;
+  /** The client runs the work statement by statement, as `transact` does; absent: it submits it. */
+  readonly isFunction?: true;
 }
 
 /** A relay, and the messages that it gets (relay.ts). */

@@ -30,10 +30,10 @@ export function describeSchedule({
       const limit = timeoutMs === 0 ? "" : `, within ${timeoutMs} ms`;
       return `${Math.round(atMs)} ms: transaction ${at + 1}${by}, ${how}${begins}${limit}${describeManner(manner)}: ${describeWork(work)}`;
     }),
-    ...keyed.map(({ atMs, key, keyAt, coordinator, protocol: own, timeoutMs, work }) => {
+    ...keyed.map(({ atMs, key, keyAt, isFunction, coordinator, protocol: own, timeoutMs, work }) => {
       const by = protocol === "mixed" ? `, ${own}` : "";
       const limit = timeoutMs === 0 ? "" : `, within ${timeoutMs} ms`;
-      return `${Math.round(atMs)} ms: ${key === "" ? "a submit" : `the request with the key ${key}`}${keyAt === undefined ? "" : ` at ${keyAt}`}, to coordinator ${coordinator + 1}${by}${limit}: ${describeWork(work)}`;
+      return `${Math.round(atMs)} ms: ${key === "" ? "a submit" : `the ${isFunction ? "function" : "request"} with the key ${key}`}${keyAt === undefined ? "" : ` at ${keyAt}`}, to coordinator ${coordinator + 1}${by}${limit}: ${describeWork(work)}`;
     }),
     ...clientRetries.map(
       ({ atMs, what, of }) => `${Math.round(atMs)} ms: its client ${said[what]} transaction ${of + 1}`,

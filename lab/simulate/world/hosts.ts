@@ -82,6 +82,7 @@ export class CoordinatorHost extends Host {
       },
     });
     world.planted.changeTickets?.(this.running.interactive.tickets);
+    world.planted.changeKeys?.(this.running.interactiveCalls.keys);
     this.running.open(this.rows);
   }
 

@@ -39,7 +39,6 @@ export const notSimulated = [
   {
     files: [
       "coordinator/api/handlers.ts",
-      "coordinator/transactions/key-search.ts",
       "coordinator/api/outcome.ts",
       "coordinator/admission/pace.ts",
       "coordinator/api/stream.ts",
@@ -173,12 +172,7 @@ export const notSimulated = [
     ],
   },
   {
-    files: [
-      "coordinator/transactions/local-turns.ts",
-      "coordinator/transactions/shared-branch.ts",
-      "runtime/values/mysql-packets.ts",
-      "runtime/values/native.ts",
-    ],
+    files: ["coordinator/transactions/local-turns.ts", "runtime/values/mysql-packets.ts", "runtime/values/native.ts"],
     tests: ["test/coordinator/transactions/shared-branch.test.ts", "test/integration/databases/enlist/branch.test.ts"],
   },
   { files: ["cli/", "trace/"], tests: ["test/cli/", "test/trace/"] },
