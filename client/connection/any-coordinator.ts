@@ -147,22 +147,11 @@ export class AnyCoordinator implements TransactionService {
    * the caller decides whether to try again.
    */
   private async anywhere<Answer>(caller: Caller, ask: (at: KnownCoordinator) => Promise<Answer>): Promise<Answer> {
-    const deadline = deadlineOf(caller);
-    const back = deadline.within(AWAY_MS, null);
-    for (let [moves, failures] = [0, 0]; ;) {
-      const at = this.coordinators.next();
-      try {
-        return await ask(at);
-      } catch (thrown) {
-        if (!NemconError.is(thrown)) throw thrown;
-        moves += 1;
-        if (this.coordinators.goesElsewhere(at, thrown.reason, moves - 1)) continue;
-        failures += 1;
-        const isAway = thrown.reason === "COORDINATOR_UNREACHABLE" || thrown.reason === "SHUTTING_DOWN";
-        if (!isAway || !(await this.coordinators.mayRetry(thrown, failures, back))) throw thrown;
-        moves = 0;
-      }
-    }
+    return this.coordinators.retrying(
+      deadlineOf(caller).within(AWAY_MS, null),
+      () => this.coordinators.anywhere(ask),
+      ({ reason }) => reason === "COORDINATOR_UNREACHABLE" || reason === "SHUTTING_DOWN",
+    );
   }
 
   /** Without this client's name: what others have begun ends by its own times, and not with this client. */

@@ -31,6 +31,11 @@ export interface CoordinatorsOptions {
 /** Makes one call to one coordinator. */
 type Call<Answer> = (transactions: TransactionService) => Promise<Answer>;
 
+interface Answered<Answer> {
+  readonly answer: Answer;
+  readonly from: KnownCoordinator;
+}
+
 /** The timeout for aborting a transaction whose caller has left, in milliseconds. */
 const GIVE_UP_MS = 5_000;
 
@@ -91,25 +96,21 @@ export class Coordinators {
   }
 
   /** As `about`, and says who has answered. */
-  async aboutWhere<Answer>(
-    id: string,
-    call: Call<Answer>,
-    deadline: Deadline,
-  ): Promise<{ readonly answer: Answer; readonly from: KnownCoordinator }> {
+  async aboutWhere<Answer>(id: string, call: Call<Answer>, deadline: Deadline): Promise<Answered<Answer>> {
     this.budget.deposit();
-    for (let failures = 1; ; failures += 1) {
+    return this.retrying(deadline, async () => {
       let trouble = new NemconError("NOT_MINE", `No coordinator of this client knows ${id}.`);
       for (const from of this.ownFirst(id)) {
         try {
-          return { answer: await call(await deadline.race(from.endpoint.connected(), from.endpoint.address)), from };
+          return await callAt(from, call, deadline);
         } catch (thrown) {
           if (!NemconError.is(thrown) || !(thrown.retryable || isAnsweredElsewhere(thrown))) throw thrown;
           // An unreachable coordinator is the better error: it might have known the transaction.
           if (isAnsweredElsewhere(trouble) && thrown.reason !== "NOT_MINE") trouble = thrown;
         }
       }
-      if (!(await this.mayRetry(trouble, failures, deadline))) throw trouble;
-    }
+      throw trouble;
+    });
   }
 
   /** The transaction's own coordinator first, coordinators that are down last. */
@@ -150,28 +151,44 @@ export class Coordinators {
     deadline: Deadline,
     at: KnownCoordinator | null,
     { awaitsParticipant = false }: { readonly awaitsParticipant?: boolean } = {},
-  ): Promise<{ readonly answer: Answer; readonly from: KnownCoordinator }> {
+  ): Promise<Answered<Answer>> {
     this.budget.deposit();
+    const ask = (from: KnownCoordinator): Promise<Answered<Answer>> => callAt(from, call, deadline);
     let trouble: NemconError | null = null;
-    let [failures, moves] = [0, 0];
-    for (;;) {
-      const from = at ?? this.next();
+    const isRetried = (error: NemconError): boolean => {
+      // The timeout of a retry tells less than the error before it.
+      if (trouble !== null && error.reason === "DEADLINE_EXCEEDED") throw trouble;
+      trouble = error;
+      // The coordinator itself has already waited for the participant's link.
+      return awaitsParticipant || error.reason !== "PARTICIPANT_UNREACHABLE";
+    };
+    return this.retrying(deadline, () => (at === null ? this.anywhere(ask) : ask(at)), isRetried);
+  }
+
+  /** Asks the next coordinator, and at once another one if that has begun nothing. */
+  async anywhere<Answer>(ask: (at: KnownCoordinator) => Promise<Answer>): Promise<Answer> {
+    for (let moves = 0; ; moves += 1) {
+      const at = this.next();
       try {
-        return { answer: await call(await deadline.race(from.endpoint.connected(), from.endpoint.address)), from };
+        return await ask(at);
       } catch (thrown) {
-        if (!NemconError.is(thrown)) throw thrown;
-        if (at === null && this.goesElsewhere(from, thrown.reason, moves)) {
-          moves += 1;
-          continue;
-        }
-        // The timeout of a retry tells less than the error before it.
-        if (trouble !== null && thrown.reason === "DEADLINE_EXCEEDED") throw trouble;
-        // The coordinator itself has already waited for the participant's link.
-        if (thrown.reason === "PARTICIPANT_UNREACHABLE" && !awaitsParticipant) throw thrown;
-        failures += 1;
-        if (!(await this.mayRetry(thrown, failures, deadline))) throw thrown;
-        trouble = thrown;
-        moves = 0;
+        if (!NemconError.is(thrown) || !this.goesElsewhere(at, thrown.reason, moves)) throw thrown;
+      }
+    }
+  }
+
+  /** Repeats an attempt after a pause, while its error is retryable and the budget and the deadline allow it. */
+  async retrying<Answer>(
+    deadline: Deadline,
+    attempt: () => Promise<Answer>,
+    isRetried: (error: NemconError) => boolean = () => true,
+  ): Promise<Answer> {
+    for (let failures = 1; ; failures += 1) {
+      try {
+        return await attempt();
+      } catch (thrown) {
+        if (!NemconError.is(thrown) || !isRetried(thrown) || !(await this.mayRetry(thrown, failures, deadline)))
+          throw thrown;
       }
     }
   }
@@ -216,6 +233,14 @@ export class Coordinators {
       endpoint.close();
     }
   }
+}
+
+async function callAt<Answer>(
+  from: KnownCoordinator,
+  call: Call<Answer>,
+  deadline: Deadline,
+): Promise<Answered<Answer>> {
+  return { answer: await call(await deadline.race(from.endpoint.connected(), from.endpoint.address)), from };
 }
 
 /** Whether another coordinator may know the transaction, where acceptors decide it. */
