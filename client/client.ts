@@ -47,7 +47,7 @@ import {
   type Earlier,
   type Transacted,
 } from "./transact.ts";
-import { Transaction, type CallOptions } from "./transaction.ts";
+import { ClientTransaction, type CallOptions, type Transaction } from "./transaction.ts";
 import { toBranchOperation } from "./values.ts";
 import { watch } from "./watch.ts";
 import { workOf } from "./submit/work.ts";
@@ -64,7 +64,23 @@ export interface Surroundings {
   readonly time: Time;
 }
 
-export class Client {
+/** What programs get of a client. A member that is not named here is no API. */
+export type Client = Pick<
+  ConnectedClient,
+  | "submit"
+  | "begin"
+  | "transact"
+  | "join"
+  | "lock"
+  | "query"
+  | "consume"
+  | "transaction"
+  | "transactions"
+  | "watch"
+  | "close"
+>;
+
+export class ConnectedClient {
   private readonly coordinators: Coordinators;
   private readonly spares: Spares;
   private readonly budget: RetryBudget;
@@ -445,7 +461,7 @@ export class Client {
     };
     const { used, began } = answer;
     const before = used === null ? null : outcomeOf(used, read);
-    return { transaction: new Transaction(before?.transaction ?? answer.transaction, context, before), began };
+    return { transaction: new ClientTransaction(before?.transaction ?? answer.transaction, context, before), began };
   }
 
   private deadline({ timeoutMs, signal }: CallOptions, traceContext?: TraceContext): Deadline {

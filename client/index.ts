@@ -1,7 +1,7 @@
 /** Public API: what an application imports as "nemcon". */
 
 import { NemconError } from "../runtime/errors/index.ts";
-import { Client } from "./client.ts";
+import { ConnectedClient, type Client } from "./client.ts";
 import { warnOfUnknown, type ConnectOptions } from "./options.ts";
 import { checkDial, checkToken, environmentSecurity, securityOf, type Security } from "../runtime/net/index.ts";
 import { grpcDial } from "./connection/connection.ts";
@@ -26,7 +26,7 @@ export function connect(
   const all = typeof addresses === "string" ? [addresses] : addresses;
   const security = securityGiven(options);
   for (const address of all) checkDial(address, security);
-  return new Client(all, options, { dial: grpcDial(security), time: systemTime });
+  return new ConnectedClient(all, options, { dial: grpcDial(security), time: systemTime });
 }
 
 function securityGiven({ tls, token }: ConnectOptions): Security {

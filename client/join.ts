@@ -3,7 +3,7 @@
 import { checkTicket, failureOf } from "../runtime/values/index.ts";
 import { Deadline } from "./deadline.ts";
 import { TransactionAborted } from "./outcome.ts";
-import { Transaction, type Branch, type TransactionContext } from "./transaction.ts";
+import { ClientTransaction, type Branch, type TransactionContext } from "./transaction.ts";
 
 /** A transaction that another caller has begun, and alone commits. */
 export interface JoinedTransaction {
@@ -29,7 +29,7 @@ export async function joinWith<T>(
   const { answer, from } = await coordinators.aboutWhere(id, (one) => one.join(deadline, ticket), deadline);
   coordinators.learn(id, from);
   const own = { coordinator: from, deadline, forUpdate: false, initiator: "", isKeyed: false, ticket };
-  const transaction = new Transaction(id, { ...context, ...own });
+  const transaction = new ClientTransaction(id, { ...context, ...own });
   const leave = (failed: string, within: Deadline) =>
     coordinators.call((one) => one.leave(within, { ticket, failed }), within, from);
   let value: T;

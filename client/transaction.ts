@@ -70,7 +70,23 @@ const FAIL_MS = 2_000;
 /** State of the `last` statement. open: not called. lost: it may have begun the commit, but its answer was lost. */
 type Last = "open" | "called" | "lost";
 
-export class Transaction {
+/** What programs get of a transaction. A member that is not named here is no API. */
+export type Transaction = Pick<
+  ClientTransaction,
+  | "id"
+  | "on"
+  | "commit"
+  | "abort"
+  | "settle"
+  | "used"
+  | "isBusy"
+  | "wasLost"
+  | "isLastLost"
+  | "longestWaitMs"
+  | "releaseResponses"
+>;
+
+export class ClientTransaction {
   readonly id: string;
   private readonly context: TransactionContext;
   private readonly unusedTickets: BroughtTicket[];
@@ -363,7 +379,7 @@ export class Transaction {
       if (text.length <= limits.keyValueLength) return text;
       throw new NemconError(
         "MESSAGE_TOO_LARGE",
-        `What ${this.id} returns has ${text.length} characters as JSON, and with a key it may have ${limits.keyValueLength}. Return a reference to it.`,
+        `What ${this.id} returns has ${text.length} characters as JSON, and with a key it may have at most ${limits.keyValueLength}. Return a reference to it.`,
       );
     } catch (thrown) {
       await this.abort();

@@ -2,5 +2,6 @@
 
 export { prepareCoordinator, serveCoordinator, type RunningCoordinator } from "./server.ts";
 export type { ServeOptions as ServeCoordinator } from "../runtime/node/index.ts";
-export type { EmbeddedCoordinator as Coordinator, EmbeddedStatus as TransactionStatus } from "./embedded.ts";
+export type { EmbeddedStatus as TransactionStatus } from "./embedded.ts";
+export type { OfferedCoordinator as Coordinator } from "./offered.ts";
 export type { SubmitCall, SubmitCall as SubmitRequest } from "./transactions/calls.ts";

@@ -37,10 +37,11 @@ import { OtherCoordinators } from "./replicas/others.ts";
 import { ofOwnNode } from "./replicas/own-services.ts";
 import { coordinatorReach } from "./replicas/reach.ts";
 import { EmbeddedCoordinator } from "./embedded.ts";
+import type { OfferedCoordinator } from "./offered.ts";
 
 export interface RunningCoordinator extends RunningNode {
   /** For a process that embeds a coordinator. With `journal` it throws JOURNAL_UNAVAILABLE while it holds no name. */
-  readonly coordinator: EmbeddedCoordinator;
+  readonly coordinator: OfferedCoordinator;
 }
 
 /** How often refused requests are logged. */

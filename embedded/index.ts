@@ -1,7 +1,7 @@
 /** Public API: `nemcon/embedded`, a coordinator, participants and their client, started and ended by the application. */
 
 import { join } from "node:path";
-import { Client } from "../client/client.ts";
+import { ConnectedClient, type Client } from "../client/client.ts";
 import type { ConnectOptions } from "../client/index.ts";
 import { DirectConnection } from "../client/connection/direct.ts";
 import { systemTime } from "../client/time.ts";
@@ -202,5 +202,5 @@ function directClient(
       return () => void waiting.delete(run);
     },
   });
-  return new Client([address], options, { dial: () => Promise.resolve(connection), time: systemTime });
+  return new ConnectedClient([address], options, { dial: () => Promise.resolve(connection), time: systemTime });
 }

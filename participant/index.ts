@@ -19,4 +19,5 @@ export {
   type ServeParticipantOptions,
   type ServeParticipantOptions as ServeParticipant,
 } from "./server.ts";
-export type { BranchStatus, Participant } from "./participant.ts";
+export type { OfferedParticipant as Participant } from "./offered.ts";
+export type { BranchStatus } from "./participant.ts";

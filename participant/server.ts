@@ -43,11 +43,12 @@ import type { OperationFunction } from "./operations/operation-functions.ts";
 import { journalOf, openResource, parameterNamesFor, type OpenResource } from "./open-resource.ts";
 import { hostOf, isLoopback } from "../runtime/net/index.ts";
 import { databaseKindOf } from "../runtime/values/index.ts";
+import type { OfferedParticipant } from "./offered.ts";
 import { Participant } from "./participant.ts";
 
 export interface RunningParticipant extends RunningNode {
   /** The core, for a process that embeds a participant. With `journal`, a standby throws JOURNAL_UNAVAILABLE for it. */
-  readonly participant: Participant;
+  readonly participant: OfferedParticipant;
 }
 
 export interface ServeParticipantOptions extends ServeOptions, PortOptions {

@@ -18,7 +18,7 @@ import {
 import type { ProtocolName } from "../../protocols/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { diagramOf, diagramText, mergeTraces, type TraceEvent } from "../../trace/index.ts";
-import { Client } from "../../client/client.ts";
+import { ConnectedClient, type Client } from "../../client/client.ts";
 import { Time } from "../../client/time.ts";
 import {
   resultFrom,
@@ -95,7 +95,15 @@ function removeAll(): void {
   for (const directory of directories) removeDirectory(directory);
 }
 
-export class SimulatedCluster {
+/** What tests get of a simulated cluster. A member that is not named here is no API. */
+export type SimulatedCluster = Pick<
+  VirtualCluster,
+  | ("client" | "nowMs" | "run" | "until" | "settled" | "query" | "close")
+  | ("kill" | "start" | "isUp" | "partition" | "heal")
+  | ("writes" | "messages" | "violations" | "diagram")
+>;
+
+export class VirtualCluster {
   /** A client of the library. Code under test can use it like the one that `connect` returns. */
   readonly client: Client;
   private readonly world: World;
@@ -360,7 +368,7 @@ export class SimulatedCluster {
     });
     const time = new Time({ nowMs, after, soon: (run) => process.nextTick(run), random: () => random.next() });
     const names = world.coordinators.map(({ name }) => name);
-    return new Client(names, { protocol }, { dial, time });
+    return new ConnectedClient(names, { protocol }, { dial, time });
   }
 
   private deathsOf(host: CoordinatorHost): Set<() => void> {

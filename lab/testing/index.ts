@@ -1,6 +1,6 @@
 /** Public API of `nemcon/testing`. */
 
-import { SimulatedCluster, type SimulatedClusterOptions } from "./cluster.ts";
+import { VirtualCluster, type SimulatedCluster, type SimulatedClusterOptions } from "./cluster.ts";
 import { runAtEveryCrash } from "./crashes.ts";
 
 /**
@@ -9,7 +9,7 @@ import { runAtEveryCrash } from "./crashes.ts";
  * @throws NemconError INVALID_REQUEST; an SqliteError if a schema is wrong
  */
 export async function simulatedCluster(options: SimulatedClusterOptions): Promise<SimulatedCluster> {
-  const cluster = new SimulatedCluster(options);
+  const cluster = new VirtualCluster(options);
   // Gives the nodes time to link to each other.
   await cluster.run(100);
   return cluster;

@@ -1,6 +1,7 @@
 /** Tickets that come with the begin, and the spares of a busy client, in virtual time. */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import type { ConnectedClient } from "../../client/client.ts";
 import type { Transaction, TransactOptions } from "../../client/index.ts";
 import { Admission } from "../../coordinator/admission/admission.ts";
 import { LocalTransactions } from "../../coordinator/api/transactions.ts";
@@ -220,9 +221,9 @@ describe("spares", () => {
 
   test("are not taken after their second, even if a blocked event loop has delayed their timers", async () => {
     const { client, order, rush } = await shop();
-    const [spares, time] = [await rush(), client["time"]];
+    const [spares, time] = [await rush(), (client as ConnectedClient)["time"]];
     const later = { nowMs: () => time.nowMs() + 1_000, after: time.after.bind(time), wheel: time.wheel };
-    Object.assign(client["spares"], { time: later });
+    Object.assign((client as ConnectedClient)["spares"], { time: later });
     const { kind, transaction } = await order();
     expect([kind, spares.length > 0, spares.includes(transaction ?? "")]).toEqual(["committed", true, false]);
   });
@@ -254,7 +255,7 @@ describe("spares", () => {
     const { cluster, client, rush } = await shop();
     for (const _ of [1, 2]) await rush();
     await cluster.run(1_200);
-    const [{ endpoint }] = client["coordinators"].all;
+    const [{ endpoint }] = (client as ConnectedClient)["coordinators"].all;
     expect([endpoint.spares.size, endpoint.open.size]).toEqual([0, 0]);
   });
 

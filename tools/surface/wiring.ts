@@ -21,7 +21,6 @@ const coordinator = [
   ...node,
   "applied",
   "checks",
-  "choice",
   "clients",
   "earlier",
   "groups",
@@ -42,7 +41,9 @@ const coordinator = [
 const wiring: Readonly<Record<string, readonly string[]>> = {
   Coordinator: coordinator,
   EmbeddedCoordinator: coordinator,
+  OfferedCoordinator: coordinator,
   Participant: node,
+  OfferedParticipant: node,
   PreparedNode: ["open"],
   JournalCopy: ["final", "meta"],
   ServeOptions: ["keptWith"],

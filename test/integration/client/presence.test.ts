@@ -1,7 +1,7 @@
 /** A client shows its coordinator that it is alive for as long as it may have an open transaction there. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Client } from "../../../client/client.ts";
+import { ConnectedClient } from "../../../client/client.ts";
 import { grpcDial, type Dial } from "../../../client/connection/connection.ts";
 import { systemTime, Time } from "../../../client/time.ts";
 import { Cluster, until } from "./cluster.ts";
@@ -34,7 +34,7 @@ test("its KeepOpen call outlasts a slow begin and a lost connection, and ends wh
     });
     return open;
   };
-  const client = new Client([proxy.address], {}, { dial, time });
+  const client = new ConnectedClient([proxy.address], {}, { dial, time });
   onTestFinished(() => client.close());
   await client.query("bank-a", "SELECT 1");
 
