@@ -4,7 +4,7 @@
  */
 
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -36,9 +36,11 @@ function copyTree(copy: string): void {
 }
 
 const configuration = {
-  testRunner: "vitest",
-  plugins: [join(tool, "node_modules", "@stryker-mutator", "vitest-runner", "dist", "src", "index.js")],
-  vitest: { configFile: "tools/mutate/vitest.config.ts", related: false },
+  testRunner: "kept-worker",
+  plugins: [join(tool, "plugin.ts")],
+  coverageAnalysis: "perTest",
+  // The runner ends hung tests itself, and sooner.
+  timeoutMS: 600_000,
   inPlace: true,
   disableTypeChecks: false,
   mutate: (values.only ?? area.sources).map((path) => patternOf(path, ".ts")),
@@ -67,7 +69,8 @@ try {
   copyTree(copy);
   writeFileSync(join(copy, "stryker.config.json"), JSON.stringify(configuration));
   const stryker = join(tool, "node_modules", "@stryker-mutator", "core", "bin", "stryker.js");
-  const tests = area.tests.map((path) => patternOf(path, ".test.ts")).join();
+  const patterns = area.tests.map((path) => patternOf(path, ".test.ts"));
+  const tests = globSync(patterns, { cwd: copy }).toSorted().join();
   const env = { ...process.env, TIER: "quick", MUTATION_TESTS: tests };
   process.exitCode = spawnSync(process.execPath, [stryker, "run"], { cwd: copy, env, stdio: "inherit" }).status ?? 1;
 } finally {
