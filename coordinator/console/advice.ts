@@ -1,7 +1,7 @@
 /** What to do next about one transaction, and which acts its page offers. */
 
 import { aborts } from "../../runtime/errors/index.ts";
-import { ownerOfId } from "../../runtime/operator/index.ts";
+import { ownerOf } from "../../protocols/index.ts";
 import { risksOf } from "../../runtime/text/index.ts";
 import type { ActView, ListedView, Step } from "../../service/http/index.ts";
 import { isSilent, type Described, type Unanswered } from "./nodes.ts";
@@ -158,7 +158,7 @@ export function nextStepsOf(findings: Findings): Step[] {
   const own = atCoordinator(sightings);
   const inDoubt = inDoubtOf(sightings);
   const heuristic = toForget(sightings);
-  const coordinator = inDoubt[0]?.waiting?.replacedBy || ownerOfId(transaction);
+  const coordinator = inDoubt[0]?.waiting?.replacedBy || ownerOf(transaction);
   const isDead = own === undefined && unanswered.some((each) => each.node === coordinator && isSilent(each));
   if (state === "orphaned") return forOrphans(sightings);
   if ((own === undefined || own.state === "forgotten") && inDoubt.length > 0)

@@ -1,9 +1,9 @@
 /** The console of a coordinator: it asks the cluster under the caller's name, and passes an operator's acts on. */
 
-import { parseTransactionId } from "../../protocols/index.ts";
+import { ownerOf, parseTransactionId } from "../../protocols/index.ts";
 import { NemconError, reasonForAbort } from "../../runtime/errors/index.ts";
 import type { NodeHost } from "../../runtime/node/index.ts";
-import { checkReason, ownerOfId, type RequestOf } from "../../runtime/operator/index.ts";
+import { checkReason, type RequestOf } from "../../runtime/operator/index.ts";
 import type {
   Acted,
   ClusterOverview,
@@ -76,7 +76,7 @@ export class ClusterConsole implements ConsoleService {
     checkId(transaction);
     const { events, ...found } = await this.find(caller, { transaction });
     const { sightings, unanswered } = found;
-    const coordinator = ownerOfId(transaction);
+    const coordinator = ownerOf(transaction);
     if (sightings.length === 0 && !unanswered.some(({ node, role }) => node === coordinator || role === "participant"))
       throw new NemconError("UNKNOWN_TRANSACTION", `No node that answers knows a transaction ${transaction}.`);
     const summary = summaryOf(transaction, sightings);

@@ -1,11 +1,10 @@
 /** What a coordinator tells the console of itself: its decisions of the last minute, and its transactions. */
 
 import type * as proto from "../../proto/gen/index.ts";
-import type { TransactionId } from "../../protocols/index.ts";
+import { ownerOf, type TransactionId } from "../../protocols/index.ts";
 import type { Clock } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import {
-  ownerOfId,
   type DescribedRole,
   type FindRequest,
   type FoundTransaction,
@@ -106,7 +105,7 @@ export class CoordinatorDescription implements DescribedRole {
     if (shared !== null) return { ...shared, transaction, detail: "", key: recent.get(transaction)?.key ?? "" };
     const known = queries.statusNow(transaction);
     // A question for another coordinator's id would begin a ballot, and a look must change nothing.
-    const isOwn = engine.services.serviceOf(ownerOfId(transaction)) === engine.services.serviceOf(this.operated.node);
+    const isOwn = engine.services.serviceOf(ownerOf(transaction)) === engine.services.serviceOf(this.operated.node);
     if (known !== null || !isOwn) return known;
     try {
       return await queries.status(transaction);

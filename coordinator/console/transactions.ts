@@ -1,6 +1,7 @@
 /** Joins what the nodes know of transactions: into a page of a list, and into one transaction with its branches. */
 
-import { ownerOfId, PAGE_SIZE, type AnswerOf } from "../../runtime/operator/index.ts";
+import { ownerOf } from "../../protocols/index.ts";
+import { PAGE_SIZE, type AnswerOf } from "../../runtime/operator/index.ts";
 import type { BranchAtParticipant, ListedView, ListView } from "../../service/http/index.ts";
 import { diagramOf, diagramSvg, eventOf, inOrder } from "../../trace/index.ts";
 import type { Described, Unanswered } from "./nodes.ts";
@@ -17,7 +18,7 @@ const MOST_ROWS = 120;
 /** That of the coordinator which has begun it, or else of another one; undefined: no coordinator knows it. */
 export function atCoordinator(sightings: readonly Sighting[]): Sighting | undefined {
   const coordinators = sightings.filter(({ at }) => at.role === "coordinator");
-  return coordinators.find(({ at, transaction }) => at.node === ownerOfId(transaction)) ?? coordinators[0];
+  return coordinators.find(({ at, transaction }) => at.node === ownerOf(transaction)) ?? coordinators[0];
 }
 
 export function summaryOf(transaction: string, sightings: readonly Sighting[]): ListedView {
@@ -57,17 +58,17 @@ export function pageOfAll(sightings: readonly Sighting[], before: readonly strin
     ([id, own]) => summaryOf(id, own),
   );
   const sorted = rows.toSorted((a, b) => (a.transaction < b.transaction ? 1 : -1));
-  const queues = [...Map.groupBy(sorted, ({ transaction }) => ownerOfId(transaction)).values()];
+  const queues = [...Map.groupBy(sorted, ({ transaction }) => ownerOf(transaction)).values()];
   const timeOfNext = ([row]: readonly ListedView[]): string =>
     row === undefined ? "" : (row.startedAt ?? row.endedAt ?? "0");
-  const places = new Map(before.map((id) => [ownerOfId(id), id]));
+  const places = new Map(before.map((id) => [ownerOf(id), id]));
   const transactions: ListedView[] = [];
   while (transactions.length < Math.min(PAGE_SIZE, rows.length)) {
     const row = queues
       .reduce((one, other) => (timeOfNext(other) > timeOfNext(one) ? other : one))
       .shift() as ListedView;
     transactions.push(row);
-    places.set(ownerOfId(row.transaction), row.transaction);
+    places.set(ownerOf(row.transaction), row.transaction);
   }
   return { transactions, next: rows.length > PAGE_SIZE ? [...places.values()].join(",") : "" };
 }

@@ -3,7 +3,7 @@
 export { DevBranches, type ListedBranch } from "./branches.ts";
 export { BreakableCluster } from "./breakable-cluster.ts";
 export { describeExit, launch } from "./launch.ts";
-export { layOut, startCluster, type DevLayout } from "./layout.ts";
+export { layOut, startCluster, traceFile, type DevLayout } from "./layout.ts";
 export { LinkProxies } from "./link-proxies.ts";
 export { linked, untilLinked } from "./linked.ts";
 export { SmallDisk } from "./small-disk.ts";

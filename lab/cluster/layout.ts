@@ -245,3 +245,7 @@ async function checkFree(port: number): Promise<void> {
     `Port ${port} is not free (${why}): ${holder} Stop that process, or choose other ports with --port (0: any free ports).`,
   );
 }
+
+export function traceFile(directory: string, name: string): string {
+  return join(directory, `${name}.trace`);
+}

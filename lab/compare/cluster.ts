@@ -11,6 +11,7 @@ import {
   linked,
   type DevLayout,
   type Supervisor,
+  traceFile,
 } from "../cluster/index.ts";
 import type { Bank } from "../index.ts";
 import { usage } from "../../runtime/errors/index.ts";
@@ -208,8 +209,4 @@ export async function openCluster(options: ComparedClusterOptions, signal: Abort
   } finally {
     process.off("exit", abandon);
   }
-}
-
-function traceFile(directory: string, name: string): string {
-  return join(directory, `${name}.trace`);
 }

@@ -12,7 +12,14 @@ import { protocols as machines, type ProtocolName } from "../../protocols/index.
 import { NemconError } from "../../runtime/errors/index.ts";
 import { TRACED_AGAIN } from "../../runtime/node/index.ts";
 import { diagramElement, diagramOf, inOrder, type TraceEvent } from "../../trace/index.ts";
-import { TraceTail, DevBranches, untilLinked, type BreakableCluster, type DevLayout } from "../cluster/index.ts";
+import {
+  traceFile,
+  TraceTail,
+  DevBranches,
+  untilLinked,
+  type BreakableCluster,
+  type DevLayout,
+} from "../cluster/index.ts";
 
 /** How long a message takes that people are to follow, in milliseconds. */
 const SLOW_MS = 450;
@@ -396,10 +403,6 @@ function withoutCoordinator(protocol: ProtocolName): string {
   if (protocol === "2pc") return "Nobody else may decide: their rows stay locked until it is back.";
   if (protocol === "3pc") return "The participants elect one of them, who decides.";
   return "The acceptors have the votes: another coordinator reads them and decides.";
-}
-
-function traceFile(directory: string, name: string): string {
-  return join(directory, `${name}.trace`);
 }
 
 /** The file that turns all traces on. */

@@ -1,7 +1,7 @@
 /** What a node of any role tells the console: its health, and its transactions. A role adds what it alone has. */
 
 import type * as proto from "../../proto/gen/index.ts";
-import type { TransactionId } from "../../protocols/index.ts";
+import { ownerOf, type TransactionId } from "../../protocols/index.ts";
 import type { OperatorCalls } from "./calls.ts";
 import type { AskedNode } from "./committed.ts";
 import { KeptAnswer } from "./kept.ts";
@@ -49,11 +49,6 @@ const STUCK_MS = 5_000;
 
 export function isStuck({ state, coordinatorConnected, forMs }: Omit<WaitingTransaction, "locks">): boolean {
   return state === "heuristic" || state === "orphaned" || !coordinatorConnected || forMs >= STUCK_MS;
-}
-
-/** The coordinator that made an id. */
-export function ownerOfId(transaction: TransactionId): string {
-  return transaction.slice(0, transaction.indexOf("."));
 }
 
 /** @param role null: an acceptor */
@@ -122,9 +117,9 @@ function pageAt(role: DescribedRole, request: FindRequest): FoundTransaction[] {
     found !== null &&
     (caller === "" || found.caller === caller) &&
     (participant === "" || found.participants?.includes(participant) === true);
-  return [...Map.groupBy(new Set(role.candidates(request)), ownerOfId)].flatMap(([owner, ids]) => {
+  return [...Map.groupBy(new Set(role.candidates(request)), ownerOf)].flatMap(([owner, ids]) => {
     if (coordinator !== "" && owner !== coordinator) return [];
-    const last = before.find((id) => ownerOfId(id) === owner);
+    const last = before.find((id) => ownerOf(id) === owner);
     const newest = (last === undefined ? ids : ids.filter((id) => id < last)).toSorted().toReversed();
     const found = newest.values().map((id) => role.listed(id, request));
     return found

@@ -14,7 +14,6 @@ export {
   consoleCalls,
   isStuck,
   MOST_DESCRIBED,
-  ownerOfId,
   PAGE_SIZE,
   type DescribedNode,
   type DescribedRole,

@@ -13,7 +13,7 @@ import { pageOf } from "../../system/manual/page.ts";
 import { enlistedShop } from "./enlist/shop.ts";
 import { expectRules, stockOn } from "./stock.ts";
 
-const PROGRAMS = ["node.mts", "enlisted.mts"];
+const PROGRAMS = ["node.mts", "enlisted.mts", "orm-work.mts"];
 const NODE_ORMS = [
   "Prisma",
   "Drizzle",

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { connect } from "nemcon";
 import type { EnlistedService } from "nemcon/orm";
+import { mixedWork } from "./orm-work.mts";
 
 export const client = connect(undefined, { defaultTimeoutMs: 200_000 });
 
@@ -35,22 +36,8 @@ export function callerOf(participant: string, { join }: EnlistedService) {
     assert.deepEqual([kind, await items()], ["aborted", ""]);
   };
 
-  const expectOrm = <Db,>(
-    name: string,
-    root: NoInfer<Db>,
-    transaction: (body: (db: Db) => Promise<unknown>) => PromiseLike<unknown>,
-    insert: (db: Db, id: string) => PromiseLike<unknown>,
-  ): Promise<void> =>
-    expectAtomic(name, "a,c,d", async () => {
-      await insert(root, "a");
-      const all = await Promise.allSettled([
-        insert(root, "a"),
-        transaction(async (db) => (await insert(db, "b"), insert(db, "b"))),
-        transaction(async (db) => insert(db, "c")),
-        insert(root, "d"),
-      ]);
-      return all.map((each) => each.status === "fulfilled" || String(each.reason));
-    });
+  const expectOrm = <Db,>(name: string, ...orm: Parameters<typeof mixedWork<Db>>): Promise<void> =>
+    expectAtomic(name, "a,c,d", () => mixedWork<Db>(...orm));
 
   return { joined, items, expectAtomic, expectRefused, expectOrm };
 }

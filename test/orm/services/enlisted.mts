@@ -28,6 +28,7 @@ import postgres from "postgres";
 import { DataTypes, Sequelize, type Transaction } from "sequelize";
 import { DataSource, EntitySchema } from "typeorm";
 import { PrismaClient } from "./generated/client.ts";
+import { mixedWork } from "./orm-work.mts";
 
 const [url = "", ordersUrl] = process.argv.slice(2);
 const client = connect(undefined, { defaultTimeoutMs: 200_000 });
@@ -65,27 +66,14 @@ type Optional<T> = T | null;
 async function expectOrm<Db>(
   name: string,
   { join }: EnlistedService,
-  root: NoInfer<Db>,
-  transaction: (body: (db: Db) => Promise<unknown>) => PromiseLike<unknown>,
-  insert: (db: Db, id: string) => PromiseLike<unknown>,
+  ...[root, transaction, insert]: Parameters<typeof mixedWork<Db>>
 ): Promise<void> {
   await expectAtomic(
     `a lazy query of ${name}`,
     "a",
     async (ticket) => void (await join(ticket, () => insert(root, "a"))),
   );
-  await expectAtomic(name, "a,c,d", (ticket) =>
-    join(ticket, async () => {
-      await insert(root, "a");
-      const all = await Promise.allSettled([
-        insert(root, "a"),
-        transaction(async (db) => (await insert(db, "b"), insert(db, "b"))),
-        transaction(async (db) => insert(db, "c")),
-        insert(root, "d"),
-      ]);
-      return all.map((each) => each.status === "fulfilled" || String(each.reason));
-    }),
-  );
+  await expectAtomic(name, "a,c,d", (ticket) => join(ticket, () => mixedWork<Db>(root, transaction, insert)));
 }
 
 const item = pgTable("item", { id: text().primaryKey() });

@@ -12,7 +12,14 @@ import { nodeOrms, runIn } from "../../../support/orms.ts";
 import { pageOf } from "../../../system/manual/page.ts";
 import { ExternalCluster } from "../cluster.ts";
 
-const PROGRAMS = ["branch-caller.mts", "branch-mysql.mts", "branch-postgres.mts", "branch-sqlite.mts", "sqlite.mts"];
+const PROGRAMS = [
+  "branch-caller.mts",
+  "branch-mysql.mts",
+  "branch-postgres.mts",
+  "branch-sqlite.mts",
+  "sqlite.mts",
+  "orm-work.mts",
+];
 const ITEM = "CREATE TABLE item (id VARCHAR(20) PRIMARY KEY, n INT)";
 const KINDS = [
   "id Int @id",
