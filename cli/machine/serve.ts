@@ -22,7 +22,10 @@ export async function serveMachine(
   const machine = machineOf(name);
   const configurations = nodesOf(machine);
   if (configurations.length === 0)
-    throw new NemconError("CONFIG_INVALID", `${file} has nothing to run on ${name}: give it participants.`);
+    throw new NemconError(
+      "CONFIG_INVALID",
+      `${file} has nothing to run on the machine ${name}: give that machine participants.`,
+    );
   const log = openLog({ level: "trace", bindings: { machine: name } });
   const isSecure = configurations.some(({ config }) => config.tls.certificate !== "");
   const page = `${isSecure ? "https" : "http"}://${machine.address}/`;

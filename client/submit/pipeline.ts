@@ -286,6 +286,6 @@ const COMPACT_AT = 4_096;
 function tooLarge({ sizeBytes }: Work): NemconError {
   return new NemconError(
     "MESSAGE_TOO_LARGE",
-    `The transaction has ${sizeBytes} bytes, and it may have ${limits.messageBytes}. ${reasons.MESSAGE_TOO_LARGE.remedy}`,
+    `The transaction has ${sizeBytes} bytes, and it may have at most ${limits.messageBytes}. ${reasons.MESSAGE_TOO_LARGE.remedy}`,
   );
 }

@@ -84,7 +84,7 @@ export const returnedBy = sharedFor((packed: ReadonlyMap<NodeId, Uint8Array>) =>
 function excessOf(bytes: number): string | null {
   const most = limits.resultBytesPerTransaction;
   if (bytes <= most) return null;
-  return `the results were left out: they have ${bytes} bytes, and those of all branches together may have ${most}`;
+  return `the results were left out: they have ${bytes} bytes, and those of all branches together may have at most ${most}`;
 }
 
 function read(packed: Uint8Array): readonly OperationResult[] | null {

@@ -233,7 +233,10 @@ function submitsIn({ submits, packedSubmits }: Request): readonly Submit[] | Nem
 function tooMany({ length }: readonly unknown[]): NemconError | null {
   const most = limits.submitsPerMessage;
   if (length <= most) return null;
-  return new NemconError("MESSAGE_TOO_LARGE", `A message may have ${most} submits. Send them in several.`);
+  return new NemconError(
+    "MESSAGE_TOO_LARGE",
+    `One message on a SubmitStream may carry at most ${most} transactions. Send them in several messages.`,
+  );
 }
 
 function answerMessage({ tag, answer, packing = 0 }: Answer): proto.TaggedAnswer {

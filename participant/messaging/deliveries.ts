@@ -140,7 +140,12 @@ export class Deliveries {
         },
         replace: () => {
           end();
-          reject(new NemconError("SESSION_REPLACED", `The worker ${request.worker} has asked again.`));
+          reject(
+            new NemconError(
+              "SESSION_REPLACED",
+              `The worker ${request.worker} has sent a newer request for messages, which replaces this one.`,
+            ),
+          );
         },
       };
       readers.add(reader);

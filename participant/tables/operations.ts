@@ -249,7 +249,7 @@ function longName(operation: Exclude<TableOperation, { kind: "ticket" }>): strin
       : [operation.topic, operation.kind === "message" ? operation.key : operation.consumer];
   const long = names.find((name) => name.length > limits.nameLength);
   if (long === undefined) return null;
-  return `The name ${long.slice(0, 20)}… has ${long.length} characters, and it may have ${limits.nameLength}.`;
+  return `The name ${long.slice(0, 20)}… has ${long.length} characters, and it may have at most ${limits.nameLength}.`;
 }
 
 /** Consumers read the body as JSON, however it came here. */

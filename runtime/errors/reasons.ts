@@ -135,7 +135,7 @@ const table = {
   },
   NOT_IN_DOUBT: {
     meaning:
-      "An operator tried to resolve a transaction that is not in doubt: it is already decided, has ended, or is not prepared yet.",
+      "An operator tried to resolve a transaction that is not in doubt: it is already decided, has ended, is not prepared yet, or was prepared with another journal.",
     remedy:
       "List the transactions in doubt with `nemcon operator in-doubt`. An unprepared transaction ends at its timeout, or when you abort it.",
     code: code.failedPrecondition,
@@ -262,7 +262,7 @@ const table = {
   COORDINATOR_UNREACHABLE: {
     meaning: "A connection to the coordinator can't be made, or was lost.",
     remedy:
-      "Check that the coordinator is running at this address, and that both sides have matching TLS files. If a transaction was in flight, ask for its outcome by its id.",
+      "Check that the coordinator is running at this address, and that both sides have matching TLS files. If a transaction was in flight, its outcome `unknown` names its id: ask with `nemcon tx show ID`.",
     code: code.unavailable,
     exit: exit.tryAgain,
     retryable: true,
@@ -270,7 +270,7 @@ const table = {
   CLIENT_CLOSED: {
     meaning: "The application closed its client before or during the call.",
     remedy:
-      "Close the client only after its calls have finished. If a transaction was in flight, ask for its outcome by its id.",
+      "Close the client only after its calls have finished. If a transaction was in flight, its outcome `unknown` names its id: ask with `nemcon tx show ID`.",
     code: code.cancelled,
     exit: exit.unknown,
     retryable: false,
@@ -537,7 +537,8 @@ const table = {
     retryable: true,
   },
   SESSION_REPLACED: {
-    meaning: "This connection was replaced by a newer connection from the same node or worker.",
+    meaning:
+      "A newer connection of the same node, or a newer request for messages of the same worker, has replaced this one.",
     remedy:
       "No action is needed unless the error repeats. If it does, look for two nodes or two workers that use the same name.",
     code: code.unavailable,

@@ -48,7 +48,7 @@ function hasTooManyFields(bytes: Buffer): boolean {
 
 /** Ends a call whose request was replaced by the marker. */
 export function refuseTooLarge(limitBytes: number): ServerInterceptor {
-  const message = `A request may have ${limitBytes} bytes, and ${MOST_FIELDS} fields; this one has more. Split the transaction.`;
+  const message = `A request may have at most ${limitBytes} bytes, and ${MOST_FIELDS} fields; this one has more. Split the transaction.`;
   return (_method, call) =>
     new ServerInterceptingCall(call, {
       start: (next) => {

@@ -25,7 +25,7 @@ export async function resultOfCall(id: number, answer: () => Promise<Uint8Array>
     if (payload.length <= MOST_ANSWER_BYTES) return { kind: "return", id, ok: true, payload };
     throw new NemconError(
       "MESSAGE_TOO_LARGE",
-      `The answer has ${payload.length} bytes, and may have ${MOST_ANSWER_BYTES}. Ask for a page, or for one topic.`,
+      `The answer has ${payload.length} bytes, and may have at most ${MOST_ANSWER_BYTES}. Ask for a page, or for one topic.`,
     );
   } catch (thrown) {
     const { reason, message } = NemconError.from(thrown);

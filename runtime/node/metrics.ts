@@ -70,7 +70,7 @@ export function nodeMetrics(
     {
       name: "nemcon_inputs_total",
       type: "counter",
-      help: "Messages, requests and timeouts that the engine has handled.",
+      help: "Protocol messages from other nodes, requests and expired timers that the engine has handled.",
       samples: one(engine.counts.inputs),
     },
     {

@@ -184,7 +184,7 @@ async function resolve(
   if (!isStuck && orphanOf(operated, transaction) !== undefined)
     throw new NemconError(
       "NOT_IN_DOUBT",
-      `${transaction} was prepared with another journal than that of ${operated.node}. End it in the database (docs/operate/recovery.md#orphaned-branches).`,
+      `${transaction} was prepared with a journal that ${operated.node} no longer has. Find its decision, and commit it or roll it back in the database (docs/operate/recovery.md#orphaned-branches).`,
     );
   const wasCommitted = isStuck && operated.wasCommitted?.(transaction) === true;
   if (wasCommitted && act === "force-abort")

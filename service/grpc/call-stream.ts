@@ -76,7 +76,7 @@ export function callStreamHandler(handlers: TransactionHandlers, calendarMs: () 
 /** @throws NemconError MESSAGE_TOO_LARGE, INVALID_REQUEST */
 function requestOf({ path, requestDeserialize }: Served[0], bytes: Uint8Array): unknown {
   if (bytes.length > STREAMED_REQUEST_BYTES) {
-    const message = `A request on a CallStream may have ${STREAMED_REQUEST_BYTES} bytes. Call ${path} itself.`;
+    const message = `A request on a CallStream may have at most ${STREAMED_REQUEST_BYTES} bytes. Call ${path} itself.`;
     throw new NemconError("MESSAGE_TOO_LARGE", message);
   }
   try {

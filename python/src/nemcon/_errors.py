@@ -35,7 +35,7 @@ def checked_ticket(ticket: str | None) -> str:
     if ticket is not None and re.fullmatch(r"[\w.-]+~[\w-]{22}", ticket, re.ASCII):
         return ticket
     what = "This is no ticket" if ticket else "There is no ticket"
-    raise NemconError("TICKET_REFUSED", f"{what}. A caller sends one in the header {TICKET_HEADER}.")
+    raise NemconError("TICKET_REFUSED", f"{what}. A caller sends the ticket in the header {TICKET_HEADER}.")
 
 
 def failure_response(failure: NemconError) -> tuple[list[tuple[str, str]], bytes]:
