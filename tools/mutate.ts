@@ -9,7 +9,7 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { areas, patternOf } from "./mutate/areas.ts";
+import { areas, patternOf, tooLong } from "./mutate/areas.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const tool = join(root, "tools", "mutate");
@@ -70,7 +70,7 @@ try {
   writeFileSync(join(copy, "stryker.config.json"), JSON.stringify(configuration));
   const stryker = join(tool, "node_modules", "@stryker-mutator", "core", "bin", "stryker.js");
   const patterns = area.tests.map((path) => patternOf(path, ".test.ts"));
-  const tests = globSync(patterns, { cwd: copy }).toSorted().join();
+  const tests = globSync(patterns, { cwd: copy, exclude: tooLong }).toSorted().join();
   const env = { ...process.env, TIER: "quick", MUTATION_TESTS: tests };
   process.exitCode = spawnSync(process.execPath, [stryker, "run"], { cwd: copy, env, stdio: "inherit" }).status ?? 1;
 } finally {

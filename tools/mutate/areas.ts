@@ -10,6 +10,13 @@ export interface Area {
 const machines = ["test/conformance/random.test.ts", "test/runtime/engine", "test/coordinator/ids"];
 const databases = "test/integration/databases";
 
+/** Long tests of other code, which no area runs: each mutant that survives would cost all their time. */
+export const tooLong = [
+  "test/coordinator/ids/ids.test.ts",
+  "test/coordinator/admission/admission.test.ts",
+  "test/client/connection/coordinators.test.ts",
+];
+
 export const areas: Readonly<Record<string, Area>> = {
   protocols: {
     sources: ["protocols"],
@@ -17,7 +24,13 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   engine: {
     sources: ["runtime/engine", "participant/participant.ts", "participant/unforced-votes.ts"],
-    tests: ["test/runtime/engine", "test/participant/unforced-votes.test.ts", "test/coordinator"],
+    tests: [
+      "test/runtime/engine",
+      "test/participant/unforced-votes.test.ts",
+      "test/coordinator",
+      "test/protocols",
+      "test/conformance/random.test.ts",
+    ],
   },
   "shared-journal": {
     sources: ["runtime/shared-journal"],
@@ -34,7 +47,12 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   transactions: {
     sources: ["coordinator/transactions", "coordinator/convoys"],
-    tests: ["test/coordinator", "test/integration/client", "test/lab/simulate/keys.test.ts"],
+    tests: [
+      "test/coordinator",
+      "test/client",
+      "test/lab/testing/{keys,key-home,conflicts}.test.ts",
+      "test/lab/simulate/{keys,tickets,convoys}.test.ts",
+    ],
   },
   orm: {
     sources: ["orm"],
