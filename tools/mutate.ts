@@ -4,7 +4,17 @@
  */
 
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -50,6 +60,7 @@ const configuration = {
   incrementalFile: join(results, `${name}.json`),
   force: values.force,
   concurrency: availableParallelism(),
+  warnings: { slow: false },
   dryRunTimeoutMinutes: 30,
   reporters: ["progress-append-only", "clear-text", "html"],
   clearTextReporter: { logTests: false, reportTests: false },
@@ -62,7 +73,10 @@ execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--pre
   stdio: "inherit",
 });
 mkdirSync(results, { recursive: true });
-const copy = mkdtempSync(join(tmpdir(), "nemcon-mutate-"));
+const folder = mkdtempSync(join(tmpdir(), "nemcon-mutate-"));
+// Under root, database servers run as another user.
+chmodSync(folder, 0o755);
+const copy = join(folder, "tree");
 // Stryker gets the terminal's interrupt too, and this process must outlive it to delete the copy.
 process.on("SIGINT", () => undefined);
 try {
@@ -71,8 +85,8 @@ try {
   const stryker = join(tool, "node_modules", "@stryker-mutator", "core", "bin", "stryker.js");
   const patterns = area.tests.map((path) => patternOf(path, ".test.ts"));
   const tests = globSync(patterns, { cwd: copy, exclude: tooLong }).toSorted().join();
-  const env = { ...process.env, TIER: "quick", MUTATION_TESTS: tests };
+  const env = { ...process.env, TIER: "quick", MUTATION_TESTS: tests, TMPDIR: folder };
   process.exitCode = spawnSync(process.execPath, [stryker, "run"], { cwd: copy, env, stdio: "inherit" }).status ?? 1;
 } finally {
-  rmSync(copy, { recursive: true, force: true });
+  rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
 }

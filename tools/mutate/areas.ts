@@ -7,7 +7,7 @@ export interface Area {
   readonly tests: readonly string[];
 }
 
-const machines = ["test/conformance/random.test.ts", "test/runtime/engine", "test/coordinator/ids"];
+const machines = ["test/runtime/engine/{*,cluster/*,locks/*}.test.ts", "test/coordinator/ids"];
 const databases = "test/integration/databases";
 
 /** Long tests of other code, which no area runs: each mutant that survives would cost all their time. */
@@ -24,13 +24,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   engine: {
     sources: ["runtime/engine", "participant/participant.ts", "participant/unforced-votes.ts"],
-    tests: [
-      "test/runtime/engine",
-      "test/participant/unforced-votes.test.ts",
-      "test/coordinator",
-      "test/protocols",
-      "test/conformance/random.test.ts",
-    ],
+    tests: ["test/runtime/engine", "test/participant/unforced-votes.test.ts", "test/coordinator", "test/protocols"],
   },
   "shared-journal": {
     sources: ["runtime/shared-journal"],

@@ -2,7 +2,7 @@
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer, type AddressInfo, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -28,7 +28,8 @@ export class WorkerProcess {
   static async start(): Promise<WorkerProcess> {
     const server = createServer().listen(0, "127.0.0.1");
     await once(server, "listening");
-    const folder = mkdtempSync(join(tmpdir(), "nemcon-mutant-"));
+    const folder = mkdtempSync(join(tmpdir(), "worker-"));
+    chmodSync(folder, 0o755);
     const env = { ...process.env, MUTATION_PORT: String((server.address() as AddressInfo).port), TMPDIR: folder };
     const command = ["node_modules/vitest/vitest.mjs", "run", "--config", "tools/mutate/vitest.config.ts"];
     const child = spawn(process.execPath, command, { env, detached: true, stdio: ["ignore", "ignore", "inherit"] });
