@@ -122,11 +122,12 @@ async function run({ tests, mutant, wantsCoverage, ...job }: Job, config: TestRu
 export default class JobTaker extends TestRunner {
   async onBeforeCollect(): Promise<void> {
     const socket = connect(Number(process.env["MUTATION_PORT"]), "127.0.0.1").setNoDelay();
+    // The process group is this worker's own, and has the servers that its tests have started.
+    for (const end of ["end", "error"]) socket.on(end, () => process.kill(0, "SIGKILL"));
     // Vitest would report each error that a mutant causes, and keep it.
     process.removeAllListeners("uncaughtException").on("uncaughtException", () => undefined);
     process.removeAllListeners("unhandledRejection").on("unhandledRejection", () => undefined);
     for await (const line of createInterface(socket))
       socket.write(`${JSON.stringify(await run(JSON.parse(line) as Job, this.config))}\n`);
-    process.kill(process.pid, "SIGKILL");
   }
 }
