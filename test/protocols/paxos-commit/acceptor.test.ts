@@ -64,6 +64,10 @@ describe("votes", () => {
     expect(acceptor.does(events)).toBe(does);
   });
 
+  test("a copy of a vote does not add its results a second time", () => {
+    expect(acceptor.bodies([...waiting, vote("P"), vote("Q")])).toMatchObject([{ words: [rowsOf("P"), rowsOf("Q")] }]);
+  });
+
   test("the coordinator gets the results of statements, and the branches do not", () => {
     expect(fastAcceptor.step(voted).sends).toMatchObject([
       { to: "C", body: { words: [rowsOf("P"), rowsOf("Q")] } },
@@ -177,6 +181,7 @@ describe("inputs that change nothing", () => {
     ["a start", [...voted, start()], "ignored nothing-to-do"],
     ["a scan", [...voted, scanned], "ignored nothing-to-do"],
     ["a coordinator's PENDING", [...voted, pending("C")], "ignored decision-pending"],
+    ["a PENDING after the close", [at(closed("committed"), pending("C"))], "ignored decision-pending"],
     ["a vote for a foreign id", [at(foreign, vote("P"))], "ignored no-such-branch"],
     ["a message for a branch raises an alarm", [...voted, commit], "alarm impossible-message ⇒ preparing"],
     ["it does so without a state too", [at(fresh, commit)], "alarm impossible-message ⇒ forgotten"],

@@ -146,6 +146,13 @@ describe("what a transaction waits for after a failed ballot", () => {
     ]);
   });
 
+  test("the question that began a recovery is answered, once", () => {
+    expect(leader.step([at(lost, ask), failed]).effects).toMatchObject([
+      { kind: "reply", to: 3, answer: { outcome: "pending" } },
+    ]);
+    expect(leader.answers([at(lost, ask), failed, failed])).toEqual([]);
+  });
+
   test("a single acceptor is named alone", () => {
     const events = [at(fresh, start({ group: { version: 1, acceptors: ["A1"] } })), timeout("vote"), failed];
     expect(leader.view(events).waitingFor).toBe("1 of 1 acceptors are needed, and A1 does not answer");

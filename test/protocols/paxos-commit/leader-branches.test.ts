@@ -76,6 +76,11 @@ describe("a request for the outcome", () => {
       [...committing, request("P", otherMembers)],
       "ignored no-such-branch",
     ],
+    [
+      "the initiator's request begins the commit only once",
+      [...beginning, begun, request("P")],
+      "pending→P ⇒ preparing",
+    ],
     ["only the initiator's request begins the commit", [...beginning, request("A1")], "pending→A1 ⇒ preparing"],
   ])("%s", (_rule, events, does) => {
     expect(leader.does(events)).toBe(does);

@@ -50,6 +50,12 @@ test("a message for a branch raises an alarm", () => {
   expect(leader.does([at(lost, commit)])).toBe("alarm impossible-message ⇒ forgotten");
 });
 
+test("an acceptor that knows no members is told to close a finished transaction", () => {
+  expect(leader.step([at(committed, request("A1", null))]).sends).toEqual([
+    { to: "A1", body: { kind: "close", decision: "commit" } },
+  ]);
+});
+
 describe.each([lost, foreign])("an id that is $kind", (absence) => {
   test.each([start({}, 9), operator("cancel"), operator("acknowledge")])(
     "is recovered for the caller of $kind, who gets the outcome",
