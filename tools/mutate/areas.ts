@@ -11,11 +11,7 @@ const machines = ["test/runtime/engine/{*,cluster/*,locks/*}.test.ts", "test/coo
 const databases = "test/integration/databases";
 
 /** Long tests of other code, which no area runs: each mutant that survives would cost all their time. */
-export const tooLong = [
-  "test/coordinator/ids/ids.test.ts",
-  "test/coordinator/admission/admission.test.ts",
-  "test/client/connection/coordinators.test.ts",
-];
+export const tooLong = ["test/coordinator/ids/ids.test.ts", "test/coordinator/admission/admission.test.ts"];
 
 export const areas: Readonly<Record<string, Area>> = {
   protocols: {
@@ -24,7 +20,12 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   engine: {
     sources: ["runtime/engine", "participant/participant.ts", "participant/unforced-votes.ts"],
-    tests: ["test/runtime/engine", "test/participant/unforced-votes.test.ts", "test/coordinator", "test/protocols"],
+    tests: [
+      "test/runtime/engine",
+      "test/participant/unforced-votes.test.ts",
+      "test/coordinator/{ids/*,failures}.test.ts",
+      "test/protocols/two-phase",
+    ],
   },
   "shared-journal": {
     sources: ["runtime/shared-journal"],
@@ -41,12 +42,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   transactions: {
     sources: ["coordinator/transactions", "coordinator/convoys"],
-    tests: [
-      "test/coordinator",
-      "test/client",
-      "test/lab/testing/{keys,key-home,conflicts}.test.ts",
-      "test/lab/simulate/{keys,tickets,convoys}.test.ts",
-    ],
+    tests: ["test/coordinator"],
   },
   orm: {
     sources: ["orm"],
