@@ -4,7 +4,7 @@
  *
  * The operator decides nothing for other sites. This site keeps following elections and answers their leaders, so that
  * there is still only one decision; that tells whether the operator's act contradicts it. The site leads no election
- * itself.
+ * itself. Only under the plain rules it concludes from all sites' states after a total failure, like any restarted site.
  */
 
 import { second } from "../effects.ts";
