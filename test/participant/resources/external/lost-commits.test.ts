@@ -9,7 +9,7 @@ import {
   type LostCommitsOptions,
 } from "../../../../participant/resources/external/lost-commits.ts";
 import { usedKey } from "../../../../participant/tables/index.ts";
-import { branchOf } from "./journal.ts";
+import { branchOf, sending } from "./journal.ts";
 
 const record = (transaction: string, record: object) => ({ kind: "record", transaction, record });
 const voted = (transaction: string, more: Partial<ExternalBranch> = {}, kind = "prepare") =>
@@ -43,7 +43,7 @@ function listed(
   });
   const commits = lines.flatMap(({ lost = [] }) => lost);
   const toCommit = lines.flatMap(({ prepared = [] }) => prepared);
-  return { summary, commits, toCommit, lost: commits.map(({ transaction }) => transaction) };
+  return { summary, lines, commits, toCommit, lost: commits.map(({ transaction }) => transaction) };
 }
 
 test.each([
@@ -154,4 +154,22 @@ test("after a lost connection, a commit counts that the engine has yet to record
   expect(await confirmedAfter(0)).toEqual([]);
   setImmediate(() => entries.push(closed("t")));
   expect(await confirmedAfter(0)).toEqual(["t"]);
+});
+
+test("what a restore expects and the database lacks is listed, with its parts if it has any", () => {
+  expect(listed([], { inherited: ["plain", "joined", "joined/2"] }).commits).toEqual([
+    { transaction: "plain" },
+    { transaction: "joined", parts: ["joined", "joined/2"] },
+  ]);
+});
+
+test("a database that lacks nothing gets no alarm and no doubt, also if it does not say how old it is", () => {
+  const { summary, lines } = listed(committed("t"), { sequence: null, marks: new Set(["t"]) });
+  expect([summary, lines]).toEqual(["It lacks no committed transaction that the journal knows.", []]);
+});
+
+test("a commit with a message and without a key is listed by its id", () => {
+  const { summary, commits } = listed([voted("t", { changes: [sending()] }), closed("t"), ...committed("u")]);
+  expect(commits).toEqual([{ transaction: "t" }, { transaction: "u" }]);
+  expect(summary).toBe("It lacks 2 committed transactions, listed in the participant's log.");
 });

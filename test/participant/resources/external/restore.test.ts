@@ -1,14 +1,15 @@
 /** After a restore of the journal: what is taken over from the copy, and how the branches of lost journals end. */
 
 import { setImmediate as answered } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { packBranch } from "../../../../participant/resources/external/branch.ts";
 import { EarlierBranches, type ForeignBranch } from "../../../../participant/resources/external/earlier-branches.ts";
 import { NO_INHERITANCE, type InheritedBranch } from "../../../../participant/resources/external/inheritance.ts";
 import { isExternalJournal, JournalTables } from "../../../../participant/resources/external/journal-tables.ts";
+import { expectedIdsIn } from "../../../../participant/resources/external/lost-commits.ts";
 import { restoreJournalTables, type ExternalRestore } from "../../../../participant/resources/external/restore.ts";
 import type { Decision } from "../../../../protocols/index.ts";
-import type { JournalCopy } from "../../../../runtime/journal/index.ts";
+import { historyIn, type JournalCopy } from "../../../../runtime/journal/index.ts";
 import { branchOf, newJournal, sendersIn, sending } from "./journal.ts";
 
 const inherited = (transaction: string, did: Decision, isDecided = true): InheritedBranch => ({
@@ -30,7 +31,7 @@ function copied(votes: Readonly<Record<string, number | null>> = {}) {
         ? new Uint8Array(0)
         : packBranch(branchOf(transaction, { vote, changes: [sending()] }), Uint8Array.of(0, 7)),
   }));
-  const copy = { prepared, meta: { log: "copy" } } as unknown as JournalCopy;
+  const copy = { prepared, meta: { log: "copy" }, damage: "" } as unknown as JournalCopy;
   const usual = {
     copy,
     isOwn: true,
@@ -41,7 +42,7 @@ function copied(votes: Readonly<Record<string, number | null>> = {}) {
   };
   const restore = (more: Partial<ExternalRestore> = {}) =>
     restoreJournalTables(journal.database, { ...usual, ...more });
-  return { journal, tables, restore };
+  return { journal, tables, copy, restore };
 }
 
 test("a restore stores the messages of commits once, in the order of the votes, and hands on what it did", () => {
@@ -70,6 +71,64 @@ test("a second restore hands on what the first has inherited, and the generation
   expect(restore({ earlier, journals: ["seen"] })).toEqual({ ...earlier, journals: ["first", "seen", "copy"] });
   void tables.saveGeneration(4);
   expect(restore({ earlier }).reached).toEqual({ journal: "copy", generation: 4 });
+});
+
+test("a restore expects in the database what it knows to have committed there, after the copy's last row", () => {
+  const { journal, copy, restore } = copied({ known: 1, guessed: 2, aborted: 3 });
+  journal.transact(() => ({ entries: [{ kind: "dropped", transaction: "c.0001.00000001" }], force: false }));
+  const onlyHere = { transaction: "only here", redo: packBranch(branchOf("only here"), null) };
+  const whole = { ...copy, prepared: [...copy.prepared, onlyHere] } as JournalCopy;
+  const told = { commits: new Set(["known", "guessed", "only here"]), undecided: new Set(["guessed"]) };
+  const { sequence } = historyIn(journal.database);
+  expect(sequence).toBeGreaterThan(0);
+  expect(restore({ ...told, copy: whole }).expected).toEqual({ journal: "copy", sequence, transactions: ["known"] });
+  // The rows of a damaged copy say nothing about where its branches have ended.
+  expect(restore({ ...told, copy: { ...whole, damage: "a torn page" } }).expected).toMatchObject({ sequence: 0 });
+  expect(restore({ ...told, copy: whole, isOwn: false })).not.toHaveProperty("expected");
+});
+
+test("what an earlier restore expects is handed on until the database has been checked", () => {
+  const expected = { journal: "first", sequence: 5, transactions: ["t"] };
+  const earlier = { ...NO_INHERITANCE, reached: { journal: "first", generation: 3 }, expected };
+  const { tables, restore } = copied();
+  expect(restore({ earlier }).expected).toEqual(expected);
+  void tables.saveGeneration(4);
+  expect(restore({ earlier })).not.toHaveProperty("expected");
+});
+
+test("an expected branch is looked for under its own id, or under those of its parts", () => {
+  const withRedo = (transaction: string, ...redo: number[]) => ({
+    ...inherited(transaction, "commit"),
+    redo: Buffer.from(redo).toString("base64"),
+  });
+  const restored = { ...NO_INHERITANCE, branches: [withRedo("plain"), withRedo("joined", 0, 1, 2), withRedo("other")] };
+  const expected = { journal: "copy", sequence: 0, transactions: ["plain", "joined"] };
+  expect(expectedIdsIn({ ...restored, expected })).toEqual(["plain", "joined/2"]);
+  expect(expectedIdsIn(restored)).toEqual([]);
+});
+
+test("an orphan keeps the time at which it was first seen, and says whether a decision will end it", () => {
+  const earlier = new EarlierBranches({
+    owners: ["lost"],
+    inherited: [],
+    ask: () => Promise.resolve(null),
+    warn: () => undefined,
+    onOutsideWrite: () => undefined,
+  });
+  const seenAt = (nowMs: number, ...owners: string[]) => {
+    vi.setSystemTime(nowMs);
+    earlier.noteOrphans(
+      owners.map((owner) => ({ owner, transaction: "t", name: `${owner}:t`, end: vi.fn<ForeignBranch["end"]>() })),
+    );
+    vi.useRealTimers();
+    return earlier.orphans;
+  };
+  expect(earlier.orphans).toEqual([]);
+  seenAt(1_000, "lost", "ended");
+  expect(seenAt(2_000, "lost", "other")).toEqual([
+    { transaction: "t", name: "lost:t", isInherited: true, sinceMs: 1_000 },
+    { transaction: "t", name: "other:t", isInherited: false, sinceMs: 2_000 },
+  ]);
 });
 
 test("the generation of another participant's copy does not count", () => {
