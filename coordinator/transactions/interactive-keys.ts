@@ -45,6 +45,8 @@ const NO_WORK = packWork([]);
 const KEY_AGAIN_MS = 100;
 /** How long a participant is waited for at most, when it is asked for a key. */
 const ASKING_MS = 10_000;
+/** For how long an aborted transaction is expected to hold its key at most, and the first pause before the next question. */
+const RELEASE_MS = { longest: 400, first: 25 } as const;
 
 export class InteractiveKeys {
   private readonly options: InteractiveKeysOptions;
@@ -116,7 +118,7 @@ export class InteractiveKeys {
   async insteadOfAbort(place: KeyPlace | null, reason: AbortReason, leftMs: number): Promise<KeyOutcome | null> {
     if (place === null || reason === "CONFLICT") return null;
     try {
-      const used = await this.recall(place.key, place.participants, leftMs);
+      const used = await this.recallAfterAbort(place, leftMs);
       return used && (await this.committedWith(used, leftMs));
     } catch (thrown) {
       if (!NemconError.is(thrown)) throw thrown;
@@ -146,6 +148,28 @@ export class InteractiveKeys {
     await Promise.allSettled(
       holders.map((participant) => interactive.execute(transaction, participant, work, timeoutMs)),
     );
+  }
+
+  /**
+   * The transaction that has just aborted may still hold the key, and a participant with a short `lockWaitMs` does not wait
+   * for it. Without another question each run would hide the cause of its abort behind KEY_IN_PROGRESS.
+   */
+  private async recallAfterAbort({ key, participants }: KeyPlace, leftMs: number): Promise<UsedKey | null> {
+    const { scheduler } = this.options;
+    let isLate = false;
+    const timer = scheduler.after(Math.min(RELEASE_MS.longest, leftMs / 4), () => (isLate = true));
+    try {
+      for (let pauseMs: number = RELEASE_MS.first; ; pauseMs *= 2) {
+        try {
+          return await this.recall(key, participants, leftMs);
+        } catch (thrown) {
+          if (isLate || !NemconError.is(thrown, "OVERLOADED")) throw thrown;
+        }
+        await new Promise<void>((resolve) => void scheduler.after(pauseMs, resolve));
+      }
+    } finally {
+      timer.cancel();
+    }
   }
 
   /** What an earlier transaction has left under the key. @throws NemconError if that is not known in time, or before the server stops */

@@ -73,6 +73,8 @@ const kept: ReadonlySet<string> = new Set([
   "resources",
   // Participants that are down or unreachable, some of them for good.
   "downNodes.absent",
+  // Participants that left their last question for a key unanswered: at most one entry for each.
+  "interactiveCalls.keys.search.silent.size",
   // Ticks whose timers were cancelled stay until their time has come; `armedCount` counts the armed timers.
   "engine.wheel.buckets",
   "engine.wheel.ticks",

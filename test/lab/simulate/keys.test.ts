@@ -24,3 +24,9 @@ test("a pause that outlasts all other faults is still a cause for an abort at it
   const { violations } = await runSchedule(drawSchedule("2pc-presumed-commit", 601_105_393, { workload: "messages" }));
   expect(violations).toEqual([]);
 });
+
+test("a function with a key is told why it has aborted, though participants wait for no lock", async () => {
+  const schedule = drawSchedule("2pc", 505_148, { workload: "messages", storage: "shared-journals" });
+  expect([schedule.setup.lockWaitMs, schedule.keyed.some(({ isFunction }) => isFunction)]).toEqual([0, true]);
+  expect((await runSchedule(schedule)).violations).toEqual([]);
+});
