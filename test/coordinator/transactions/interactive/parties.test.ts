@@ -1,0 +1,170 @@
+/** Who may act in an open transaction, and under whose name the work runs (docs/use/tickets.md). */
+
+import { expect, test } from "vitest";
+import type { Sender } from "../../../../coordinator/transactions/calls.ts";
+import { newTicket, packResults, ticketOperation } from "../../../../runtime/values/index.ts";
+import { refusing, RESULT, sender, settled, sql, Stage } from "./stage.ts";
+
+const UPDATE = sql("UPDATE");
+const [ANN, BOB, EVE] = [sender("ann"), sender("bob"), sender("eve")];
+const REFUSED = { reason: "CALLER_REFUSED" };
+
+test.for<[string, Sender, boolean]>([
+  ["its caller", ANN, true],
+  ["another caller", EVE, false],
+  ["the participant, for its caller", sender("pa", { askedBy: "ann", nodes: ["b", "a@1"] }), true],
+  ["the participant, for another caller", sender("pa", { askedBy: "eve", nodes: ["a"] }), false],
+  ["the participant, for itself", sender("pa", { nodes: ["a"] }), false],
+  ["another participant, for its caller", sender("pb", { askedBy: "ann", nodes: ["b"] }), false],
+  ["a participant with its caller's name, for another", sender("ann", { askedBy: "eve", nodes: ["a"] }), false],
+])("whether a transaction takes work from %s", async ([, by, isTaken]) => {
+  const stage = new Stage();
+  const told = await stage.work(stage.begin(), UPDATE, {}, by).catch((thrown: unknown) => thrown);
+  expect(told).toMatchObject(isTaken ? { kind: "done" } : REFUSED);
+  expect(stage.sent.map(({ caller }) => caller)).toEqual(isTaken ? ["ann"] : []);
+});
+
+test("a holder works under its own name, and can't commit", async () => {
+  const stage = new Stage();
+  const session = stage.begin({ initiator: "a" });
+  const ticket = await stage.ticket(session);
+  expect(stage.calls.parties.join(BOB, ticket)).toEqual({ transaction: session.id, participant: "a" });
+  expect(await stage.work(session, UPDATE, { ticket }, BOB)).toEqual({ kind: "done", result: RESULT });
+  await stage.work(session, ticketOperation(), { ticket, participant: "b" }, BOB);
+  expect(stage.sent.map(({ caller }) => caller)).toEqual(["ann", "bob", "bob"]);
+  await expect(stage.commit(session, {}, BOB)).rejects.toMatchObject(REFUSED);
+  await expect(stage.work(session, UPDATE, { ticket, last: true }, BOB)).rejects.toThrow("can begin its commit");
+});
+
+test("only the caller who has joined with a ticket works or leaves with it, and only the owner returns one", async () => {
+  const stage = new Stage();
+  const session = stage.begin();
+  const ticket = await stage.joined(session);
+  await expect(stage.work(session, UPDATE, { ticket }, EVE)).rejects.toMatchObject(REFUSED);
+  await expect(stage.calls.parties.leave(EVE, { ticket, failed: "" })).rejects.toMatchObject(REFUSED);
+  const unused = { ticket: await stage.ticket(session), failed: "", unused: true };
+  await expect(stage.calls.parties.leave(BOB, unused)).rejects.toMatchObject(REFUSED);
+});
+
+test("a ticket takes work only between its join and its leave, and only in its own transaction", async () => {
+  const stage = new Stage();
+  const [session, other] = [stage.begin(), stage.begin()];
+  const ticket = await stage.ticket(session);
+  await expect(stage.work(session, UPDATE, { ticket }, BOB)).rejects.toThrow("has not joined");
+  await expect(stage.calls.parties.leave(BOB, { ticket, failed: "" })).rejects.toThrow("Nobody has joined");
+  stage.calls.parties.join(BOB, ticket);
+  await expect(stage.work(other, UPDATE, { ticket }, BOB)).rejects.toThrow(`not for ${other.id}`);
+  await stage.calls.parties.leave(BOB, { ticket, failed: "" });
+  await expect(stage.work(session, UPDATE, { ticket }, BOB)).rejects.toThrow("has left");
+});
+
+test("nobody joins with a ticket that was not given, or whose transaction is not open", () => {
+  const stage = new Stage();
+  expect(() => stage.calls.parties.join(BOB, newTicket(stage.begin().id))).toThrow("no such ticket");
+  expect(() => stage.calls.parties.join(BOB, newTicket("c.0001.00000009"))).toThrow("is not open");
+});
+
+test("a join or a leave at another coordinator is refused as such", async () => {
+  const stage = new Stage();
+  const ticket = await stage.ticket(stage.begin());
+  stage.checks.mine.mockImplementation(refusing("INVALID_REQUEST"));
+  expect(() => stage.calls.parties.join(BOB, ticket)).toThrow("refused");
+  await expect(stage.calls.parties.leave(BOB, { ticket, failed: "" })).rejects.toMatchObject({
+    reason: "INVALID_REQUEST",
+  });
+});
+
+test.for([
+  ["aborted", "TIMEOUT", "TIMEOUT"],
+  ["aborting", "", "CANCELLED"],
+])("a holder that leaves a transaction that is %s is told why", async ([state, stored, reason]) => {
+  const stage = new Stage();
+  stage.queries.status.mockResolvedValue({ state, reason: stored, detail: "why" });
+  const left = await stage.calls.parties.leave(BOB, { ticket: newTicket("c.0001.00000009"), failed: "" });
+  expect(left).toEqual({ kind: "aborted", reason, detail: "why" });
+});
+
+test("a holder can't leave a transaction that has committed", async () => {
+  const leaving = new Stage().calls.parties.leave(BOB, { ticket: newTicket("c.0001.00000009"), failed: "" });
+  await expect(leaving).rejects.toMatchObject({ reason: "TICKET_REFUSED" });
+});
+
+test("any request of a holder after the abort is told the abort", async () => {
+  const stage = new Stage();
+  const session = stage.begin();
+  const ticket = await stage.joined(session);
+  stage.interactive.abort(session.id, () => undefined);
+  stage.queries.status.mockResolvedValue({ state: "aborted", reason: "CANCELLED", detail: "" });
+  for (const operation of [UPDATE, sql("SELECT", { native: "query" }), ticketOperation()])
+    for (const last of operation === UPDATE ? [false, true] : [false])
+      expect(await stage.work(session, operation, { ticket, last }, BOB)).toMatchObject({ kind: "aborted" });
+});
+
+test("a ticket is asked for in a call of its own, which is not the last work", async () => {
+  const stage = new Stage();
+  const session = stage.begin({ initiator: "a" });
+  for (const more of [{ last: true }, { operations: [UPDATE, ticketOperation()] }])
+    await expect(stage.work(session, ticketOperation(), more)).rejects.toThrow("a call of its own");
+  for (const operations of [[UPDATE, UPDATE], []])
+    expect(await stage.work(session, UPDATE, { operations })).toMatchObject({ kind: "done" });
+});
+
+/** A transaction in whose branch at `a` bob has changed the role. */
+async function withRole(stage: Stage, more: Parameters<typeof sql>[1] = {}) {
+  const session = stage.begin({ initiator: "a" });
+  const ticket = await stage.joined(session);
+  await stage.work(session, sql("SET LOCAL ROLE bob", more), { ticket }, BOB);
+  await settled(stage.calls.parties.leave(BOB, { ticket, failed: "" }));
+  return session;
+}
+
+test.for([false, true])("work under a holder's setting aborts, in that branch only; last: %s", async (last) => {
+  const stage = new Stage();
+  const session = await withRole(stage);
+  expect(await stage.work(session, UPDATE, { participant: "b" })).toMatchObject({ kind: "done" });
+  expect(await stage.work(session, UPDATE, { last })).toMatchObject({ kind: "aborted", reason: "STATEMENT_REFUSED" });
+  expect(stage.abandoned).toMatchObject([{ reason: "STATEMENT_REFUSED", participant: "a@1" }]);
+  expect(stage.runner.start).not.toHaveBeenCalled();
+});
+
+test("work that loses its branch is told that reason, and is not judged", async () => {
+  const stage = new Stage();
+  const session = await withRole(stage);
+  stage.reply = () => ({ reason: "CONFLICT", usable: false });
+  expect(await stage.work(session, UPDATE)).toMatchObject({ kind: "aborted", reason: "CONFLICT" });
+});
+
+test.for([
+  ["has run", "query", [], "aborted"],
+  ["was only described", "prepare", [], "done"],
+  ["has failed", "query", ["nemcon.error.1"], "done"],
+] as const)("whether a native statement counts that %s", async ([, native, columns, kind]) => {
+  const stage = new Stage();
+  const { reply } = stage;
+  const result = packResults([{ rowsAffected: 0, columns, rows: [] }]);
+  stage.reply = (sent) => (sent.operations[0]?.kind === "sql" ? result : reply(sent));
+  expect(await stage.work(await withRole(stage, { native }), UPDATE)).toMatchObject({ kind });
+});
+
+const CALL = { kind: "call", name: "reserve", arguments: {} } as const;
+const MESSAGE = { kind: "message", topic: "t", key: "", body: "1", delayMs: 0 } as const;
+
+test.for([
+  ["a statement", [MESSAGE, UPDATE], "aborted"],
+  ["a defined operation", [CALL], "aborted"],
+  ["only a message", [MESSAGE], "done"],
+] as const)("the caller's rollback over a holder that has sent %s", async ([, operations, kind]) => {
+  const stage = new Stage();
+  const session = stage.begin();
+  const ticket = await stage.joined(session);
+  await stage.work(session, sql("SAVEPOINT s"));
+  await stage.work(session, UPDATE, { ticket, operations }, BOB);
+  // The holder's work in another branch does not make this one forgotten.
+  await stage.work(session, UPDATE, { ticket, participant: "b" }, BOB);
+  expect(await stage.work(session, sql("ROLLBACK TO s"))).toMatchObject({ kind });
+});
+
+test("statements are not judged in a branch in which only the caller has worked", async () => {
+  const stage = new Stage();
+  expect(await stage.work(stage.begin(), sql("ROLLBACK TO unknown"))).toMatchObject({ kind: "done" });
+});

@@ -1,0 +1,176 @@
+/** The life of a ticket: given, joined, left, returned or failed, and what the commit needs (protocols §A.18). */
+
+import { expect, test } from "vitest";
+import { UNUSED_SPARE } from "../../../../coordinator/transactions/status.ts";
+import { hashOfTicket, packResults, ticketOperation, unpackResults } from "../../../../runtime/values/index.ts";
+import type { LeaveRequest } from "../../../../service/index.ts";
+import { COMMITTED, IDLE_MS, sender, settled, sql, Stage } from "./stage.ts";
+
+const BOB = sender("bob");
+const notJoined = (text: string) => ({
+  answer: { outcome: "aborted", reason: "NOT_JOINED", detail: expect.stringContaining(text), participant: "a@1" },
+});
+const leave = (stage: Stage, ticket: string, more: Partial<LeaveRequest> = {}, by = BOB) =>
+  settled(stage.calls.parties.leave(by, { ticket, failed: "", ...more }));
+const giveBack = (stage: Stage, ticket: string, spare = false) =>
+  leave(stage, ticket, { unused: true, spare }, sender("ann"));
+const releases = (stage: Stage) =>
+  stage.sent.filter(({ operations: [first] }) => first?.kind === "ticket" && first.act === "release");
+
+function setUp(joinsInSql = false) {
+  const stage = new Stage();
+  stage.joinsInSql = joinsInSql;
+  return { stage, session: stage.begin() };
+}
+
+test("a ticket is the one value in the column `ticket`", async () => {
+  const { stage, session } = setUp();
+  const { result } = (await stage.work(session, ticketOperation())) as { result: Uint8Array };
+  const rows = [[expect.stringContaining(`${session.id}~`)]];
+  expect(unpackResults(result)).toMatchObject([{ rowsAffected: 1, columns: ["ticket"], rows }]);
+});
+
+test("tickets are numbered at each participant, and one that nobody has joined with aborts the commit", async () => {
+  const { stage, session } = setUp();
+  for (const participant of ["b", "b", "a"]) await leave(stage, await stage.joined(session, "bob", participant));
+  await stage.ticket(session);
+  expect(await stage.commit(session)).toMatchObject(notJoined("a: Nobody joined with ticket 2."));
+});
+
+test("a ticket that can be joined in SQL is left to its participant's vote", async () => {
+  const { stage, session } = setUp(true);
+  await stage.ticket(session);
+  expect(await stage.commit(session)).toMatchObject({ answer: COMMITTED });
+});
+
+test.for([
+  ["no result", []],
+  ["no row", [{ rowsAffected: 0, columns: [], rows: [] }]],
+] as const)("a participant that answers with %s takes no join in SQL", async ([, results]) => {
+  const { stage, session } = setUp();
+  stage.reply = () => packResults(results);
+  await stage.ticket(session);
+  expect(await stage.commit(session)).toMatchObject(notJoined("Nobody joined"));
+});
+
+test.for([false, true])("a holder that has not left aborts the commit; joins in SQL: %s", async (joinsInSql) => {
+  const { stage, session } = setUp(joinsInSql);
+  await stage.joined(session);
+  expect(await stage.commit(session)).toMatchObject(notJoined("ticket 1 has not left"));
+});
+
+test("a ticket that its participant has refused is not waited for", async () => {
+  const { stage, session } = setUp();
+  stage.reply = () => ({ reason: "STATEMENT_REFUSED", usable: true });
+  await expect(stage.ticket(session)).rejects.toMatchObject({ reason: "OPERATION_FAILED" });
+  expect(await stage.commit(session)).toMatchObject({ answer: COMMITTED });
+});
+
+test.for([false, true])("a second join aborts; the first holder has left: %s", async (hasLeft) => {
+  const { stage, session } = setUp();
+  const ticket = await stage.joined(session);
+  if (hasLeft) await leave(stage, ticket);
+  expect(() => stage.calls.parties.join(BOB, ticket)).toThrow("joined before");
+  expect(stage.abandoned).toMatchObject([{ reason: "NOT_JOINED", participant: "a@1" }]);
+});
+
+test("a join and a leave each start the idle timeout anew", async () => {
+  const { stage, session } = setUp();
+  const ticket = await stage.ticket(session);
+  await stage.timeline.run(IDLE_MS - 1);
+  stage.calls.parties.join(BOB, ticket);
+  await stage.timeline.run(2 * IDLE_MS - 2);
+  await leave(stage, ticket);
+  await stage.timeline.run(3 * IDLE_MS - 3);
+  expect(stage.abandoned).toEqual([]);
+});
+
+test.for([
+  [true, true, 1],
+  [true, false, 0],
+  [false, true, 0],
+] as const)(
+  "joins in SQL: %s, has worked: %s; two leaves release the ticket %i times",
+  async ([inSql, works, count]) => {
+    const { stage, session } = setUp(inSql);
+    const ticket = await stage.joined(session);
+    if (works) await stage.work(session, sql("UPDATE"), { ticket }, BOB);
+    expect([await leave(stage, ticket), await leave(stage, ticket)]).toEqual([null, null]);
+    const release = { to: "a@1", caller: "ann", operations: [{ hash: hashOfTicket(ticket) }] };
+    expect(releases(stage)).toMatchObject(Array.from({ length: count }, () => release));
+    expect(await stage.commit(session)).toMatchObject({ answer: COMMITTED });
+  },
+);
+
+test.for([false, true])("an unused ticket is returned, and released if it joins in SQL: %s", async (joinsInSql) => {
+  const { stage, session } = setUp(joinsInSql);
+  expect(await giveBack(stage, await stage.ticket(session))).toBeNull();
+  expect(releases(stage)).toHaveLength(Number(joinsInSql));
+  expect(await stage.commit(session)).toMatchObject({ answer: COMMITTED });
+});
+
+test.for(["leaves", "returns"])("who %s a ticket is told if its release aborts", async (how) => {
+  const { stage, session } = setUp(true);
+  const ticket = await (how === "leaves" ? stage.joined(session) : stage.ticket(session));
+  if (how === "leaves") await stage.work(session, sql("UPDATE"), { ticket }, BOB);
+  stage.reply = () => ({ reason: "BRANCH_LOST", usable: false });
+  expect(await (how === "leaves" ? leave : giveBack)(stage, ticket)).toMatchObject({ reason: "BRANCH_LOST" });
+});
+
+test("a spare ends when it is returned whole, and goes on when one ticket is", async () => {
+  const stage = new Stage();
+  const session = stage.begin({ spare: true });
+  const ticket = await stage.ticket(session);
+  expect(await leave(stage, ticket, { unused: true }, sender("ann"))).toBeNull();
+  expect(await giveBack(stage, ticket, true)).toMatchObject({ kind: "aborted", detail: UNUSED_SPARE.detail });
+  expect(stage.abandoned).toEqual([UNUSED_SPARE]);
+});
+
+test.for([false, true])("a holder's failure aborts, whatever it says of `unused`: %s", async (unused) => {
+  const { stage, session } = setUp();
+  const ticket = await stage.joined(session);
+  const cause = { reason: "NOT_JOINED", detail: "a: The call with its ticket failed: no stock" };
+  expect(await leave(stage, ticket, { failed: "no stock", unused })).toEqual({ kind: "aborted", ...cause });
+  expect(stage.abandoned).toEqual([{ ...cause, participant: "a@1" }]);
+});
+
+test("a failure is stored without the ticket's secret, and with at most 600 characters", async () => {
+  const { stage, session } = setUp();
+  const ticket = await stage.ticket(session);
+  await stage.work(session, ticketOperation(`${ticket} ${"x".repeat(700)}`));
+  const failure = `${session.id}~… `.padEnd(600, "x");
+  expect(stage.sent.at(-1)).toMatchObject({ to: "a@1", caller: "ann", operations: [{ act: "fail", failure }] });
+  expect(stage.abandoned).toMatchObject([{ detail: `a: The call with its ticket failed: ${failure}` }]);
+});
+
+test.for([true, false])("a failure names its participant's last ticket only if it was joined: %s", async (isJoined) => {
+  const { stage, session } = setUp();
+  await stage.joined(session);
+  const last = await (isJoined ? stage.joined(session) : stage.ticket(session));
+  await stage.joined(session, "bob", "b");
+  await stage.work(session, ticketOperation("500"));
+  expect(stage.sent.at(-1)?.operations).toMatchObject([{ act: "fail", hash: isJoined ? hashOfTicket(last) : "" }]);
+});
+
+test("a reported conflict aborts as one, without a question to the participant", async () => {
+  const { stage, session } = setUp();
+  expect(await stage.work(session, ticketOperation("CONFLICT 40001"))).toMatchObject({ reason: "CONFLICT" });
+  expect([stage.sent, stage.abandoned]).toMatchObject([[], [{ reason: "CONFLICT", participant: "a@1" }]]);
+});
+
+test.for([
+  ["knows why, its reason counts", false, "CONFLICT"],
+  ["refuses the question, the transaction still aborts", true, "NOT_JOINED"],
+] as const)("if the participant of a failed call %s", async ([, usable, reason]) => {
+  const { stage, session } = setUp();
+  stage.reply = () => ({ reason: "CONFLICT", usable });
+  expect(await stage.work(session, ticketOperation("500"))).toMatchObject({ kind: "aborted", reason });
+  expect(stage.abandoned).toMatchObject([{ reason }]);
+});
+
+test("a transaction that has ended is not aborted again", async () => {
+  const { stage, session } = setUp();
+  await stage.commit(session);
+  await stage.interactive.tickets.fail(session, { participant: "a@1", giver: "ann" }, "CONFLICT");
+  expect(stage.abandoned).toEqual([]);
+});
