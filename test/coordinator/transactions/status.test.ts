@@ -1,0 +1,57 @@
+/** The status that users see of a session, of a kept outcome, and of an engine's answer. */
+
+import { expect, test } from "vitest";
+import type { Session } from "../../../coordinator/transactions/sessions.ts";
+import {
+  READ,
+  statusOfAnswer,
+  statusOfClosed,
+  statusOfSession,
+  UNUSED_SPARE,
+} from "../../../coordinator/transactions/status.ts";
+import { purposeOf, type Answer } from "../../../protocols/index.ts";
+import { ABORTED, COMMITTED, fake, refusalOf, row } from "./fakes.ts";
+
+const BLANK = { transaction: "t", reason: "", detail: "", startedAt: null, endedAt: null, settled: false };
+
+test("a session is active since its start, at the participants that have had work", () => {
+  const session = fake<Session>({ id: "t", protocol: "2pc", sinceMs: 5, branches: new Map([["P1", {}]]) });
+  const expected = { ...BLANK, protocol: "2pc", state: "active", participants: ["P1"], startedAt: new Date(5) };
+  expect(statusOfSession(session)).toEqual(expected);
+});
+
+test.each([
+  [row("committed"), { state: "committed" }],
+  [row("read-only"), { state: "committed" }],
+  [row("aborted", { detail: "no" }), { state: "aborted", reason: "CONSTRAINT", detail: "no" }],
+  [row("heuristic", { until: "acknowledged" }), { state: "heuristic" }],
+  [row("heuristic"), { state: "heuristic", settled: true }],
+])("the outcome %j is shown as %j", (closed, shown) => {
+  const expected = { ...BLANK, protocol: "2pc", participants: ["P1", "P2"], endedAt: new Date(9), ...shown };
+  expect(statusOfClosed("t", "2pc", closed, 9)).toEqual(expected);
+});
+
+test.each<[Answer, object]>([
+  [COMMITTED, { state: "committed" }],
+  [{ ...COMMITTED, heuristic: true }, { state: "heuristic" }],
+  [ABORTED, { state: "aborted", reason: "CONSTRAINT", detail: "no" }],
+  [
+    { outcome: "pending", state: "preparing", participants: ["P1"] },
+    { state: "preparing", participants: ["P1"] },
+  ],
+  [
+    { outcome: "pending", state: "in-doubt", participants: [], waitingFor: "A1" },
+    { state: "in-doubt", detail: "A1" },
+  ],
+  [{ outcome: "forgotten" }, { state: "forgotten" }],
+])("the answer %j is shown as %j", (answer, shown) => {
+  expect(statusOfAnswer("t", answer)).toEqual({ ...BLANK, protocol: "", participants: [], ...shown });
+});
+
+test.each(["not-mine", "unknown"] as const)("the answer %s has no status", (outcome) => {
+  expect(refusalOf(() => statusOfAnswer("t", { outcome }))?.reason).toBe("UNKNOWN_TRANSACTION");
+});
+
+test("the ends of a read and of an unused spare say what they were", () => {
+  expect([READ, UNUSED_SPARE].map(({ detail }) => purposeOf("aborted", detail).kind)).toEqual(["read", "spare"]);
+});
