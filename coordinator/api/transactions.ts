@@ -256,9 +256,10 @@ export class LocalTransactions implements TransactionService {
     return this.options.lockHolder(node, { ...request, timeoutMs }, identity ?? "");
   }
 
-  private senderOf({ identity, askedBy = null, leftMs }: Caller): Sender {
+  private senderOf(caller: Caller): Sender {
+    const { identity, askedBy = null } = caller;
     const nodes = (askedBy !== null && identity && this.options.nodesOf?.(identity)) || [];
-    return { identity: identity ?? "", askedBy, nodes, leftMs };
+    return new CallerAsSender(caller, askedBy, nodes);
   }
 
   /**
@@ -313,6 +314,25 @@ export class LocalTransactions implements TransactionService {
       "MESSAGE_TOO_LARGE",
       `The branch of ${participant} has ${work.length} bytes, and it may have at most ${limits.messageBytes}. Split the transaction.`,
     );
+  }
+}
+
+/** A class, since V8 is slow to make objects with getters of their own. */
+class CallerAsSender implements Sender {
+  readonly identity: string;
+  readonly askedBy: string | null;
+  readonly nodes: readonly string[];
+  private readonly caller: Caller;
+
+  constructor(caller: Caller, askedBy: string | null, nodes: readonly string[]) {
+    this.caller = caller;
+    this.identity = caller.identity ?? "";
+    this.askedBy = askedBy;
+    this.nodes = nodes;
+  }
+
+  get leftMs(): number {
+    return this.caller.leftMs;
   }
 }
 

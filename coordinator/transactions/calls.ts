@@ -56,7 +56,7 @@ export interface Sender {
   readonly askedBy: string | null;
   /** The nodes for which it speaks when it passes a request on. */
   readonly nodes: readonly string[];
-  /** How long it waits for an answer, in milliseconds. */
+  /** How long it still waits for an answer, in milliseconds. It shrinks, so each step reads it anew. */
   readonly leftMs: number;
 }
 

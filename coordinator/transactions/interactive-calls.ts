@@ -50,7 +50,7 @@ export class InteractiveCalls {
    * @throws NemconError
    */
   async begin(
-    { identity, leftMs }: Sender,
+    sender: Sender,
     protocol: string,
     call: BeginCall,
     invited: readonly NodeId[] = [],
@@ -62,10 +62,10 @@ export class InteractiveCalls {
         "TOO_MANY_OPERATIONS",
         `The begin asks for ${invited.length} tickets, and a transaction may have at most ${limits.ticketsPerTransaction}.`,
       );
-    const found = key === null || keyAt !== "" ? null : await this.keys.find(key, leftMs);
+    const found = key === null || keyAt !== "" ? null : await this.keys.find(key, sender);
     if (found !== null) return found;
-    const opened = { kind: "opened", ...interactive.begin(protocol, { ...call, caller: identity }) } as const;
-    const taken = key === null || keyAt === "" ? null : await this.keys.take(opened.id, key, keyAt, leftMs);
+    const opened = { kind: "opened", ...interactive.begin(protocol, { ...call, caller: sender.identity }) } as const;
+    const taken = key === null || keyAt === "" ? null : await this.keys.take(opened.id, key, keyAt, sender);
     if (taken !== null) return taken;
     const session = sessions.get(opened.id);
     if (invited.length === 0 || session === undefined) return { ...opened, tickets: null };
@@ -75,7 +75,7 @@ export class InteractiveCalls {
     if (given.kind !== "aborted") return { ...opened, tickets: ticketsIn(given.result) };
     const { reason, detail } = given;
     const answer = { outcome: "aborted", reason, detail, participant: null } as const;
-    const earlier = await this.keys.insteadOfAbort(place, reason, leftMs);
+    const earlier = await this.keys.insteadOfAbort(place, reason, sender);
     return { ...opened, tickets: earlier ?? { kind: "own", transaction: session.id, answer } };
   }
 
@@ -88,7 +88,7 @@ export class InteractiveCalls {
     if (executed === null || executed.kind === "done") return executed;
     const ending = executed.kind === "ended" ? executed.answer : { outcome: executed.kind, ...executed };
     if (ending.outcome !== "aborted") return executed;
-    return (await this.keys.insteadOfAbort(place, ending.reason, sender.leftMs)) ?? executed;
+    return (await this.keys.insteadOfAbort(place, ending.reason, sender)) ?? executed;
   }
 
   /** @returns null: `bounded` has ended the wait for the outcome @throws NemconError */
@@ -106,6 +106,6 @@ export class InteractiveCalls {
     if (answer === null) return null;
     const own = { kind: "own", transaction, answer } as const;
     if (answer.outcome !== "aborted") return own;
-    return (await this.keys.insteadOfAbort(place, answer.reason, sender.leftMs)) ?? own;
+    return (await this.keys.insteadOfAbort(place, answer.reason, sender)) ?? own;
   }
 }

@@ -9,6 +9,7 @@ import type { Engine, Scheduler } from "../../runtime/engine/index.ts";
 import { aborts, NemconError, reasonForAbort } from "../../runtime/errors/index.ts";
 import { limits, packWork, withHeading, type TransactionKey } from "../../runtime/values/index.ts";
 import type { AppliedAnswers } from "./applied-answers.ts";
+import type { Sender } from "./calls.ts";
 import type { InteractiveTransactions } from "./interactive.ts";
 import { KeySearch } from "./key-search.ts";
 import type { KeyedSubmits, UsedKey } from "./keyed.ts";
@@ -41,6 +42,8 @@ export interface InteractiveKeysOptions {
   readonly linkedParticipants: () => readonly NodeId[];
 }
 
+type Waiting = Pick<Sender, "leftMs">;
+
 const NO_WORK = packWork([]);
 const KEY_AGAIN_MS = 100;
 /** How long a participant is waited for at most, when it is asked for a key. */
@@ -65,11 +68,11 @@ export class InteractiveKeys {
   }
 
   /** Looks for a key without a home, before its transaction begins. @returns null: no participant knows it in time */
-  async find(key: TransactionKey, leftMs: number): Promise<KeyOutcome | null> {
+  async find(key: TransactionKey, caller: Waiting): Promise<KeyOutcome | null> {
     const { services, linkedParticipants } = this.options;
     const linked = linkedParticipants().map((node) => services.serviceOf(node));
-    const used = await this.search.find(key, linked);
-    return used && this.committedWith(used, leftMs);
+    const used = await this.unlessStopped(key, this.search.find(key, linked));
+    return used && this.committedWith(used, caller);
   }
 
   /**
@@ -78,16 +81,16 @@ export class InteractiveKeys {
    * @returns the outcome of an earlier transaction with the key; then this one has aborted
    * @throws NemconError if it is not known now whether the key was used
    */
-  async take(id: TransactionId, key: TransactionKey, home: NodeId, leftMs: number): Promise<KeyOutcome | null> {
+  async take(id: TransactionId, key: TransactionKey, home: NodeId, caller: Waiting): Promise<KeyOutcome | null> {
     const { sessions, interactive } = this.options;
-    const timeoutMs = Math.max(1, Math.floor(Math.min(leftMs, ASKING_MS)));
+    const timeoutMs = Math.max(1, Math.floor(Math.min(caller.leftMs, ASKING_MS)));
     const taken = await interactive.execute(id, home, NO_WORK, timeoutMs).catch((thrown: unknown) => {
       if (sessions.get(id) !== undefined) interactive.abort(id, () => undefined);
       throw thrown;
     });
     if (taken.kind !== "aborted") return null;
-    const used = await this.recall(key, [home], leftMs);
-    if (used !== null) return this.committedWith(used, leftMs);
+    const used = await this.recall(key, [home], caller);
+    if (used !== null) return this.committedWith(used, caller);
     // After a refusal that lasts, such as KEY_EXPIRED, the transaction's first call gets that outcome.
     if (aborts[taken.reason]?.retryable === false && taken.reason !== "KEY_USED") return null;
     const message = `${home} could not give the key "${key.key}" to a new transaction: ${taken.detail}`;
@@ -115,11 +118,11 @@ export class InteractiveKeys {
    *
    * @returns null: the abort is the answer
    */
-  async insteadOfAbort(place: KeyPlace | null, reason: AbortReason, leftMs: number): Promise<KeyOutcome | null> {
+  async insteadOfAbort(place: KeyPlace | null, reason: AbortReason, caller: Waiting): Promise<KeyOutcome | null> {
     if (place === null || reason === "CONFLICT") return null;
     try {
-      const used = await this.recallAfterAbort(place, leftMs);
-      return used && (await this.committedWith(used, leftMs));
+      const used = await this.recallAfterAbort(place, caller);
+      return used && (await this.committedWith(used, caller));
     } catch (thrown) {
       if (!NemconError.is(thrown)) throw thrown;
       const answer = {
@@ -154,39 +157,48 @@ export class InteractiveKeys {
    * The transaction that has just aborted may still hold the key, and a participant with a short `lockWaitMs` does not wait
    * for it. Without another question each run would hide the cause of its abort behind KEY_IN_PROGRESS.
    */
-  private async recallAfterAbort({ key, participants }: KeyPlace, leftMs: number): Promise<UsedKey | null> {
+  private async recallAfterAbort({ key, participants }: KeyPlace, caller: Waiting): Promise<UsedKey | null> {
     const { scheduler } = this.options;
+    const late = Promise.withResolvers<void>();
     let isLate = false;
-    const timer = scheduler.after(Math.min(RELEASE_MS.longest, leftMs / 4), () => (isLate = true));
+    const timer = scheduler.after(Math.max(0, Math.min(RELEASE_MS.longest, caller.leftMs / 4)), () => {
+      isLate = true;
+      late.resolve();
+    });
     try {
       for (let pauseMs: number = RELEASE_MS.first; ; pauseMs *= 2) {
         try {
-          return await this.recall(key, participants, leftMs);
+          return await this.recall(key, participants, caller);
         } catch (thrown) {
           if (isLate || !NemconError.is(thrown, "OVERLOADED")) throw thrown;
         }
-        await new Promise<void>((resolve) => void scheduler.after(pauseMs, resolve));
+        const paused = new Promise<void>((resolve) => void scheduler.after(pauseMs, resolve));
+        await this.unlessStopped(key, Promise.race([paused, late.promise]));
       }
     } finally {
       timer.cancel();
     }
   }
 
-  /** What an earlier transaction has left under the key. @throws NemconError if that is not known in time, or before the server stops */
-  private recall(key: TransactionKey, participants: readonly NodeId[], leftMs: number): Promise<UsedKey | null> {
+  /** What an earlier transaction has left under the key. @throws NemconError if that is not known in time */
+  private recall(key: TransactionKey, participants: readonly NodeId[], caller: Waiting): Promise<UsedKey | null> {
+    return this.unlessStopped(key, this.options.keyed.recall(key, participants, Math.min(caller.leftMs, ASKING_MS)));
+  }
+
+  /** The timers of a node that has stopped never fire. @throws NemconError SHUTTING_DOWN */
+  private unlessStopped<T>({ key }: TransactionKey, waiting: Promise<T>): Promise<T> {
     const { promise: stopped, reject } = Promise.withResolvers<never>();
     const fail = (): void =>
-      reject(new NemconError("SHUTTING_DOWN", `It was not known whether the key "${key.key}" was used.`));
+      reject(new NemconError("SHUTTING_DOWN", `It was not known whether the key "${key}" was used.`));
     this.asking.add(fail);
-    const recalled = this.options.keyed.recall(key, participants, Math.min(leftMs, ASKING_MS));
-    return Promise.race([recalled, stopped]).finally(() => this.asking.delete(fail));
+    return Promise.race([waiting, stopped]).finally(() => this.asking.delete(fail));
   }
 
   /** One participant knows the earlier transaction, and others may not have committed it yet. */
-  private committedWith({ transaction, results, value }: UsedKey, leftMs: number): Promise<KeyOutcome> {
+  private committedWith({ transaction, results, value }: UsedKey, caller: Waiting): Promise<KeyOutcome> {
     const committed = { outcome: "committed", results, heuristic: false } as const;
     return new Promise((resolve) =>
-      this.options.applied.passAgain(transaction, committed, undefined, leftMs / 2, (answer) =>
+      this.options.applied.passAgain(transaction, committed, undefined, caller.leftMs / 2, (answer) =>
         resolve({ kind: "key", transaction, answer, value }),
       ),
     );

@@ -155,7 +155,7 @@ test("a server that stops does not keep a caller waiting for a participant", asy
   const stage = new Stage();
   stage.keyed.recall.mockReturnValue(new Promise(() => undefined));
   const { keys } = stage.calls;
-  const asking = keys.insteadOfAbort(keys.placeOf(stage.begin({ key: KEY }).id), "TIMEOUT", 4_000);
+  const asking = keys.insteadOfAbort(keys.placeOf(stage.begin({ key: KEY }).id), "TIMEOUT", { leftMs: 4_000 });
   keys.stopAsking();
   expect(await settled(asking)).toMatchObject({ answer: { reason: "KEY_IN_PROGRESS" } });
 });
