@@ -7,7 +7,7 @@ export interface Area {
   readonly tests: readonly string[];
 }
 
-const machines = ["test/runtime/engine/{*,cluster/*,locks/*}.test.ts", "test/coordinator/ids"];
+const machines = ["test/runtime/engine", "test/coordinator/ids"];
 const databases = "test/integration/databases";
 
 /** Long tests of other code, which no area runs: each mutant that survives would cost all their time. */
@@ -23,7 +23,8 @@ export const areas: Readonly<Record<string, Area>> = {
     tests: [
       "test/runtime/engine",
       "test/participant/unforced-votes.test.ts",
-      "test/coordinator/{ids/*,failures}.test.ts",
+      "test/coordinator/ids",
+      "test/coordinator/failures.test.ts",
       "test/protocols/two-phase",
     ],
   },
