@@ -219,7 +219,7 @@ class SqlResource implements Resource {
     const { isNoted, unnoted } = this.branches.get(id) ?? NOTHING;
     const note = sql("INSERT INTO done VALUES (?, ?)", [id, [...unnoted, work].join("; ")]);
     const done = operations(work).flatMap((operation) => statementsOf(id, operation));
-    const packed = packWork(isNoted || mayChange(work) ? [...done, note] : done);
+    const packed = packWork((isNoted && work !== "") || mayChange(work) ? [...done, note] : done);
     return { ...request, work: heading.kind === "none" ? packed : withHeading(heading, packed) };
   }
 
