@@ -517,7 +517,7 @@ members:
     OperationFunction:
       (type): "@OperationFunction"
     Participant:
-      (type): "@OfferedParticipant"
+      (type): "@Participant"
     Restored:
       (type): "@Restored"
     RunningParticipant:
@@ -779,7 +779,7 @@ members:
           (Promise): "@SimulatedCluster"
   nemcon/coordinator:
     Coordinator:
-      (type): "@OfferedCoordinator"
+      (type): "@EmbeddedCoordinator"
     RunningCoordinator:
       (type): "@RunningCoordinator"
     ServeCoordinator:
@@ -1548,6 +1548,117 @@ definitions:
       (takes): {}
       (result):
         (Promise): unknown
+  EmbeddedCoordinator:
+    submit:
+      (takes):
+        parameter 1: "@SubmitCall"
+        parameter 2: "@OnOutcome"
+      (result): string
+    begin:
+      (takes):
+        parameter 1: string
+        parameter 2?: number
+        parameter 3?: string
+      (result):
+        id: string
+        protocol: "@ProtocolName"
+        idleMs: number
+        began: number
+    execute:
+      (takes):
+        parameter 1: string
+        parameter 2: string
+        parameter 3: Uint8Array
+        parameter 4: number
+        parameter 5?: boolean
+      (result):
+        (Promise): "@ExecutedWork"
+    commit:
+      (takes):
+        parameter 1: string
+        parameter 2: number
+        parameter 3: "@OnOutcome"
+      (result): unknown
+    abort:
+      (takes):
+        parameter 1: string
+        parameter 2: "@OnOutcome"
+      (result): unknown
+    status:
+      (takes):
+        parameter 1: string
+      (result):
+        (Promise): "@TimedStatus"
+    list:
+      (takes):
+        parameter 1: string
+        parameter 2: number
+        parameter 3: string
+      (result):
+        next: string
+        transactions:
+          (item): "@TimedStatus"
+    missing:
+      (takes):
+        parameter 1: string
+      (result): string
+    openNow:
+      (takes): {}
+      (result):
+        (item): "@TimedStatus"
+    watch:
+      (takes):
+        parameter 1:
+          (takes):
+            parameter 1: "@TimedStatus"
+          (result): unknown
+      (result):
+        (takes): {}
+        (result): unknown
+    recent: object
+    downNodes: object
+    notices: object
+    promises: object
+    reconfigure:
+      (takes):
+        parameter 1:
+          (item): "@AcceptorAddress"
+        parameter 2: string
+      (result): boolean
+    keptGroups:
+      (takes): {}
+      (result):
+        (item): "@KeptGroup"
+    checkReconfigurable:
+      (takes): {}
+      (result): unknown
+    linkedParticipants:
+      (takes): {}
+      (result):
+        (item): string
+    isDown:
+      (takes):
+        parameter 1: string
+      (result): boolean
+    retireParticipant:
+      (takes):
+        parameter 1: string
+        parameter 2: string
+      (result): unknown
+    metrics:
+      (takes): {}
+      (result):
+        (item): "@Metric"
+    refusals:
+      (takes): {}
+      (result): "@Refusals | null"
+    drain:
+      (takes): {}
+      (result):
+        (Promise): unknown
+    close:
+      (takes): {}
+      (result): unknown
   EmbeddedParticipant:
     probes?: string
     links?:
@@ -2068,131 +2179,6 @@ definitions:
     code: "@Code"
     exitCode: "@ExitCode"
     retryable: boolean
-  OfferedCoordinator:
-    recent: object
-    downNodes: object
-    notices: object
-    promises: object
-    reconfigure:
-      (takes):
-        parameter 1:
-          (item): "@AcceptorAddress"
-        parameter 2: string
-      (result): boolean
-    keptGroups:
-      (takes): {}
-      (result):
-        (item): "@KeptGroup"
-    checkReconfigurable:
-      (takes): {}
-      (result): unknown
-    linkedParticipants:
-      (takes): {}
-      (result):
-        (item): string
-    isDown:
-      (takes):
-        parameter 1: string
-      (result): boolean
-    retireParticipant:
-      (takes):
-        parameter 1: string
-        parameter 2: string
-      (result): unknown
-    metrics:
-      (takes): {}
-      (result):
-        (item): "@Metric"
-    refusals:
-      (takes): {}
-      (result): "@Refusals | null"
-    drain:
-      (takes): {}
-      (result):
-        (Promise): unknown
-    close:
-      (takes): {}
-      (result): unknown
-    submit:
-      (takes):
-        parameter 1: "@SubmitCall"
-        parameter 2: "@OnOutcome"
-      (result): string
-    begin:
-      (takes):
-        parameter 1: string
-        parameter 2?: number
-        parameter 3?: string
-      (result):
-        id: string
-        protocol: "@ProtocolName"
-        idleMs: number
-        began: number
-    execute:
-      (takes):
-        parameter 1: string
-        parameter 2: string
-        parameter 3: Uint8Array
-        parameter 4: number
-        parameter 5?: boolean
-      (result):
-        (Promise): "@ExecutedWork"
-    commit:
-      (takes):
-        parameter 1: string
-        parameter 2: number
-        parameter 3: "@OnOutcome"
-      (result): unknown
-    abort:
-      (takes):
-        parameter 1: string
-        parameter 2: "@OnOutcome"
-      (result): unknown
-    status:
-      (takes):
-        parameter 1: string
-      (result):
-        (Promise): "@TimedStatus"
-    list:
-      (takes):
-        parameter 1: string
-        parameter 2: number
-        parameter 3: string
-      (result):
-        next: string
-        transactions:
-          (item): "@TimedStatus"
-    missing:
-      (takes):
-        parameter 1: string
-      (result): string
-    openNow:
-      (takes): {}
-      (result):
-        (item): "@TimedStatus"
-    watch:
-      (takes):
-        parameter 1:
-          (takes):
-            parameter 1: "@TimedStatus"
-          (result): unknown
-      (result):
-        (takes): {}
-        (result): unknown
-  OfferedParticipant:
-    votes: object | undefined
-    drain:
-      (takes): {}
-      (result):
-        (Promise): unknown
-    prepared: number
-    close:
-      (takes): {}
-      (result): unknown
-    branches:
-      (takes): {}
-      (result):
-        (item): "@BranchStatus"
   OnOutcome:
     (takes):
       parameter 1: "@Answer"
@@ -2307,6 +2293,20 @@ definitions:
   ParkedPlace:
     position: number
     consumer: string
+  Participant:
+    votes: object | undefined
+    drain:
+      (takes): {}
+      (result):
+        (Promise): unknown
+    prepared: number
+    close:
+      (takes): {}
+      (result): unknown
+    branches:
+      (takes): {}
+      (result):
+        (item): "@BranchStatus"
   ParticipantConfig:
     probes: string
     links:
@@ -2472,7 +2472,7 @@ definitions:
         (result):
           (item): generic
   RunningCoordinator:
-    coordinator: "@OfferedCoordinator"
+    coordinator: "@EmbeddedCoordinator"
     address: string
     localAddress: null | string
     ready:
@@ -2484,7 +2484,7 @@ definitions:
     node: string
     incarnation: number
   RunningParticipant:
-    participant: "@OfferedParticipant"
+    participant: "@Participant"
     address: string
     localAddress: null | string
     ready:
@@ -2516,6 +2516,10 @@ definitions:
         parameter 2: string
       (result): unknown
   ServeParticipantOptions:
+    onFatal?:
+      (takes):
+        parameter 1: "@NemconError"
+      (result): never
     onNotReady?:
       (takes):
         parameter 1: "@Misconfiguration"
@@ -2536,10 +2540,6 @@ definitions:
                 (any key): "@PlainParameter"
     log?: "@Log"
     software?: string
-    onFatal?:
-      (takes):
-        parameter 1: "@NemconError"
-      (result): never
     isBesideApplication?: boolean = false
     localListen?: string
     address?: string
