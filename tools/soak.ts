@@ -10,7 +10,7 @@ import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { runJob } from "./soak/job.ts";
-import { kindsIn, Turns, type Job } from "./soak/work.ts";
+import { kindsIn, Turns, type Turn } from "./soak/work.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const { values } = parseArgs({ options: { minutes: { type: "string", default: "10" }, seed: { type: "string" } } });
@@ -40,8 +40,8 @@ function say(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-/** @returns how long it took, in milliseconds */
-async function run(kind: string, job: Job): Promise<number> {
+async function run(turn: Turn): Promise<void> {
+  const { kind, job } = turn;
   const beganMs = performance.now();
   const { result, output } = await runJob(root, job, over);
   const ms = performance.now() - beganMs;
@@ -51,18 +51,17 @@ async function run(kind: string, job: Job): Promise<number> {
     failures.push(`${output}\nThis failed. To repeat it: ${job.command}`);
     given.abort();
   }
-  return ms;
+  turn.end(ms, result === "passed");
 }
 
 async function work(): Promise<void> {
-  while (!over.aborted) {
-    const turn = turns.next();
-    turn.end(await run(turn.kind, turn.job));
-  }
+  while (!over.aborted) await run(turns.next());
 }
 
 say(`A soak of ${minutes} minutes, --seed ${seed}`);
 await Promise.all(Array.from({ length: AT_ONCE }, work));
+const missed = turns.missed.map(({ command }) => `\n  ${command}`).join("");
+say(missed === "" ? "Every long simulation has passed." : `The soak ended before these simulations passed:${missed}`);
 for (const failure of failures) say(failure);
 say(`Jobs that passed: ${Array.from(passed, ([kind, count]) => `${kind} ${count}`).join(", ")}`);
 say(`${[...passed.values()].reduce((sum, count) => sum + count)} passed, ${failures.length} failed`);

@@ -42,7 +42,7 @@ function turnsFrom(seed: number, count: number, msOf: (kind: string) => number =
   const turns = new Turns(kinds, seed);
   return Array.from({ length: count }, () => {
     const turn = turns.next();
-    turn.end(msOf(turn.kind));
+    turn.end(msOf(turn.kind), true);
     return { kind: turn.kind, command: turn.job.command };
   });
 }
@@ -71,7 +71,7 @@ function endedInHalfAnHour(seed: number, minutesOf: (kind: string) => number): s
   for (let running = [begin(0), begin(0), begin(0)]; ;) {
     const [first, ...others] = running.toSorted((a, b) => a.endsAt - b.endsAt);
     if (first === undefined || first.endsAt > 30) return ended;
-    first.turn.end(first.minutes * 60_000);
+    first.turn.end(first.minutes * 60_000, true);
     ended.push(first.turn.job.command);
     running = [...others, begin(first.endsAt)];
   }
@@ -91,6 +91,18 @@ test.each([0.1, 5, 60])("every long simulation runs in each soak of 30 minutes, 
       `seed ${seed}`,
     ).toEqual([]);
   }
+});
+
+test("a simulation is missed until it has passed once", () => {
+  const turns = new Turns(
+    kinds.filter(({ name }) => name === "simulations" || name === "kills"),
+    0,
+  );
+  for (let count = 0; count < 4 * workloads.length; count += 1) {
+    const turn = turns.next();
+    turn.end(1, turn.kind === "simulations" && !turn.job.command.includes("convoys"));
+  }
+  expect(turns.missed.map(({ command }) => command)).toEqual([expect.stringContaining("--workload convoys")]);
 });
 
 const script = (source: string): Job => ({ args: ["--eval", source], environment: {}, command: "" });

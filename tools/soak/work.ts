@@ -36,18 +36,22 @@ const DOES_MORE = /\b(inSoak|byTier|firstSeed|killAtWrites|brokenOverDatabases)\
 
 function testFile(file: string, seed: number): Job {
   return {
-    args: ["node_modules/vitest/vitest.mjs", "run", file],
+    // Without --bail, a file that is stopped at the end of the soak would hide the tests that had failed until then.
+    args: ["node_modules/vitest/vitest.mjs", "run", "--bail=1", file],
     environment: { TIER: "soak", SEED: String(seed) },
     command: `TIER=soak SEED=${seed} npx vitest run ${file}`,
   };
 }
 
+/** So few that every workload ends within half an hour on two processors. Later turns go on with other seeds. */
+const SCHEDULES_PER_TURN = 150;
+
 /**
- * Runs the workload's default number of schedules, under all safe protocols. A schedule that breaks a rule is shrunk and
- * shown, with the command that runs it again.
+ * Runs the workload under all safe protocols. A schedule that breaks a rule is shrunk and shown, with the command that
+ * runs it again.
  */
 function simulation(workload: string, seed: number): Job {
-  const args = `simulate --workload ${workload} --seed ${seed}`;
+  const args = `simulate --workload ${workload} --seed ${seed} --schedules ${SCHEDULES_PER_TURN}`;
   return { args: ["cli/main.ts", ...args.split(" ")], environment: {}, command: `bin/nemcon.cjs ${args}` };
 }
 
@@ -90,8 +94,8 @@ export async function kindsIn(root: string): Promise<Kind[]> {
 export interface Turn {
   readonly kind: string;
   readonly job: Job;
-  /** Notes how long the job has taken. */
-  end(ms: number): void;
+  /** Notes how long the job has taken, and whether it has passed. */
+  end(ms: number, hasPassed: boolean): void;
 }
 
 /**
@@ -102,6 +106,7 @@ export interface Turn {
 export class Turns {
   private readonly kinds: { readonly kind: Kind; begun: number; running: number; ms: number }[];
   private readonly seed: number;
+  private readonly owed: Set<(seed: number) => Job>;
 
   constructor(kinds: readonly Kind[], seed: number) {
     const first = seed % kinds.length;
@@ -112,6 +117,12 @@ export class Turns {
       ms: 0,
     }));
     this.seed = seed;
+    this.owed = new Set(kinds.flatMap(({ isDue, jobs }) => (isDue === true ? jobs : [])));
+  }
+
+  /** The jobs that are due in every soak, and have not passed in this one. */
+  get missed(): Job[] {
+    return Array.from(this.owed, (make) => make(this.seed));
   }
 
   next(): Turn {
@@ -127,7 +138,8 @@ export class Turns {
     const job = make(this.seed + 10_000 * chosen.begun);
     chosen.begun += 1;
     chosen.running += 1;
-    const end = (ms: number): void => {
+    const end = (ms: number, hasPassed: boolean): void => {
+      if (hasPassed) this.owed.delete(make);
       chosen.running -= 1;
       chosen.ms += ms;
     };
