@@ -188,6 +188,7 @@ export class Coordinator {
       groups: this.groups,
       ids: this.ids,
       scheduler,
+      observer,
       held: () => [...this.sessions.all()].map((session) => session.id),
       neededBy: (open) => this.notices.neededBy(open),
       up: () => this.up,

@@ -5,8 +5,8 @@
  */
 
 import type { NodeId, TransactionId } from "../../protocols/index.ts";
-import type { BranchesRequest, Engine, IdRange, Scheduler } from "../../runtime/engine/index.ts";
-import { EarlierIds } from "./earlier-ids.ts";
+import type { IdRange, Scheduler } from "../../runtime/engine/index.ts";
+import { EarlierIds, type EarlierIdsOptions } from "./earlier-ids.ts";
 import type { Groups } from "../cluster/groups.ts";
 import type { Ids } from "./ids.ts";
 import { closesAll, watermarkOf, type ClosedIdsReport } from "./closed-ids-report.ts";
@@ -17,10 +17,7 @@ const AGAIN_TICKS = 10;
 /** All ids: replaced coordinators may have begun transactions with any group of acceptors. */
 const ANY_ID: IdRange = { first: "", last: "\u{10ffff}" };
 
-export interface ClosedIdsOptions {
-  readonly node: NodeId;
-  readonly incarnation: number;
-  readonly engine: Engine;
+export interface ClosedIdsOptions extends EarlierIdsOptions {
   readonly groups: Groups;
   readonly ids: Ids;
   readonly scheduler: Scheduler;
@@ -31,7 +28,6 @@ export interface ClosedIdsOptions {
   /** Nodes that have a link now. */
   readonly up: () => ReadonlySet<NodeId>;
   readonly send: (to: NodeId, below: TransactionId, except: readonly string[]) => void;
-  readonly ask: (participant: NodeId, request: BranchesRequest) => void;
   /** Called when acceptors were released that no transaction needs any more. */
   readonly acceptorsChanged: () => void;
 }

@@ -26,6 +26,7 @@ import {
   type BranchesRequest,
   type Engine,
   type IdRange,
+  type Observer,
 } from "../../runtime/engine/index.ts";
 import { unknownAfter } from "./closed-ids-report.ts";
 import { keepMemberOutcomes } from "../convoys/outcomes.ts";
@@ -36,6 +37,7 @@ export interface EarlierIdsOptions {
   readonly incarnation: number;
   readonly engine: Engine;
   readonly groups: Pick<Groups, "hasUnnamedFrom">;
+  readonly observer: Pick<Observer, "alarm">;
   readonly ask: (participant: NodeId, request: BranchesRequest) => void;
 }
 
@@ -157,7 +159,7 @@ export class EarlierIds {
    * commit that a retired participant has not acknowledged, it becomes heuristic.
    */
   private listLostBranches(ids: IdRanges): void {
-    const { engine } = this.options;
+    const { engine, observer } = this.options;
     const { services, outcomes } = engine;
     const lost = this.silent().filter((node) => services.successorOf(node) === null);
     if (lost.length === 0) return;
@@ -171,6 +173,7 @@ export class EarlierIds {
         .map((from) => ({ from, text: lostWith(from, services) }));
       if (reports.length > 0)
         engine.keepOutcome(id, protocol, heuristicRow({ ...closed, decision: "commit" }, participants, reports), atMs);
+      for (const { from, text } of reports) observer.alarm(id, "heuristic", `${from} ${text}`, protocol);
     }
   }
 

@@ -13,6 +13,7 @@ const COLLECTED_MS = 3_200;
 
 let world: World;
 let judges: Judges;
+let alarms: string[][];
 let answers: Map<TransactionId, Answer["outcome"]>;
 
 beforeEach(() => begin({ protocol: "paxos-commit", acceptors: 3 }));
@@ -20,8 +21,12 @@ beforeEach(() => begin({ protocol: "paxos-commit", acceptors: 3 }));
 /** Of several coordinators the first one runs; the others may replace it. */
 async function begin(options: Partial<WorldOptions>): Promise<void> {
   answers = new Map();
+  alarms = [];
   judges = new Judges();
-  world = new World(options, [judges, { answered: (id, { outcome }) => answers.set(id, outcome) }]);
+  world = new World(options, [
+    judges,
+    { answered: (id, { outcome }) => answers.set(id, outcome), alarm: (...alarm) => alarms.push(alarm) },
+  ]);
   judges.watch(world);
   for (const { name } of world.coordinators.slice(1)) world.host(name).isGone = true;
   world.startAll();
@@ -90,6 +95,7 @@ test.each([20, COLLECTED_MS])(
       { outcome: "committed" },
       { outcome: "heuristic", until: "acknowledged", detail: expect.stringContaining("P1 unknown: retired") },
     ]);
+    expect(alarms).toEqual([["C", ids[2], "heuristic", expect.stringContaining("P1 unknown: retired")]]);
   },
 );
 
