@@ -10,8 +10,11 @@ const WITHOUT_BACKSLASHES = new RegExp(`${SKIPPED}|'[^']*'|"[^"]*"`, "g");
 const MODES = `(?:(?:ISOLATION LEVEL (?:${ISOLATIONS.join("|")})|READ ONLY|READ WRITE|WITH CONSISTENT SNAPSHOT) )*`;
 const BEGIN = new RegExp(`^(?:BEGIN (?:WORK )?|(?:START|SET) TRANSACTION ${MODES})$`, "i");
 
-/** @param hasEscapes false: the session has NO_BACKSLASH_ESCAPES */
-export function mysqlMeaningOf(text: string, hasEscapes: boolean): StatementMeaning {
+/**
+ * @param hasEscapes false: the session has NO_BACKSLASH_ESCAPES
+ * @param isReadOnly the access mode of a transaction whose text names none
+ */
+export function mysqlMeaningOf(text: string, hasEscapes: boolean, isReadOnly = false): StatementMeaning {
   const bare = text.replaceAll(hasEscapes ? WITH_BACKSLASHES : WITHOUT_BACKSLASHES, " ");
   if (/;\s*[^\s;]/.test(bare))
     return refused("Several statements in one text (multipleStatements) are", "Send each one alone.");
@@ -28,7 +31,7 @@ export function mysqlMeaningOf(text: string, hasEscapes: boolean): StatementMean
     return {
       kind: words.startsWith("SET") ? "characteristics" : "begin",
       isolation: ISOLATIONS.find((level) => words.includes(level.toUpperCase())) ?? null,
-      isReadOnly: words.includes("READ ONLY"),
+      isReadOnly: words.includes("READ ONLY") || (isReadOnly && !words.includes("READ WRITE")),
     };
   return { kind: /^((SELECT|WITH|VALUES|SHOW)\b|\()/.test(words) ? "read" : "write" };
 }

@@ -47,11 +47,14 @@ export class LoanSocket extends Duplex {
   /** null: the driver has not logged in. */
   private wantsExtendedTypes: boolean | null = null;
   private isNextReadOnly = false;
+  /** In MySQL, a BEGIN within a read-only transaction begins another read-only one. */
+  private readonly keepsAccessMode: boolean;
 
   constructor(loan: Loan, greeting: MysqlGreeting, status: number) {
     super();
     this.loan = loan;
     this.status = status;
+    this.keepsAccessMode = !/mariadb/i.test(greeting.serverVersion);
     this.push(framePackets([greetingPacket(greeting, status)], 0));
   }
 
@@ -122,14 +125,10 @@ export class LoanSocket extends Duplex {
   }
 
   private async statement(text: string, command: NativeCommand, values: readonly Buffer[]): Promise<Buffer[]> {
-    let meaning = this.meaningOf(text);
-    const isReadOnly = this.isNextReadOnly;
+    const meaning = this.meaningOf(text);
     // SET TRANSACTION is about the next transaction, and BEGIN commits an open one.
-    this.isNextReadOnly = meaning.kind === "characteristics" && (isReadOnly || meaning.isReadOnly);
-    if (meaning.kind === "begin") {
-      meaning = { ...meaning, isReadOnly: isReadOnly || meaning.isReadOnly };
-      await this.run({ kind: "commit" });
-    }
+    this.isNextReadOnly = meaning.kind === "characteristics" && meaning.isReadOnly;
+    if (meaning.kind === "begin") await this.run({ kind: "commit" });
     const reply = await this.run(meaning, text, (session) => send(session, text, command, values));
     if (["begin", "commit", "rollback"].includes(meaning.kind)) this.status &= ~OF_TRANSACTION;
     if (meaning.kind === "begin") this.status |= meaning.isReadOnly ? OF_TRANSACTION : statusFlags.inTransaction;
@@ -148,7 +147,9 @@ export class LoanSocket extends Duplex {
   }
 
   private meaningOf(text: string): StatementMeaning {
-    return mysqlMeaningOf(text, (this.status & statusFlags.noBackslashEscapes) === 0);
+    const staysReadOnly = this.keepsAccessMode && (this.status & statusFlags.readOnly) !== 0;
+    const hasEscapes = (this.status & statusFlags.noBackslashEscapes) === 0;
+    return mysqlMeaningOf(text, hasEscapes, this.isNextReadOnly || staysReadOnly);
   }
 
   private packetsOf(reply: ReplyOf<"mysql"> | null): Buffer[] {

@@ -235,6 +235,40 @@ for (const kind of byTier({ quick: BOTH.slice(0, 1), ci: BOTH, soak: BOTH }))
       ]);
     });
 
+    test.for(["START TRANSACTION", "SET TRANSACTION"])(
+      "after %s READ ONLY, a transaction is read-only exactly if it is on a plain connection",
+      (first) =>
+        enlisted().expectKept(
+          "",
+          borrowing(async (db) => {
+            const seen = [];
+            const sets = ["SET TRANSACTION READ WRITE", "SET TRANSACTION ISOLATION LEVEL READ COMMITTED"];
+            const begins = ["BEGIN", "START TRANSACTION READ WRITE"];
+            for (const second of [
+              "COMMIT",
+              "ROLLBACK",
+              "SELECT * FROM item",
+              ...begins,
+              ...(first.startsWith("SET") ? sets : []),
+            ])
+              for (const third of begins) {
+                await db.query(`${first} READ ONLY`);
+                await db.query(second);
+                const [{ serverStatus }] = await db.query(third);
+                seen.push(`${second}; ${third}: ${(serverStatus & 0x2000) === 0 ? "writes" : "reads"}`);
+                await db.query("COMMIT");
+              }
+            return seen;
+          }),
+        ),
+    );
+
+    test.runIf(kind === "mysql")("a pool that encrypts otherwise than its participant is refused", async () => {
+      const { joined, onConnection } = enlisted();
+      onConnection((db) => db.query("SET block_encryption_mode = 'aes-256-cbc'"));
+      expect(await joined("commit", sending(put("a")))).toEqual(["aborted", saying("block_encryption_mode")]);
+    });
+
     test("the driver gets a refusal as an error of its statement", async () => {
       let heard: unknown;
       await enlisted().joined("commit", (pool) =>
