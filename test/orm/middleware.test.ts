@@ -151,6 +151,22 @@ test("a handler that throws is answered for, and what it sends later is dropped"
   expect([status, late.statusCode, steps, onSent.mock.calls.length]).toEqual([500, 500, ["rolled back"], 1]);
 });
 
+test("what a handler throws after its response is an unhandled rejection, as in a plain request", async () => {
+  const runners = process.listeners("unhandledRejection");
+  onTestFinished(() => runners.forEach((listener) => process.on("unhandledRejection", listener)));
+  const unhandled = once(process.removeAllListeners("unhandledRejection"), "unhandledRejection");
+  const middleware = middlewareOf(recordingPool().pool);
+  watchWarnings();
+  const url = await serveHttp((request, response) =>
+    middleware(request, response, async () => {
+      await once(response.end("done"), "finish");
+      throw new Error("thrown late");
+    }),
+  );
+  expect(await (await fetch(url, { headers: headersOf(TICKET) })).text()).toBe("done");
+  expect(String((await unhandled)[0])).toBe("Error: thrown late");
+});
+
 test("a response may stream 1 MiB, and its end does not count", async () => {
   const { send } = await served();
   const streaming = (more: string) =>

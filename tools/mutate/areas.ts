@@ -36,6 +36,7 @@ const nearestToOrm = {
   "orm/enlist/postgres/settings": unit("texts"),
   "orm/enlist/postgres/session-state": unit("session-state"),
   "orm/enlist/postgres/driver": [...unit("pg-driver"), ...served("libraries")],
+  "orm/enlist/postgres/own-connections": served("statements", "decision"),
   "orm/enlist/postgres/": served("statements"),
   "orm/enlist/sqlite/prisma-values": unit("prisma-values"),
   "orm/enlist/sqlite/": [...unit("texts"), ...served("sqlite")],

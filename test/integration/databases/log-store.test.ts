@@ -1,6 +1,8 @@
 /** Each statement on the store of shared journals, and a journal's way out of it, on a real PostgreSQL. */
 
+import { execFile } from "node:child_process";
 import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { journalFile, openJournal } from "../../../runtime/journal/index.ts";
 import { silentLog } from "../../../runtime/logs/index.ts";
@@ -9,6 +11,7 @@ import { ROW_BYTES, type HolderDetails, type LogRow } from "../../../runtime/sha
 import { moveOut } from "../../../runtime/shared-journal/moving-out.ts";
 import { PostgresStore, shortHolder } from "../../../runtime/shared-journal/postgres.ts";
 import { Replica, type ReplicaOptions } from "../../../runtime/shared-journal/replica.ts";
+import { strace } from "../../released/data/kills.ts";
 import { coordinatorOptions, opened, temporaryDirectory, write } from "../../runtime/journal/journals.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { isPgbouncerMissing, pgbouncer } from "../../support/pgbouncer.ts";
@@ -277,12 +280,14 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
       const [head = expect.unreachable()] = await store.heads("a");
       await over.append("a", { ...head, sequence: head.sequence + 1, body: Buffer.alloc(0), ...more }, head.holder);
     };
+    const options = { url, cluster, name: "a", directory, leaseMs: NEVER_MS };
     return {
+      options,
       store,
       cache,
       directory,
       append,
-      move: (more = {}) => moveOut({ url, cluster, name: "a", directory, leaseMs: NEVER_MS, ...more }),
+      move: (more = {}) => moveOut({ ...options, ...more }),
       files: () => globSync(["journal.db{,-leaving,-leaving.json}", "cache/1"], { cwd: directory }).toSorted(),
       rows: () => opened(optionsIn(directory)).replayed.length,
     };
@@ -296,6 +301,30 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
       return wrap(() => this.append(...request));
     });
   }
+
+  test.skipIf(strace === null)(
+    "a journal's file and note are on disk before the store gives the journal up",
+    async () => {
+      const { options, directory } = await served();
+      const log = `${temporaryDirectory()}/calls`;
+      const module = import.meta.resolve("../../../runtime/shared-journal/moving-out.ts");
+      const program = `import("${module}").then(({ moveOut }) => moveOut(${JSON.stringify(options)}))`;
+      const tracing = ["-y", "-s", "4096", "-o", log, "-e", "trace=/^(f(data)?sync|rename.*|writev?)$"];
+      await promisify(execFile)(strace ?? "", [...tracing, process.execPath, "--eval", program]);
+      const steps = Object.entries({
+        "force the file": /sync\(.*-leaving>/,
+        "force the note": /sync\(.*\.json\.new>/,
+        "force the names": /sync\(\d+<HERE>/,
+        "name the note": /^rename.*\.json"/,
+        "name the file": /^rename.*journal\.db"/,
+        "give up": /^write.*socket.*6moving/,
+      });
+      const calls = readFileSync(log, "utf8").replaceAll(directory, "HERE").split("\n");
+      expect(calls.flatMap((call) => steps.find(([, pattern]) => pattern.test(call))?.[0] ?? []).join(", ")).toMatch(
+        /force the file.*force the note, name the note, force the names, give up, name the file, force the names$/,
+      );
+    },
+  );
 
   test("a replica notes at which address a row was confirmed, without the login", async () => {
     const [file = ""] = globSync(`${(await served()).cache}/cache/witness-*`);

@@ -1,0 +1,45 @@
+/** A part on the route `own` asks PostgreSQL whether it has committed, also while no connection can be had. */
+
+import { syncBuiltinESMExports } from "node:module";
+import timers from "node:timers/promises";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { OwnConnections } from "../../../../orm/enlist/postgres/own-connections.ts";
+import { isMissing } from "../../../support/database-servers.ts";
+import { callee } from "../callee.ts";
+import { sharedServer } from "./servers.ts";
+
+/** Skips the pauses between the questions, and no others in this process. */
+function skipPauses(): void {
+  const { setTimeout: delay } = timers;
+  const spy = vi
+    .spyOn(timers, "setTimeout")
+    .mockImplementation((ms, ...rest) =>
+      delay(new Error("caller").stack?.includes("own-connections.ts") ? 0 : ms, ...rest),
+    );
+  syncBuiltinESMExports();
+  onTestFinished(() => (spy.mockRestore(), syncBuiltinESMExports()));
+}
+
+describe.skipIf(isMissing("postgres"))("on postgres", () => {
+  const server = sharedServer("postgres");
+
+  test.each([
+    [59, "COMMIT", true],
+    [59, "ROLLBACK", false],
+    [60, "COMMIT", "Error: no connection"],
+  ])("if %i questions in a row fail, twice, a %s is told as %j", async (failures, ending, told) => {
+    const [part, asking] = [await callee(server().urlOf("postgres")), await callee(server().urlOf("postgres"))];
+    await part.db.query("BEGIN");
+    const [{ number }] = (await part.db.query("SELECT txid_current() AS number")).rows;
+    let questions = 0;
+    const take = async () => {
+      questions += 1;
+      if (questions % (failures + 1) > 0) throw new Error("no connection");
+      if (questions > failures + 1) await part.db.query(ending);
+      return asking.db;
+    };
+    skipPauses();
+    const pool = new OwnConnections({ take, give: () => undefined } as never, {});
+    expect(await pool["hasCommitted"](number).catch(String)).toBe(told);
+  });
+});
