@@ -466,7 +466,8 @@ class Run {
         world.host(fault.node).pause(world.timeline.nowMs + fault.forMs);
         return true;
       case "busy":
-        world.host(fault.node).occupy(world.timeline.nowMs + fault.forMs);
+        // A turn that was put off can't be brought forward when all faults stop.
+        world.host(fault.node).occupy(Math.min(world.timeline.nowMs + fault.forMs, LINKED_MS + CHAOS_MS));
         return true;
       case "slow disk": {
         const host = world.host(fault.node);

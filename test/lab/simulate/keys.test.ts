@@ -25,6 +25,12 @@ test("a pause that outlasts all other faults is still a cause for an abort at it
   expect(violations).toEqual([]);
 });
 
+test("a busy participant goes on when all faults stop, so that no later transaction aborts", async () => {
+  const schedule = drawSchedule("2pc-presumed-commit", 783_288_462);
+  expect(schedule.faults).toContainEqual(expect.objectContaining({ kind: "busy", node: "P1" }));
+  expect((await runSchedule(schedule)).violations).toEqual([]);
+});
+
 test("a function with a key is told why it has aborted, though participants wait for no lock", async () => {
   const schedule = drawSchedule("2pc", 505_148, { workload: "messages", storage: "shared-journals" });
   expect([schedule.setup.lockWaitMs, schedule.keyed.some(({ isFunction }) => isFunction)]).toEqual([0, true]);
