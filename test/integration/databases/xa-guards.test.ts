@@ -132,6 +132,17 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     await expect(server.prepared(run)).rejects.toThrow("Lock wait");
   });
 
+  test("two participants may set up a new database at once", async () => {
+    await database.create("fresh");
+    const [first, second] = [await participant({ name: "fresh" }), await participant({ name: "fresh" })];
+    await first.ask("DELETE FROM nemcon_nodes");
+    await first.server.setUp(async (...statements) => {
+      if (statements[0]?.text.startsWith("INSERT")) await second.server.setUp(second.run);
+      return first.run(...statements);
+    });
+    expect(await first.ask("SELECT owner FROM nemcon_nodes")).toEqual(["home"]);
+  });
+
   test("marks are probed and deleted by owner and exact id, without a wait for prepared branches", async () => {
     const [own, other] = [await participant(), await participant()];
     for (const { server, run } of [own, other])
