@@ -55,7 +55,6 @@ export async function reconfigure(
   const groups = groupsOf(operated);
   checkReason(reason);
   const changed = await groups.reconfigure(readGroup(acceptors), reason);
-  await operated.engine.durability.reached();
   if (changed)
     log.warn(
       { acceptors, reason },

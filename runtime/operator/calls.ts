@@ -1,6 +1,7 @@
 /** The methods that a coordinator calls at other nodes for its console, and their form on a link. */
 
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { Engine } from "../engine/index.ts";
 import { NemconError } from "../errors/index.ts";
 import { identityOf, rightsOfMethods, services, unary, type AddressedNode } from "../grpc/index.ts";
 import { Reader, Writer } from "../packing/index.ts";
@@ -58,6 +59,21 @@ export async function answerCall(
   const definition = definitionOf(method);
   callers.check(client || null, rightsOfMethods[definition.path] ?? ["operate"]);
   return definition.responseSerialize(await call(definition.requestDeserialize(Buffer.from(from.bytes())), client));
+}
+
+/**
+ * Holds back each answer of these calls until the rows written before it are durable. An operator then learns nothing
+ * that a successor would not find in a shared journal.
+ */
+export function durableCalls<Calls extends Record<string, (...given: never[]) => Promise<unknown>>>(
+  engine: Pick<Engine, "durability">,
+  calls: Calls,
+): Calls {
+  const waiting = Object.entries(calls).map(([method, call]) => [
+    method,
+    async (...given: never[]): Promise<unknown> => engine.durability.answer(await call(...given)),
+  ]);
+  return Object.fromEntries(waiting) as Calls;
 }
 
 /** The calls as handlers of gRPC. A service takes those that it defines. */

@@ -2,7 +2,7 @@
 
 import type * as proto from "../../proto/gen/index.ts";
 import { ownerOf, type TransactionId } from "../../protocols/index.ts";
-import type { OperatorCalls } from "./calls.ts";
+import { durableCalls, type OperatorCalls } from "./calls.ts";
 import type { AskedNode } from "./committed.ts";
 import { KeptAnswer } from "./kept.ts";
 import {
@@ -56,39 +56,37 @@ export function consoleCalls(asked: AskedNode, described: DescribedNode, role: D
   const { node, engine } = asked;
   const waiting = new KeptAnswer(() => (role === null ? {} : waitingAt(role.operated)));
   const reads: OperatorCalls = {
-    Describe: () =>
-      engine.durability.answer({
-        node,
-        role: asked.role,
-        service: engine.services.serviceOf(node),
-        software: described.software,
-        servers: [...knownServers(asked)],
-        diskFull: described.isDiskFull(),
-        ...waiting.get(),
-        ...role?.describe(),
-      }),
+    Describe: async () => ({
+      node,
+      role: asked.role,
+      service: engine.services.serviceOf(node),
+      software: described.software,
+      servers: [...knownServers(asked)],
+      diskFull: described.isDiskFull(),
+      ...waiting.get(),
+      ...role?.describe(),
+    }),
     FindTransactions: async (request) => {
       const { transaction } = request;
-      if (transaction === "")
-        return engine.durability.answer({ transactions: role === null ? [] : pageAt(role, request).map(shown) });
+      if (transaction === "") return { transactions: role === null ? [] : pageAt(role, request).map(shown) };
       const events = (await described.eventsOf(transaction)).map(eventWithoutValues);
       const found = (await role?.find(transaction)) ?? null;
       if (role === null || found === null) return { events };
       // A member is repaired and forgotten with its convoy.
       const listed = waitingOf(role.operated, (found.state === "heuristic" && found.convoy) || transaction);
-      return engine.durability.answer({
+      return {
         events,
         transactions: [shown({ ...found, waiting: listed && waitingShown(listed) })],
-      });
+      };
     },
   };
-  if (role === null) return reads;
+  if (role === null) return durableCalls(engine, reads);
   const { Resolve, Forget } = operatorActs(role.operated);
-  return {
+  return durableCalls<OperatorCalls>(engine, {
     ...reads,
     Resolve: (...call) => Resolve(...call).finally(() => waiting.drop()),
     Forget: (...call) => Forget(...call).finally(() => waiting.drop()),
-  };
+  });
 }
 
 function waitingAt(operated: OperatedNode): proto.DescribeResponse {

@@ -45,7 +45,6 @@ export async function retire(
       const open = [...engine.liveIds()].filter((id) => engine.live(id)?.view.participants.includes(server));
       operated.retire(participant, reason);
       await settled(engine, open);
-      await engine.durability.reached();
       log.warn({ participant, reason }, `An operator retired ${participant} permanently at ${node}`);
     }
   }

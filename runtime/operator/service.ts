@@ -8,7 +8,7 @@
 import type * as proto from "../../proto/gen/index.ts";
 import { parseTransactionId, type NodeId, type OperatorAct, type TransactionId } from "../../protocols/index.ts";
 import { listAcceptors, reconfigure, type OperatedGroups } from "./acceptor-groups.ts";
-import type { OperatorCalls } from "./calls.ts";
+import { durableCalls, type OperatorCalls } from "./calls.ts";
 import { listCommitted, type AskedNode } from "./committed.ts";
 import { needsOperator } from "../engine/index.ts";
 import { NemconError } from "../errors/index.ts";
@@ -66,15 +66,21 @@ export function operatorActs(operated: OperatedNode): Required<Pick<OperatorCall
 export function operatorService(operated: OperatedNode): Pick<proto.OperatorHandlers, ServedMethod> {
   const { node, role } = operated;
   const by = (call: Parameters<typeof identityOf>[0]): OperatedNode => operatedBy(operated, identityOf(call) ?? "");
+  const durable = durableCalls(operated.engine, {
+    listAcceptors: async () => listAcceptors(operated),
+    reconfigure,
+    retire,
+  });
   return {
+    // This list does not wait, since operators need it most while the journal's store is down.
     ListInDoubt: unary(({ pageSize, afterTransaction: after }) => {
       const waiting = waitingTransactions(operated);
       const { items, hasMore } = firstPage(pageSize === 0 ? waiting : afterTransaction(waiting, after), pageSize);
       return { node, role, transactions: items, servers: [...knownServers(operated)], hasMore };
     }),
-    ListAcceptors: unary(() => listAcceptors(operated)),
-    Reconfigure: unary((request, call) => reconfigure(by(call), request)),
-    Retire: unary((request, call) => retire(by(call), request)),
+    ListAcceptors: unary(() => durable.listAcceptors()),
+    Reconfigure: unary((request, call) => durable.reconfigure(by(call), request)),
+    Retire: unary((request, call) => durable.retire(by(call), request)),
     ListCommitted: (stream) => void listCommitted(operated, stream),
   };
 }

@@ -1,6 +1,7 @@
 /** What a node answers to the console over a link: to whom, and without which values. */
 
 import { expect, test } from "vitest";
+import { Durability } from "../../../runtime/engine/turn/durability.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import type { AskedNode } from "../../../runtime/operator/committed.ts";
 import { answerCall, consoleCalls, packCall, type OperatorMethod } from "../../../runtime/operator/index.ts";
@@ -34,7 +35,11 @@ test.each(["detail", "report", "heuristic"])("a traced message leaves the node w
     JSON.stringify({ node: "a", body: { kind: "vote", [field]: `Key (mail)=(${value}) already exists.` } });
   const traced = { software: "", isDiskFull: () => false, eventsOf: async () => [line("secret")] };
   // A node without transactions reads only its trace.
-  const { FindTransactions } = consoleCalls({} as AskedNode, traced, null);
+  const { FindTransactions } = consoleCalls(
+    { engine: { durability: new Durability(undefined) } } as AskedNode,
+    traced,
+    null,
+  );
   const filters = { key: "", state: "", participant: "", coordinator: "", caller: "", before: [] };
   expect(await FindTransactions?.({ transaction: "c.0001.00000001", ...filters }, "")).toEqual({ events: [line("…")] });
 });
