@@ -49,7 +49,7 @@ export class Deadline implements Caller {
     if (!(timeoutMs > 0) || timeoutMs > LONGEST_MS) {
       throw new NemconError(
         "INVALID_REQUEST",
-        `A timeout (timeoutMs) is 1 to ${LONGEST_MS} milliseconds, not ${timeoutMs}.`,
+        `A timeout (timeoutMs) must be 1 to ${LONGEST_MS} milliseconds, not ${timeoutMs}.`,
       );
     }
     if (signal !== null && typeof signal.throwIfAborted !== "function")

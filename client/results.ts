@@ -27,7 +27,10 @@ export interface ResultOptions {
 export function resultReader({ bigint = false, values = "portable" }: ResultOptions): ResultReader {
   if (values === "portable") return (result) => resultFrom(result, bigint);
   if (values !== "native")
-    throw new NemconError("INVALID_REQUEST", `The option values is "portable" or "native", not "${String(values)}".`);
+    throw new NemconError(
+      "INVALID_REQUEST",
+      `The option values must be "portable" or "native", not "${String(values)}".`,
+    );
   return (result) => {
     const { rowsAffected, columns, types = [] } = result;
     const readers = types.map((type) => mariadbReaders.get(type) ?? postgresReaderOf(type));

@@ -345,7 +345,7 @@ export class ClientTransaction {
       await this.abort();
       throw new NemconError(
         "LAST_WORK_MISSING",
-        `${this.id} is committed by the last statement at ${initiator}, which was not done, and is aborted now. Give that statement { last: true }, or begin without an initiator.`,
+        `${this.id} was aborted, since it has an initiator and no statement at ${initiator} has begun its commit. Give the last statement there { last: true }, or begin without an initiator.`,
       );
     }
     // The coordinator aborts it about now, and a commit would have no time to hear that.
@@ -379,7 +379,7 @@ export class ClientTransaction {
       if (text.length <= limits.keyValueLength) return text;
       throw new NemconError(
         "MESSAGE_TOO_LARGE",
-        `What ${this.id} returns has ${text.length} characters as JSON, and with a key it may have at most ${limits.keyValueLength}. Return a reference to it.`,
+        `The value that ${this.id} returns has ${text.length} characters as JSON, and with an idempotency key it may have at most ${limits.keyValueLength}. Return a reference to it.`,
       );
     } catch (thrown) {
       await this.abort();

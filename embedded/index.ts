@@ -34,7 +34,7 @@ export interface EmbedOptions extends Pick<ServeOptions, "log" | "onFatal"> {
 export type EmbeddedClient = Omit<Client, "close"> & {
   /** `host:port` of the coordinator: for the console, commands and other clients. */
   readonly address: string;
-  /** Waits for the submits under way, ends the client's other calls, and closes the journals. */
+  /** Waits for the submits in flight, ends the client's other calls, and closes the journals. */
   close(): Promise<void>;
 };
 

@@ -13,7 +13,7 @@ export function checkBranch(branch: OrmBranch): void {
   if (typeof (branch as Partial<OrmBranch> | undefined)?.sql !== "function")
     throw new NemconError(
       "INVALID_REQUEST",
-      "An ORM runs at one participant of a transaction: pass tx.on(name). For a service from enlistSqlite, use kyselyDialect or drizzleDatabase.",
+      "An ORM runs at one participant of a transaction: give its adapter tx.on(name) in place of tx. With the result of enlistSqlite, use the adapter kyselyDialect or drizzleDatabase.",
     );
 }
 
@@ -30,7 +30,10 @@ export function noOwnTransaction(method: string): NemconError {
 }
 
 export function noStream(): never {
-  throw new NemconError("INVALID_REQUEST", "Kysely's stream() is refused: results come whole. Read with LIMIT.");
+  throw new NemconError(
+    "INVALID_REQUEST",
+    "Kysely's stream() is refused: nemcon returns all rows of a result at once. Read pages with LIMIT.",
+  );
 }
 
 export interface KyselyQuery {

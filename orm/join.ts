@@ -100,7 +100,10 @@ export function ticketIn(header: TicketHeader, required: boolean): string | null
   const given: readonly unknown[] = [header ?? []].flat();
   if (given.length === 0 && !required) return null;
   if (given.length > 1)
-    throw new NemconError("TICKET_REFUSED", `A request has one ticket, and this has ${given.length}.`);
+    throw new NemconError(
+      "TICKET_REFUSED",
+      `A request may have only one ticket, and this request has ${given.length}.`,
+    );
   checkTicket(given[0]);
   return given[0] as string;
 }

@@ -53,7 +53,7 @@ export function joinPg<Db extends PgClient, T>(
 function beginWith({ isolationLevel }: PgOptions = {}): string {
   if (isolationLevel === undefined) return "BEGIN";
   if (LEVELS.includes(isolationLevel)) return `BEGIN ISOLATION LEVEL ${isolationLevel}`;
-  throw new NemconError("INVALID_REQUEST", `The option isolationLevel is one of: ${LEVELS.join(", ")}.`);
+  throw new NemconError("INVALID_REQUEST", `The option isolationLevel must be one of: ${LEVELS.join(", ")}.`);
 }
 
 async function inTransaction<Db extends PgClient>(

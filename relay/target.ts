@@ -65,7 +65,10 @@ const flags: Readonly<Record<keyof Access, string>> = {
 export function refuseUnused(access: Access, unused: readonly (keyof Access)[], system: string): void {
   const given = unused.find((name) => access[name] !== undefined);
   if (given !== undefined)
-    throw new NemconError("USAGE", `${flags[given]} is not for ${system} (docs/reference/relays.md).`);
+    throw new NemconError(
+      "USAGE",
+      `${flags[given]} is not supported for ${system}: leave it out (docs/reference/relays.md).`,
+    );
 }
 
 /** Many services put a webhook's secret into its path. */

@@ -113,5 +113,5 @@ export type AnswerWhen = "decided" | "applied";
 export function answerWhenOf(text: string | undefined): AnswerWhen | undefined {
   if (text === undefined || text === "") return undefined;
   if (text === "decided" || text === "applied") return text;
-  throw new NemconError("INVALID_REQUEST", `answerWhen is "decided" or "applied", not "${shorten(text)}".`);
+  throw new NemconError("INVALID_REQUEST", `answerWhen must be "decided" or "applied", not "${shorten(text)}".`);
 }

@@ -165,10 +165,9 @@ async function run(options: Options, shell: Shell): Promise<void> {
 function checkOptions({ databases, replicas, keys, transactions, openSnapshot, write }: Options): void {
   if (write !== undefined) checkWritable(write);
   if (databases === "postgres") checkDriver("--databases postgres");
-  else if (openSnapshot === true) throw usage("--open-snapshot is for --databases postgres.");
+  else if (openSnapshot === true) throw usage("--open-snapshot needs --databases postgres.");
   if (replicas === true) checkDriver("--replicas");
-  else if (keys !== undefined || transactions !== undefined)
-    throw usage("--keys and --transactions are for --replicas.");
+  else if (keys !== undefined || transactions !== undefined) throw usage("--keys and --transactions need --replicas.");
 }
 
 /** @throws NemconError USAGE */

@@ -180,7 +180,7 @@ function protocolOf({ protocol }: Options, bug: Bug | null): ProtocolName | unde
 
 async function machinesSubject(protocol: ProtocolName, bug: Bug | null, options: Options): Promise<Subject> {
   for (const option of ["rms", "ballots", "quorum"] as const)
-    if (options[option] !== undefined) throw usage(`--${option} is for specifications.`);
+    if (options[option] !== undefined) throw usage(`--${option} is for specifications, so it needs --spec.`);
   const model = await machinesOf(protocol, bug, options);
   const planted = bug === null ? "" : ` with the bug ${bug.name}`;
   return {
@@ -201,7 +201,7 @@ function specSubject(spec: SpecName, options: Options): Subject {
     for (const option of ["acceptors", "ballots", "quorum"] as const)
       if (options[option] !== undefined) throw usage(`--${option}: ${spec} has no acceptors.`);
   const { rms = 3, acceptors = 3, ballots = 2, quorum = Math.floor(acceptors / 2) + 1 } = options;
-  if (quorum > acceptors) throw usage(`--quorum ${quorum}: there are ${acceptors} acceptors.`);
+  if (quorum > acceptors) throw usage(`--quorum ${quorum} is too large: there are ${acceptors} acceptors.`);
   const system = specNamed(spec, { rms, acceptors, ballots, quorum });
   return {
     unsafe: null,

@@ -20,7 +20,9 @@ export async function moveJournalOut(
 ): Promise<void> {
   const { output } = shell;
   if (databaseKindOf(url) !== "postgres")
-    throw usage("--journal is the address of the PostgreSQL with the journal, like postgres://user@host/name.");
+    throw usage(
+      "--journal must be the address of the PostgreSQL database with the journal, like postgres://user@host/name.",
+    );
   const moving = moveOut({ url, cluster, name, directory, leaseMs: LEASE_MS }).catch((cause: unknown) => {
     if (NemconError.is(cause)) throw cause;
     throw new NemconError(

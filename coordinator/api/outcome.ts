@@ -68,7 +68,7 @@ export function resultsOf(participant: NodeId, packed: Uint8Array): readonly Ope
   if (results !== null) return results;
   throw new NemconError(
     "INTERNAL",
-    `${participant} did the work, and what it returned can't be read. Abort the transaction, and see which software ${participant} runs.`,
+    `${participant} ran the operations, but their results can't be read. Abort the transaction, and check which software ${participant} runs.`,
   );
 }
 

@@ -195,7 +195,7 @@ export class ClusterConsole implements ConsoleService {
     if (outcome.kind !== "aborted")
       throw new NemconError(
         "DEADLINE_EXCEEDED",
-        `It is not known yet whether that was done. Look at ${outcome.transaction}.`,
+        `It is not known yet whether this action took effect. Look up the transaction ${outcome.transaction}.`,
       );
     throw new NemconError(reasonForAbort(outcome.reason, "NOT_ACTIVE"), `Nothing was done: ${outcome.detail}`);
   }

@@ -162,7 +162,11 @@ class HolderConnection implements Connection {
         : new NemconError("COORDINATOR_UNREACHABLE", `${name} at ${address} gave no answer: ${message}`, options),
     );
     return told.reason === "SHUTTING_DOWN"
-      ? new NemconError("JOURNAL_UNAVAILABLE", `${name} is being handed over.`, options)
+      ? new NemconError(
+          "JOURNAL_UNAVAILABLE",
+          `The journal of ${name} is being handed over to another replica.`,
+          options,
+        )
       : told;
   }
 }

@@ -80,7 +80,7 @@ export class RequestChecks {
     if (participants.length > most)
       throw new NemconError(
         "TOO_MANY_PARTICIPANTS",
-        `The transaction has ${participants.length} branches, and the limit is ${most}.`,
+        `The transaction has ${participants.length} branches, and the limit is ${most}. Each participant counts as one branch.`,
       );
     const twice = participants.find((participant, at) => participants.indexOf(participant) < at);
     if (twice !== undefined)
@@ -145,7 +145,8 @@ export class RequestChecks {
     const current = this.options.incarnation;
     if (incarnation > current || (incarnation === current && !this.options.ids.wasGiven(id)))
       throw unknownTransaction(id);
-    if (this.options.ids.isUnused(id)) throw new NemconError("NOT_ACTIVE", `${id} was given out and not begun yet.`);
+    if (this.options.ids.isUnused(id))
+      throw new NemconError("NOT_ACTIVE", `The id ${id} was given out, but its transaction has not begun yet.`);
     if (this.options.sessions.get(id) !== undefined)
       throw new NemconError("NOT_ACTIVE", `${id} is an interactive transaction: commit or abort it.`);
   }

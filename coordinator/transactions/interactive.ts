@@ -178,7 +178,7 @@ export class InteractiveTransactions {
     if (session.initiator !== null)
       throw new NemconError(
         "LAST_WORK_MISSING",
-        `${id} is committed by the last work of ${session.initiator}, which has not been done. Send it, or abort the transaction.`,
+        `${id} has the initiator ${session.initiator}, so only operations there that are marked as last can begin its commit. Send them, or abort the transaction.`,
       );
     this.checkIdle(session);
     this.commitSession(session, timeoutMs, onOutcome);

@@ -56,7 +56,7 @@ export function checkOptions(options: EnlistOptions): void {
       throw invalid(`enlist has no option ${name}. ${hint}`);
     }
     const [expected, holds] = CHECKS[name as keyof EnlistOptions];
-    if (value !== undefined && !holds(value)) throw invalid(`The option ${name} of enlist is ${expected}.`);
+    if (value !== undefined && !holds(value)) throw invalid(`The option ${name} of enlist must be ${expected}.`);
   }
   if (options.participant !== undefined) checkName(options.participant, "The option participant");
   if (options.services !== undefined && options.client === undefined)

@@ -136,7 +136,8 @@ export class RunningScope implements TransactionScope {
   async transaction(client = this.home.options.client): Promise<ScopeTransaction> {
     const { origin } = this;
     if ("transaction" in origin) return origin.transaction;
-    if (client === undefined) throw this.refuse("This needs the coordinator: give enlist the option client.");
+    if (client === undefined)
+      throw this.refuse("This call needs a connection to the coordinator: give enlist the option client.");
     return (this.joined ??= this.untilClosed((body) => client.join(origin.ticket, body)));
   }
 

@@ -157,5 +157,5 @@ function chosen(
 
 /** The error for a call or a link that names none of the nodes at this address. */
 export function wrongNode(nodes: readonly Pick<AddressedNode, "names">[], name: string): NemconError {
-  return new NemconError("WRONG_NODE", `This is ${nodes.map(({ names }) => names[0]).join(", ")}, not ${name}.`);
+  return new NemconError("WRONG_NODE", `This server is ${nodes.map(({ names }) => names[0]).join(", ")}, not ${name}.`);
 }

@@ -38,7 +38,7 @@ export function checkToken(token: string): string {
   if (/^[\w.~+/=-]*$/.test(token)) return token;
   throw new NemconError(
     "CONFIG_INVALID",
-    "The caller's token may consist of letters, digits and the signs - . _ ~ + / =, and has others.",
+    "The caller's token may consist only of letters, digits and the signs - . _ ~ + / =.",
   );
 }
 

@@ -12,6 +12,6 @@ export function checkReason(reason: string): void {
   if (reason.length > LONGEST_REASON)
     throw new NemconError(
       "INVALID_REQUEST",
-      `The reason has ${reason.length} characters, and it may have at most ${LONGEST_REASON}.`,
+      `The reason for an operator's action has ${reason.length} characters, and it may have at most ${LONGEST_REASON}.`,
     );
 }

@@ -21,7 +21,10 @@ export function checkTicket(ticket: unknown): string {
   const transaction = typeof ticket === "string" ? TICKET.exec(ticket)?.[1] : undefined;
   if (transaction !== undefined) return transaction;
   const what = typeof ticket === "string" && ticket !== "" ? "This is no ticket" : "There is no ticket";
-  throw new NemconError("TICKET_REFUSED", `${what}. A caller sends the ticket in the header ${TICKET_HEADER}.`);
+  throw new NemconError(
+    "TICKET_REFUSED",
+    `${what}. The calling service must send its ticket in the header ${TICKET_HEADER}.`,
+  );
 }
 
 /** `nemcon.join` computes the same in SQL. */

@@ -220,13 +220,13 @@ function fateFrom(state: string): ParkedOperation["state"] {
   if (state === "again" || state === "done" || state === "failed") return state;
   throw new NemconError(
     "INVALID_REQUEST",
-    `What becomes of a parked message is again, done or failed, not "${state}".`,
+    `The new state of a parked message must be "again", "done" or "failed", not "${state}".`,
   );
 }
 
 /** @throws NemconError INVALID_REQUEST */
 export function laneFrom(from: proto.ConsumerLane__Output | null): ConsumerLane {
-  if (from === null) throw new NemconError("INVALID_REQUEST", "An operation names no consumer: set from.");
+  if (from === null) throw new NemconError("INVALID_REQUEST", "An operation names no consumer: its field `from` is required.");
   return { ...from, lanes: from.lanes === 0 ? 1 : from.lanes };
 }
 

@@ -94,7 +94,7 @@ export function appOf({
   if (services.console !== undefined) app.route("/v1/cluster", consoleRoutes(services.console));
   else
     app.all("/v1/cluster/*", () => {
-      throw new NemconError("NOT_AVAILABLE", "Ask a coordinator for the cluster.");
+      throw new NemconError("NOT_AVAILABLE", "Only a coordinator can describe the cluster: send this request to one.");
     });
   app.route("/v1/transactions", transactionRoutes(services.transactions));
   app.route("/v1/messages", messageRoutes(services.messages, stopping));

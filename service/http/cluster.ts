@@ -27,7 +27,7 @@ export function clusterRoutes(
   routes.get("/locks/:lock", async (context) => {
     const { at: participant = "" } = context.req.query();
     if (participant === "")
-      throw new NemconError("INVALID_REQUEST", "A lock is at a participant: add its name, as in ?at=shop.");
+      throw new NemconError("INVALID_REQUEST", "Name the participant that stores the lock, as in ?at=shop.");
     const request = {
       participant,
       lock: context.req.param("lock"),

@@ -14,7 +14,7 @@ export function messageRoutes(service: MessageService, stopping: AbortSignal): H
       afterTopic: context.req.query("after") ?? "",
     };
     if (page.pageSize === 0 && page.afterTopic !== "")
-      throw new NemconError("INVALID_REQUEST", "after is for pages: add pageSize.");
+      throw new NemconError("INVALID_REQUEST", "The parameter 'after' needs the parameter 'pageSize'.");
     const topics = await service.topics(callerOf(context), participantOf(context), "", page);
     return context.json({ topics });
   });
@@ -48,7 +48,7 @@ const HOLD_MS = 30_000;
 function participantOf(context: Context): string {
   const at = context.req.query("at");
   if (at) return at;
-  throw new NemconError("INVALID_REQUEST", "Messages are at a participant: add its name, as in ?at=shop.");
+  throw new NemconError("INVALID_REQUEST", "Name the participant that stores the messages, as in ?at=shop.");
 }
 
 function batchToJson({ messages, failures, isParked, ...taken }: MessageBatch): Json {

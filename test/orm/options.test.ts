@@ -24,7 +24,8 @@ test("each option takes only its own values, or undefined", () => {
     ],
   })) {
     for (const value of [...right, undefined]) checkOptions({ client, [name]: value });
-    for (const value of wrong) expect(() => checkOptions({ [name]: value })).toThrow(`option ${name} of enlist is`);
+    for (const value of wrong)
+      expect(() => checkOptions({ [name]: value })).toThrow(`option ${name} of enlist must be`);
   }
 });
 

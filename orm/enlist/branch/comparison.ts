@@ -68,7 +68,9 @@ export class ComparedPool implements BranchPool {
       );
     const [level, wanted] = [theirs["isolation"] as IsolationName, this.options.isolation ?? (own as IsolationName)];
     if (ISOLATIONS.indexOf(wanted) > ISOLATIONS.indexOf(level))
-      throw invalid(`The service asks for ${wanted}, and its participant's isolation is ${level}. Raise it there.`);
+      throw invalid(
+        `The service asks for ${wanted}, and its participant's isolation is ${level}. Raise the participant's setting isolation.`,
+      );
     return level;
   }
 }

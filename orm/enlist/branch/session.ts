@@ -121,7 +121,9 @@ export function replyIn<Name extends NativeHead["database"]>(result: Result, dat
   const reply = nativeReplyIn(result);
   if (reply === null) throw invalid("The branch route needs a coordinator and a participant later than 0.11.0.");
   if (reply.head.database !== database)
-    throw invalid(`The service uses ${database}, and its participant ${reply.head.database}.`);
+    throw invalid(
+      `The service uses ${database}, and its participant ${reply.head.database}. Both must use the same database.`,
+    );
   return reply as ReplyOf<Name>;
 }
 

@@ -148,7 +148,7 @@ function refuseSharedTable(table: string | null): void {
 }
 
 function cannotPrepare({ message }: Error): NemconError {
-  return invalid(`PostgreSQL refuses this in a joined request: ${message}.`);
+  return invalid(`PostgreSQL can't prepare the work of this request for its caller's transaction: ${message}.`);
 }
 
 function exhausted(waitMs: number): NemconError {

@@ -35,7 +35,7 @@ test("a link goes to the node that is dialled, and to the first one if none is n
   dialer.links.dial(at, "coordinator-2");
   const { refused } = await dialer.next("refused");
   expect(refused).toMatchObject({ reason: "WRONG_NODE", byPeer: true });
-  expect(refused.message).toContain("This is coordinator-1, participant-1, acceptor-1, not coordinator-2.");
+  expect(refused.message).toContain("This server is coordinator-1, participant-1, acceptor-1, not coordinator-2.");
   dialer.links.dial(at, "acceptor-1");
   expect((await dialer.next("up")).peer.node).toBe("acceptor-1");
   expect(dialer.links.peers()).toMatchObject([

@@ -229,7 +229,7 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
     const [, late] = await joined("commit", () => service.bind(() => put("a")));
     await (late as () => Promise<void>)();
     await joined("commit", refuse);
-    expect(await joined("commit", () => value("NOTIFY news"))).toEqual(["aborted", saying("PostgreSQL refuses this")]);
+    expect(await joined("commit", () => value("NOTIFY news"))).toEqual(["aborted", saying("PostgreSQL can't prepare")]);
     await expect(service.join(TICKET, String)).rejects.toMatchObject({ reason: "TICKET_REFUSED" });
     expect(await state()).toEqual(before);
   });
