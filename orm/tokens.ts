@@ -1,5 +1,7 @@
 /** Splits PostgreSQL's SQL into statements and tokens, so that no word in a string or a comment counts. */
 
+import { endOfComment } from "../runtime/values/index.ts";
+
 const TOKEN =
   /--[^\n\r]*|\/\*|[eE]'(?:[^'\\]|\\[^]|'')*'?|'[^']*'?|"[^"]*"?|(\$(?:[A-Za-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$)[^]*?(?:\1|$)|([A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*)|\$?\d+|\S/g;
 
@@ -19,12 +21,4 @@ export function statementsIn(sql: string): string[][] {
     if (token === "END" && (previous === ";" || previous === "ATOMIC")) isInBody = false;
   }
   return statements;
-}
-
-/** Comments nest. */
-function endOfComment(sql: string, from: number): number {
-  let depth = 1;
-  for (const { 0: mark, index } of sql.slice(from).matchAll(/\/\*|\*\//g))
-    if ((depth += mark === "/*" ? 1 : -1) === 0) return from + index + 2;
-  return sql.length;
 }

@@ -1,6 +1,6 @@
 /** Callers' statements for PostgreSQL. */
 
-import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
+import { endOfComment, isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
 import { savepointIn } from "../sql-common/savepoints.ts";
 import type { CallerStatement, ServerRefusal } from "../sql-common/server.ts";
 import { lockFor, noLock } from "../sql-common/locks.ts";
@@ -27,17 +27,6 @@ export function piecesOf(sql: string): SqlPiece[] {
     if (match.groups?.["comment"] !== undefined) PIECE.lastIndex = endOfComment(sql, PIECE.lastIndex);
     else if (match.groups?.["piece"] !== undefined) pieces.push({ text: match[0], start: match.index });
   return pieces;
-}
-
-/** Comments nest. */
-function endOfComment(sql: string, from: number): number {
-  let [at, depth] = [from, 1];
-  while (depth > 0 && at < sql.length) {
-    const step = sql.startsWith("/*", at) ? 1 : sql.startsWith("*/", at) ? -1 : 0;
-    depth += step;
-    at += step === 0 ? 1 : 2;
-  }
-  return at;
 }
 
 /** These would end the branch, outlast it in the session, or need a stream. The server runs one statement of a text only. */

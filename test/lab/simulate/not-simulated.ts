@@ -175,6 +175,7 @@ export const notSimulated = [
     files: ["coordinator/transactions/local-turns.ts", "runtime/values/mysql-packets.ts", "runtime/values/native.ts"],
     tests: ["test/coordinator/transactions/shared-branch.test.ts", "test/integration/databases/enlist/branch.test.ts"],
   },
+  { files: ["runtime/values/sql-comments.ts"], tests: ["test/orm/texts.test.ts"] },
   { files: ["cli/", "trace/"], tests: ["test/cli/", "test/trace/"] },
   {
     files: [
