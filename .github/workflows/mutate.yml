@@ -28,7 +28,7 @@ jobs:
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory '*'
-      - run: apt-get update && apt-get install -y --no-install-recommends postgresql mariadb-server
+      - run: apt-get update && apt-get install -y --no-install-recommends postgresql mariadb-server strace
       - run: node tools/ensure.cjs
       # With the results of the last run, only changed code and tests are mutated again.
       - uses: actions/cache/restore@v4

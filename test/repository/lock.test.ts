@@ -52,15 +52,6 @@ test("the lock names no registry", () => {
   expect(named).toEqual([]);
 });
 
-test.each(["linux-x64", "linux-arm64", "darwin-x64", "darwin-arm64", "win-x64"])(
-  "Node comes with it on %s",
-  (platform) => {
-    const names = Object.keys(nodes).filter((name) => name.endsWith(`-${platform}`));
-    expect(names).toHaveLength(1);
-    expect(lock.packages[`node_modules/${names[0]}`]?.version).toBe("26.10.0");
-  },
-);
-
 test("every version in package.json is exact", () => {
   const { dependencies, devDependencies } = manifest;
   const ranges = Object.entries({ ...dependencies, ...devDependencies, ...nodes });

@@ -39,7 +39,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
       return asking.db;
     };
     skipPauses();
-    const pool = new OwnConnections({ take, give: () => undefined } as never, {});
+    const pool = new OwnConnections({ take, give: () => undefined }, {});
     expect(await pool["hasCommitted"](number).catch(String)).toBe(told);
   });
 });

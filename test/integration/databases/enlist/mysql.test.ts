@@ -237,8 +237,9 @@ for (const kind of byTier({ quick: BOTH.slice(0, 1), ci: BOTH, soak: BOTH }))
 
     test.for(["START TRANSACTION", "SET TRANSACTION"])(
       "after %s READ ONLY, a transaction is read-only exactly if it is on a plain connection",
-      (first) =>
-        enlisted().expectKept(
+      async (first) => {
+        const { expectKept } = enlisted();
+        await expectKept(
           "",
           borrowing(async (db) => {
             const seen = [];
@@ -260,7 +261,8 @@ for (const kind of byTier({ quick: BOTH.slice(0, 1), ci: BOTH, soak: BOTH }))
               }
             return seen;
           }),
-        ),
+        );
+      },
     );
 
     test.runIf(kind === "mysql")("a pool that encrypts otherwise than its participant is refused", async () => {
