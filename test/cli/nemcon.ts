@@ -1,32 +1,17 @@
 /** The command, in this process or as a child process. */
 
-import { spawn, type ChildProcessByStdio } from "node:child_process";
-import { EventEmitter, once } from "node:events";
+import { EventEmitter } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
-import type { Readable, Writable } from "node:stream";
 import { onTestFinished, vi } from "vitest";
 import { report, wantsJson } from "../../cli/exit.ts";
 import { Output } from "../../cli/output.ts";
 import { run } from "../../cli/program.ts";
 import { Shell } from "../../cli/shell.ts";
-import { main } from "../support/command.ts";
+import { launch, type Finished, type Running } from "../support/launch.ts";
 
-export interface Finished {
-  readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-export interface Running {
-  readonly child: ChildProcessByStdio<Writable, Readable, Readable>;
-  readonly finished: Promise<Finished>;
-  /** The next line of stdout; throws where the child ends instead. */
-  line(): Promise<string>;
-}
+export type { Finished, Running };
 
 /** What the tests' own environment says must not reach the child. */
 function cleanEnvironment(extra: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
@@ -37,27 +22,7 @@ function cleanEnvironment(extra: Readonly<Record<string, string>>): NodeJS.Proce
 }
 
 export function start(args: readonly string[], environment: Readonly<Record<string, string>> = {}): Running {
-  const child = spawn(process.execPath, [main, ...args], {
-    stdio: ["pipe", "pipe", "pipe"],
-    env: cleanEnvironment(environment),
-  });
-  let stdout = "";
-  let stderr = "";
-  child.stdout.on("data", (chunk: Buffer) => void (stdout += chunk.toString()));
-  child.stderr.on("data", (chunk: Buffer) => void (stderr += chunk.toString()));
-  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-  const finished = once(child, "close").then(([code, signal]) => ({
-    code: code as number | null,
-    signal: signal as NodeJS.Signals | null,
-    stdout,
-    stderr,
-  }));
-  const line = async (): Promise<string> => {
-    const next = await lines.next();
-    if (next.done === true) throw new Error(`nemcon ${args.join(" ")} ended: ${(await finished).stderr}`);
-    return next.value;
-  };
-  return { child, finished, line };
+  return launch(args, { env: cleanEnvironment(environment) });
 }
 
 /**

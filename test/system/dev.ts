@@ -1,11 +1,11 @@
 /** `nemcon dev` as a process of its own, told and asked over its standard streams. */
 
-import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
+import type { ChildProcessWithoutNullStreams } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { eventually } from "./processes.ts";
+import { launch } from "../support/launch.ts";
 import { main, shortLog } from "../support/command.ts";
 
 export { main };
@@ -39,23 +39,19 @@ export interface Dev {
 export function dev(args: readonly string[], command = main, environment: NodeJS.ProcessEnv = {}): Dev {
   // Without --directory it keeps its data in one of the two folders that are set to this one.
   const state = mkdtempSync(join(tmpdir(), "nemcon-state-"));
-  const child = spawn(process.execPath, [command, "dev", "--json", "--customers", "200", "--seconds", "1", ...args], {
-    stdio: ["pipe", "pipe", "pipe"],
-    env: { ...process.env, ...shortLog, XDG_STATE_HOME: state, TMPDIR: state, ...environment },
-  });
+  const env = { ...process.env, ...shortLog, XDG_STATE_HOME: state, TMPDIR: state, ...environment };
+  const small = ["dev", "--json", "--customers", "200", "--seconds", "1"];
+  const { child, finished, printed, line } = launch([...small, ...args], { env }, command);
   child.once("close", () => rmSync(state, { recursive: true, force: true, maxRetries: 3 }));
-  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-  let stderr = "";
-  child.stderr.setEncoding("utf8").on("data", (text: string) => (stderr += text));
   return {
     child,
-    ended: new Promise((resolve) => child.once("close", resolve)),
-    stderr: () => stderr,
-    line: async <T>(): Promise<T> => JSON.parse(String((await lines.next()).value)) as T,
+    ended: finished.then(({ code }) => code),
+    stderr: () => printed.stderr,
+    line: async <T>(): Promise<T> => JSON.parse(await line()) as T,
     says: (words) =>
       eventually(
-        () => `it says ${words}, not ${stderr}`,
-        () => Promise.resolve(stderr.includes(words)),
+        () => `it says ${words}, not ${printed.stderr}`,
+        () => Promise.resolve(printed.stderr.includes(words)),
       ),
   };
 }

@@ -1,6 +1,6 @@
 /** `nemcon sidecar`: an application, and beside it a participant and the HTTP API. They start and end together. */
 
-import { execFile, spawn } from "node:child_process";
+import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,6 +13,7 @@ import { freePorts } from "../../../runtime/process/ports.ts";
 import { dev, isAlive, main, type Dev, type Ready } from "../dev.ts";
 import { pageOf } from "../manual/page.ts";
 import { eventually } from "../processes.ts";
+import { launch } from "../../support/launch.ts";
 import { inSoak } from "../../support/counts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-sidecar-"));
@@ -40,12 +41,10 @@ function beside(database: string, application: string, coordinators = coordinato
   const script = join(directory, `${basename(database)}.mjs`);
   writeFileSync(script, application);
   const options = ["--database", database, "--coordinators", coordinators, "--log-level", "error"];
-  const child = spawn(process.execPath, [main, "sidecar", ...options, "--", process.execPath, script], {
+  const { child, printed } = launch(["sidecar", ...options, "--", process.execPath, script], {
     cwd: directory,
   });
-  let text = "";
-  for (const stream of [child.stdout, child.stderr]) stream.setEncoding("utf8").on("data", (part) => (text += part));
-  return { pid: child.pid!, said: () => text, ended: once(child, "close") };
+  return { pid: child.pid!, said: () => printed.both, ended: once(child, "close") };
 }
 
 const library = fileURLToPath(new URL("../../../client/index.ts", import.meta.url));
@@ -182,7 +181,7 @@ test.each(["SIGTERM", "SIGINT"])("%s to the sidecar ends the application, whose 
 test("without a command it serves at --local until a signal comes, and answers probes on their own port", async () => {
   const [local, probes] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const options = ["--database", "alone.db", "--coordinators", coordinator, "--local", local!, "--probes", probes!];
-  const child = spawn(process.execPath, [main, "sidecar", ...options], { cwd: directory, stdio: "ignore" });
+  const { child } = launch(["sidecar", ...options], { cwd: directory });
   onTestFinished(() => void child.kill());
   const ended = once(child, "close");
   const status = (url: string) => fetch(url).then((response) => response.status, String);

@@ -1,12 +1,11 @@
 /** Three machines from one file, one process each: one is lost, the others go on, and it comes back. */
 
-import { execFile, spawn, type ChildProcess } from "node:child_process";
+import { execFile, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import SqliteDatabase from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -15,6 +14,7 @@ import { connect, NemconError, type Client } from "../../../client/index.ts";
 import { ParticipantStub } from "../../../runtime/grpc/index.ts";
 import { securityOf } from "../../../runtime/net/index.ts";
 import { clusterExample } from "../../runtime/config/pages.ts";
+import { launch } from "../../support/launch.ts";
 import { main } from "../dev.ts";
 import { eventually, progresses } from "../processes.ts";
 
@@ -46,11 +46,9 @@ async function nemcon(...args: readonly string[]): Promise<string> {
 /** Resolves with the first line of a machine's process: it is ready, or has an error. */
 async function start(machine: Name): Promise<unknown> {
   const args = ["serve", "--config", "cluster.yaml", "--machine", machine, "--json", "--stop-with-stdin"];
-  const child = spawn(process.execPath, [main, ...args], { cwd: directory });
+  const { child, line } = launch(args, { cwd: directory });
   running.set(machine, child);
-  child.stderr.resume();
-  const [line] = (await once(createInterface(child.stdout), "line")) as [string];
-  return JSON.parse(line);
+  return JSON.parse(await line());
 }
 
 async function end(machine: Name, signal: NodeJS.Signals): Promise<void> {

@@ -1,6 +1,6 @@
 /** Servers with TLS, each on an address of its own, and callers with certificates or tokens. */
 
-import { spawn, type ChildProcess } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { request } from "node:https";
@@ -10,7 +10,7 @@ import { createInterface } from "node:readline";
 import SqliteDatabase from "better-sqlite3";
 import { makeCertificates } from "../../../cli/certificates/make.ts";
 import type { TlsFiles } from "../../../runtime/net/index.ts";
-import { main } from "../processes.ts";
+import { launch } from "../../support/launch.ts";
 
 export interface Started {
   readonly address: string;
@@ -68,11 +68,10 @@ export class SecuredNodes {
     const { certificate, key, authority } = this.tlsOf(holder);
     const tls = [`--tls-certificate=${certificate}`, `--tls-key=${key}`, `--tls-authority=${authority}`];
     const own = ["--node", node, "--listen", `${host}:0`, "--wal-extend-bytes=1048576"];
-    const child = spawn(process.execPath, [main, role, ...own, ...tls, ...more, "--json"], { cwd: this.directory });
+    const { child, line } = launch([role, ...own, ...tls, ...more, "--json"], { cwd: this.directory });
     this.children.push(child);
     createInterface(child.stderr).on("line", onLog);
-    const [line] = (await once(createInterface(child.stdout), "line")) as [string];
-    return JSON.parse(line) as Started;
+    return JSON.parse(await line()) as Started;
   }
 
   /** Asks over HTTP. null: there was no connection. */

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { supervisorNotes } from "../../../cli/dev/tell.ts";
 import { Supervisor } from "../../../lab/cluster/supervisor.ts";
 import { freshDirectory } from "../../cli/nemcon.ts";
+import { isAlive } from "../dev.ts";
 
 const name = "coordinator-1";
 
@@ -22,14 +23,6 @@ async function supervised(logFile?: string) {
   const args = ["coordinator", "--node", name, "--listen", "127.0.0.1:0", "--directory", join(directory, name)];
   const pid = await supervisor.start({ name, args, logFile: logFile ?? join(directory, "log") });
   return { supervisor, pid, events, back: back.promise };
-}
-
-function isAlive(pid: number): boolean {
-  try {
-    return process.kill(pid, 0);
-  } catch {
-    return false;
-  }
 }
 
 test("a held server is down until it is released; to release it twice starts one", async () => {

@@ -1,6 +1,6 @@
 /** `nemcon relay`: other systems get a topic's messages, in order, whatever dies on the way. */
 
-import { spawn, type ChildProcess } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { createServer, type IncomingHttpHeaders } from "node:http";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect as connectNats } from "@nats-io/transport-node";
@@ -9,9 +9,9 @@ import { freePorts } from "../../../runtime/process/ports.ts";
 import { connect, type Client, type Operation } from "../../../client/index.ts";
 import { RemoteCoordinator } from "../../../client/connection/coordinator.ts";
 import { DefaultConsumer, openTarget } from "../../../relay/index.ts";
+import { launch } from "../../support/launch.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { natsProgram, NatsServer } from "../../support/nats.ts";
-import { main } from "../dev.ts";
 import { Cluster, progresses } from "../processes.ts";
 import { inSoak } from "../../support/counts.ts";
 
@@ -48,13 +48,12 @@ async function send(topic: string, from: number, to: number): Promise<void> {
 
 /** Returns when it has begun to carry. */
 async function relay(topic: string, to: string): Promise<ChildProcess> {
-  const args = [main, "relay", topic, "--at", "bank-a", "--to", to, "--coordinator", cluster.coordinator.address];
-  const started = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "pipe"] });
+  const args = ["relay", topic, "--at", "bank-a", "--to", to, "--coordinator", cluster.coordinator.address];
+  const { child: started, printed } = launch(args);
   onTestFinished(() => void started.kill("SIGKILL"));
   await new Promise<void>((resolve, reject) => {
-    let said = "";
-    started.stderr.on("data", (part: Buffer) => (said += String(part)).includes("Carrying") && resolve());
-    started.once("close", () => reject(new Error(`The relay has ended: ${said}`)));
+    started.stderr.on("data", () => printed.stderr.includes("Carrying") && resolve());
+    started.once("close", () => reject(new Error(`The relay has ended: ${printed.stderr}`)));
   });
   return started;
 }
