@@ -99,7 +99,7 @@ export function openResource(
   if (config.operations !== "")
     throw new NemconError(
       "CONFIG_INVALID",
-      "An application defines its operations itself: leave operations out (docs/reference/applications.md).",
+      "An application defines its operations itself: remove the setting `operations` from its participant (docs/reference/applications.md).",
     );
   return openExternal(host, config, { ...hooks, resolve: (work) => defined.admit(work) ?? withoutTickets(work) });
 }

@@ -65,7 +65,7 @@ export class Respondents {
     if (serving !== "" && !isDryRun)
       throw new NemconError(
         "NOT_AVAILABLE",
-        `${serving} serves as ${service} now: what it commits from now on would be lost. Stop it first; if it has just crashed, try again in a few seconds.`,
+        `${serving} serves as ${service} now, and a restore would lose what that server commits from now on. Stop it first; if it has just crashed, try again in a few seconds.`,
       );
     this.asked.add(node);
     for (const each of told.served) this.served.add(each);

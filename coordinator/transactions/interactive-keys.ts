@@ -191,7 +191,12 @@ export class InteractiveKeys {
   private unlessStopped<T>({ key }: TransactionKey, waiting: Promise<T>): Promise<T> {
     const { promise: stopped, reject } = Promise.withResolvers<never>();
     const fail = (): void =>
-      reject(new NemconError("SHUTTING_DOWN", `It was not known whether the key "${key}" was used.`));
+      reject(
+        new NemconError(
+          "SHUTTING_DOWN",
+          `The coordinator stopped before it knew whether the idempotency key "${key}" was used. Retry with the same key.`,
+        ),
+      );
     this.asking.add(fail);
     return Promise.race([waiting, stopped]).finally(() => this.asking.delete(fail));
   }

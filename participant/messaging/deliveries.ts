@@ -115,7 +115,7 @@ export class Deliveries {
     if (consumer !== null && request.lanes > 0 && consumer.lanes.length !== request.lanes)
       throw new NemconError(
         "INVALID_REQUEST",
-        `The consumer ${request.consumer} of ${request.topic} has ${consumer.lanes.length} lanes, as its first worker asked for, and not ${request.lanes}.`,
+        `The consumer ${request.consumer} of ${request.topic} has ${consumer.lanes.length} lanes, which its first worker chose. This worker asks for ${request.lanes} lanes.`,
       );
     if (consumer !== null) {
       this.release(consumer, request);
