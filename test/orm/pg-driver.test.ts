@@ -2,8 +2,10 @@
 
 import { Client, Query, type PoolClient } from "pg";
 import { expect, test, vi } from "vitest";
+import { classesOf } from "../../orm/enlist/branch/pg-connection.ts";
 import { within } from "../../orm/enlist/context.ts";
 import { pgDriver, type PgStatement } from "../../orm/enlist/postgres/driver.ts";
+import { pipelined } from "../../orm/enlist/postgres/pipeline.ts";
 import { stateOf, turns } from "./globals.ts";
 import { refuse } from "./recording.ts";
 
@@ -22,6 +24,15 @@ function standIn(scope?: object) {
 test("it has the client's helpers, and listeners of its own", () => {
   const { db } = standIn();
   expect([db.escapeLiteral("a'"), db.listenerCount("drain")]).toEqual(["'a'''", 0]);
+});
+
+test("a client without a wire of its own, as pg-native's, gets single statements, or a refusal by name", async () => {
+  const native = (parse: (text: string) => unknown, pipeline = false) =>
+    ({ pipeline, query: async ({ text }: { text: string }) => ({ rows: [[parse(text), null]] }) }) as never;
+  expect(await pipelined(native(String), [["a"], ["b"]])).toEqual(["a", null, "b", null]);
+  await expect(pipelined(native(Array.of), [["a"]])).rejects.toThrow("pg-native, a parser for the type text");
+  await expect(pipelined(native(String, true), [["a"]])).rejects.toThrow("pg-native, the option pipeline");
+  expect(() => classesOf(native(String))).toThrow("pg-native is refused on the branch route");
 });
 
 test("text, values and callback are found in each place, and the real client gets no callback", async () => {

@@ -4,6 +4,7 @@ import { EventEmitter } from "node:events";
 
 import { propertyOf } from "../../endings.ts";
 import { currentScope } from "../context.ts";
+import { invalid } from "../options.ts";
 import type { Loan, DriverStatement, PoolDriver, StatementMeaning } from "../ports.ts";
 import { WITHOUT_EXTENSION } from "../prisma.ts";
 import { meaningOf } from "./meaning.ts";
@@ -41,7 +42,11 @@ export async function textRows(
   text: string,
   values: unknown[] = [],
 ): Promise<readonly string[][]> {
-  return (await connection.query<string[]>({ text, values, rowMode: "array", types: AS_TEXT })).rows;
+  const { rows } = await connection.query<string[]>({ text, values, rowMode: "array", types: AS_TEXT });
+  // pg-native ignores a query's own parsers. All columns here have the type text.
+  if (rows.flat().some((value: unknown) => value !== null && typeof value !== "string"))
+    throw invalid("With pg-native, a parser for the type text is refused. Remove the parser, or use pg.Pool.");
+  return rows;
 }
 
 const AS_TEXT = { getTypeParser: () => String };

@@ -1,6 +1,7 @@
 /** Sends several statements in one round trip. Unlike one text they can have parameters, which keep a ticket out of logs. */
 
 import { propertyOf } from "../../endings.ts";
+import { invalid } from "../options.ts";
 import { textRows, type PgConnection } from "./driver.ts";
 
 export type PipelinedStatement = readonly [text: string, ...values: string[]];
@@ -20,8 +21,15 @@ export async function pipelined(
   statements: readonly PipelinedStatement[],
 ): Promise<string[]> {
   const found: string[] = [];
+  const [isNative, isPipeline] = [
+    propertyOf(connection, "connection") === undefined,
+    propertyOf(connection, "pipeline") === true,
+  ];
+  // libpq's pipeline takes no text with several statements, as a part's end is.
+  if (isNative && isPipeline)
+    throw invalid("With pg-native, the option pipeline is refused. Leave it out, or use pg.Pool.");
   // pg-native and the driver's own pipeline mode take no such query.
-  if (propertyOf(connection, "connection") === undefined || propertyOf(connection, "pipeline") === true) {
+  if (isNative || isPipeline) {
     for (const [text, ...values] of statements) found.push(...(await textRows(connection, text, values)).flat());
     return found;
   }
