@@ -4,7 +4,7 @@ import { isError } from "../../../../runtime/errors/index.ts";
 import { codeOf } from "../statements/failure.ts";
 import type { Analysis } from "../statements/reads.ts";
 import type { RowChange } from "../rows/redo.ts";
-import { equals } from "../rows/rows.ts";
+import { childrenOf } from "../rows/foreign-keys.ts";
 import { columnAt, type ForeignKey, has, type Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
 import { isWord, quoteName } from "../../../sql/tokens.ts";
@@ -90,7 +90,7 @@ function hasChild(work: WorkConnection, table: Table, key: ForeignKey, row: RowC
   const child = work.schema.tables.get(key.child);
   if (child === undefined) return false;
   const values = key.parentColumns.map((name) => row.after?.[table.stored.indexOf(columnAt(table, name))] ?? null);
-  const names = key.columns.map((at) => child.columns[at]?.name ?? "");
-  const sql = `SELECT 1 FROM main.${quoteName(child.name)} WHERE ${equals(names)} LIMIT 1`;
-  return work.rows.prepare(sql).get(...values) !== undefined;
+  const { condition, parameters } = childrenOf(key, table, child, values);
+  const sql = `SELECT 1 FROM main.${quoteName(child.name)} WHERE ${condition} LIMIT 1`;
+  return work.rows.prepare(sql).get(...parameters) !== undefined;
 }

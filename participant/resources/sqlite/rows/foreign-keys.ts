@@ -5,7 +5,7 @@ import { keysOf } from "./keys.ts";
 import { type Lock, rowLock, tableLock, valueLock } from "./locks.ts";
 import { comparesAsIs } from "../statements/point.ts";
 import { equals, type FullRow, keyNames, rowKeyText, type Rows } from "./rows.ts";
-import { columnAt, type ForeignKey, parentIndex, type Schema, type Table } from "../statements/schema.ts";
+import { columnAt, type ForeignKey, isNumeric, parentIndex, type Schema, type Table } from "../statements/schema.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 
 export interface TouchedRow {
@@ -90,6 +90,35 @@ function missingParentLock(key: ForeignKey, parent: Table, values: readonly SqlV
   return isPlain ? parentLock(key, parent, values) : [tableLock(parent.id, "read")];
 }
 
+/**
+ * A condition that finds every child of the parent with these key values, and perhaps other rows. The parent's affinity
+ * and collation decide what refers to it: '03' refers to the integer 3, and 'Ann' to 'ann' under NOCASE. An index of the
+ * child serves the condition wherever it serves SQLite's own search.
+ */
+export function childrenOf(
+  key: ForeignKey,
+  parent: Table,
+  child: Table,
+  values: readonly SqlValue[],
+): { readonly condition: string; readonly parameters: readonly SqlValue[] } {
+  const parts = key.columns.map((at, part): [string, ...SqlValue[]] => {
+    const [from, to] = [child.columns[at], parent.columns[columnAt(parent, key.parentColumns[part] ?? "")]];
+    const value = values[part] ?? null;
+    const name = quoteName(from?.name ?? "");
+    // A comparison with a numeric CAST converts the column's texts.
+    if (typeof value === "number" || typeof value === "bigint")
+      return [isNumeric(to) && !isNumeric(from) ? `${name} = CAST(? AS NUMERIC)` : `${name} = ?`, value];
+    const collated = `${name} COLLATE ${to?.collation ?? "BINARY"}`;
+    const mayBeNumber =
+      to?.affinity === "text" &&
+      from?.affinity === "blob" &&
+      typeof value === "string" &&
+      /^-?\d[\d.e+-]* *$/i.test(value);
+    return mayBeNumber ? [`${collated} IN (?, CAST(? AS NUMERIC))`, value, value] : [`${collated} = ?`, value];
+  });
+  return { condition: parts.map(([sql]) => sql).join(" AND "), parameters: parts.flatMap(([, ...given]) => given) };
+}
+
 interface Orphan {
   readonly table: Table;
   readonly values: readonly SqlValue[];
@@ -105,11 +134,11 @@ function orphanOf(rows: Rows, schema: Schema, row: TouchedRow, key: ForeignKey):
   if (parentValues(rows, key, row.table, old) !== null) return null;
   const names = key.columns.map((at) => child.columns[at]?.name ?? "");
   const list = [...names, ...keyNames(child)].map(quoteName).join(", ");
-  const each = names.map((name) => `${quoteName(name)} COLLATE BINARY`).join(", ");
-  // By the child's own comparison first; whether it is an orphan is then asked by the parent's, as SQLite does.
+  const each = names.map((name) => `${quoteName(name)} COLLATE BINARY, typeof(${quoteName(name)})`).join(", ");
+  const { condition, parameters } = childrenOf(key, row.table, child, old);
   const candidates = rows
-    .prepare(`SELECT ${list} FROM main.${quoteName(child.name)} WHERE ${equals(names)} GROUP BY ${each}`)
-    .all(...old)
+    .prepare(`SELECT ${list} FROM main.${quoteName(child.name)} WHERE ${condition} GROUP BY ${each}`)
+    .all(...parameters)
     .map((found) => ({ values: found.slice(0, names.length), rowKey: found.slice(names.length) }));
   const orphan = candidates.find(({ values }) => parentValues(rows, key, row.table, values) === null);
   if (orphan === undefined) return null;

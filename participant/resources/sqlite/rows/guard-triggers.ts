@@ -12,6 +12,7 @@ import {
   type Collation,
   columnAt,
   type ForeignKey,
+  isNumeric,
   readSchema,
   type Schema,
   schemaVersion,
@@ -110,12 +111,12 @@ function triggersOf(schema: Schema): Map<string, string> {
     };
     const [old, next] = [heldRow(table, "OLD"), heldRow(table, "NEW")];
     const comes = [...takenValues(table), ...leavingParents(schema, table)];
-    const replaced = replacedParents(table);
+    const replaced = replacedParents(schema, table);
     add("BEFORE", "INSERT", replaced);
     // Only afterwards is a rowid known that SQLite chose.
     add("AFTER", "INSERT", [next, ...comes]);
-    add("BEFORE", "UPDATE", [old, next, ...comes, ...replaced, ...neededKeys(table, true)]);
-    add("BEFORE", "DELETE", [old, ...neededKeys(table, false)]);
+    add("BEFORE", "UPDATE", [old, next, ...comes, ...replaced, ...neededKeys(schema, table, true)]);
+    add("BEFORE", "DELETE", [old, ...neededKeys(schema, table, false)]);
   }
   return triggers;
 }
@@ -176,16 +177,16 @@ function leavingParents(schema: Schema, table: Table): string[] {
     const parent = schema.tables.get(key.parent);
     if (parent === undefined || !referencesTo(parent).includes(key)) return [];
     const collations = key.parentColumns.map((name) => parent.columns[columnAt(parent, name)]?.collation ?? "BINARY");
-    return [isHeld(leavingSpace(key), partsOf(table, "NEW", key.columns, collations), sameKey)];
+    return [isHeld(leavingSpace(key), partsOf(table, "NEW", key.columns, collations), comparisonFor(schema, key))];
   });
 }
 
 /** The row is the parent of one that a prepared branch writes. */
-function neededKeys(table: Table, isUpdate: boolean): string[] {
+function neededKeys(schema: Schema, table: Table, isUpdate: boolean): string[] {
   const conditions = referencesTo(table).map((key) => {
     const columns = key.parentColumns.map((name) => columnAt(table, name));
     const old = partsOf(table, "OLD", columns, columnCollationsOf(table, columns));
-    const held = isHeld(neededSpace(key), old, sameKey);
+    const held = isHeld(neededSpace(key), old, comparisonFor(schema, key));
     if (!isUpdate) return held;
     const isChanged = partsOf(table, "NEW", columns, []).map(({ sql }, at) => `${old[at]?.sql} IS NOT ${sql}`);
     return `((${isChanged.join(" OR ")}) AND ${held})`;
@@ -198,7 +199,7 @@ function neededKeys(table: Table, isUpdate: boolean): string[] {
  * row that a prepared branch writes. An INSERT that would update such a row instead, or fail, is refused too: triggers
  * can't tell them apart. Indexes that are partial or on an expression are left out.
  */
-function replacedParents(table: Table): string[] {
+function replacedParents(schema: Schema, table: Table): string[] {
   const name = (row: string, at: number): string => `${row}.${quoteName(table.columns[at]?.name ?? "")}`;
   const conditions = referencesTo(table).flatMap((key) => {
     const columns = key.parentColumns.map((parent) => columnAt(table, parent));
@@ -210,7 +211,7 @@ function replacedParents(table: Table): string[] {
         const isSame = index.columns
           .map((at, part) => `${name("r", at)} = ${name("NEW", at)} COLLATE ${index.collations[part]}`)
           .join(" AND ");
-        return `EXISTS (SELECT 1 FROM ${quoteName(table.name)} AS r WHERE ${isSame} AND (${isOther}) AND ${isHeld(neededSpace(key), there, sameKey)})`;
+        return `EXISTS (SELECT 1 FROM ${quoteName(table.name)} AS r WHERE ${isSame} AND (${isOther}) AND ${isHeld(neededSpace(key), there, comparisonFor(schema, key))})`;
       });
   });
   return [...new Set(conditions)];
@@ -253,6 +254,22 @@ function sameValue(held: string, { sql, collation }: Part): string {
 /** A foreign key's two columns may have two types: '4' refers to 4. */
 function sameKey(held: string, part: Part): string {
   return `(${sameValue(held, part)} OR CAST(${held} AS TEXT) = CAST(${part.sql} AS TEXT) COLLATE ${part.collation})`;
+}
+
+/** A text refers to a number in any spelling: '04' to 4, and '4' to 4.0. Only a comparison with a number converts it. */
+function sameNumber(held: string, part: Part): string {
+  const spells = (text: string, number: string): string =>
+    `typeof(${number}) IN ('integer', 'real') AND ${text} = CAST(${number} AS NUMERIC) COLLATE BINARY`;
+  return `(${sameKey(held, part)} OR ${spells(held, part.sql)} OR ${spells(part.sql, held)})`;
+}
+
+function comparisonFor({ tables }: Schema, key: ForeignKey): typeof sameKey {
+  const [parent, child] = [tables.get(key.parent), tables.get(key.child)];
+  const converts = key.columns.some(
+    (at, part) =>
+      !isNumeric(child?.columns[at]) && isNumeric(parent?.columns[columnAt(parent, key.parentColumns[part] ?? "")]),
+  );
+  return converts ? sameNumber : sameKey;
 }
 
 function quoteText(text: string): string {

@@ -411,6 +411,10 @@ export function parentIndex(key: ForeignKey, parent: Table): UniqueIndex | undef
   );
 }
 
+export function isNumeric(column: Column | undefined): boolean {
+  return column !== undefined && column.affinity !== "text" && column.affinity !== "blob";
+}
+
 function affinityOf(type: string, strict: boolean): Affinity {
   const name = type.toUpperCase();
   if (strict && name === "ANY") return "blob";
