@@ -226,7 +226,8 @@ function fateFrom(state: string): ParkedOperation["state"] {
 
 /** @throws NemconError INVALID_REQUEST */
 export function laneFrom(from: proto.ConsumerLane__Output | null): ConsumerLane {
-  if (from === null) throw new NemconError("INVALID_REQUEST", "An operation names no consumer: its field `from` is required.");
+  if (from === null)
+    throw new NemconError("INVALID_REQUEST", "An operation names no consumer: its field `from` is required.");
   return { ...from, lanes: from.lanes === 0 ? 1 : from.lanes };
 }
 
