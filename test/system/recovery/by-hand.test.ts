@@ -200,6 +200,13 @@ describe.each(accepted)("%s, fewer acceptors left than a majority", (protocol) =
       /^HEURISTIC_MIXED: (commit was decided.*bank-b rolled back|abort was decided.*bank-a committed): two acceptors burned/,
     );
     expect(await forget(keeper, id)).toMatchObject({ forgotten: true });
+    // The other coordinator may reach the restarted acceptors later. If it has heard the report, it keeps its own row.
+    for (const other of [cluster.coordinator, ...cluster.standbys].filter((each) => each !== keeper))
+      await eventually(`${other.name} has ended the transaction too`, async () => {
+        const [own] = await listed(other);
+        if (own?.detail === row.detail) await forget(other, id);
+        return own === undefined;
+      });
     await nothingIsLeft();
   });
 });
