@@ -37,7 +37,8 @@ export async function runJob(root: string, { args, environment }: Job, stop: Abo
     kill();
     unmountBelow(folder);
     // Servers in other process groups end with their standard input, and may write until then.
-    rmSync(folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 });
+    // rmSync can return early if a server that is still ending deletes a file first.
+    while (existsSync(folder)) rmSync(folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 });
   }
 }
 

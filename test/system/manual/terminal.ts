@@ -2,7 +2,7 @@
 
 import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
@@ -46,7 +46,9 @@ export class Terminal {
       const ended = once(this.shell, "close");
       process.kill(-(this.shell.pid ?? Number.NaN), "SIGKILL");
       await ended;
-      rmSync(this.directory, { recursive: true, force: true, maxRetries: 20, retryDelay: 200 });
+      // rmSync can return early if a server that is still ending deletes a file first.
+      while (existsSync(this.directory))
+        rmSync(this.directory, { recursive: true, force: true, maxRetries: 20, retryDelay: 200 });
     });
   }
 
