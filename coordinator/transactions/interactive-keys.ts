@@ -135,7 +135,12 @@ export class InteractiveKeys {
     }
   }
 
-  /** Stores a value with the transaction's key, wherever that is held. @throws NemconError MESSAGE_TOO_LARGE */
+  /**
+   * Stores a value with the transaction's key, wherever that is held. If a branch refuses the value, the transaction
+   * aborts, because a retry would otherwise get a commit without its value.
+   *
+   * @throws NemconError MESSAGE_TOO_LARGE
+   */
   async store(transaction: TransactionId, value: string, timeoutMs: number): Promise<void> {
     const { sessions, interactive } = this.options;
     const session = sessions.get(transaction);
@@ -149,8 +154,11 @@ export class InteractiveKeys {
     const holders = session.keyAt === null ? [...session.branches.keys()] : [session.keyAt];
     const storeAt = (participant: NodeId): Promise<unknown> =>
       interactive.execute(transaction, participant, work, timeoutMs).catch((thrown: unknown) => {
-        // After a refusal the commit says what is wrong. Any other error must not let it go on without the value.
         if (!NemconError.is(thrown)) throw thrown;
+        // Another call has begun to end the transaction, and the commit says so.
+        if (session.isEnding || sessions.get(transaction) !== session) return;
+        const detail = `The value could not be stored with the idempotency key. ${thrown.message}`;
+        interactive.abort(transaction, () => undefined, detail);
       });
     await Promise.all(holders.map(storeAt));
   }

@@ -181,6 +181,36 @@ test("a value above the limit is refused, and the transaction can still commit w
   expect(await stage.commit(session, { value })).toMatchObject({ answer: COMMITTED });
 });
 
+test.each([[["a@1"]], [["a@1", "b@1"]]])("a transaction aborts once if %j can't store its value", async (nodes) => {
+  const stage = new Stage();
+  const session = stage.begin({ key: KEY });
+  for (const participant of ["a", "b"]) await stage.work(session, UPDATE, { participant });
+  stage.reply = ({ to }) => (nodes.includes(to) ? { reason: "TIMEOUT", usable: true } : RESULT);
+  await stage.commit(session, { value: "42" });
+  expect(stage.runner.startSession).not.toHaveBeenCalled();
+  expect(stage.abandoned).toMatchObject([{ detail: expect.stringMatching(/could not be stored.*a@1: why/) }]);
+  expect(stage.operate).not.toHaveBeenCalled();
+  expect(stage.runner.answerRetry).toHaveBeenCalledTimes(1);
+});
+
+test("a defect while the value is stored fails the commit", async () => {
+  const stage = new Stage();
+  const session = stage.begin(AT_B);
+  stage.checks.branches.mockImplementation(() => {
+    throw new TypeError("defect");
+  });
+  await expect(stage.commit(session, { value: "42" })).rejects.toThrow(TypeError);
+  expect(stage.runner.startSession).not.toHaveBeenCalled();
+});
+
+test("a commit with a value does not abort a transaction whose last work is in flight", async () => {
+  const stage = new Stage();
+  const session = stage.begin({ ...AT_B, initiator: "a" });
+  session.isEnding = true;
+  await expect(stage.commit(session, { value: "42" })).rejects.toMatchObject({ reason: "LAST_WORK_MISSING" });
+  expect(stage.abandoned).toEqual([]);
+});
+
 test("a repeated commit with a value asks for the outcome", async () => {
   const stage = new Stage();
   await stage.commit({ id: "c.0001.00000009" }, { value: "42" });
