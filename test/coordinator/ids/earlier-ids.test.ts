@@ -10,6 +10,7 @@ import { reportBranches } from "../../../runtime/engine/index.ts";
 const WORK = { P1: ["add a 1"], P2: ["add b 1"] };
 /** Participants are asked every second, and then the next word has to arrive. */
 const COLLECTED_MS = 3_200;
+const UNKNOWN_END_MS = 0;
 
 let world: World;
 let judges: Judges;
@@ -98,6 +99,22 @@ test.each([20, COLLECTED_MS])(
     expect(alarms).toEqual([["C", ids[2], "heuristic", expect.stringContaining("P1 unknown: retired")]]);
   },
 );
+
+test.each([
+  ["an abort", "C", "aborted", UNKNOWN_END_MS],
+  ["a commit that this coordinator saw to its end", "C", "committed", 1],
+  ["another coordinator's commit", "D", "committed", UNKNOWN_END_MS],
+] as const)("%s does not become heuristic when a member is retired", async (_, owner, outcome, atMs) => {
+  const reported = await pay();
+  world.host("P1").lose();
+  await restart();
+  const { coordinator, engine } = world.coordinator;
+  const id = transactionId(owner, 1, 1_000);
+  engine.keepOutcome(id, "paxos-commit", { ...engine.outcomes.get(reported)!.closed, outcome }, atMs);
+  coordinator.retireParticipant("P1", "burnt");
+  await world.run(COLLECTED_MS);
+  expect([reported, id].map((each) => engine.outcomes.get(each)?.closed.outcome)).toEqual(["heuristic", outcome]);
+});
 
 test("a commit that was recovered before its id was closed stays one, too", async () => {
   const id = await pay();
