@@ -12,7 +12,6 @@ import {
   mkdirSync,
   mkdtempSync,
   readFileSync,
-  rmSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
@@ -20,6 +19,7 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { removeFolder } from "./clean-up.ts";
 import { areas, patternOf, tooLong } from "./mutate/areas.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
@@ -98,5 +98,5 @@ try {
   const env = { ...process.env, TIER: "quick", MUTATION_AREA: name, MUTATION_TESTS: tests, TMPDIR: folder };
   process.exitCode = spawnSync(process.execPath, [stryker, "run"], { cwd: copy, env, stdio: "inherit" }).status ?? 1;
 } finally {
-  rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  removeFolder(folder);
 }

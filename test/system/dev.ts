@@ -1,9 +1,10 @@
 /** `nemcon dev` as a process of its own, told and asked over its standard streams. */
 
 import type { ChildProcessWithoutNullStreams } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { removeFolder } from "../../tools/clean-up.ts";
 import { eventually } from "./processes.ts";
 import { launch } from "../support/launch.ts";
 import { main, shortLog } from "../support/command.ts";
@@ -42,7 +43,7 @@ export function dev(args: readonly string[], command = main, environment: NodeJS
   const env = { ...process.env, ...shortLog, XDG_STATE_HOME: state, TMPDIR: state, ...environment };
   const small = ["dev", "--json", "--customers", "200", "--seconds", "1"];
   const { child, finished, printed, line } = launch([...small, ...args], { env }, command);
-  child.once("close", () => rmSync(state, { recursive: true, force: true, maxRetries: 3 }));
+  child.once("close", () => removeFolder(state));
   return {
     child,
     ended: finished.then(({ code }) => code),

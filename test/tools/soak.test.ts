@@ -129,3 +129,15 @@ test("a job that is stopped leaves no process and no temporary file", async () =
   expect(existsSync(folder)).toBe(false);
   await expect.poll(() => isAlive(pid)).toBe(false);
 });
+
+test("a server of a stopped job can clean up before it ends", async () => {
+  const memory = join(freshDirectory(), "shared-memory");
+  const server = `trap 'trap "" INT TERM; sleep 0.2; rm "$0"; exit' INT; trap "" TERM; : > "$0"; while :; do sleep 0.05; done`;
+  const job = script(`child_process.spawn("sh", ${JSON.stringify(["-c", server, memory])});`);
+  const stop = new AbortController();
+  const ended = runJob(root, job, stop.signal);
+  await expect.poll(() => existsSync(memory)).toBe(true);
+  stop.abort();
+  await ended;
+  expect(existsSync(memory)).toBe(false);
+});

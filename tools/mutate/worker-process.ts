@@ -2,11 +2,12 @@
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, globSync, mkdtempSync, readlinkSync, rmSync } from "node:fs";
+import { chmodSync, globSync, mkdtempSync, readlinkSync } from "node:fs";
 import { createServer, type AddressInfo, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { endGroup, removeFolder } from "../clean-up.ts";
 import type { Job, JobResult } from "./jobs.ts";
 
 export class WorkerProcess {
@@ -51,14 +52,11 @@ export class WorkerProcess {
 
   async end(): Promise<void> {
     const { child } = this;
-    if (child.pid !== undefined && child.exitCode === null && child.signalCode === null) {
-      process.kill(-child.pid, "SIGKILL");
-      await once(child, "exit");
-    }
+    if (child.kill("SIGKILL")) await once(child, "exit");
+    await endGroup(child.pid);
     this.socket.destroy();
     // A server that the worker has kept may have its data elsewhere (test/orm/shared.ts).
-    for (const link of globSync(join(this.folder, "kept-*")))
-      rmSync(readlinkSync(link), { recursive: true, force: true, maxRetries: 3 });
-    rmSync(this.folder, { recursive: true, force: true, maxRetries: 3 });
+    for (const link of globSync(join(this.folder, "kept-*"))) removeFolder(readlinkSync(link));
+    removeFolder(this.folder);
   }
 }

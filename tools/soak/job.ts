@@ -2,9 +2,10 @@
 
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { chmodSync, closeSync, existsSync, mkdtempSync, openSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { endGroup, removeFolder } from "../clean-up.ts";
 import type { Job } from "./work.ts";
 
 export interface Ended {
@@ -26,7 +27,7 @@ export async function runJob(root: string, { args, environment }: Job, stop: Abo
     detached: true,
   });
   closeSync(descriptor);
-  const kill = (): void => killGroup(child.pid);
+  const kill = (): void => void child.kill("SIGKILL");
   stop.addEventListener("abort", kill);
   try {
     const [code] = (await once(child, "exit")) as [number | null];
@@ -34,19 +35,10 @@ export async function runJob(root: string, { args, environment }: Job, stop: Abo
     return { result, output: readFileSync(log, "utf8") };
   } finally {
     stop.removeEventListener("abort", kill);
-    kill();
+    await endGroup(child.pid);
     unmountBelow(folder);
     // Servers in other process groups end with their standard input, and may write until then.
-    // rmSync can return early if a server that is still ending deletes a file first.
-    while (existsSync(folder)) rmSync(folder, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 });
-  }
-}
-
-function killGroup(leader: number | undefined): void {
-  try {
-    if (leader !== undefined) process.kill(-leader, "SIGKILL");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    removeFolder(folder);
   }
 }
 

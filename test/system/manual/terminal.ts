@@ -2,10 +2,11 @@
 
 import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
+import { removeFolder } from "../../../tools/clean-up.ts";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { main, shortLog } from "../../support/command.ts";
 import { eventually, RECOVERY_MS } from "../processes.ts";
@@ -46,9 +47,7 @@ export class Terminal {
       const ended = once(this.shell, "close");
       process.kill(-(this.shell.pid ?? Number.NaN), "SIGKILL");
       await ended;
-      // rmSync can return early if a server that is still ending deletes a file first.
-      while (existsSync(this.directory))
-        rmSync(this.directory, { recursive: true, force: true, maxRetries: 20, retryDelay: 200 });
+      removeFolder(this.directory);
     });
   }
 
