@@ -61,13 +61,14 @@ test("the tutorial and README's services, from a PostgreSQL as it is installed",
     `${poolOf("orders")} const id = process.argv[2];\n${readme("transact(")}client.close(); await pool.end();`,
     "readme.mts",
   );
+  expect(await terminal.run("node readme.mts with-the-tutorials-stock")).toBe("committed\n");
   await terminal.run(`kill %?stock.mts; wait %?stock.mts || true; ${node.join(" ")} express/stock.mts &`);
   await serves();
   const books = `psql $PG/orders -At -c "SELECT count(*) FROM orders"; psql $PG/stock -At -c "TABLE stock"`;
-  expect(await terminal.run(`node readme.mts order-3; ${books}`)).toBe("committed\n2\nlamp|2\n");
+  expect(await terminal.run(`node readme.mts order-3; ${books}`)).toBe("committed\n3\nlamp|1\n");
   await terminal.run(`psql $PG/stock -c "UPDATE stock SET free = 0"`);
   expect(await terminal.run(`node readme.mts order-4 2>&1 | grep ^Error || true; ${books}`)).toBe(
-    "Error: Sold out.\n2\nlamp|0\n",
+    "Error: Sold out.\n3\nlamp|0\n",
   );
 
   // The example of the page on recovery that needs a database server.
