@@ -39,7 +39,7 @@ export function define(command: Command, shell: Shell): void {
     .option("--once", "run the demonstration, print its verdict and stop")
     .option(
       "--directory <directory>",
-      "where data is kept (default: a directory of the current project, outside of it; for the demonstration a new temporary one)",
+      "where data is kept (default: one directory per project, kept between runs under ~/.local/state/nemcon or $XDG_STATE_HOME; for the demonstration a new temporary one)",
     )
     .option("--participants <number>", "how many participants", count, 3)
     .option(

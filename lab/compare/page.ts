@@ -189,6 +189,7 @@ function faultSection(
 <figure><figcaption>Branches in doubt, which wait for the decision with their rows locked</figcaption>${inDoubtChart(inOrder, colours)}</figure>
 <figure><figcaption>Commits a second</figcaption>${commitsChart(inOrder, colours)}</figure>
 </div>
+${comparedFaults[fault].at === null ? "" : `<p class="soft">${AIMED}</p>`}
 <div class="scroll"><table class="figures"><thead><tr><th></th><th>committed</th><th>aborted</th><th>unknown</th><th>time in doubt, p50</th><th>latency, max</th></tr></thead><tbody>${inOrder.map(figuresRow).join("")}</tbody></table></div>
 ${abortList(inOrder)}
 ${inOrder.flatMap((run) => violationList(run, workload)).join("")}
@@ -197,9 +198,13 @@ ${own.map(({ caption, svg }) => `<details><summary>${escaped(caption)}</summary>
   return { id: `fault-${fault}`, title: capitalized(title), html };
 }
 
+/** What the charts show besides a fault that aims at a moment of the commit. */
+const AIMED =
+  "Some links are slowed shortly before the fault, so that it strikes while messages are in flight. Branches in doubt therefore rise before the shaded time. The cluster has a second coordinator, through which transactions on unlocked rows can still commit.";
+
 /** What the diagrams of a fault leave out. */
 const DRAWN =
-  "The diagrams show the transactions that held their locks longest, one for each kind of protocol, until the last database knew the decision. Repeated messages are drawn once.";
+  "For each kind of protocol that held locks for a second or more, a diagram shows the transaction that held them longest, until the last database knew the decision. Repeated messages are drawn once.";
 
 function figuresRow(run: ReportRun): string {
   const { committed, aborted, unknown, inDoubtMs, latencyMs } = run;

@@ -128,7 +128,9 @@ function waiting(beginning: string, runs: readonly (ComparedRun & Contender)[]):
   const told = sorted.length <= MOST_NAMED ? sorted : [worst, best];
   const locks = told.map((run) => `${durationText(run.inDoubtMs.max)} under ${nameOf(run)}`);
   const waits = told.map(({ latencyMs }) => durationText(latencyMs.max));
-  return [`${beginning}, rows stayed locked for up to ${listed(locks)}. The slowest client waited ${listed(waits)}.`];
+  return [
+    `${beginning}, rows stayed locked for up to ${listed(locks)}. The slowest client waited ${listed(waits)}${waits.length > 1 ? ", respectively" : ""}.`,
+  ];
 }
 
 /** Of more protocols a sentence names the worst and the best. */

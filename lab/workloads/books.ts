@@ -91,7 +91,7 @@ export function judge(before: Books, after: Books, answers: readonly Answered[])
     valid: violations.length === 0,
     compared: answers.length,
     basis:
-      "each answer with the ledgers of all banks, and the accounts with the ledgers; a read leaves its number, and what it saw is not compared",
+      "each answer with the ledgers of all banks, and the accounts with the ledgers; the values that reads returned are not checked",
     figures: { moneyBefore: before.money, moneyAfter: after.money, moneyMoved: brought },
     violations: violations.slice(0, VIOLATIONS_SHOWN),
   };

@@ -16,7 +16,7 @@ test("a fault's sentence says how long each protocol locked rows, and what clien
     comparedRun({ protocol: "2pc", ...inDoubtFor(7_000) }),
   ];
   expect(told(runs)).toContain(
-    "When the coordinator was lost, rows stayed locked for up to 7.0 s under two-phase commit, 3.9 s under three-phase commit and 480 ms under Paxos Commit. The slowest client waited 10 ms, 10 ms and 10 ms.",
+    "When the coordinator was lost, rows stayed locked for up to 7.0 s under two-phase commit, 3.9 s under three-phase commit and 480 ms under Paxos Commit. The slowest client waited 10 ms, 10 ms and 10 ms, respectively.",
   );
 });
 
