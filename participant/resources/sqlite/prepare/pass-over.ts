@@ -1,10 +1,13 @@
 /** Automatic rowids past those that other branches hold, so that two plain INSERTs need not wait for each other. */
 
 import { isError } from "../../../../runtime/errors/index.ts";
+import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { codeOf } from "../statements/failure.ts";
 import type { Analysis } from "../statements/reads.ts";
 import type { RowChange } from "../rows/redo.ts";
 import { childrenOf } from "../rows/foreign-keys.ts";
+import { GeneratedColumns, spread } from "../rows/generated.ts";
+import type { Image } from "../rows/rows.ts";
 import { columnAt, type ForeignKey, has, type Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
 import { isWord, quoteName } from "../../../sql/tokens.ts";
@@ -73,7 +76,7 @@ function isBlind(statement: Statement, analysis: Analysis, table: Table): boolea
 function tryInsert(work: WorkConnection, table: Table, row: RowChange): boolean {
   const { capture, rows } = work;
   // A child that waits for just this parent (a deferred key) would go with it when it is taken away again.
-  if (table.referencedBy.some((key) => hasChild(work, table, key, row))) return false;
+  if (mayHaveChild(work, table, row.after ?? [])) return false;
   const last = work.lastInsertRowid();
   try {
     capture.quietly(() => rows.insert(table, row.key, row.after ?? []));
@@ -86,10 +89,25 @@ function tryInsert(work: WorkConnection, table: Table, row: RowChange): boolean 
   }
 }
 
-function hasChild(work: WorkConnection, table: Table, key: ForeignKey, row: RowChange): boolean {
+function mayHaveChild(work: WorkConnection, table: Table, image: Image): boolean {
+  const generated = new GeneratedColumns();
+  try {
+    return table.referencedBy.some((key) => {
+      const columns = key.parentColumns.map((name) => columnAt(table, name));
+      const isGenerated = columns.some((at) => table.columns[at]?.generated);
+      const row = isGenerated ? generated.complete(table, image) : spread(table, image);
+      if (row === null) return true;
+      const values = columns.map((at) => row[at] ?? null);
+      return hasChild(work, table, key, values);
+    });
+  } finally {
+    generated.close();
+  }
+}
+
+function hasChild(work: WorkConnection, table: Table, key: ForeignKey, values: readonly SqlValue[]): boolean {
   const child = work.schema.tables.get(key.child);
   if (child === undefined) return false;
-  const values = key.parentColumns.map((name) => row.after?.[table.stored.indexOf(columnAt(table, name))] ?? null);
   const { condition, parameters } = childrenOf(key, table, child, values);
   const sql = `SELECT 1 FROM main.${quoteName(child.name)} WHERE ${condition} LIMIT 1`;
   return work.rows.prepare(sql).get(...parameters) !== undefined;

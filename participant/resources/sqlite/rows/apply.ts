@@ -5,9 +5,9 @@ import { isError } from "../../../../runtime/errors/index.ts";
 import { codeOf, isUncomputable, isUnreadable } from "../statements/failure.ts";
 import { checkForeignKeys } from "./foreign-keys.ts";
 import { counted, differenceFrom, needsMore, writeImages } from "./images.ts";
-import type { Changes } from "./redo.ts";
-import type { FullRow, Image, Rows } from "./rows.ts";
-import type { Schema, Table } from "../statements/schema.ts";
+import type { Changes, RowChange } from "./redo.ts";
+import type { FullRow, Rows } from "./rows.ts";
+import type { Schema } from "../statements/schema.ts";
 
 /**
  * Someone outside wrote to the file: each locked row, unique value and parent is looked at first.
@@ -59,8 +59,9 @@ export function unreadableFor(db: Database.Database, rows: Rows, schema: Schema,
 
 function tryApply(rows: Rows, schema: Schema, changes: Changes): string | null {
   try {
+    const before = changes.rows.map((row) => rowBefore(rows, schema, row));
     counted(rows, () => writeImages(rows, schema, [changes]));
-    return brokenKeyOf(rows, schema, changes);
+    return brokenKeyOf(rows, schema, changes, before);
   } catch (error) {
     // A value that the branch had reserved, or a rule that is new.
     if (isError(error) && codeOf(error).startsWith("SQLITE_CONSTRAINT")) return error.message;
@@ -69,21 +70,18 @@ function tryApply(rows: Rows, schema: Schema, changes: Changes): string | null {
   }
 }
 
-function brokenKeyOf(rows: Rows, schema: Schema, changes: Changes): string | null {
-  const touched = changes.rows.flatMap((row) => {
-    const table = schema.tables.get(row.table);
-    const after = table === undefined || row.after === null ? null : rows.read(table, row.key);
-    return table === undefined
-      ? []
-      : [{ table, before: row.before === null ? null : spread(table, row.before), after }];
-  });
-  return checkForeignKeys(rows, schema, touched).violation;
+/** An image lacks generated columns, and one of them may be a parent key. */
+function rowBefore(rows: Rows, schema: Schema, row: RowChange): FullRow | null {
+  const table = schema.tables.get(row.table);
+  if (table === undefined || row.before === null) return null;
+  return table.stored.length === table.columns.length ? row.before : rows.read(table, row.key);
 }
 
-/** An image as a full row; generated columns, which no foreign key check may need, as NULL. */
-export function spread(table: Table, image: Image): FullRow {
-  return table.columns.map((_, at) => {
-    const position = table.stored.indexOf(at);
-    return position === -1 ? null : (image[position] ?? null);
+function brokenKeyOf(rows: Rows, schema: Schema, changes: Changes, before: readonly (FullRow | null)[]): string | null {
+  const touched = changes.rows.flatMap((row, at) => {
+    const table = schema.tables.get(row.table);
+    const after = table === undefined || row.after === null ? null : rows.read(table, row.key);
+    return table === undefined ? [] : [{ table, before: before[at] ?? null, after }];
   });
+  return checkForeignKeys(rows, schema, touched).violation;
 }

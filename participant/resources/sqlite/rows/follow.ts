@@ -7,7 +7,7 @@
 import SqliteDatabase from "better-sqlite3";
 import { earlierSignature } from "../../../../runtime/journal/index.ts";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
-import { spread } from "./apply.ts";
+import { GeneratedColumns, spread } from "./generated.ts";
 import { isUncomputable, isUnreadable } from "../statements/failure.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 import { checkForeignKeys } from "./foreign-keys.ts";
@@ -168,17 +168,21 @@ function defaultOf(column: Column): string {
  * looked at when they are applied.
  */
 export function locksUnder(schema: Schema, rows: Rows, changes: Changes): readonly Lock[] {
-  const touched = changes.rows.flatMap((row): ChangedRow[] => {
-    const table = schema.tables.get(row.table);
-    if (table === undefined || table.signature !== changes.signatures.get(table.id)) return [];
-    const [before, after] = [row.before, row.after].map((image) => (image === null ? null : spread(table, image)));
-    return [{ table, key: row.key, before: before ?? null, after: after ?? null }];
-  });
+  const generated = new GeneratedColumns();
   try {
+    const touched = changes.rows.flatMap((row): ChangedRow[] => {
+      const table = schema.tables.get(row.table);
+      if (table === undefined || table.signature !== changes.signatures.get(table.id)) return [];
+      const full = (image: Image | null): FullRow | null =>
+        image === null ? null : (generated.complete(table, image) ?? spread(table, image));
+      return [{ table, key: row.key, before: full(row.before), after: full(row.after) }];
+    });
     return effectOf(touched, [...checkForeignKeys(rows, schema, touched).locks]).locks;
   } catch (error) {
     // Its page may hold nothing that the branch needs; else that is found when the branch is looked at.
     if (isUnreadable(error) || isUncomputable(error)) return [];
     throw error;
+  } finally {
+    generated.close();
   }
 }

@@ -1,11 +1,12 @@
 /** Foreign keys of touched rows: which parent each child leans on, and what a deferred check would find at commit. */
 
 import type { SqlValue } from "../../../../runtime/values/index.ts";
-import { keysOf } from "./keys.ts";
+import { isSame, keysOf } from "./keys.ts";
 import { type Lock, rowLock, tableLock, valueLock } from "./locks.ts";
+import { isParentIndex, searchCollation } from "../statements/parent-keys.ts";
 import { comparesAsIs } from "../statements/point.ts";
-import { equals, type FullRow, keyNames, rowKeyText, type Rows } from "./rows.ts";
-import { columnAt, type ForeignKey, isNumeric, parentIndex, type Schema, type Table } from "../statements/schema.ts";
+import { type FullRow, keyNames, rowKeyText, type Rows } from "./rows.ts";
+import { columnAt, type ForeignKey, isNumeric, type Schema, type Table } from "../statements/schema.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 
 export interface TouchedRow {
@@ -27,16 +28,21 @@ function valuesAt(row: FullRow | null, columns: readonly number[]): SqlValue[] |
   return values.some((value) => value === null) ? null : values;
 }
 
+/** A change of type counts: in a parent of text, 3 refers to '3' and 3.0 to '3.0'. */
 function changed(row: TouchedRow, columns: readonly number[]): boolean {
   const [before, after] = [row.before, row.after];
   if (before === null || after === null) return true;
-  return columns.some((at) => keysOf([before[at] ?? null], ["BINARY"]) !== keysOf([after[at] ?? null], ["BINARY"]));
+  return columns.some((at) => !isSame(before[at] ?? null, after[at] ?? null));
 }
 
 /** The parent's own key values that a child's values find, by the parent's affinity and collation as SQLite compares. */
 function parentValues(rows: Rows, key: ForeignKey, parent: Table, values: readonly SqlValue[]): SqlValue[] | null {
   const names = key.parentColumns.map((name) => parent.columns[columnAt(parent, name)]?.name ?? name);
-  const sql = `SELECT ${names.map(quoteName).join(", ")} FROM main.${quoteName(parent.name)} WHERE ${equals(names)} LIMIT 1`;
+  const equal = names.map((name, part) => {
+    const collation = key.collations?.[part];
+    return `${quoteName(name)} = ?${collation === undefined ? "" : ` COLLATE ${collation}`}`;
+  });
+  const sql = `SELECT ${names.map(quoteName).join(", ")} FROM main.${quoteName(parent.name)} WHERE ${equal.join(" AND ")} LIMIT 1`;
   return rows.prepare(sql).get(...values) ?? null;
 }
 
@@ -73,7 +79,7 @@ export function checkForeignKeys(rows: Rows, schema: Schema, touched: readonly T
 }
 
 function parentLock(key: ForeignKey, parent: Table, found: readonly SqlValue[]): Lock[] {
-  const index = parentIndex(key, parent);
+  const index = parent.unique.find((each) => isParentIndex(key, parent, each));
   if (index === undefined) return [tableLock(parent.id, "read")];
   const ordered = index.columns.map(
     (at) => found[key.parentColumns.indexOf(parent.columns[at]?.name.toLowerCase() ?? "")] ?? null,
@@ -108,7 +114,7 @@ export function childrenOf(
     // A comparison with a numeric CAST converts the column's texts.
     if (typeof value === "number" || typeof value === "bigint")
       return [isNumeric(to) && !isNumeric(from) ? `${name} = CAST(? AS NUMERIC)` : `${name} = ?`, value];
-    const collated = `${name} COLLATE ${to?.collation ?? "BINARY"}`;
+    const collated = `${name} COLLATE ${searchCollation(key, parent, part)}`;
     const mayBeNumber =
       to?.affinity === "text" &&
       from?.affinity === "blob" &&

@@ -8,10 +8,12 @@ import SqliteDatabase from "better-sqlite3";
 import type Database from "better-sqlite3";
 import { leavingSpace, neededSpace, rowSpace, valueSpace, valuesHeld } from "./held.ts";
 import { keyNames } from "./rows.ts";
+import { isParentIndex, searchCollation } from "../statements/parent-keys.ts";
 import {
   type Collation,
   columnAt,
   type ForeignKey,
+  has,
   isNumeric,
   readSchema,
   type Schema,
@@ -116,6 +118,9 @@ function triggersOf(schema: Schema): Map<string, string> {
     // Only afterwards is a rowid known that SQLite chose.
     add("AFTER", "INSERT", [next, ...comes]);
     add("BEFORE", "UPDATE", [old, next, ...comes, ...replaced, ...neededKeys(schema, table, true)]);
+    // Before an UPDATE, NEW may lack a generated value, or the default that replaces a NULL.
+    if (table.stored.length < table.columns.length || has(table.tokens, "ON", "CONFLICT", "REPLACE"))
+      add("AFTER", "UPDATE", comes);
     add("BEFORE", "DELETE", [old, ...neededKeys(schema, table, false)]);
   }
   return triggers;
@@ -176,7 +181,7 @@ function leavingParents(schema: Schema, table: Table): string[] {
   return table.foreignKeys.flatMap((key) => {
     const parent = schema.tables.get(key.parent);
     if (parent === undefined || !referencesTo(parent).includes(key)) return [];
-    const collations = key.parentColumns.map((name) => parent.columns[columnAt(parent, name)]?.collation ?? "BINARY");
+    const collations = collationsOf(key, parent);
     return [isHeld(leavingSpace(key), partsOf(table, "NEW", key.columns, collations), comparisonFor(schema, key))];
   });
 }
@@ -185,7 +190,7 @@ function leavingParents(schema: Schema, table: Table): string[] {
 function neededKeys(schema: Schema, table: Table, isUpdate: boolean): string[] {
   const conditions = referencesTo(table).map((key) => {
     const columns = key.parentColumns.map((name) => columnAt(table, name));
-    const old = partsOf(table, "OLD", columns, columnCollationsOf(table, columns));
+    const old = partsOf(table, "OLD", columns, collationsOf(key, table));
     const held = isHeld(neededSpace(key), old, comparisonFor(schema, key));
     if (!isUpdate) return held;
     const isChanged = partsOf(table, "NEW", columns, []).map(({ sql }, at) => `${old[at]?.sql} IS NOT ${sql}`);
@@ -203,10 +208,10 @@ function replacedParents(schema: Schema, table: Table): string[] {
   const name = (row: string, at: number): string => `${row}.${quoteName(table.columns[at]?.name ?? "")}`;
   const conditions = referencesTo(table).flatMap((key) => {
     const columns = key.parentColumns.map((parent) => columnAt(table, parent));
-    const there = partsOf(table, "r", columns, columnCollationsOf(table, columns));
+    const there = partsOf(table, "r", columns, collationsOf(key, table));
     const isOther = columns.map((at) => `${name("r", at)} IS NOT ${name("NEW", at)}`).join(" OR ");
     return table.unique
-      .filter((index) => !index.whole && !isSameSet(index.columns, columns))
+      .filter((index) => !index.whole && !isParentIndex(key, table, index))
       .map((index) => {
         const isSame = index.columns
           .map((at, part) => `${name("r", at)} = ${name("NEW", at)} COLLATE ${index.collations[part]}`)
@@ -217,10 +222,6 @@ function replacedParents(schema: Schema, table: Table): string[] {
   return [...new Set(conditions)];
 }
 
-function isSameSet(a: readonly number[], b: readonly number[]): boolean {
-  return a.length === b.length && a.every((each) => b.includes(each));
-}
-
 /** Foreign keys to columns that the table has: SQLite takes others too, and a trigger that names them would fail each write. */
 function referencesTo(table: Table): ForeignKey[] {
   return table.referencedBy.filter(
@@ -228,8 +229,8 @@ function referencesTo(table: Table): ForeignKey[] {
   );
 }
 
-function columnCollationsOf(table: Table, columns: readonly number[]): Collation[] {
-  return columns.map((at) => table.columns[at]?.collation ?? "BINARY");
+function collationsOf(key: ForeignKey, parent: Table): Collation[] {
+  return key.parentColumns.map((_, part) => searchCollation(key, parent, part));
 }
 
 /** @param parts none: whatever is held there holds everything */
@@ -265,10 +266,13 @@ function sameNumber(held: string, part: Part): string {
 
 function comparisonFor({ tables }: Schema, key: ForeignKey): typeof sameKey {
   const [parent, child] = [tables.get(key.parent), tables.get(key.child)];
-  const converts = key.columns.some(
-    (at, part) =>
-      !isNumeric(child?.columns[at]) && isNumeric(parent?.columns[columnAt(parent, key.parentColumns[part] ?? "")]),
-  );
+  const converts = key.columns.some((at, part) => {
+    const [from, to] = [child?.columns[at], parent?.columns[columnAt(parent, key.parentColumns[part] ?? "")]];
+    // The real 3.0 refers to the text '3.0', and is held as 3.
+    return to?.affinity === "text"
+      ? from?.affinity === "real" || from?.affinity === "blob"
+      : !isNumeric(from) && isNumeric(to);
+  });
   return converts ? sameNumber : sameKey;
 }
 

@@ -36,6 +36,8 @@ export interface ForeignKey {
   /** In lower case; may not exist. */
   readonly parent: string;
   readonly parentColumns: readonly string[];
+  /** A key that names no parent columns compares by the primary key's collations, which may differ from the columns'. */
+  readonly collations?: readonly Collation[];
 }
 
 export interface Table {
@@ -56,6 +58,7 @@ export interface Table {
   readonly keyCollations: readonly Collation[];
   /** The declared primary key's columns, in its order; empty where there is none. */
   readonly primary: readonly number[];
+  readonly primaryCollations: readonly Collation[];
   readonly autoincrement: boolean;
   readonly strict: boolean;
   /** Whether a write evaluates expressions of the schema, which may fail: CHECK, generated columns, indexes on expressions and partial ones. */
@@ -64,6 +67,8 @@ export interface Table {
   readonly foreignKeys: readonly ForeignKey[];
   /** Foreign keys of other tables, or its own, that refer to this one. */
   readonly referencedBy: readonly ForeignKey[];
+  /** Its CREATE TABLE, as text and as tokens. */
+  readonly definition: string;
   readonly tokens: readonly Token[];
   /** The user's triggers on it, as written. */
   readonly triggers: readonly (readonly Token[])[];
@@ -191,7 +196,8 @@ function readTable(
 ): Table {
   const id = name.toLowerCase();
   const own = entries.filter(({ tbl_name }) => tbl_name.toLowerCase() === id);
-  const tokens = tokensOf(own.find(({ type }) => type === "table")?.sql ?? "");
+  const definition = own.find(({ type }) => type === "table")?.sql ?? "";
+  const tokens = tokensOf(definition);
   const triggers = own
     .filter(({ type, name }) => type === "trigger" && !isGuard(name))
     .map(({ sql }) => tokensOf(sql ?? ""));
@@ -233,6 +239,7 @@ function readTable(
     key: key?.index.columns ?? [],
     keyCollations: key?.index.collations ?? [],
     primary: primary.toSorted((a, b) => a.pk - b.pk).map(({ at }) => at),
+    primaryCollations: read.find(({ origin, custom }) => origin === "pk" && custom === null)?.index.collations ?? [],
     autoincrement: tokens.some((token) => isWord(token, "AUTOINCREMENT")),
     strict,
     evaluates:
@@ -242,11 +249,12 @@ function readTable(
     unique: read.map(({ index }) => index),
     foreignKeys: foreign,
     referencedBy: [],
+    definition,
     tokens,
     triggers,
     refusal: refusal ?? whyUncomputable(db, name),
     // A table that only the application can write may still be the parent of a branch's rows.
-    isGuarded: refusal === null,
+    isGuarded: (withoutRowid || rowid !== null) && read.every(({ custom }) => custom === null),
     signature: signatureOf(rows, [withoutRowid, strict, rowidColumn !== null]),
     declared: rows,
   };
@@ -391,24 +399,11 @@ function withParents(bare: ReadonlyMap<string, Table>): Map<string, Table> {
 function withParentColumns(key: ForeignKey, parent: Table | undefined): ForeignKey {
   if (key.parentColumns.length > 0 || parent === undefined) return key;
   const positions = parent.rowidColumn === null ? parent.primary : [parent.rowidColumn];
-  return { ...key, parentColumns: positions.map((at) => parent.columns[at]?.name.toLowerCase() ?? "") };
-}
-
-/**
- * The unique index of the parent that a foreign key leans on; undefined where there is none (SQLite reports that itself).
- * It compares as the columns do: another index on them may take two keys for one.
- */
-export function parentIndex(key: ForeignKey, parent: Table): UniqueIndex | undefined {
-  const wanted = key.parentColumns.toSorted().join("\0");
-  return parent.unique.find(
-    (index) =>
-      !index.whole &&
-      index.columns.every((at, part) => parent.columns[at]?.collation === index.collations[part]) &&
-      index.columns
-        .map((at) => parent.columns[at]?.name.toLowerCase() ?? "")
-        .toSorted()
-        .join("\0") === wanted,
-  );
+  return {
+    ...key,
+    collations: parent.primaryCollations,
+    parentColumns: positions.map((at) => parent.columns[at]?.name.toLowerCase() ?? ""),
+  };
 }
 
 export function isNumeric(column: Column | undefined): boolean {

@@ -10,16 +10,20 @@ describe.each([
   ["INTEGER", "'a'", "TEXT", "'a'"],
   ["TEXT", "'3'", "INTEGER", "3"],
   ["TEXT", "'3'", "", "3"],
+  ["TEXT", "'3.0'", "", "3.0"],
+  ["TEXT", "'-3.0'", "REAL", "-3.0"],
+  ["TEXT COLLATE RTRIM", "'-30  '", "", "-30"],
   ["TEXT", "'9007199254740993'", "", "9007199254740993"],
   ["TEXT COLLATE NOCASE", "'ann'", "TEXT", "'Ann'"],
   ["TEXT COLLATE RTRIM", "'a'", "", "'a '"],
 ])("a parent of %j with %s, and a child of %j with %s", (parentType, key, childType, reference) => {
   const addChild = `INSERT INTO c VALUES (1, ${reference})`;
+  const other = childType === "REAL" ? "0.0" : "0";
 
   function open(more = ""): Bench {
     const bench = new Bench(`CREATE TABLE p(id INTEGER PRIMARY KEY, k ${parentType} UNIQUE);
       CREATE TABLE c(id INTEGER PRIMARY KEY, k ${childType} REFERENCES p(k) DEFERRABLE INITIALLY DEFERRED);
-      INSERT INTO p VALUES (1, ${key}), (2, 0); ${more}`);
+      INSERT INTO p VALUES (1, ${key}), (2, ${other}); ${more}`);
     onTestFinished(() => bench.close());
     return bench;
   }
@@ -38,6 +42,6 @@ describe.each([
     const bench = open();
     expect(voteOf(bench.prepare(id(1), sql(prepared)))).toBe("yes");
     expect(() => bench.outside(outside)).toThrow("Refused by nemcon");
-    expect(() => bench.outside("INSERT INTO c VALUES (2, 0)")).not.toThrow();
+    expect(() => bench.outside(`INSERT INTO c VALUES (2, ${other})`)).not.toThrow();
   });
 });
