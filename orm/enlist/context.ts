@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 
-import type { TransactionScope } from "./ports.ts";
+import type { TransactionScope } from "./scope-ports.ts";
 
 /** Work that is meant to commit by itself. Only the option `strict` tells it from work that has lost its request. */
 export interface Unjoined {

@@ -13,7 +13,7 @@ import { awaitedWithin, currentScope, within, type Unjoined, type WorkContext } 
 import { failureResponse } from "./failure-response.ts";
 import { HELD_BYTES, HeldResponse, TOO_LONG } from "./held-response.ts";
 import { invalid } from "./options.ts";
-import type { EnlistedPool } from "./ports.ts";
+import type { EnlistedPool } from "./scope-ports.ts";
 import { RunningScope } from "./scope.ts";
 
 /** What is used of Hono's context. */

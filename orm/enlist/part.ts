@@ -7,7 +7,8 @@
 import { warnOnce } from "../warnings.ts";
 import { outside } from "./context.ts";
 import { invalid, ISOLATIONS, type EnlistOptions } from "./options.ts";
-import type { Characteristics, Loan, DriverStatement, PartRoute, TransactionScope } from "./ports.ts";
+import type { Characteristics, Loan, DriverStatement, PartRoute } from "./ports.ts";
+import type { TransactionScope } from "./scope-ports.ts";
 
 /** How long a write waits for a local transaction that does nothing, in milliseconds. */
 const STUCK_MS = 2_000;

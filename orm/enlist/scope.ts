@@ -11,7 +11,8 @@ import { warnOnce } from "../warnings.ts";
 import { awaitedWithin, outside } from "./context.ts";
 import { invalid } from "./options.ts";
 import { PoolPart } from "./part.ts";
-import type { EnlistedPool, Loan, ScopeTransaction, TransactionScope } from "./ports.ts";
+import type { Loan } from "./ports.ts";
+import type { EnlistedPool, ScopeTransaction, TransactionScope } from "./scope-ports.ts";
 import { expectUnhandled } from "./rejections.ts";
 
 export type ScopeOrigin =

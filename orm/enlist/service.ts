@@ -6,7 +6,7 @@ import { ticketIn, type TicketHeader } from "../join.ts";
 import { awaitedWithin, currentContext, currentScope, outside } from "./context.ts";
 import { middlewareOf, type ServiceMiddleware } from "./middleware.ts";
 import { invalid } from "./options.ts";
-import type { EnlistedPool } from "./ports.ts";
+import type { EnlistedPool } from "./scope-ports.ts";
 import { RunningScope } from "./scope.ts";
 
 export interface EnlistedService {

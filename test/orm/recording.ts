@@ -2,7 +2,8 @@
 
 import { expect } from "vitest";
 import type { EnlistOptions } from "../../orm/enlist/options.ts";
-import type { DriverStatement, EnlistedPool, Loan, PartRoute } from "../../orm/enlist/ports.ts";
+import type { DriverStatement, Loan, PartRoute } from "../../orm/enlist/ports.ts";
+import type { EnlistedPool } from "../../orm/enlist/scope-ports.ts";
 import { meaningOf } from "../../orm/enlist/postgres/meaning.ts";
 
 export const TICKET = `c.1~${"s".repeat(22)}`;

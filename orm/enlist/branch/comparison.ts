@@ -2,7 +2,8 @@
 
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { invalid, ISOLATIONS, type IsolationName } from "../options.ts";
-import type { Lender, PartRoute, TransactionScope } from "../ports.ts";
+import type { Lender, PartRoute } from "../ports.ts";
+import type { TransactionScope } from "../scope-ports.ts";
 import { BranchSession, type BranchOptions, type BranchPool } from "./session.ts";
 
 /** By name. `isolation` is the level of the session's transactions. */

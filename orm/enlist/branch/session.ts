@@ -15,7 +15,7 @@ import {
   type Result,
 } from "../../../runtime/values/index.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
-import type { EnlistedPool, TransactionScope, ScopeTransaction } from "../ports.ts";
+import type { EnlistedPool, TransactionScope, ScopeTransaction } from "../scope-ports.ts";
 
 export interface BranchOptions extends EnlistOptions {
   readonly client: Client;

@@ -4,7 +4,7 @@ import { checkName } from "../../../runtime/errors/index.ts";
 import { warnOnce } from "../../warnings.ts";
 import { currentScope, outside } from "../context.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
-import type { TransactionScope } from "../ports.ts";
+import type { TransactionScope } from "../scope-ports.ts";
 import { interceptFetch } from "./fetch.ts";
 import { interceptHttp } from "./http.ts";
 import type { Callee, CurrentCallees } from "./ports.ts";

@@ -1,7 +1,8 @@
 /** Imitates transactions with savepoints, on a connection that has joined. */
 
 import { propertyOf } from "../../endings.ts";
-import type { Loan, DriverStatement, PartRoute, TransactionScope } from "../ports.ts";
+import type { Loan, DriverStatement, PartRoute } from "../ports.ts";
+import type { TransactionScope } from "../scope-ports.ts";
 import type { EndOfTransaction } from "./catalog.ts";
 import { pgDriver, textRows, type PgConnection } from "./driver.ts";
 import { SessionState } from "./session-state.ts";

@@ -7,7 +7,8 @@ import { branchOptions, BranchSession, type BranchOptions, type BranchPool } fro
 import { carryOnTo } from "../calls/services.ts";
 import { currentContext } from "../context.ts";
 import { checkOptions, invalid } from "../options.ts";
-import type { PartRoute, TransactionScope } from "../ports.ts";
+import type { PartRoute } from "../ports.ts";
+import type { TransactionScope } from "../scope-ports.ts";
 import { serviceOf, type EnlistedService } from "../service.ts";
 import { isStray } from "../strict.ts";
 import { sqliteStatement, type SqliteResult } from "./statement.ts";

@@ -1,0 +1,52 @@
+/** How routes and outgoing calls see a scope, and how a scope sees its pools. */
+
+import type { Client, JoinedTransaction } from "../../client/index.ts";
+import type { EnlistOptions } from "./options.ts";
+import type { Loan, PartRoute } from "./ports.ts";
+
+/** A pool that was given to `enlist`. */
+export interface EnlistedPool {
+  readonly options: EnlistOptions;
+  openRoute(scope: TransactionScope): Promise<PartRoute>;
+}
+
+export type ScopeTransaction = Pick<JoinedTransaction, "id" | "on">;
+
+/** One request with a ticket, or one run of `transact`, as its parts and calls see it. */
+export interface TransactionScope {
+  readonly kind: "scope";
+  /** The pool whose middleware, `join` or `transact` has opened it. */
+  readonly home: EnlistedPool;
+  /** null: `transact` has opened it. */
+  readonly ticket: string | null;
+  readonly transactionId: string;
+  readonly failure: Error | null;
+  /** Whether it takes no more work. */
+  readonly isClosed: boolean;
+  /** Whether other parts of the transaction may have been begun from here. */
+  readonly mayHaveInvited: boolean;
+  /** How many of its statements and calls have finished. */
+  readonly finished: number;
+  /** The operations under way that have passed `prismaExtension`. */
+  prismaOperations: number;
+  /** @returns the first failure, to be thrown */
+  fail(thrown: unknown): Error;
+  /** Fails for what can't keep its meaning in a joined request. @param why has no data, since the caller gets it */
+  refuse(why: string): Error;
+  /** @returns what removes the listener */
+  onFailure(listener: (failure: Error) => void): () => void;
+  /** Keeps the scope from closing until the returned function is called. */
+  hold(): () => void;
+  /** Holds the scope for a statement or a call. While one is under way, no wait counts as stuck. */
+  track<T>(work: Promise<T>): Promise<T>;
+  /** @returns false: no statement or call was under way for that long, and it has not resolved @throws the failure */
+  waitFor(awaited: Promise<unknown>, idleMs: number): Promise<boolean>;
+  /** @returns null: the transaction has committed, so the work runs on a plain connection @throws the failure */
+  borrow(pool: EnlistedPool): Promise<Loan | null>;
+  /** The transaction at its coordinator, which a request joins at the first call. */
+  transaction(client?: Client): Promise<ScopeTransaction>;
+  /** The request's own ticket for its first pool, and a new one for any other. @returns null: the pool can't get one */
+  ticketFor(pool: EnlistedPool): Promise<string | null>;
+  /** For work that begins after the scope has closed. Waits for the decision. @throws unless it is a commit */
+  afterCommit(): Promise<void>;
+}
