@@ -18,6 +18,8 @@ export interface EnlistOptions {
   readonly route?: "own" | "branch" | undefined;
   /** The isolation level of joined requests. Default: the connection's. */
   readonly isolation?: IsolationName | undefined;
+  /** false: a request may overwrite a row that an undecided transaction has changed since the request read it. */
+  readonly guard?: boolean | undefined;
   /** true: a request without a ticket is refused. */
   readonly required?: boolean | undefined;
   /** For tests. true: a write that belongs to no request under way is refused. */
@@ -40,6 +42,7 @@ const CHECKS: Readonly<Record<keyof EnlistOptions, Check>> = {
   ],
   route: oneOf("own", "branch"),
   isolation: oneOf(...ISOLATIONS),
+  guard: oneOf(true, false),
   required: oneOf(true, false),
   strict: oneOf(true, false),
   independentCalls: oneOf(true, false),

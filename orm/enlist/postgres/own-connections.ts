@@ -1,35 +1,33 @@
 /** The route `own`: each part takes a connection of the service's pool, joins on it, and prepares it. */
 
-import { setTimeout as delay } from "node:timers/promises";
-
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { propertyOf } from "../../endings.ts";
-import { asRefusal } from "../../join.ts";
 import { OtherParts, unseenChanges, type TextQuery } from "../../other-parts.ts";
 import { invalid, type EnlistOptions, type IsolationName } from "../options.ts";
 import type { Lender, PartRoute } from "../ports.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
 import { EndOfTransactionCache } from "./catalog.ts";
+import { PgDecisions } from "./decisions.ts";
 import { textRows, type PgConnection } from "./driver.ts";
 import { BEGIN_LOCAL, OwnRoute } from "./own-route.ts";
 import { pipelined, type PipelinedStatement } from "./pipeline.ts";
+import { failureOfJoin } from "./refused-ticket.ts";
 
 const LEVEL = "current_setting('transaction_isolation')";
 /** How long a request waits for a connection while no joined request gets one, in milliseconds. */
 const EXHAUSTED_MS = 3_000;
-const LONGEST_PAUSE_MS = 1_000;
-/** How often in a row the question for a decision may fail, as while the server restarts. */
-const MOST_FAILED_QUESTIONS = 60;
 
 export class OwnConnections implements EnlistedPool {
   readonly options: EnlistOptions;
   private readonly lender: Lender;
   private readonly catalog = new EndOfTransactionCache();
+  private readonly decisions: PgDecisions;
   private taken = 0;
 
   constructor(lender: Lender, options: EnlistOptions) {
     this.lender = lender;
     this.options = options;
+    this.decisions = new PgDecisions(lender);
   }
 
   /** A pool that can't get a ticket has a read-only part. */
@@ -60,7 +58,7 @@ export class OwnConnections implements EnlistedPool {
           throw propertyOf(thrown, "code") === "0A000" ? cannotPrepare(thrown as Error) : thrown;
         }
       };
-      const hasCommitted = ticket === null ? null : (): Promise<boolean> => this.hasCommitted(number);
+      const hasCommitted = ticket === null ? null : (): Promise<boolean> => this.decisions.hasCommitted(number);
       return new OwnRoute({ scope, connection, schema, isolation: level as IsolationName, end, hasCommitted });
     } catch (thrown) {
       await rollBack();
@@ -99,30 +97,6 @@ export class OwnConnections implements EnlistedPool {
       this.lender.give(connection, isBroken);
     };
   }
-
-  private async hasCommitted(number: string): Promise<boolean> {
-    for (let [pauseMs, failures] = [5, 0]; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
-      try {
-        const status = await this.statusOf(number);
-        if (status !== "in progress") return status === "committed";
-        failures = 0;
-      } catch (thrown) {
-        if ((failures += 1) === MOST_FAILED_QUESTIONS) throw thrown;
-      }
-      await delay(pauseMs, undefined, { ref: failures === 0 });
-    }
-  }
-
-  private async statusOf(number: string): Promise<string | undefined> {
-    const connection = (await this.lender.take()) as PgConnection;
-    const give = this.listening(connection, () => undefined);
-    const rows = textRows(connection, "SELECT txid_status($1)", [number]);
-    await rows.then(
-      () => give(false),
-      () => give(true),
-    );
-    return (await rows)[0]?.[0];
-  }
 }
 
 /** @returns the isolation level; with a ticket also the last statement, and the number of the transaction */
@@ -137,7 +111,7 @@ async function join(
   try {
     return await pipelined(connection, [[begin], query, [BEGIN_LOCAL]]);
   } catch (thrown) {
-    throw asRefusal(thrown);
+    throw await failureOfJoin(connection, ticket, thrown);
   }
 }
 

@@ -3,7 +3,8 @@
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { OwnConnections } from "../../../../orm/enlist/postgres/own-connections.ts";
+import { PgDecisions } from "../../../../orm/enlist/postgres/decisions.ts";
+import { watchWarnings } from "../../../orm/globals.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { callee } from "../callee.ts";
 import { sharedServer } from "./servers.ts";
@@ -14,7 +15,7 @@ function skipPauses(): void {
   const spy = vi
     .spyOn(timers, "setTimeout")
     .mockImplementation((ms, ...rest) =>
-      delay(new Error("caller").stack?.includes("own-connections.ts") ? 0 : ms, ...rest),
+      delay(new Error("caller").stack?.includes("enlist/decision.ts") ? 0 : ms, ...rest),
     );
   syncBuiltinESMExports();
   onTestFinished(() => (spy.mockRestore(), syncBuiltinESMExports()));
@@ -26,7 +27,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
   test.each([
     [59, "COMMIT", true],
     [59, "ROLLBACK", false],
-    [60, "COMMIT", "Error: no connection"],
+    [200, "COMMIT", true],
   ])("if %i questions in a row fail, twice, a %s is told as %j", async (failures, ending, told) => {
     const [part, asking] = [await callee(server().urlOf("postgres")), await callee(server().urlOf("postgres"))];
     await part.db.query("BEGIN");
@@ -39,7 +40,8 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
       return asking.db;
     };
     skipPauses();
-    const pool = new OwnConnections({ take, give: () => undefined }, {});
-    expect(await pool["hasCommitted"](number).catch(String)).toBe(told);
+    const warnings = watchWarnings();
+    expect(await new PgDecisions({ take, give: () => undefined }).hasCommitted(number)).toBe(told);
+    expect(warnings()).toEqual([expect.stringContaining("NEMCON_DECISION_DELAYED")]);
   });
 });
