@@ -29,12 +29,18 @@ const LEAST_SCORE = 90;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { only: { type: "string", multiple: true }, force: { type: "boolean", default: false } },
+  options: {
+    only: { type: "string", multiple: true },
+    force: { type: "boolean", default: false },
+    workers: { type: "string" },
+  },
 });
 const [name = ""] = positionals;
 const area = Object.hasOwn(areas, name) && positionals.length === 1 ? areas[name] : undefined;
 if (area === undefined) {
-  process.stderr.write(`usage: npm run mutate -- ${Object.keys(areas).join("|")} [--only FILE]… [--force]\n`);
+  process.stderr.write(
+    `usage: npm run mutate -- ${Object.keys(areas).join("|")} [--only FILE]… [--force] [--workers N]\n`,
+  );
   process.exit(64);
 }
 
@@ -60,7 +66,7 @@ const configuration = {
   incremental: true,
   incrementalFile: join(results, `${name}.json`),
   force: values.force,
-  concurrency: availableParallelism(),
+  concurrency: Number(values.workers ?? availableParallelism()),
   warnings: { slow: false },
   dryRunTimeoutMinutes: 30,
   reporters: ["progress-append-only", "clear-text", "html"],

@@ -57,6 +57,43 @@ const nearestToOrm = {
   "orm/": [...unit("join"), ...served("libraries", "sqlite")],
 };
 
+const resources = "participant/resources";
+const pure = (name: string): string[] => [`test/${resources}/sql-common/${name}.test.ts`];
+const onServer = (...names: string[]): string[] => names.map((name) => `${databases}/${name}.test.ts`);
+
+const nearestToSqlCommon = {
+  branch: onServer("branch"),
+  connections: onServer("branch"),
+  continuity: onServer("ownership"),
+  convoy: onServer("branch"),
+  "lock-watch": pure("lock-watch"),
+  locks: pure("statements"),
+  pool: pure("pool"),
+  savepoints: [...pure("statements"), ...onServer("branch")],
+  server: onServer("branch"),
+  text: pure("statements"),
+  tickets: pure("tickets"),
+  "": onServer("ownership"),
+};
+
+const nearestToMariadb = {
+  address: pure("addresses"),
+  statements: pure("statements"),
+  "schema-changes": onServer("ownership"),
+  "": onServer("xa-guards"),
+};
+
+/** @param nearest by the start of a file's name in the folder */
+function resourceArea(folder: string, nearest: Readonly<Record<string, readonly string[]>>): Area {
+  const path = `${resources}/${folder}`;
+  return {
+    sources: [path],
+    tests: [...new Set(Object.values(nearest).flat())],
+    nearest: Object.fromEntries(Object.entries(nearest).map(([start, tests]) => [`${path}/${start}`, tests])),
+    reloaded: ["participant", `test/${resources}`, databases],
+  };
+}
+
 export const areas: Readonly<Record<string, Area>> = {
   protocols: {
     sources: ["protocols"],
@@ -85,6 +122,8 @@ export const areas: Readonly<Record<string, Area>> = {
       "test/lab/simulate/tickets.test.ts",
     ],
   },
+  "sql-common": resourceArea("sql-common", nearestToSqlCommon),
+  mariadb: resourceArea("mariadb", nearestToMariadb),
   transactions: {
     sources: ["coordinator/transactions", "coordinator/convoys"],
     tests: ["test/coordinator"],

@@ -1,7 +1,7 @@
 /** One branch and its connection at a real PostgreSQL: what a failure, an abort or a lost connection leaves behind. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { sqlServerOf } from "../../../participant/open-resource.ts";
 import type { DatabaseCall } from "../../../participant/resources/external/branch.ts";
 import { NoAnswer, ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
@@ -10,7 +10,8 @@ import { SqlBranch, type SqlBranchSetting } from "../../../participant/resources
 import { statement, type DriverConnection, type SqlServer } from "../../../participant/resources/sql-common/server.ts";
 import { Refusal } from "../../../participant/sql/refusal.ts";
 import { unpackResults, type SqlOperation } from "../../../runtime/values/index.ts";
-import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
+import { isMissing, type DatabaseServer } from "../../support/database-servers.ts";
+import { onEmptyServer } from "./empty-server.ts";
 
 const NEVER_MS = 3_600_000;
 const ANY = { rows: 100, bytes: 100_000 };
@@ -46,8 +47,8 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
   };
   const letGo = () => ask("SELECT pg_advisory_unlock_all()");
 
-  beforeAll(async () => {
-    database = await startServer("postgres", { fsync: "off" });
+  onEmptyServer("postgres", async (empty) => {
+    database = empty;
     const times = { lockWaitMs: NEVER_MS, statementMs: NEVER_MS };
     const url = database.urlOf("postgres");
     postgres = sqlServerOf({
@@ -62,7 +63,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     await postgres.setUp(own.run);
     await own.run(statement("CREATE TABLE entry (number int)"), statement("CREATE SEQUENCE runs"));
   });
-  afterAll(() => (own.close(), database.close()));
+  afterAll(() => own.close());
 
   /** A participant with one connection for branches. `WAIT` waits until `letGo`. */
   async function participant(changed: Partial<SqlServer> = {}, more: Partial<SqlBranchSetting> = {}) {

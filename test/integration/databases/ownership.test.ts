@@ -1,24 +1,25 @@
 /** What recovery relies on at a real server: one process, no earlier sessions, generations that fit, and marks. */
 
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { sqlServerOf } from "../../../participant/open-resource.ts";
 import type { DatabaseCall } from "../../../participant/resources/external/branch.ts";
 import { ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
 import { Ownership } from "../../../participant/resources/sql-common/ownership.ts";
 import { SqlDatabase } from "../../../participant/resources/sql-common/database.ts";
 import { statement, type SqlServer } from "../../../participant/resources/sql-common/server.ts";
-import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
+import { byTier } from "../../support/counts.ts";
+import { isMissing, serverKinds, type DatabaseServer, type ServerKind } from "../../support/database-servers.ts";
+import { onEmptyServer } from "./empty-server.ts";
 import { until } from "./cluster.ts";
 
-for (const kind of serverKinds)
+for (const kind of byTier<readonly ServerKind[]>({ quick: ["mariadb"], ci: serverKinds, soak: serverKinds }))
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
     let server: DatabaseServer;
     let count = 0;
-    beforeAll(async () => {
-      server = await startServer(kind);
+    onEmptyServer(kind, async (empty) => {
+      server = empty;
       await server.create("bank", "CREATE TABLE entry (name VARCHAR(60) PRIMARY KEY)");
     });
-    afterAll(() => server.close());
 
     /** A participant with a journal of its own. Each `start` is a process of it. */
     function participant() {

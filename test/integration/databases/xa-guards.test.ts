@@ -1,16 +1,17 @@
 /** The conditions, locks and settings within a participant's SQL for MariaDB, each by a direct call on one server. */
 
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { mariadbServer } from "../../../participant/resources/mariadb/resource.ts";
 import { ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
 import { statement, type ConnectionUse } from "../../../participant/resources/sql-common/server.ts";
-import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
+import { isMissing, type DatabaseServer } from "../../support/database-servers.ts";
+import { onEmptyServer } from "./empty-server.ts";
 
 describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
   let database: DatabaseServer;
   let owners = 0;
-  beforeAll(async () => {
-    database = await startServer("mariadb");
+  onEmptyServer("mariadb", async (empty) => {
+    database = empty;
     await database.create("copy", "CREATE TABLE visit (n INT) ENGINE = MyISAM");
     await database.create(
       "shop",
@@ -23,7 +24,6 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
       ]),
     );
   });
-  afterAll(() => database.close());
 
   const sql = async (...texts: string[]) => (await database.sql("shop", ...texts)).flat();
 

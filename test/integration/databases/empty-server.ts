@@ -1,0 +1,55 @@
+/** An empty database server for a file's tests. Mutation tests run a file many times, and empty one server for each run. */
+
+import { beforeAll } from "vitest";
+import { shared } from "../../orm/shared.ts";
+import { isPostgres, startServer, type DatabaseServer, type ServerKind } from "../../support/database-servers.ts";
+
+/** The worker of the mutation tests gives a hook only a second, unless the hook has its own limit. */
+const SET_UP_MS = 300_000;
+
+/** Calls `setUp` before the tests of the enclosing `describe`. */
+export function onEmptyServer(kind: ServerKind, setUp: (server: DatabaseServer) => Promise<unknown>): void {
+  const server = shared(`empty-${kind}`, () => startServer(kind));
+  beforeAll(async () => {
+    if ("MUTATION_PORT" in process.env) await (isPostgres(kind) ? emptyPostgres : emptyMariadb)(server());
+    await setUp(server());
+  }, SET_UP_MS);
+}
+
+/** Runs the statements that a query returns, until it returns none. A session may end before its statement runs. */
+async function runListed(server: DatabaseServer, query: string): Promise<void> {
+  for (;;) {
+    const statements = (await server.sql("", query)).flat();
+    if (statements.length === 0) return;
+    await server.sql("", ...statements).catch(() => undefined);
+  }
+}
+
+async function emptyPostgres(server: DatabaseServer): Promise<void> {
+  const prepared = await server.sql(
+    "",
+    "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IS NOT NULL AND pid <> pg_backend_pid()",
+    "SELECT database, gid FROM pg_prepared_xacts",
+  );
+  for (const [database = "", name = ""] of prepared) await server.endByHand(database, name, "ROLLBACK");
+  const databases = await server.sql(
+    "",
+    "DROP SCHEMA IF EXISTS public, nemcon CASCADE",
+    "CREATE SCHEMA public",
+    "SELECT datname FROM pg_database WHERE NOT datistemplate AND datname <> 'postgres'",
+  );
+  for (const [name] of databases) await server.sql("", `DROP DATABASE ${name} WITH (FORCE)`);
+}
+
+async function emptyMariadb(server: DatabaseServer): Promise<void> {
+  await runListed(server, "SELECT CONCAT('KILL ', id) FROM information_schema.processlist WHERE db IS NOT NULL");
+  // The rollback of a branch that has changed nothing is reported as an error.
+  for (const row of await server.sql("", "SET GLOBAL read_only = OFF", "XA RECOVER FORMAT = 'SQL'"))
+    await server.sql("", `XA ROLLBACK ${row[3]}`).catch(() => undefined);
+  await runListed(
+    server,
+    `SELECT CONCAT('DROP DATABASE ', schema_name) FROM information_schema.schemata
+      WHERE schema_name NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')
+      UNION ALL SELECT CONCAT('DROP USER ', user) FROM mysql.global_priv WHERE host = '%'`,
+  );
+}
