@@ -7,7 +7,7 @@ RUN npm pack
 FROM node:24-slim
 WORKDIR /opt/nemcon
 COPY --from=package /nemcon/nemcon-*.tgz ./
-RUN npm install --omit=dev ./nemcon-*.tgz pg@8.23.1 mariadb@3.5.5 && rm nemcon-*.tgz
+RUN npm install --omit=dev --ignore-scripts ./nemcon-*.tgz pg@8.23.1 mariadb@3.5.5 && rm nemcon-*.tgz
 ENV PATH=/opt/nemcon/node_modules/.bin:$PATH
 WORKDIR /data
 RUN chown node:node .

@@ -24,7 +24,8 @@ const installArguments = [
   "--include=dev",
   "--include=optional",
   "--engine-strict=false",
-  "--ignore-scripts=false",
+  // No package needs its scripts. npm would run node-gyp for better-sqlite3, and so need Python and make.
+  "--ignore-scripts=true",
   "--no-audit",
   "--no-fund",
   "--loglevel=error",

@@ -96,3 +96,11 @@ test.each(["22.18.0", "23.6.0"])(
   },
   TIMEOUT_MS,
 );
+
+test(
+  "npm 11 installs the clone, the image and a project on a machine without Python or a compiler",
+  async () => {
+    expect(await shell("bash .ci/bare bash .ci/installs", root, { NPM_VERSION: "11.19.1" })).toMatch(/^VALID:/m);
+  },
+  TIMEOUT_MS,
+);
