@@ -1,0 +1,58 @@
+/** Tells an UPDATE that stores values of the application from one that computes them from the row. */
+
+import { isSymbol, isWord, listAt, nameOf, type Token } from "./tokens.ts";
+
+const CLAUSES = ["FROM", "WHERE", "RETURNING", "ORDER", "LIMIT"];
+
+/** @param from the index of the token after SET @returns the assignments, and the index of the token after them */
+export function assignmentsAt(tokens: readonly Token[], from: number): ReturnType<typeof listAt> {
+  return listAt(tokens, from, (at) => {
+    if (isSymbol(tokens[at - 1], ".") || isWord(tokens[at - 1], "DISTINCT")) return false;
+    const isNextArmOfMerge = [tokens[at + 1], tokens[at + 2]].some((token) => isWord(token, "MATCHED"));
+    return (
+      isWord(tokens[at], ...CLAUSES) || isSymbol(tokens[at], ";") || (isWord(tokens[at], "WHEN") && isNextArmOfMerge)
+    );
+  });
+}
+
+/**
+ * One relative assignment is enough to make an update relative, since ORMs add a timestamp to `free = free - 1`.
+ * A version column does not count, since ORMs also raise it in an update that does not check it.
+ *
+ * @param proposed the name under which an upsert knows the row that it has tried to insert
+ */
+export function isOverwrite(assignments: readonly (readonly Token[])[], proposed: string): boolean {
+  let storesData = false;
+  for (const assignment of assignments) {
+    const sign = assignment.findIndex((token) => isSymbol(token, "="));
+    const columns = assignment
+      .slice(0, sign)
+      .flatMap((token, at) => (isSymbol(assignment[at + 1], ".") ? [] : (nameOf(token) ?? [])));
+    const value = assignment.slice(sign + 1);
+    const isRelative = value.some(
+      (token, at) => columns.includes(nameOf(token) ?? "") && isOldValue(value, at, proposed),
+    );
+    if (isRelative && !columns.every((column) => column.endsWith("version"))) return false;
+    storesData ||= !isRelative && value.some((token) => isData(token, proposed));
+  }
+  return storesData;
+}
+
+function isOldValue(value: readonly Token[], at: number, proposed: string): boolean {
+  const isQualified = isSymbol(value[at - 1], ".");
+  const [before, after] = [value[at - (isQualified ? 3 : 1)], value[at + 1]];
+  const isProposed = isQualified
+    ? nameOf(value[at - 2]) === proposed
+    : isWord(value[at - 2], "VALUES", "VALUE") && isSymbol(before, "(");
+  // A type, a function or a table may have the column's name.
+  const isOtherName = isSymbol(before, "::") || isWord(before, "AS") || isSymbol(after, "(") || isSymbol(after, ".");
+  // ORMs write several rows back at once, as CASE WHEN id = 1 THEN 5 ELSE free END.
+  const isUnchanged = isWord(before, "ELSE") && isWord(after, "END");
+  return !isProposed && !isOtherName && !isUnchanged;
+}
+
+function isData(token: Token, proposed: string): boolean {
+  const name = nameOf(token);
+  if (name === null) return token.kind !== "symbol";
+  return name === proposed || isWord(token, "TRUE", "FALSE", "NULL", "VALUES", "VALUE");
+}

@@ -1,0 +1,77 @@
+/** The reader of SQL on the statements that it shares with Python, and with any comments and data in them. */
+
+import { readFileSync } from "node:fs";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { parse } from "yaml";
+import { factsOf, likelyDialectOf, mysql, postgres, sqlite, type Dialect } from "../../../runtime/sql/index.ts";
+
+const LISTS = ["reads", "locks", "writes", "overwrites"] as const;
+type Entry = { sql: string; dialect?: Dialect["name"] } & Partial<Record<(typeof LISTS)[number], string[]>>;
+
+const entries = parse(readFileSync(new URL("../../contract/statements.yaml", import.meta.url), "utf8")) as Entry[];
+const dialects = { postgres, sqlite, mysql: mysql() };
+
+test.for(entries)("the tables of $sql", (entry) => {
+  const facts = factsOf(entry.sql, dialects[entry.dialect ?? "postgres"]);
+  for (const list of LISTS) expect(facts[list].toSorted(), list).toEqual(entry[list] ?? []);
+});
+
+const EVERYWHERE = [
+  "BEGIN",
+  "START TRANSACTION READ ONLY",
+  "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE",
+  "ROLLBACK TO SAVEPOINT a",
+  "SELECT 'a'; COMMIT",
+  "SET LOCAL app.tenant = 'a'",
+  "SELECT pg_advisory_lock(1, 2), last_insert_id(), changes(), 'a', 'b'",
+  "UPDATE stock SET name = 'a', note = 'b' WHERE id = 'c'",
+];
+const FRAGMENTS = `' " \` \\ ; -- # /* */ $$ ( ) [ ! é ROLLBACK COMMIT FOR UPDATE FROM SET LOCAL INTO NOWAIT DEFAULT
+  set_config( lastval() pg_advisory_lock( row_count() free`.split(/\s+/);
+const noise = fc.array(fc.constantFrom(...FRAGMENTS, " ", " ", "\n")).map((all) => all.join(""));
+
+const doubled = (data: string) => `'${data.replaceAll("'", "''")}'`;
+const escaped = (data: string) => `'${data.replaceAll(/['\\]/g, "\\$&")}'`;
+const block = (text: string) => `/* ${text.replaceAll("*", "")} */`;
+const line = (mark: string) => (text: string) => `${mark}${text.replaceAll("\n", "")}\n`;
+
+test.for([
+  [
+    postgres,
+    [doubled, (data: string) => `E${escaped(data)}`, (data: string) => `$q$${data}$q$`],
+    (text: string) => `/* ${block(text)} ' */`,
+  ],
+  [mysql(), [escaped, (data: string) => JSON.stringify(data)], line("#")],
+  [mysql("NO_BACKSLASH_ESCAPES"), [doubled], line("#")],
+  [sqlite, [doubled], line("--")],
+] as const)("comments and data change no fact, in dialect %#", ([dialect, quotings, ownComment]) => {
+  const own = entries.filter((entry) => (entry.dialect ?? "postgres") === dialect.name && !entry.sql.includes("\\"));
+  const written = (ways: readonly ((text: string) => string)[]) =>
+    fc.infiniteStream(fc.tuple(fc.constantFrom(...ways), noise).map(([write, text]) => write(text)));
+  const statement = fc.constantFrom(...EVERYWHERE, ...own.map(({ sql }) => sql));
+  fc.assert(
+    fc.property(statement, written(quotings), written([block, line("-- "), ownComment]), (sql, data, comments) => {
+      const pieces = dialect
+        .tokensOf(sql)
+        .map(({ kind, text }) => `${comments.next().value} ${kind === "string" ? data.next().value : text} `);
+      expect(factsOf(pieces.join("") + comments.next().value, dialect)).toEqual(factsOf(sql, dialect));
+    }),
+    { numRuns: 400 },
+  );
+});
+
+test("a value of many megabytes is one token", () => {
+  expect(mysql().tokensOf(`SELECT '${"a\\'".repeat(4_000_000)}', 1`)).toHaveLength(4);
+});
+
+test.for([
+  [String.raw`SELECT '\', a # b -- it's`, "postgres"],
+  [String.raw`SELECT 'Anna\'s'`, "mysql"],
+  [String.raw`SELECT 'Anna\'s', 'Ben\'s'`, "mysql"],
+  ["# why\nSELECT 1", "mysql"],
+  ["SELECT `a`", "mysql"],
+  ["/* /* */ SELECT 1", "mysql"],
+] as const)("%j is read as %s where the database is not known", ([sql, name]) => {
+  expect(likelyDialectOf(sql).name).toBe(name);
+});
