@@ -149,6 +149,15 @@ function environmentOutsideModules() {
   return environment;
 }
 
+/** npm 10 deletes this link when it discards the packages of other platforms, whose command has the same name. */
+function linkNode() {
+  const link = path.join(modules, ".bin", "node");
+  const node = fs.existsSync(link) ? undefined : require("../bin/node/find.cjs").nodeIn(root);
+  if (node === undefined) return;
+  fs.rmSync(link, { force: true });
+  fs.symlinkSync(path.relative(path.dirname(link), node), link);
+}
+
 function install() {
   say("installing the packages of package-lock.json");
   const command = npmCommand().concat(installArguments);
@@ -164,6 +173,7 @@ function install() {
     say("npm ci failed" + (result.signal ? " (" + result.signal + ")" : ""));
     return result.status || 1;
   }
+  linkNode();
   fs.writeFileSync(stampFile, wantedStamp());
   return 0;
 }
