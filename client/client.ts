@@ -85,6 +85,7 @@ export class ConnectedClient {
   private readonly spares: Spares;
   private readonly budget: RetryBudget;
   private readonly defaultTimeoutMs: number;
+  private readonly hasOwnTimeout: boolean;
   private readonly read: ResultReader;
   private readonly protocol: string;
   private readonly time: Time;
@@ -104,6 +105,7 @@ export class ConnectedClient {
     const { ratio = defaultBudget.ratio, reserve = defaultBudget.reserve } = retryBudget ?? {};
     this.budget = new RetryBudget({ ratio, reserve }, () => time.nowMs());
     this.defaultTimeoutMs = defaultTimeoutMs ?? DEFAULT_TIMEOUT_MS;
+    this.hasOwnTimeout = defaultTimeoutMs !== undefined;
     this.read = resultReader(options);
     this.bodyOf = (json) => parseJsonForProgram(json, options.bigint === true);
     this.protocol = protocol;
@@ -281,7 +283,8 @@ export class ConnectedClient {
     checkFunction(work, "The transaction's callback");
     const { coordinators, time, defaultTimeoutMs, read } = this;
     const deadline = this.deadline(options, await activeTraceContext());
-    return joinWith({ coordinators, time, defaultTimeoutMs, read }, ticket ?? "", work, deadline);
+    const isDefault = options.timeoutMs === undefined && !this.hasOwnTimeout;
+    return joinWith({ coordinators, time, defaultTimeoutMs, read }, ticket ?? "", work, deadline, isDefault);
   }
 
   /**

@@ -1,7 +1,7 @@
 /** Work in another caller's transaction, with a ticket (docs/use/tickets.md). */
 
 import { checkTicket, failureOf } from "../runtime/values/index.ts";
-import { Deadline } from "./deadline.ts";
+import { Deadline, LONGEST_MS } from "./deadline.ts";
 import { TransactionAborted } from "./outcome.ts";
 import { ClientTransaction, type Branch, type TransactionContext } from "./transaction.ts";
 
@@ -18,15 +18,20 @@ export type JoinContext = Pick<TransactionContext, "coordinators" | "time" | "de
 /** How long the coordinator may take to hear that the work has failed, in milliseconds. */
 const FAILED_MS = 2_000;
 
+/** @param isDefault nobody has chosen `given`, so the work may last until the deadline of its transaction */
 export async function joinWith<T>(
   context: JoinContext,
   ticket: string,
   work: (transaction: JoinedTransaction) => Promise<T>,
-  deadline: Deadline,
+  given: Deadline,
+  isDefault: boolean,
 ): Promise<T> {
   const { coordinators, time } = context;
   const id = checkTicket(ticket);
-  const { answer, from } = await coordinators.aboutWhere(id, (one) => one.join(deadline, ticket), deadline);
+  const { answer, from } = await coordinators.aboutWhere(id, (one) => one.join(given, ticket), given);
+  const leftMs = Math.min(answer.leftMs ?? 0, LONGEST_MS);
+  const deadline =
+    isDefault && leftMs > given.leftMs ? new Deadline(leftMs, given.signal, time, given.traceContext) : given;
   coordinators.learn(id, from);
   const own = { coordinator: from, deadline, forUpdate: false, initiator: "", isKeyed: false, ticket };
   const transaction = new ClientTransaction(id, { ...context, ...own });

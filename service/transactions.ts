@@ -107,6 +107,8 @@ export interface JoinedTicket {
   readonly transaction: string;
   /** The one for which the ticket was given. */
   readonly participant: string;
+  /** The time until the transaction's deadline, in milliseconds. 0 or absent: none is known. */
+  readonly leftMs?: number;
 }
 
 export interface LeaveRequest {

@@ -3,11 +3,11 @@
  * that of the party in whose name it comes, so nobody else may add any.
  */
 
-import type { NodeId, TransactionId } from "../../protocols/index.ts";
+import type { TransactionId } from "../../protocols/index.ts";
 import type { Engine } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { checkTicket, type BranchOperation } from "../../runtime/values/index.ts";
-import type { LeaveRequest } from "../../service/index.ts";
+import type { JoinedTicket, LeaveRequest } from "../../service/index.ts";
 import type { Sender, WorkCall } from "./calls.ts";
 import type { RequestChecks } from "./checks.ts";
 import type { InteractiveTransactions } from "./interactive.ts";
@@ -69,11 +69,15 @@ export class Parties {
   }
 
   /** @throws NemconError */
-  join({ identity }: Sender, text: string): { readonly transaction: TransactionId; readonly participant: NodeId } {
+  join({ identity }: Sender, text: string): JoinedTicket {
     const { checks, interactive, services } = this.options;
     checks.mine(checkTicket(text));
     const { session, ticket } = interactive.tickets.join(text, identity);
-    return { transaction: session.id, participant: services.serviceOf(ticket.participant) };
+    return {
+      transaction: session.id,
+      participant: services.serviceOf(ticket.participant),
+      ...(session.leftMs && { leftMs: session.leftMs() }),
+    };
   }
 
   /** A holder leaves, or the owner returns an unused ticket. @returns null: the transaction goes on @throws NemconError */

@@ -78,6 +78,8 @@ export interface Session {
   idle: { cancel(): void };
   /** The timer that aborts a transaction that stays open for too long. */
   readonly expiry: { cancel(): void };
+  /** The time until `expiry` fires, in whole milliseconds; absent: it never does. */
+  readonly leftMs?: () => number;
 }
 
 export interface SessionOptions extends Pick<Session, "timeoutMs" | "began"> {
@@ -144,6 +146,7 @@ export class Sessions {
       caller = "",
     } = options;
     const { clock, scheduler } = this.ports;
+    const expiresMs = clock.nowMs() + openMs;
     const session: Session = {
       id,
       protocol,
@@ -160,6 +163,7 @@ export class Sessions {
       caller,
       isEnding: false,
       idle: { cancel: () => undefined },
+      ...(openMs > 0 && { leftMs: () => Math.max(1, Math.ceil(expiresMs - clock.nowMs())) }),
       expiry:
         openMs === 0
           ? { cancel: () => undefined }

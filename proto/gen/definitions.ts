@@ -393,7 +393,8 @@ export const definitions: object = {
       JoinResponse: {
        fields: {
         transaction: { type: "string", id: 1 },
-        participant: { type: "string", id: 2 }
+        participant: { type: "string", id: 2 },
+        leftMs: { type: "uint32", id: 3 }
        }
       },
       LeaveRequest: {

@@ -5,9 +5,11 @@
 export interface JoinResponse {
   'transaction'?: (string);
   'participant'?: (string);
+  'leftMs'?: (number);
 }
 
 export interface JoinResponse__Output {
   'transaction': (string);
   'participant': (string);
+  'leftMs': (number);
 }
