@@ -2,7 +2,7 @@
 
 import { isError } from "../runtime/errors/index.ts";
 import { backoffMs, type Backoff } from "../runtime/net/index.ts";
-import { parseJsonForProgram } from "../runtime/values/index.ts";
+import { announced, parseJsonForProgram } from "../runtime/values/index.ts";
 import { unknown, type AbortReason } from "../service/index.ts";
 import { AlreadyCommitted, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
@@ -41,9 +41,10 @@ export async function runOnce<T>(
   transaction: Transaction,
   work: (transaction: Transaction) => Promise<T>,
 ): Promise<Transacted<T>> {
+  const run = { isOver: false };
   let value: T;
   try {
-    value = await work(transaction);
+    value = await announced(run, () => work(transaction));
   } catch (thrown) {
     const error = withoutQueryError(thrown);
     if (error instanceof TransactionAborted && error.outcome.transaction === transaction.id) return error.outcome;
@@ -55,6 +56,7 @@ export async function runOnce<T>(
       return unknown(transaction.id, "its last statement began the commit, and the answer did not come");
     throw thrown;
   } finally {
+    run.isOver = true;
     transaction.releaseResponses();
   }
   const outcome = await transaction.commit({ value });

@@ -2,6 +2,7 @@
 
 import { checkFunction, checkName, NemconError, type Reason } from "../runtime/errors/index.ts";
 import {
+  announced,
   FailedCall,
   failureOf,
   limits,
@@ -258,7 +259,7 @@ export class ClientTransaction {
     const underWay = { participant };
     this.calls.add(underWay);
     try {
-      return await call(ticket);
+      return await announced(null, () => call(ticket));
     } catch (thrown) {
       const failure = failureOf(thrown);
       if (thrown instanceof LateCall && hasAllTime) {

@@ -1,5 +1,6 @@
 /** Drizzle: on a service's own PostgreSQL, and through a SQLite participant. */
 
+import { factsOf, sqlite } from "../runtime/sql/index.ts";
 import type { Parameters } from "../runtime/values/index.ts";
 import { checkBranch, noOwnTransaction, proxyRows, withBuffers, type OrmBranch, type ProxyQuery } from "./branch.ts";
 import { nesting, propertyOf, type EndingGuard } from "./endings.ts";
@@ -11,6 +12,7 @@ import {
   type TicketHeader,
   type WithTicketOptions,
 } from "./join.ts";
+import { boundQuery, clientOf } from "./packages/drizzle.ts";
 
 interface DrizzleTransaction {
   execute(query: string): PromiseLike<unknown>;
@@ -35,9 +37,7 @@ export function joinDrizzle<Db extends DrizzleTransaction, Options, T>(
   const orm: Orm<Db, Options> = {
     transaction: (body, own) => drizzle.transaction(body, own),
     rows: async (db, sql, value) => {
-      // What `execute` asks of the tag `sql`, which only an import of Drizzle would give.
-      const query = { getSQL: () => ({ toQuery: () => ({ sql, params: [value] }) }) };
-      const result = await db.execute(query as never);
+      const result = await db.execute(boundQuery(sql, value) as never);
       // Postgres.js returns the rows themselves.
       return Array.isArray(result) ? result : (result as RowsResult).rows;
     },
@@ -48,7 +48,7 @@ export function joinDrizzle<Db extends DrizzleTransaction, Options, T>(
 }
 
 function guarded<Db>(db: Db, guard: EndingGuard): Db {
-  const client = propertyOf(propertyOf(db, "session"), "client");
+  const client = clientOf(db);
   if (propertyOf(client, "unsafe") === undefined) guard.watch(client, "query");
   else {
     // Postgres.js has another client for each nested transaction.
@@ -66,7 +66,7 @@ function guarded<Db>(db: Db, guard: EndingGuard): Db {
 export function drizzleDriver(branch: OrmBranch): [query: ProxyQuery, batch: () => Promise<never>] {
   checkBranch(branch);
   const query: ProxyQuery = async (sql, parameters, method) => {
-    if (/^begin\b/.test(sql)) throw noOwnTransaction("Drizzle's transaction()");
+    if (factsOf(sql, sqlite).verb === "BEGIN") throw noOwnTransaction("Drizzle's transaction()");
     return proxyRows((await branch.sql(sql, parameters as Parameters)).rows.map(withBuffers), method);
   };
   return [query, () => Promise.reject(noOwnTransaction("Drizzle's batch()"))];

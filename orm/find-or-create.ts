@@ -4,6 +4,7 @@
  */
 
 import { propertyOf, type OrmMethod } from "./endings.ts";
+import { queryInterfaceOf } from "./packages/sequelize.ts";
 
 type TransactionTest = (transaction: unknown) => boolean;
 
@@ -17,7 +18,7 @@ const tails = new WeakMap<object, Promise<unknown>>();
 
 /** @param isJoined says it of one of Sequelize's transactions */
 export function insertInSavepoints(sequelize: object, isJoined: TransactionTest): void {
-  const queries = propertyOf(sequelize, "queryInterface") as { insert: OrmMethod } | undefined;
+  const queries = queryInterfaceOf(sequelize);
   if (queries === undefined || testsOf.get(sequelize)?.add(isJoined) !== undefined) return;
   const [tests, insert] = [new Set([isJoined]), queries.insert.bind(queries)];
   testsOf.set(sequelize, tests);

@@ -1,8 +1,8 @@
 /** Sequelize, with the dialect `postgres`. */
 
-import { propertyOf } from "./endings.ts";
 import { insertInSavepoints } from "./find-or-create.ts";
 import { joinThrough, type Orm, type OrmWork, type TicketHeader, type WithTicketOptions } from "./join.ts";
+import { connectionOf, isFinished, parentOf } from "./packages/sequelize.ts";
 
 /** With all of Sequelize's signatures, since the compiler pairs overloads from the last one. */
 interface Sequelize<Db, Options> {
@@ -11,6 +11,9 @@ interface Sequelize<Db, Options> {
   transaction(): PromiseLike<unknown>;
   query(sql: string, options: object): PromiseLike<unknown>;
 }
+
+/** The option `prependSearchPath` would put a SET first, and a text with parameters may have only one statement. */
+const AS_IT_IS = { supportsSearchPath: false };
 
 /**
  * Runs `work` in `sequelize.transaction`, as a part of the transaction that gave the ticket. As always with Sequelize,
@@ -29,12 +32,11 @@ export function joinSequelize<Db, Options, T>(
     transaction: (body, own) => (own === undefined ? sequelize.transaction(body) : sequelize.transaction(own, body)),
     // Sequelize prints statements by default, and with `logQueryParameters` it would print the ticket.
     rows: (transaction, sql, value) =>
-      sequelize.query(sql, { transaction, bind: [value], type: "SELECT", logging: false }),
-    execute: (transaction, sql) => sequelize.query(sql, { transaction }),
+      sequelize.query(sql, { ...AS_IT_IS, transaction, bind: [value], type: "SELECT", logging: false }),
+    execute: (transaction, sql) => sequelize.query(sql, { ...AS_IT_IS, transaction }),
     guarded: (transaction, guard) => {
       // After its own rollback() Sequelize refuses further queries, and gives the connection back.
-      const isOpen = (): boolean => propertyOf(transaction, "finished") === undefined;
-      guard.watch(propertyOf(transaction, "connection"), "query", isOpen);
+      guard.watch(connectionOf(transaction), "query", () => !isFinished(transaction));
       joined.add(transaction as object);
       insertInSavepoints(sequelize, isJoined);
       return transaction;
@@ -46,5 +48,5 @@ export function joinSequelize<Db, Options, T>(
 const joined = new WeakSet<object>();
 
 function isJoined(transaction: unknown): boolean {
-  return Boolean(transaction) && (joined.has(transaction as object) || isJoined(propertyOf(transaction, "parent")));
+  return Boolean(transaction) && (joined.has(transaction as object) || isJoined(parentOf(transaction)));
 }

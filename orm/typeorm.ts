@@ -1,7 +1,7 @@
 /** TypeORM, with the type `postgres`. */
 
-import { propertyOf } from "./endings.ts";
 import { joinThrough, type Orm, type OrmWork, type TicketHeader, type WithTicketOptions } from "./join.ts";
+import { queryRunnerOf } from "./packages/typeorm.ts";
 
 interface EntityManager {
   query(sql: string, parameters?: string[]): PromiseLike<unknown>;
@@ -32,7 +32,10 @@ export function joinTypeOrm<Db extends EntityManager, Level, T>(
       isolationLevel === undefined ? dataSource.transaction(body) : dataSource.transaction(isolationLevel, body),
     rows: (db, sql, value) => db.query(sql, [value]),
     execute: (db, sql) => db.query(sql),
-    guarded: (db, guard) => (guard.watch(propertyOf(db, "queryRunner") ?? db, "query"), db),
+    guarded: (db, guard) => {
+      guard.watch(queryRunnerOf(db) ?? db, "query");
+      return db;
+    },
   };
   return joinThrough(orm, ticket, work, options);
 }

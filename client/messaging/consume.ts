@@ -376,17 +376,23 @@ function called<T>(listener: (told: T) => void, told: T): void {
   try {
     listener(told);
   } catch (thrown) {
-    process.emitWarning(`A listener of consume has thrown: ${textOf(thrown)}`, "NemconWarning");
+    process.emitWarning(`A listener of consume has thrown: ${textOf(thrown)}`, {
+      type: "NemconWarning",
+      code: "NEMCON_CONSUMER_LISTENER",
+    });
   }
 }
 
 function warnOfNotice({ text }: ConsumerNotice): void {
-  process.emitWarning(text, "NemconWarning");
+  process.emitWarning(text, { type: "NemconWarning", code: "NEMCON_CONSUMER_NOTICE" });
 }
 
 function warnOf({ topic, consumer, from, through, reason }: HandlingFailure): void {
   const which = from === through ? `message ${from}` : `messages ${from} to ${through}`;
-  process.emitWarning(`${consumer} could not handle ${which} of ${topic}: ${reason}`, "NemconWarning");
+  process.emitWarning(`${consumer} could not handle ${which} of ${topic}: ${reason}`, {
+    type: "NemconWarning",
+    code: "NEMCON_CONSUMER_FAILURE",
+  });
 }
 
 function messageFrom<Body>(

@@ -15,7 +15,7 @@ export type WorkContext = TransactionScope | Unjoined | undefined;
 /** A bundler may put this module into a process several times, and all copies must see the same scopes. */
 const KEY = Symbol.for("nemcon.context");
 type Storage = AsyncLocalStorage<WorkContext>;
-const storage: Storage = ((globalThis as { [KEY]?: Storage })[KEY] ??= new AsyncLocalStorage());
+export const storage: Storage = ((globalThis as { [KEY]?: Storage })[KEY] ??= new AsyncLocalStorage());
 
 export function currentContext(): WorkContext {
   return storage.getStore();
@@ -33,6 +33,11 @@ export function within<T>(context: WorkContext, work: () => T): T {
 /** For nemcon's own work. Sockets and timers keep the context in which they were made, and outlive the request. */
 export function outside<T>(work: () => T): T {
   return storage.run(undefined, work);
+}
+
+/** For work that is meant to commit by itself, which the option `strict` allows. */
+export function unjoined<T>(work: () => T | PromiseLike<T>): Promise<T> {
+  return awaitedWithin({ kind: "unjoined", isOver: false }, work);
 }
 
 /** The queries of Prisma, Knex and Drizzle start only when they are awaited, so that happens within the context. */

@@ -1,20 +1,21 @@
 /** `enlist`: an existing service's pool takes part in its callers' transactions (docs/use/orms.md). */
 
-import { ComparedPool } from "./branch/comparison.ts";
-import { samplePg } from "./branch/pg-sample.ts";
+import { checkMysqlConnection } from "../packages/mysql2.ts";
+import { ComparedPool, type PoolSample } from "./branch/comparison.ts";
+import { samplePg } from "./postgres/sample.ts";
 import { branchOptions } from "./branch/session.ts";
 import { carryOnTo } from "./calls/services.ts";
-import { currentContext } from "./context.ts";
 import { mysqlDriver } from "./mysql/driver.ts";
 import { sampleMysql } from "./mysql/sample.ts";
 import { checkOptions, invalid, type EnlistOptions } from "./options.ts";
-import { findPool, type FoundPool } from "./pools.ts";
+import { findPool } from "./pools/find.ts";
+import { Lending } from "./pools/lending.ts";
+import type { FoundPool } from "./pools/ports.ts";
 import type { PoolDriver } from "./ports.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
 import { pgDriver } from "./postgres/driver.ts";
 import { OwnConnections } from "./postgres/own-connections.ts";
 import { serviceOf, type EnlistedService } from "./service.ts";
-import { isStray, readOnlyLoan } from "./strict.ts";
 
 const ENLISTED = Symbol.for("nemcon.enlisted");
 
@@ -32,19 +33,21 @@ export function enlist(target: object, options: EnlistOptions = {}): EnlistedSer
   const [driver, pool] = routesOf(found, options);
   carryOnTo(options);
   const service = serviceOf(pool);
-  found.intercept(driver, () => {
-    const context = currentContext();
-    if (options.strict === true && isStray(context)) return readOnlyLoan(found, driver);
-    return context?.kind === "scope" ? context.borrow(pool) : null;
-  });
+  found.intercept(new Lending(pool, found, driver));
   Object.defineProperty(found.owner, ENLISTED, { value: true });
   return service;
+}
+
+async function sampleCheckedMysql(connection: object): Promise<PoolSample> {
+  checkMysqlConnection(connection);
+  return sampleMysql(connection);
 }
 
 function routesOf(found: FoundPool, options: EnlistOptions): [PoolDriver, EnlistedPool] {
   if (found.dialect === "pg" && options.route !== "branch") return [pgDriver, new OwnConnections(found, options)];
   if (found.dialect === "pg") return [pgDriver, new ComparedPool(found, branchOptions(options), samplePg)];
-  if (found.dialect === "mysql2") return [mysqlDriver, new ComparedPool(found, branchOptions(options), sampleMysql)];
+  if (found.dialect === "mysql2")
+    return [mysqlDriver, new ComparedPool(found, branchOptions(options), sampleCheckedMysql)];
   if (/^(mysql|mariadb)$/.test(found.dialect))
     throw invalid(`enlist does not support the package ${found.dialect}. Use mysql2 in its place.`);
   throw invalid(`enlist does not support the driver ${found.dialect} (docs/use/orms.md).`);

@@ -3,6 +3,7 @@
 import { NemconError } from "../../runtime/errors/index.ts";
 import { propertyOf } from "../endings.ts";
 import { warnOnce } from "../warnings.ts";
+import { isUnverified } from "./unverified.ts";
 
 export interface FailureResponse {
   readonly status: number;
@@ -11,11 +12,32 @@ export interface FailureResponse {
 }
 
 const HEADER_LENGTH = 300;
+/** The reasons with which a database or a coordinator refuses a made-up ticket. */
+const OF_UNKNOWN_TICKET: ReadonlySet<string> = new Set([
+  "TICKET_REFUSED",
+  "NOT_MINE",
+  "INVALID_TRANSACTION_ID",
+  "UNKNOWN_TRANSACTION",
+  "RECORD_LOST",
+]);
 
-export function failureResponse(failure: unknown, status = 500): FailureResponse {
+/** A bad ticket is its sender's error. All get the same answer, which tells a stranger nothing about the service. */
+export const BAD_TICKET = responseOf(
+  400,
+  "TICKET_REFUSED",
+  "The request has no ticket that is valid here. Check that the caller names the participant of this service's database.",
+);
+
+export function failureResponse(failure: unknown): FailureResponse {
   const [reason, detail] = causeOf(failure);
   if (reason !== "CONFLICT" && reason !== "TICKET_REFUSED")
-    warnOnce("NEMCON_ROLLED_BACK", `A joined request was rolled back: ${String(failure)}`);
+    warnOnce("NEMCON_ROLLED_BACK", `A joined request was rolled back: ${String(failure)}`, reason);
+  if (!isUnverified(failure)) return responseOf(500, reason, detail);
+  if (OF_UNKNOWN_TICKET.has(reason)) return BAD_TICKET;
+  return responseOf(500, reason, "The service could not check the ticket. Its log has the error.");
+}
+
+function responseOf(status: number, reason: string, detail: string): FailureResponse {
   const header = `${reason} ${detail}`.replaceAll(/[^ -~]/g, "?").slice(0, HEADER_LENGTH);
   return {
     status,

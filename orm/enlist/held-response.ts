@@ -8,6 +8,7 @@ import { Socket } from "node:net";
 
 import type { OrmMethod } from "../endings.ts";
 import type { FailureResponse } from "./failure-response.ts";
+import type { EncodedResponse } from "./rollback-if.ts";
 
 export const HELD_BYTES = 2 ** 20;
 export const TOO_LONG =
@@ -17,7 +18,7 @@ const METHODS = ["writeHead", "flushHeaders", "write", "end", "setHeader", "appe
 type Method = (typeof METHODS)[number];
 
 export interface HeldResponseListener {
-  onEnd(status: number): void;
+  onEnd(response: EncodedResponse): void;
   onTooLong(): void;
 }
 
@@ -117,7 +118,25 @@ export class HeldResponse {
     this.isEnded = name === "end";
     if (!this.isEnded) return;
     this.keepSocket();
-    this.listener.onEnd(this.status ?? this.response.statusCode);
+    const status = this.status ?? this.response.statusCode;
+    this.listener.onEnd({ status, header: (wanted) => this.header(wanted), bytes: () => this.body() });
+  }
+
+  /** The headers that were given to `writeHead`, as an object or a list, have not reached the response yet. */
+  private header(name: string): string {
+    const given = this.calls.find(([method]) => method === "writeHead")?.[1].at(-1);
+    const list: unknown[] = (Array.isArray(given) ? given : Object.entries(given ?? {})).flat();
+    const at = list.findIndex((each, index) => index % 2 === 0 && String(each).toLowerCase() === name);
+    return String(at === -1 ? (this.response.getHeader(name) ?? "") : list[at + 1]);
+  }
+
+  private body(): Buffer {
+    const chunks = this.calls.flatMap(([method, [chunk, encoding]]) => {
+      if (method === "writeHead") return [];
+      if (typeof chunk !== "string") return ArrayBuffer.isView(chunk) ? [chunk as Uint8Array] : [];
+      return [Buffer.from(chunk, typeof encoding === "string" ? (encoding as BufferEncoding) : "utf8")];
+    });
+    return Buffer.concat(chunks);
   }
 
   /** Express destroys the socket for an error after the response, which it believes to be sent. */

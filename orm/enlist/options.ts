@@ -2,10 +2,16 @@
 
 import type { Client } from "../../client/index.ts";
 import { checkName, NemconError, suggestion } from "../../runtime/errors/index.ts";
+import { ISOLATIONS, type IsolationName } from "../../runtime/sql/index.ts";
 
-/** From the weakest to the strongest. */
-export const ISOLATIONS = ["read uncommitted", "read committed", "repeatable read", "serializable"] as const;
-export type IsolationName = (typeof ISOLATIONS)[number];
+export { ISOLATIONS, type IsolationName };
+
+/** A handler's response, as the option `rollbackIf` gets it. */
+export interface JoinedResponse {
+  readonly status: number;
+  /** Decompressed, and decoded as UTF-8. */
+  readonly body: string;
+}
 
 export interface EnlistOptions {
   /** From `connect`. Needed for `transact`, `services`, a second pool and the route `branch`. */
@@ -20,6 +26,8 @@ export interface EnlistOptions {
   readonly isolation?: IsolationName | undefined;
   /** false: a request may overwrite a row that an undecided transaction has changed since the request read it. */
   readonly guard?: boolean | undefined;
+  /** Says whether a response with a status below 500 rolls its joined request back. See `hasGraphqlErrors`. */
+  readonly rollbackIf?: ((response: JoinedResponse) => boolean) | undefined;
   /** true: a request without a ticket is refused. */
   readonly required?: boolean | undefined;
   /** For tests. true: a write that belongs to no request under way is refused. */
@@ -43,6 +51,7 @@ const CHECKS: Readonly<Record<keyof EnlistOptions, Check>> = {
   route: oneOf("own", "branch"),
   isolation: oneOf(...ISOLATIONS),
   guard: oneOf(true, false),
+  rollbackIf: ["a function", (value) => typeof value === "function"],
   required: oneOf(true, false),
   strict: oneOf(true, false),
   independentCalls: oneOf(true, false),

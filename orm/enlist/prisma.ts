@@ -5,6 +5,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 
+import { checkRecognised } from "../packages/prisma.ts";
 import { currentScope } from "./context.ts";
 
 interface PrismaOperation {
@@ -34,7 +35,9 @@ export const prismaExtension = {
         await nextTurn();
         const before = scope.finished;
         const result = await query(args as never);
-        if (scope.finished === before && !scope.isClosed && ALWAYS_SENT.test(operation)) throw scope.refuse(OTHER_POOL);
+        if (scope.isClosed || !ALWAYS_SENT.test(operation)) return result;
+        if (scope.finished === before) throw scope.refuse(OTHER_POOL);
+        checkRecognised(scope);
         return result;
       } finally {
         scope.prismaOperations -= 1;

@@ -1,6 +1,6 @@
 /** How routes and outgoing calls see a scope, and how a scope sees its pools. */
 
-import type { Client, JoinedTransaction } from "../../client/index.ts";
+import type { CallOptions, Client, JoinedTransaction } from "../../client/index.ts";
 import type { EnlistOptions } from "./options.ts";
 import type { Loan, PartRoute } from "./ports.ts";
 
@@ -21,6 +21,10 @@ export interface TransactionScope {
   readonly ticket: string | null;
   readonly transactionId: string;
   readonly failure: Error | null;
+  /** The failure with which it will close, after `setRollbackOnly`; null: it is not marked. */
+  readonly rollbackMark: Error | null;
+  /** The `timeoutMs` that `transact` was given, if any. */
+  readonly timeout: Pick<CallOptions, "timeoutMs">;
   /** Whether it takes no more work. */
   readonly isClosed: boolean;
   /** Whether other parts of the transaction may have been begun from here. */
@@ -33,6 +37,8 @@ export interface TransactionScope {
   fail(thrown: unknown): Error;
   /** Fails for what can't keep its meaning in a joined request. @param why has no data, since the caller gets it */
   refuse(why: string): Error;
+  /** Lets the work go on, and rolls it back at its end. @throws NemconError NOT_ACTIVE if it is prepared already */
+  setRollbackOnly(): void;
   /** @returns what removes the listener */
   onFailure(listener: (failure: Error) => void): () => void;
   /** Keeps the scope from closing until the returned function is called. */
@@ -47,6 +53,8 @@ export interface TransactionScope {
   transaction(client?: Client): Promise<ScopeTransaction>;
   /** The request's own ticket for its first pool, and a new one for any other. @returns null: the pool can't get one */
   ticketFor(pool: EnlistedPool): Promise<string | null>;
+  /** Waits until the scope has closed, and its parts have applied the decision. @throws if that can never be learned */
+  hasCommitted(): Promise<boolean>;
   /** For work that begins after the scope has closed. Waits for the decision. @throws unless it is a commit */
   afterCommit(): Promise<void>;
 }

@@ -9,15 +9,22 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { checkTicket, FailedCall } from "../../runtime/values/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { awaitedWithin, outside } from "./context.ts";
+import { checkResult } from "./lazy-results.ts";
 import { invalid } from "./options.ts";
 import { PoolPart } from "./part.ts";
 import type { Loan } from "./ports.ts";
 import type { EnlistedPool, ScopeTransaction, TransactionScope } from "./scope-ports.ts";
 import { expectUnhandled } from "./rejections.ts";
+import { delayShutdown } from "./waiting-work.ts";
 
-export type ScopeOrigin =
-  | { readonly ticket: string }
-  | { readonly transaction: ScopeTransaction; readonly hasCommitted: () => Promise<boolean> };
+/** One attempt of `transact`. */
+interface Attempt {
+  readonly transaction: ScopeTransaction;
+  readonly timeoutMs: number | undefined;
+  readonly hasCommitted: () => Promise<boolean>;
+}
+
+export type ScopeOrigin = { readonly ticket: string } | Attempt;
 
 /** How long a borrowed connection may stay unused after the response, in milliseconds. */
 const DRAIN_MS = 5_000;
@@ -32,6 +39,7 @@ export class RunningScope implements TransactionScope {
   readonly home: EnlistedPool;
   readonly ticket: string | null;
   failure: Error | null = null;
+  rollbackMark: Error | null = null;
   isClosed = false;
   prismaOperations = 0;
   finished = 0;
@@ -41,6 +49,10 @@ export class RunningScope implements TransactionScope {
   /** End the calls of `client.join` and `invite` that last as long as the scope. */
   private readonly endings: (() => Promise<unknown>)[] = [];
   private readonly holds = new Set<Promise<void>>();
+  /** Resolves when the scope has closed, with whether all its parts are prepared. */
+  private readonly prepared = Promise.withResolvers<boolean>();
+  /** Whether the first failure is the work's own error, which `transact` owes to its caller. */
+  private hasWorkThrown = false;
   private running = 0;
   private joined: Promise<ScopeTransaction> | null = null;
   private closing: Promise<void> | null = null;
@@ -56,6 +68,11 @@ export class RunningScope implements TransactionScope {
     return "ticket" in this.origin ? checkTicket(this.origin.ticket) : this.origin.transaction.id;
   }
 
+  get timeout(): TransactionScope["timeout"] {
+    const { origin } = this;
+    return "ticket" in origin || origin.timeoutMs === undefined ? {} : { timeoutMs: origin.timeoutMs };
+  }
+
   get mayHaveInvited(): boolean {
     return this.ticket === null || this.joined !== null;
   }
@@ -68,11 +85,14 @@ export class RunningScope implements TransactionScope {
   /** Opens, runs the work, and closes. @throws the first failure, which may be what `work` throws */
   async run<T>(work: () => T | PromiseLike<T>): Promise<T> {
     await this.open();
-    const value = await awaitedWithin(this, work).catch(async (thrown: unknown) => {
-      const failure = this.fail(thrown);
-      await this.close();
-      throw failure;
-    });
+    const value = await awaitedWithin(this, async () => checkResult(this, await work())).catch(
+      async (thrown: unknown) => {
+        this.hasWorkThrown = this.failure === null;
+        const failure = this.fail(thrown);
+        await this.close();
+        throw failure;
+      },
+    );
     await this.close();
     return value;
   }
@@ -89,6 +109,12 @@ export class RunningScope implements TransactionScope {
 
   refuse(why: string): Error {
     return this.fail(invalid(why));
+  }
+
+  setRollbackOnly(): void {
+    if (this.isClosed && this.failure === null)
+      throw new NemconError("NOT_ACTIVE", "setRollbackOnly comes too late: the request has answered, and is prepared.");
+    this.rollbackMark ??= new NemconError("NOT_ACTIVE", "The service has marked its work for rollback.");
   }
 
   onFailure(listener: (failure: Error) => void): () => void {
@@ -155,8 +181,20 @@ export class RunningScope implements TransactionScope {
     return (this.closing ??= outside(() => this.end()));
   }
 
+  hasCommitted(): Promise<boolean> {
+    this.decision ??= delayShutdown(
+      this.home,
+      outside(() => this.decide()),
+    );
+    return this.decision;
+  }
+
   async afterCommit(): Promise<void> {
-    if (this.failure === null && (await (this.decision ??= outside(() => this.decide())))) return;
+    try {
+      if (this.failure === null && (await this.hasCommitted())) return;
+    } catch (thrown) {
+      throw this.fail(thrown);
+    }
     throw this.fail(
       new NemconError(
         "NOT_ACTIVE",
@@ -188,8 +226,8 @@ export class RunningScope implements TransactionScope {
       }),
     ).catch((thrown: unknown) => {
       entered.reject(this.fail(thrown));
-      // The coordinator may know that the failure was a conflict, after which `transact` runs the work again.
-      if (this.ticket === null && isConflictAbort(thrown)) this.failure = thrown as Error;
+      // The coordinator may know that the failure was a conflict or a restart, after which `transact` runs the work again.
+      if (this.ticket === null && isRetried(thrown, this.hasWorkThrown)) this.failure = thrown as Error;
     });
     this.endings.push(() => (closed.resolve(), whole));
     return entered.promise;
@@ -205,6 +243,7 @@ export class RunningScope implements TransactionScope {
     } catch (thrown) {
       fail(thrown);
     }
+    if (this.rollbackMark !== null) fail(this.rollbackMark);
     this.isClosed = true;
     if (this.finished > 0) usedPools.add(this.home);
     else if (this.failure === null && this.ticket !== null && !usedPools.has(this.home))
@@ -213,17 +252,20 @@ export class RunningScope implements TransactionScope {
     for (const part of [...this.parts.values()].toReversed()) await part.then((each) => each.end()).catch(fail);
     for (const end of this.endings.toReversed()) await end();
     this.failureListeners.clear();
+    this.prepared.resolve(this.failure === null);
     if (this.failure !== null) throw this.failure;
   }
 
   private async decide(): Promise<boolean> {
-    try {
-      await this.close();
-      if ("transaction" in this.origin) return await this.origin.hasCommitted();
-      return (await (await this.partOf(this.home)).route.hasCommitted?.()) === true;
-    } catch (thrown) {
-      throw this.fail(thrown);
-    }
+    if (!(await this.prepared.promise)) return false;
+    const { origin } = this;
+    const appliedAt = async (pool: EnlistedPool): Promise<boolean> =>
+      (await (await this.partOf(pool)).route.hasCommitted?.()) === true;
+    const hasCommitted = await ("ticket" in origin ? appliedAt(this.home) : origin.hasCommitted());
+    // Each database applies the decision in its own time.
+    const others = [...this.parts.keys()].filter((pool) => this.ticket === null || pool !== this.home);
+    await Promise.allSettled(others.map(appliedAt));
+    return hasCommitted;
   }
 }
 
@@ -233,6 +275,13 @@ function forCoordinator(failure: Error): Error {
   return isRefusal ? new FailedCall(failure.message) : failure;
 }
 
-function isConflictAbort(thrown: unknown): boolean {
-  return (thrown as { readonly outcome?: { readonly reason?: unknown } } | null)?.outcome?.reason === "CONFLICT";
+const OF_FAILED_NODE: ReadonlySet<unknown> = new Set([
+  "BRANCH_LOST",
+  "COORDINATOR_RESTARTED",
+  "PARTICIPANT_UNREACHABLE",
+]);
+
+function isRetried(thrown: unknown, hasWorkThrown: boolean): boolean {
+  const reason = (thrown as { readonly outcome?: { readonly reason?: unknown } } | null)?.outcome?.reason;
+  return reason === "CONFLICT" || (!hasWorkThrown && OF_FAILED_NODE.has(reason));
 }

@@ -3,14 +3,18 @@
 import type { Transacted, Transaction, TransactOptions } from "../../client/index.ts";
 import { checkFunction } from "../../runtime/errors/index.ts";
 import { ticketIn, type TicketHeader } from "../join.ts";
-import { awaitedWithin, currentContext, currentScope, outside } from "./context.ts";
+import { afterDecision, type AfterDecision } from "./after-decision.ts";
+import { watchClientTransact } from "./client-transact.ts";
+import { awaitedWithin, currentContext, currentScope, outside, unjoined } from "./context.ts";
+import { decisionAtCoordinator } from "./decision.ts";
 import { middlewareOf, type ServiceMiddleware } from "./middleware.ts";
 import { invalid } from "./options.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
 import { RunningScope } from "./scope.ts";
+import { drain } from "./waiting-work.ts";
 
 export interface EnlistedService {
-  /** Joins each request that has a ticket. It comes first, in `node:http`, Express, NestJS, Fastify or Hono. */
+  /** Joins each request that has a ticket. It comes first, in `node:http`, Express, NestJS, Fastify, Koa or Hono. */
   readonly middleware: ServiceMiddleware;
   /**
    * Runs `work` as a part of the transaction that gave the ticket, or as it is if there is no ticket.
@@ -30,9 +34,21 @@ export interface EnlistedService {
   ) => (...given: Given) => Promise<T>;
   /** Runs `work`, and the timers that it starts, outside any transaction: its statements commit by themselves. */
   readonly outside: <T>(work: () => T | PromiseLike<T>) => Promise<T>;
+  /**
+   * Runs `work` once, outside the running transaction, when this service's database has applied the decision. It also
+   * runs after an abort, and at once if there is no transaction. Its error becomes a warning.
+   */
+  readonly afterDecision: (work: AfterDecision) => void;
+  /** The id of the running transaction, which differs for each attempt; null: there is none. */
+  readonly transactionId: () => string | null;
+  /** Rolls the running request back when it ends, whatever it answers. Without a transaction it does nothing. */
+  readonly setRollbackOnly: () => void;
+  /** For a graceful shutdown: resolves when no work waits for a decision. Closing the pool waits for that too. */
+  readonly drain: () => Promise<void>;
 }
 
 export function serviceOf(pool: EnlistedPool): EnlistedService {
+  watchClientTransact();
   return {
     middleware: middlewareOf(pool),
     join: (header, work) => join(pool, header, work),
@@ -41,7 +57,11 @@ export function serviceOf(pool: EnlistedPool): EnlistedService {
       const context = currentContext();
       return (...given) => awaitedWithin(context, () => job(...given));
     },
-    outside: (work) => awaitedWithin({ kind: "unjoined", isOver: false }, work),
+    outside: unjoined,
+    afterDecision: (work) => afterDecision(pool, work),
+    transactionId: () => currentScope()?.transactionId ?? null,
+    setRollbackOnly: () => currentScope()?.setRollbackOnly(),
+    drain: () => drain(pool),
   };
 }
 
@@ -72,12 +92,26 @@ async function transact<T>(
       "transact is refused within a transaction, since it would commit alone. Call its work directly.",
     );
   await outer?.afterCommit();
-  const outcome: Promise<Transacted<T>> = outside(() =>
-    client.transact((transaction) => {
-      const hasCommitted = (): Promise<boolean> =>
-        outcome.then((ended) => ended.kind === "committed" && ended.transaction === transaction.id);
-      return new RunningScope(pool, { transaction, hasCommitted }).run(() => work(transaction));
-    }, options),
-  );
-  return outcome;
+  // An attempt must learn of its abort when the next one begins, which may need a lock that the former still holds.
+  let latest = Promise.withResolvers<"retried" | Transacted<T> | null>();
+  const attempt = (transaction: Transaction): Promise<T> => {
+    latest.resolve("retried");
+    latest = Promise.withResolvers();
+    const { promise: ending } = latest;
+    const hasCommitted = async (): Promise<boolean> => {
+      const ended = await ending;
+      if (ended === "retried") return false;
+      if (ended === null || ended.kind === "unknown") return decisionAtCoordinator(client, transaction.id);
+      return ended.kind === "committed" && ended.transaction === transaction.id;
+    };
+    const scope = new RunningScope(pool, { transaction, timeoutMs: options?.timeoutMs, hasCommitted });
+    return scope.run(() => work(transaction));
+  };
+  let outcome: Transacted<T> | null = null;
+  try {
+    outcome = await outside(() => client.transact(attempt, options));
+    return outcome;
+  } finally {
+    latest.resolve(outcome);
+  }
 }

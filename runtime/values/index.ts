@@ -33,3 +33,4 @@ export {
   writeValue,
 } from "./packed.ts";
 export { isOfPool, POOL } from "./pool.ts";
+export { announced, transactChannel, type TransactRun } from "./transact-channel.ts";

@@ -225,7 +225,7 @@ test("no handler runs for a bad ticket, without a required one, or under an unkn
   const hono = underHono((context) => context.text("ran"), { required: true });
   for (const [ticket, status] of [
     [null, 400],
-    ["bad", 500],
+    ["bad", 400],
   ] as const) {
     const wanted = { status, body: saying("TICKET_REFUSED") };
     expect([await send((response) => response.end(), ticket), await hono.send(ticket)]).toMatchObject([wanted, wanted]);

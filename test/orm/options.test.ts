@@ -6,6 +6,7 @@ import { checkOptions } from "../../orm/enlist/options.ts";
 import { enlist } from "../../orm/index.ts";
 
 const client = { join: String } as never;
+const withMethods = (names: string) => Object.fromEntries(names.split(" ").map((name) => [name, String]));
 
 test("each option takes only its own values, or undefined", () => {
   const flag = [[true, false], ["true"]];
@@ -15,6 +16,8 @@ test("each option takes only its own values, or undefined", () => {
     services: [[{}], [[], new Map()]],
     route: [["own", "branch"], ["other"]],
     isolation: [["serializable"], ["sloppy"]],
+    guard: flag,
+    rollbackIf: [[String], [true]],
     required: flag,
     strict: flag,
     independentCalls: flag,
@@ -48,11 +51,18 @@ test("what can't be enlisted is refused by name", () => {
     [Object.assign(new Pool(), { connect: String }), "Wrap it after enlist"],
     [new Client(), "A single client"],
     [{ totalCount: 0 }, "takes a pool"],
-    [{ options: { replication: {} } }, "a read replica"],
-    [{ driver: { createQueryRunner: String } }, "Await its initialize()"],
+    [
+      { driver: withMethods("createQueryRunner obtainMasterConnection obtainSlaveConnection disconnect") },
+      "Await its initialize()",
+    ],
     [{ config: { connectionConfig: {} }, getConnection: String, releaseConnection: String }, "the package mysql"],
     [
-      { client: { driverName: "oracledb", acquireConnection: String, releaseConnection: String } },
+      {
+        client: {
+          driverName: "oracledb",
+          ...withMethods("acquireConnection acquireRawConnection releaseConnection cancelQuery destroy"),
+        },
+      },
       "the driver oracledb",
     ],
   ] as const)

@@ -5,7 +5,6 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { within } from "../../orm/enlist/context.ts";
 import { invalid } from "../../orm/enlist/options.ts";
 import type * as Rejections from "../../orm/enlist/rejections.ts";
-import { warnOnce } from "../../orm/warnings.ts";
 import { watchWarnings } from "./globals.ts";
 import { saying } from "./recording.ts";
 
@@ -62,10 +61,4 @@ test("another library's wrapper stays, and nemcon's beneath it lets everything p
   expect(isKeptIn(new Error())).toBe(false);
   expectUnhandled(invalid("second"));
   expect(emitter.emit).toBe(foreign);
-});
-
-test("each warning is given once, and 64 at most", () => {
-  const warnings = watchWarnings();
-  for (let count = 0; count < 200; count += 1) warnOnce("CODE", String(count >> 1));
-  expect(warnings()).toEqual(Array.from({ length: 64 }, (_, at) => `CODE ${at}`));
 });

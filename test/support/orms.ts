@@ -22,7 +22,8 @@ import { promisify } from "node:util";
 import { serversFolder } from "./conda.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const packages = join(root, "test", "orm", "packages");
+/** tools/orm-versions.ts names a folder with other versions. */
+const packages = process.env["ORM_PACKAGES"] ?? join(root, "test", "orm", "packages");
 
 /** A program and its first arguments. */
 export type CommandLine = readonly [program: string, ...rest: string[]];
@@ -62,7 +63,7 @@ export async function nodeOrms(folder: string, prismaModels?: string, provider =
   const install = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"] as const;
   const modules = join(await installed("node", ["package.json", "package-lock.json"], install), "node_modules");
   const { dependencies } = JSON.parse(readFileSync(join(packages, "package.json"), "utf8")) as { dependencies: object };
-  for (const scope of ["@hono", "@nestjs", "@prisma", "@types"])
+  for (const scope of ["@hono", "@nestjs", "@prisma", "@sentry", "@trpc", "@types"])
     mkdirSync(join(folder, "node_modules", scope), { recursive: true });
   for (const name of Object.keys(dependencies)) symlinkSync(join(modules, name), join(folder, "node_modules", name));
   symlinkSync(root, join(folder, "node_modules", "nemcon"));

@@ -1,9 +1,8 @@
 /** Sends a part's statements to its participant, and returns the database's own replies. */
 
-import { setTimeout as delay } from "node:timers/promises";
-
 import type { Branch, Client } from "../../../client/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
+import { factsOf, likelyDialectOf } from "../../../runtime/sql/index.ts";
 import {
   isNativeError,
   nativeReplyIn,
@@ -14,8 +13,10 @@ import {
   type Parameter,
   type Result,
 } from "../../../runtime/values/index.ts";
+import { decisionAtCoordinator } from "../decision.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
 import type { EnlistedPool, TransactionScope, ScopeTransaction } from "../scope-ports.ts";
+import { markUnverified } from "../unverified.ts";
 
 export interface BranchOptions extends EnlistOptions {
   readonly client: Client;
@@ -25,8 +26,6 @@ export interface BranchOptions extends EnlistOptions {
 export interface BranchPool extends EnlistedPool {
   readonly options: BranchOptions;
 }
-
-const LONGEST_PAUSE_MS = 1_000;
 
 /** @throws NemconError INVALID_REQUEST */
 export function branchOptions(options: EnlistOptions): BranchOptions {
@@ -62,10 +61,16 @@ export class BranchSession {
   static async open(scope: TransactionScope, pool: BranchPool): Promise<BranchSession> {
     const { options } = pool;
     const ticket = await scope.ticketFor(pool);
-    if (ticket === scope.ticket)
-      return new BranchSession(scope, options, await scope.transaction(), () => Promise.resolve());
+    if (ticket === scope.ticket) {
+      const joined = await scope.transaction().catch((thrown: unknown) => Promise.reject(markUnverified(thrown)));
+      return new BranchSession(scope, options, joined, () => Promise.resolve());
+    }
     const [entered, ended] = [Promise.withResolvers<ScopeTransaction>(), Promise.withResolvers<void>()];
-    const whole = options.client.join(ticket, (joined) => (entered.resolve(joined), ended.promise));
+    const stayJoined = (joined: ScopeTransaction): Promise<void> => {
+      entered.resolve(joined);
+      return ended.promise;
+    };
+    const whole = options.client.join(ticket, stayJoined, scope.timeout);
     whole.catch(entered.reject);
     // After a failure the scope aborts the transaction, since it has asked for this ticket.
     return new BranchSession(scope, options, await entered.promise, () => (ended.resolve(), whole));
@@ -82,7 +87,7 @@ export class BranchSession {
         throw this.scope.refuse(
           "The branch route sends SQL to its participant, which refuses SQL. Start the participant without --sql refused.",
         );
-      const verb = /^\s*([a-z]+)/i.exec(text)?.[1]?.toUpperCase() ?? "A statement";
+      const verb = factsOf(text, likelyDialectOf(text)).verb || "A statement";
       throw this.scope.refuse(`${verb} is refused on the branch route. ${thrown.message}`);
     }
   }
@@ -105,12 +110,8 @@ export class BranchSession {
     }
   }
 
-  async hasCommitted(): Promise<boolean> {
-    for (let pauseMs = 5; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
-      const { state } = await this.client.transaction(this.id);
-      if (["committed", "aborted", "heuristic", "forgotten"].includes(state)) return state === "committed";
-      await delay(pauseMs);
-    }
+  hasCommitted(): Promise<boolean> {
+    return decisionAtCoordinator(this.client, this.id);
   }
 }
 

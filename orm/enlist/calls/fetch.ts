@@ -3,7 +3,8 @@
 import { subscribe } from "node:diagnostics_channel";
 import { describeCall, FailedCall, FAILURE_HEADER, TICKET_HEADER } from "../../../runtime/values/index.ts";
 import { outside } from "../context.ts";
-import type { Callee, Callees, CurrentCallees } from "./ports.ts";
+import { warnOfBatch } from "./batches.ts";
+import { isFailedCall, type Callee, type Callees, type CurrentCallees } from "./ports.ts";
 import { bodyForRedirect, fetchFailed, isRedirect, MOST_REDIRECTS, redirected } from "./redirects.ts";
 
 /** A request as undici, on which `fetch` is built, announces it. */
@@ -21,7 +22,9 @@ export function interceptFetch(currentCallees: CurrentCallees): void {
   const intercepted: typeof fetch = (input, init) => {
     const callees = currentCallees();
     const url = callees && URL.parse(input instanceof Request ? input.url : String(input));
-    return url && callees?.(url) ? follow(plain, callees, input, init ?? {}) : plain(input, init);
+    if (!url || !callees?.(url)) return plain(input, init);
+    warnOfBatch(url, init?.body);
+    return follow(plain, callees, input, init ?? {});
   };
   // Next keeps its own state on the function.
   globalThis.fetch = Object.assign(intercepted, plain);
@@ -82,8 +85,8 @@ async function sendWithTicket(
       });
       hasResponse = true;
       answer.resolve(response);
-      if (response.status >= 500)
-        throw FailedCall.answered(call, response.status, response.headers.get(FAILURE_HEADER));
+      const failure = response.headers.get(FAILURE_HEADER);
+      if (isFailedCall(response.status, failure)) throw FailedCall.answered(call, response.status, failure);
     })
     .catch((error: unknown) => {
       answer.reject(error);

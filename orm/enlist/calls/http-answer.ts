@@ -6,6 +6,7 @@
 import { AsyncResource } from "node:async_hooks";
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { FailedCall, FAILURE_HEADER } from "../../../runtime/values/index.ts";
+import { isFailedCall } from "./ports.ts";
 
 type RequestEvent = [name: string | symbol, ...values: unknown[]];
 
@@ -45,8 +46,8 @@ export class HttpAnswer {
     if (name === "error" || name === "close") return this.fail(FailedCall.unanswered(this.call, value));
     if (name !== "response" && name !== "upgrade") return;
     const { statusCode = 0, headers } = value as IncomingMessage;
-    if (statusCode >= 500)
-      return this.fail(FailedCall.answered(this.call, statusCode, headers[FAILURE_HEADER.toLowerCase()]));
+    const failure = headers[FAILURE_HEADER.toLowerCase()];
+    if (isFailedCall(statusCode, failure)) return this.fail(FailedCall.answered(this.call, statusCode, failure));
     this.state = "unwatched";
     this.answer.resolve();
   }

@@ -6,6 +6,7 @@
 import { subscribe } from "node:diagnostics_channel";
 import { Agent, type ClientRequest, type RequestOptions } from "node:http";
 import { describeCall, TICKET_HEADER } from "../../../runtime/values/index.ts";
+import { warnOfBatch } from "./batches.ts";
 import { HttpAnswer } from "./http-answer.ts";
 import type { Callee, CurrentCallees } from "./ports.ts";
 
@@ -27,7 +28,7 @@ export function interceptHttp(currentCallees: CurrentCallees): void {
     const callees = currentCallees();
     const url = callees && urlOf(request);
     const callee = url && callees?.(url);
-    if (url && callee) carryTicket(request, describeCall(request.method, url), callee);
+    if (url && callee) carryTicket(request, url, callee);
   });
 }
 
@@ -39,10 +40,12 @@ function urlOf(request: ClientRequest): URL | null {
   return URL.parse(`${protocol}//${host.includes(":") ? `[${host}]` : host}:${port}${path}`);
 }
 
-function carryTicket(request: ClientRequest, call: string, callee: Callee): void {
+function carryTicket(request: ClientRequest, url: URL, callee: Callee): void {
+  const call = describeCall(request.method, url);
   const answer = new HttpAnswer(request, call);
-  const start = (release: () => void): void => {
+  const start = (release: () => void, firstChunk: unknown): void => {
     if (request.destroyed || callee.isInvited(request.getHeader(TICKET_HEADER))) return release();
+    warnOfBatch(url, firstChunk);
     const send = (ticket: string | null): Promise<void> => {
       if (ticket === null) request.removeHeader(TICKET_HEADER);
       else request.setHeader(TICKET_HEADER, ticket);
@@ -58,7 +61,7 @@ function carryTicket(request: ClientRequest, call: string, callee: Callee): void
 }
 
 /** Calls `start` when the headers would be sent, and holds all output, with backpressure, until it calls `release`. */
-function holdOutput(request: ClientRequest, start: (release: () => void) => void): void {
+function holdOutput(request: ClientRequest, start: (release: () => void, firstChunk: unknown) => void): void {
   let held: (() => unknown)[] | null = [];
   let owesDrain = false;
   const release = (): void => {
@@ -74,7 +77,7 @@ function holdOutput(request: ClientRequest, start: (release: () => void) => void
     methods[name] = (...given) => {
       if (held === null) return plain(...given);
       owesDrain ||= name === "write";
-      if (held.push(() => plain(...given)) === 1) start(release);
+      if (held.push(() => plain(...given)) === 1) start(release, given[0]);
       return name === "write" ? false : request;
     };
   }

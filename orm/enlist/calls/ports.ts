@@ -15,6 +15,11 @@ export interface Callee {
   refuse(why: string): Error;
 }
 
+/** A refused ticket has the status 400, and still fails the call: the coordinator may know of a restart, which is retried. */
+export function isFailedCall(status: number, failureHeader: unknown): boolean {
+  return status >= 500 || String(failureHeader).startsWith("TICKET_REFUSED ");
+}
+
 /** Finds a callee by the origin of a URL. */
 export type Callees = (url: URL) => Callee | null;
 

@@ -2,9 +2,11 @@
 
 import { checkName } from "../../../runtime/errors/index.ts";
 import { warnOnce } from "../../warnings.ts";
-import { currentScope, outside } from "../context.ts";
+import { CLIENT_TRANSACT, isInClientTransact, warnOfClientTransact } from "../client-transact.ts";
+import { currentContext, currentScope, outside } from "../context.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
 import type { TransactionScope } from "../scope-ports.ts";
+import { delayShutdown } from "../waiting-work.ts";
 import { interceptFetch } from "./fetch.ts";
 import { interceptHttp } from "./http.ts";
 import type { Callee, CurrentCallees } from "./ports.ts";
@@ -12,6 +14,7 @@ import type { Callee, CurrentCallees } from "./ports.ts";
 interface NamedService {
   readonly participant: string;
   readonly client: EnlistOptions["client"];
+  readonly strict: boolean;
 }
 
 /** One table by origin serves all pools and all copies of this module: a call must not depend on which has the request. */
@@ -19,13 +22,14 @@ const KEY = Symbol.for("nemcon.services");
 const shared = globalThis as { [KEY]?: Map<string, NamedService> };
 
 /** Patches nothing unless an origin is named. @throws NemconError INVALID_REQUEST */
-export function carryOnTo({ services = {}, client }: EnlistOptions): void {
+export function carryOnTo({ services = {}, client, strict = false }: EnlistOptions): void {
   const named = Object.entries(services).map(([address, participant]) => {
     checkName(participant, "A participant in the option services");
     return { origin: originOf(address), participant };
   });
   if (client === undefined) return;
-  for (const { origin, participant } of named) (shared[KEY] ??= intercept()).set(origin, { participant, client });
+  for (const { origin, participant } of named)
+    (shared[KEY] ??= intercept()).set(origin, { participant, client, strict });
 }
 
 function originOf(address: string): string {
@@ -41,6 +45,7 @@ function originOf(address: string): string {
 function intercept(): Map<string, NamedService> {
   const services = new Map<string, NamedService>();
   const currentCallees: CurrentCallees = () => {
+    if (isInClientTransact(currentContext())) return ({ origin }) => calleeInClientTransact(services.get(origin));
     const scope = currentScope();
     if (scope === undefined) return null;
     return ({ origin }) => {
@@ -52,6 +57,14 @@ function intercept(): Map<string, NamedService> {
   interceptFetch(currentCallees);
   interceptHttp(currentCallees);
   return services;
+}
+
+function calleeInClientTransact(service: NamedService | undefined): Callee | null {
+  if (service === undefined) return null;
+  warnOfClientTransact();
+  if (!service.strict) return null;
+  const refuse = (): Error => invalid(CLIENT_TRANSACT);
+  return { isInvited: () => false, call: () => Promise.reject(refuse()), refuse };
 }
 
 function warnOfOtherSpelling(origin: string, named: Iterable<string>): void {
@@ -76,7 +89,11 @@ function calleeOf(scope: TransactionScope, { participant, client }: NamedService
   return {
     isInvited: (header) => header !== scope.ticket && String(header).startsWith(`${scope.transactionId}~`),
     call: (send) => {
-      if (scope.isClosed || scope.failure !== null) return scope.afterCommit().then(() => send(null));
+      if (scope.isClosed || scope.failure !== null)
+        return delayShutdown(
+          scope.home,
+          scope.afterCommit().then(() => send(null)),
+        );
       return scope.track(outside(() => invite(send)));
     },
     refuse: (why) => (scope.isClosed ? invalid(why) : scope.refuse(why)),

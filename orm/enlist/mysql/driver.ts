@@ -1,26 +1,14 @@
 /** mysql2: the stand-in is a new connection of the service's own driver, whose socket leads to a loan. */
 
-import type { EventEmitter } from "node:events";
-
 import { propertyOf } from "../../endings.ts";
+import { connectionLike, type MysqlCommand, type PrivateMysqlConnection } from "../../packages/mysql2.ts";
 import { invalid } from "../options.ts";
 import type { Loan, PoolDriver } from "../ports.ts";
 import { STRAY_WRITE } from "../strict.ts";
 import { statusFlags, type MysqlGreeting } from "./packets.ts";
 import { LoanSocket } from "./socket.ts";
 
-interface MysqlCommand {
-  onResult?: (error: unknown, ...results: unknown[]) => void;
-}
-
-export interface MysqlConnection extends EventEmitter {
-  readonly config: { readonly clientFlags: number };
-  readonly _handshakePacket: MysqlGreeting;
-  readonly serverStatus?: number;
-  query(options: object, done: (error: Error | null, rows: (string | null)[][]) => void): void;
-  ping(done: () => void): void;
-  addCommand(command: MysqlCommand): unknown;
-}
+export type MysqlConnection = PrivateMysqlConnection<MysqlGreeting>;
 
 const WRITE_IN_READ_ONLY = 1792;
 /** Nothing has to be secured or compressed within a process. */
@@ -65,8 +53,7 @@ export class ConnectionMaker {
       { ...this.config, stream: socket },
       Reflect.getPrototypeOf(sample.config),
     );
-    const given = "_pool" in sample ? [null, { config }] : [{ config }];
-    const connection = Reflect.construct(sample.constructor, given) as MysqlConnection;
+    const connection = connectionLike(sample, config);
     connection.once("connect", () => (socket.isConnected = true));
     // Commands get their errors by callback, and no pool listens to this connection.
     connection.on("error", () => undefined);
@@ -77,8 +64,8 @@ export class ConnectionMaker {
       // The ping waits for the commands that nobody has awaited.
       release: () => connection.ping(() => loan.release(false)),
       addCommand: (command: MysqlCommand) => {
-        const options = propertyOf(command, "_queryOptions") ?? propertyOf(command, "_executeOptions");
-        if (propertyOf(options, "attributes")) void socket.refuse("The option attributes is");
+        const options = command._queryOptions ?? command._executeOptions;
+        if (options?.attributes) void socket.refuse("The option attributes is");
         return add(command);
       },
     });

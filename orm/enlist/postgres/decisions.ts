@@ -5,7 +5,7 @@ import { pollDecision } from "../decision.ts";
 import type { Lender } from "../ports.ts";
 import { textRows, type PgConnection } from "./driver.ts";
 
-export interface ExtraConnection extends PgConnection {
+interface ExtraConnection extends PgConnection {
   end(): Promise<void>;
 }
 
@@ -13,7 +13,7 @@ export interface DecisionLender extends Lender {
   /** Whether the service has closed the pool. */
   isEnded?(): boolean;
   /** Opens a connection with the pool's settings, which does not count towards the pool's size. */
-  connectExtra?(): Promise<ExtraConnection>;
+  connectExtra?(): Promise<object>;
 }
 
 /** How long a question waits for a connection of the pool, in milliseconds. */
@@ -81,7 +81,7 @@ export class PgDecisions {
     const pooled = await Promise.race([taking, late.promise]).finally(() => clearTimeout(timer));
     if (pooled !== null) return pooled;
     // A server that has no room for another connection can still be asked through the pool.
-    this.extra = await this.lender.connectExtra().catch(() => null);
+    this.extra = (await this.lender.connectExtra().catch(() => null)) as ExtraConnection | null;
     if (this.extra === null) return taking;
     taking.then((unused) => this.lender.give(unused, false)).catch(ignore);
     return this.extra.on("error", ignore);

@@ -2,7 +2,9 @@
 
 import { EventEmitter } from "node:events";
 
+import { factsOf, postgres } from "../../../runtime/sql/index.ts";
 import { propertyOf } from "../../endings.ts";
+import { isOfPrisma, noteQueryOfOperation } from "../../packages/prisma.ts";
 import { currentScope } from "../context.ts";
 import { invalid } from "../options.ts";
 import type { Loan, DriverStatement, PoolDriver, StatementMeaning } from "../ports.ts";
@@ -61,6 +63,7 @@ function standIn(loan: Loan): object {
     // An idle client would read them at once, so the caller may use its array again.
     const values = Array.isArray(given) ? [...given] : given;
     const statement = statementOf(client, config, values, scope?.isClosed === false && scope.prismaOperations === 0);
+    if (scope !== undefined && scope.prismaOperations > 0) noteQueryOfOperation(scope, config);
     const result = loan.run(statement);
     if (statement.meaning === STREAMS) return (result.catch((error: unknown) => failStream(config, error)), config);
     const onDone = [third, second, propertyOf(config, "callback")].find((each) => typeof each === "function");
@@ -95,6 +98,7 @@ function statementOf(
     text,
     config,
     meaning,
+    facts: factsOf(text, postgres),
     values: values ?? (propertyOf(given, "values") as unknown[] | undefined) ?? [],
     runOn: async (real) => {
       const connection = real as PgConnection;
@@ -108,15 +112,6 @@ function statementOf(
     },
     resultOf: (command) => ({ command, rowCount: null, oid: null, rows: [], fields: [] }),
   };
-}
-
-/** Prisma's adapter does not name itself, so it is known by the shape of its queries. */
-function isOfPrisma(config: string | object): boolean {
-  if (typeof config === "string" || !/^(name,)?text,values,rowMode,types$/.test(Object.keys(config).join()))
-    return false;
-  return /["'`]text["'`]\s*&&|["'`]text["'`]\s*===?\s*\w+\s*&&/.test(
-    String(propertyOf(propertyOf(config, "types"), "getTypeParser")),
-  );
 }
 
 /** A stream learns of an error from its client. */

@@ -1,19 +1,11 @@
 /** Sends several statements in one round trip. Unlike one text they can have parameters, which keep a ticket out of logs. */
 
 import { propertyOf } from "../../endings.ts";
+import type { PgWire } from "../../packages/pg.ts";
 import { invalid } from "../options.ts";
 import { textRows, type PgConnection } from "./driver.ts";
 
 export type PipelinedStatement = readonly [text: string, ...values: string[]];
-
-/** What node-postgres gives to a query that submits itself. */
-interface Wire {
-  readonly stream: { cork?(): void; uncork?(): void };
-  parse(message: { readonly text: string }): void;
-  bind(message: { readonly values: readonly string[] }): void;
-  execute(message: object): void;
-  sync(): void;
-}
 
 /** The first error ends it. @returns the values of all rows, as text */
 export async function pipelined(
@@ -38,7 +30,7 @@ export async function pipelined(
       text: statements.map(([text]) => text).join("; "),
       // The driver wraps this for its query_timeout.
       callback: (error?: unknown): void => (error ? reject(error) : resolve(found)),
-      submit: (wire: Wire): void => write(wire, statements),
+      submit: (wire: PgWire): void => write(wire, statements),
       handleDataRow: ({ fields }: { readonly fields: readonly string[] }): void => void found.push(...fields),
       handleCommandComplete: (): void => undefined,
       handleError: (error: unknown): void => query.callback(error),
@@ -48,7 +40,7 @@ export async function pipelined(
   });
 }
 
-function write(wire: Wire, statements: readonly PipelinedStatement[]): void {
+function write(wire: PgWire, statements: readonly PipelinedStatement[]): void {
   wire.stream.cork?.();
   for (const [text, ...values] of statements) {
     wire.parse({ text });

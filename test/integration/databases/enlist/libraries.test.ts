@@ -238,9 +238,6 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       saying("can't cancel"),
     ]);
     expect([await client.cancelQuery({}), onAcquired.mock.calls.length]).toEqual(["cancelled", 2]);
-    const wrapped = libraries.Knex(url).root;
-    wrapped.client.acquireConnection = refuse;
-    expect(() => enlist(wrapped)).toThrow("Wrap it after enlist");
   });
 
   test.for([

@@ -124,7 +124,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   test("no handler runs for a ticket that the database refuses", async () => {
     const { send } = await served();
     expect(await send((response) => response.end(), `c.1~${"s".repeat(22)}`)).toMatchObject({
-      status: 500,
+      status: 400,
       body: saying("TICKET_REFUSED"),
     });
   });

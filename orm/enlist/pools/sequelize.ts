@@ -1,0 +1,52 @@
+/**
+ * Sequelize. Stand-ins are lent by its pool, so that its hooks and a framework's wrappers still run. That is above the
+ * choice of a replica, so a joined request reads on its joined connection.
+ */
+
+import { insertInSavepoints } from "../../find-or-create.ts";
+import type { SequelizeManager, SequelizePool } from "../../packages/sequelize.ts";
+import { currentScope, unjoined } from "../context.ts";
+import type { Lending } from "./lending.ts";
+import type { FoundPool } from "./ports.ts";
+
+const DRIVERS: Readonly<Record<string, string>> = { postgres: "pg", mysql: "mysql2" };
+
+export function ofSequelize(sequelize: object, manager: SequelizeManager): FoundPool {
+  const { dialectName, config } = manager;
+  const acquire = manager.getConnection.bind(manager);
+  const release = manager.releaseConnection.bind(manager);
+  const destroy = manager.destroyConnection.bind(manager);
+  const close = manager.close.bind(manager);
+  let closedPool: SequelizePool | null = null;
+  return {
+    owner: manager,
+    dialect: DRIVERS[dialectName] ?? dialectName,
+    take: () => unjoined(() => acquire({ type: "write" })),
+    give: (connection, isBroken) =>
+      void Promise.resolve((isBroken ? destroy : release)(connection)).catch(() => undefined),
+    isEnded: () => manager.pool === closedPool,
+    connectExtra: () => manager._connect(config.replication ? config.replication.write : config),
+    intercept: (lending) => {
+      let intercepted = interceptPool(manager.pool, lending);
+      manager.getConnection = (...given) => {
+        if (manager.pool !== intercepted) intercepted = interceptPool(manager.pool, lending);
+        return lending.throughWrappers(() => acquire(...given), release);
+      };
+      manager.close = lending.afterDrain(() => {
+        closedPool = manager.pool;
+        return close();
+      });
+      if (dialectName === "postgres") insertInSavepoints(sequelize, () => currentScope() !== undefined);
+    },
+  };
+}
+
+function interceptPool(pool: SequelizePool, lending: Lending): SequelizePool {
+  const acquire = pool.acquire.bind(pool);
+  const release = pool.release.bind(pool);
+  const destroy = pool.destroy.bind(pool);
+  pool.acquire = (...choice) => lending.lend(() => acquire(...choice)) ?? acquire(...choice);
+  pool.release = (connection) => lending.release(connection, false) || release(connection);
+  pool.destroy = async (connection) => lending.release(connection, true) || destroy(connection);
+  return pool;
+}

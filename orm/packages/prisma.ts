@@ -1,0 +1,25 @@
+/**
+ * The private shape of the queries of Prisma's adapter for PostgreSQL. `enlist` is given only the pool, so the shape
+ * can't be checked at start-up. It is checked on the first write that passes `prismaExtension`.
+ */
+
+import { memberAt, warnOfUntested } from "./members.ts";
+
+/** For each request, whether any query that it sent during an operation of Prisma had that shape. */
+const recognised = new WeakMap<object, boolean>();
+
+/** The adapter does not name itself in its queries. */
+export function isOfPrisma(config: string | object): boolean {
+  if (typeof config === "string" || !/^(name,)?text,values,rowMode,types$/.test(Object.keys(config).join()))
+    return false;
+  return /["'`]text["'`]\s*&&|["'`]text["'`]\s*===?\s*\w+\s*&&/.test(String(memberAt(config, "types.getTypeParser")));
+}
+
+export function noteQueryOfOperation(request: object, config: string | object): void {
+  if (recognised.get(request) !== true) recognised.set(request, isOfPrisma(config));
+}
+
+/** To be called after an operation that has certainly sent a query. */
+export function checkRecognised(request: object): void {
+  if (recognised.get(request) === false) warnOfUntested("@prisma/adapter-pg", "a client without prismaExtension");
+}

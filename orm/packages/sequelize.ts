@@ -1,0 +1,60 @@
+/** The private members of Sequelize. */
+
+import type { OrmMethod } from "../endings.ts";
+import { checkMembers, memberAt, senderAt } from "./members.ts";
+
+/** With the option `replication`, it chooses between the primary's pool and that of the replicas. */
+export interface SequelizePool {
+  acquire(...choice: unknown[]): Promise<object>;
+  release(connection: object): unknown;
+  destroy(connection: object): unknown;
+}
+
+export interface SequelizeManager {
+  readonly dialectName: string;
+  readonly config: { readonly replication?: false | { readonly write: object } };
+  /** `initPools` replaces it. */
+  readonly pool: SequelizePool;
+  getConnection(options?: object): Promise<object>;
+  releaseConnection(connection: object): unknown;
+  destroyConnection(connection: object): unknown;
+  close(): unknown;
+  _connect(config: object): Promise<object>;
+}
+
+/** @returns null: it is no Sequelize @throws NemconError INVALID_REQUEST */
+export function sequelizeManagerOf(target: unknown): SequelizeManager | null {
+  const manager = memberAt(target, "connectionManager");
+  if (manager === undefined) return null;
+  checkMembers("sequelize", target, { "queryInterface.insert": "function" });
+  checkMembers("sequelize", manager, {
+    dialectName: "string",
+    config: "object",
+    getConnection: "function",
+    releaseConnection: "function",
+    destroyConnection: "function",
+    close: "function",
+    _connect: "function",
+    "pool.acquire": "function",
+    "pool.release": "function",
+    "pool.destroy": "function",
+  });
+  return manager as SequelizeManager;
+}
+
+export function queryInterfaceOf(sequelize: object): { insert: OrmMethod } | undefined {
+  return memberAt(sequelize, "queryInterface") as { insert: OrmMethod } | undefined;
+}
+
+export function connectionOf(transaction: unknown): unknown {
+  return senderAt("sequelize", transaction, "connection", "query");
+}
+
+export function isFinished(transaction: unknown): boolean {
+  return memberAt(transaction, "finished") !== undefined;
+}
+
+/** @returns the transaction in which a nested one is a savepoint */
+export function parentOf(transaction: unknown): unknown {
+  return memberAt(transaction, "parent");
+}
