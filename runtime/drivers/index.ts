@@ -16,3 +16,4 @@ export { Connector, sharesSessions, type PostgresSession } from "./postgres-conn
 export { publicationWarning, REPLICATION, standbyWarning, type ReplicationFacts } from "./postgres-replication.ts";
 export { REQUIRED_SETTINGS } from "./postgres-settings.ts";
 export { LOG_TABLES } from "./postgres-log-tables.ts";
+export { mariadbWireOf, withMariadbSocket, type MariadbWire } from "./private-members.ts";

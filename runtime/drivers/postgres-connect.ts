@@ -6,6 +6,7 @@ import { isUntrusted, tlsOptionsOf } from "./address.ts";
 import { driverTooOld, loadDriver, noTls, refusedByServer, untrusted } from "./driver.ts";
 import type { PostgresAddress, PostgresHost } from "./postgres-address.ts";
 import { OWN_SESSION_SETTINGS, REQUIRED_SETTINGS, SET_KNOWN } from "./postgres-settings.ts";
+import { checkPgClient, type PgClient } from "./private-members.ts";
 
 export interface PostgresSession {
   readonly client: Client;
@@ -79,8 +80,7 @@ export class Connector {
         throw refusedByServer(`its pooler does not pass on the options ${switches.join(" ")}`);
       const late = { ...(!hasSettings && REQUIRED_SETTINGS), ...(wish.isForCallers !== true && OWN_SESSION_SETTINGS) };
       if (Object.keys(late).length > 0) await client.query(SET_KNOWN, [Object.keys(late), Object.values(late)]);
-      const { processID } = client as Client & { readonly processID: number };
-      return { client, id: Number(id), hasSettings, isProxied: processID !== Number(id) };
+      return { client, id: Number(id), hasSettings, isProxied: client.processID !== Number(id) };
     } catch (thrown) {
       close();
       const error = thrown as DatabaseError;
@@ -110,7 +110,7 @@ export class Connector {
     { host, port, name }: PostgresHost,
     wish: SessionWish,
     tries: { tls: boolean; options: boolean },
-  ): Promise<Client> {
+  ): Promise<PgClient> {
     // Before 8.15 the driver has only a default export.
     const { Client } = (await loadDriver("pg", () => import("pg"))).default;
     const { user, password, database, tls, switches, connectMs, needsChannelBinding } = this.address;
@@ -127,15 +127,13 @@ export class Connector {
       keepAlive: true,
     };
     const client = new Client(config);
-    // Before 8.2 the driver has a parser of its own, with which a pipeline gets no results.
-    if ("parseMessage" in client.connection) throw driverTooOld("pg", "8.2");
+    checkPgClient(client);
     if (needsChannelBinding && !("enableChannelBinding" in client)) throw driverTooOld("pg", "8.14");
     const flags = Object.entries({ ...wish.settings, ...REQUIRED_SETTINGS, [WITNESS]: "on" }).map(
       ([setting, value]) => `-c ${setting}=${value.replaceAll(/[\s\\]/g, "\\$&")}`,
     );
     // Not in the configuration, where the driver would put PGOPTIONS in place of none.
-    const { connectionParameters } = client as Client & { readonly connectionParameters: { options: string } };
-    connectionParameters.options = tries.options ? [...switches, ...flags].join(" ") : "";
+    client.connectionParameters.options = tries.options ? [...switches, ...flags].join(" ") : "";
     return client;
   }
 }

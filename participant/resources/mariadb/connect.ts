@@ -1,23 +1,26 @@
 /** Opens a session of MariaDB or MySQL, with the security that was asked for. */
 
-import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
 import type { Connection, ConnectionConfig, SqlError } from "mariadb";
-import { assert } from "../../../protocols/index.ts";
 import {
   CONNECT_MS,
   isUntrusted,
   loadDriver,
+  mariadbWireOf,
   noTls,
   refusedByServer,
   tlsOptionsOf,
   untrusted,
+  withMariadbSocket,
+  type MariadbWire,
 } from "../../../runtime/drivers/index.ts";
+import { NemconError } from "../../../runtime/errors/index.ts";
 import type { MariadbAddress } from "./address.ts";
 
 export interface MariadbSession {
   readonly connection: Connection;
   readonly socket: Socket;
+  readonly wire: MariadbWire;
 }
 
 /** The account, the password or the database is wrong, or the server demands TLS or another way to log in. */
@@ -51,11 +54,13 @@ export async function openSession(
     permitRedirect: false,
     logParam: false,
   };
-  const [connecting, socket] = withSocket(() => createConnection(config));
+  const [connecting, socket] = withMariadbSocket(() => createConnection(config));
   try {
-    return { connection: await connecting, socket: socket.setNoDelay(true).setKeepAlive(true) };
+    const connection = await connecting;
+    return { connection, wire: mariadbWireOf(connection), socket: socket.setNoDelay(true).setKeepAlive(true) };
   } catch (thrown) {
     socket.destroy();
+    if (thrown instanceof NemconError) throw thrown;
     const error = thrown as SqlError;
     const message = messageOf(error);
     if (error.code === "ER_SERVER_SSL_DISABLED") {
@@ -69,18 +74,6 @@ export async function openSession(
       );
     throw REFUSED.has(error.errno) ? refusedByServer(message) : new Error(message);
   }
-}
-
-/** The driver does not give its socket away, and its own `destroy` first opens another connection to the server. */
-function withSocket<Result>(connect: () => Result): [Result, Socket] {
-  const sockets: Socket[] = [];
-  const note = (message: unknown): void => void sockets.push((message as { readonly socket: Socket }).socket);
-  subscribe("net.client.socket", note);
-  const result = connect();
-  unsubscribe("net.client.socket", note);
-  const [socket] = sockets;
-  assert(socket !== undefined, "the driver opens its socket at once");
-  return [result, socket];
 }
 
 /** Without the session's number and the statement, which the driver adds. Before 3.2 the driver calls it `text`. */

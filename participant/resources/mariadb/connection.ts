@@ -32,12 +32,14 @@ export class MariadbConnection implements DriverConnection {
   private hasCalled = false;
   private readonly connection: Connection;
   private readonly socket: Socket;
+  private readonly wire: MariadbSession["wire"];
   /** Fails the request that is under way. */
   private abandon: (error: Error) => void = () => undefined;
 
-  constructor({ connection, socket }: MariadbSession) {
+  constructor({ connection, socket, wire }: MariadbSession) {
     this.connection = connection;
     this.socket = socket;
+    this.wire = wire;
     connection.on("error", () => this.close());
     // The driver does not notice a socket that is closed without an error. With one, under TLS, it would end the process.
     socket.once("close", () => this.abandon(new Error("the connection has ended")));
@@ -61,7 +63,7 @@ export class MariadbConnection implements DriverConnection {
     try {
       for (const each of statements) {
         if (each.native !== undefined) {
-          results.push(await this.answerTo(runNative(connection, each, most)));
+          results.push(await this.answerTo(runNative(this.wire, each, most)));
           continue;
         }
         const result = resultOf(await this.answerTo(connection.query<Rows>(each.text)));

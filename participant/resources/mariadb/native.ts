@@ -4,7 +4,7 @@
  */
 
 import type { Duplex } from "node:stream";
-import type { Connection } from "mariadb";
+import type { MariadbWire } from "../../../runtime/drivers/index.ts";
 import {
   framePackets,
   lengthEncodedAt,
@@ -17,16 +17,9 @@ import {
   type MysqlPacketKind,
   type OperationResult,
 } from "../../../runtime/values/index.ts";
-import { refused } from "../../sql/refusal.ts";
 import { resultsTooLarge, type ResultLimits } from "../../sql/results.ts";
 import { ServerRefusal, type ServerStatement } from "../sql-common/server.ts";
 import { failureOf } from "./failures.ts";
-
-/** What the driver has beside its declared types. It has no other way to the socket under TLS. */
-interface DriverInternals {
-  readonly __tests?: { getSocket?(): Duplex };
-  readonly info: { readonly clientCapabilities?: bigint; readonly serverCapabilities: bigint };
-}
 
 type Packet = readonly [kind: MysqlPacketKind, payload: Buffer];
 
@@ -39,16 +32,11 @@ const EXECUTE_ONCE = Buffer.of(0, 1, 0, 0, 0);
 
 /** It never settles if the socket closes. @throws ServerRefusal with the server's reply; Refusal */
 export async function runNative(
-  connection: Connection,
+  wire: MariadbWire,
   statement: ServerStatement,
   most: ResultLimits,
 ): Promise<OperationResult> {
-  const { __tests: internals, info } = connection as unknown as DriverInternals;
-  const [socket, capabilities] = [internals?.getSocket?.(), info.clientCapabilities];
-  if (socket === undefined || typeof capabilities !== "bigint")
-    throw refused("This version of the package mariadb can't serve enlisted services. Install 3.5 at the participant.");
-  // Early versions of the driver also ask for what the server does not offer.
-  const exchange = new Exchange(socket, capabilities & info.serverCapabilities);
+  const exchange = new Exchange(wire.stream, wire.capabilities);
   const packets = await exchange.run(statement);
   if (packets.reduce((bytes, [, { length }]) => bytes + length, 0) > most.bytes) throw resultsTooLarge(most.bytes);
   const head = { foundRows: exchange.has("foundRows"), hasExtendedTypes: exchange.has("extendedTypes") };
