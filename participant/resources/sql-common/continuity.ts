@@ -1,6 +1,6 @@
 /**
  * Whether a database is the one that this journal has served, with all that it has confirmed (protocols §A.21). A
- * generation rises in both about once a second, and marks prove the commits since then.
+ * generation rises in both about once a second while branches commit, and marks prove the commits since then.
  */
 
 import { Refusal } from "../../sql/refusal.ts";
@@ -35,6 +35,11 @@ export interface ContinuityOptions {
 export class Discontinuity extends Error {}
 
 export class Continuity {
+  /**
+   * Whether the generation has to rise even if nothing has committed: once in each process, and after journal and database
+   * have differed. A reconnect alone does not raise it, since that would outdate a complete copy of an idle database.
+   */
+  mustAdvance = true;
   private readonly options: ContinuityOptions;
   /** Confirmed commits whose marks were not seen since the server may have changed. */
   private unproven: readonly string[] = [];
@@ -70,6 +75,7 @@ export class Continuity {
     await this.prove(run);
     const theirs = (await this.numberOf(run, owner)) ?? (await this.register(run));
     const ours = journal.generation;
+    if (theirs !== ours) this.mustAdvance = true;
     if (theirs >= ours) this.refused = null;
     if (theirs === ours || theirs === ours + 1) return;
     const what =
@@ -96,6 +102,7 @@ export class Continuity {
     if (!isClosed()) await journal.saveGeneration(next);
     // A statement of its own, so that it never reaches a copy whose generation was refused.
     await this.saveNumber(run, sequenceRow(owner), sequence);
+    this.mustAdvance = false;
   }
 
   /** The `generation` of a row of `nodes`; null: there is no such row. */

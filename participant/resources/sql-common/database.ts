@@ -243,7 +243,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     const { server } = this.options;
     const { run } = this.ownership;
     const over = await this.marks.unneeded(await this.ownership.held(), () => this.committed(), needed);
-    if (over.length > 0 || !this.ownership.hasAdvanced) await this.ownership.advance();
+    if (over.length > 0 || this.ownership.mustAdvance) await this.ownership.advance();
     for (let at = 0; at < over.length; at += MARKS_AT_ONCE) {
       const some = over.slice(at, at + MARKS_AT_ONCE);
       await run(...server.deleteMarks(some));

@@ -32,8 +32,6 @@ const [END_TRIES, END_MS] = [50, 10];
 export class Ownership {
   /** Why the server can't prepare transactions; null: it can. Known once a connection was made. */
   cannotPrepare: string | null = null;
-  /** Whether the generation was raised since the lock was taken. */
-  hasAdvanced = false;
   private readonly options: OwnershipOptions;
   /** The name of a second lock of the holder. A connection that sees it has reached the same server and database. */
   private beacon = "";
@@ -48,6 +46,11 @@ export class Ownership {
   constructor(options: OwnershipOptions) {
     this.options = options;
     this.continuity = new Continuity(options);
+  }
+
+  /** Whether the generation has to rise even if nothing has committed. */
+  get mustAdvance(): boolean {
+    return this.continuity.mustAdvance;
   }
 
   /** The connection that holds the lock. It is for short statements. */
@@ -97,7 +100,6 @@ export class Ownership {
    */
   async advance(): Promise<void> {
     await this.continuity.advance((await this.held()).run, () => this.isClosed);
-    this.hasAdvanced = true;
   }
 
   close(): void {
@@ -105,14 +107,23 @@ export class Ownership {
     this.closeAll();
   }
 
-  /** @throws Error if the server is read-only and the address leads to another one, which the next claim reaches */
+  /** @throws Error if the server is read-only and the address leads to a writable one, which the next claim reaches */
   private async leaveOldPrimary(run: RunStatements): Promise<void> {
-    const { server } = this.options;
-    if (server.readOnly === undefined || (await run(server.readOnly)).rows.length === 0) return;
+    if (!(await this.isReadOnly(run))) return;
     const other = await this.open("own").catch(() => null);
-    if (other === null || (await server.isLocked(other.run, this.beacon).finally(() => other.close()))) return;
+    if (other === null) return;
+    try {
+      if ((await this.isReadOnly(other.run)) || (await this.options.server.isLocked(other.run, this.beacon))) return;
+    } finally {
+      other.close();
+    }
     this.closeAll();
     throw new Error("it has become read-only. The participant moves to the server to which its address leads now.");
+  }
+
+  private async isReadOnly(run: RunStatements): Promise<boolean> {
+    const { readOnly } = this.options.server;
+    return readOnly !== undefined && (await run(readOnly)).rows.length > 0;
   }
 
   private closeAll(): void {
@@ -135,6 +146,11 @@ export class Ownership {
     try {
       const holder = await this.open("own");
       const { run, id } = holder;
+      // A replica may still be applying what it has received, so a comparison would report commits as lost.
+      if (await this.isReadOnly(run))
+        throw new Error(
+          "it is read-only, as a replica is. The participant waits until the server takes writes, or its address leads to the primary.",
+        );
       const cannotPrepare = await this.inspect(run);
       await this.endLostSessions(run);
       await this.fence(holder);
@@ -151,7 +167,7 @@ export class Ownership {
       await this.continuity.compareAnew(run);
       this.beacon = randomUUID();
       await server.lock(run, this.beacon);
-      [this.cannotPrepare, this.hasAdvanced] = [cannotPrepare, false];
+      this.cannotPrepare = cannotPrepare;
       return (this.holder = holder);
     } catch (error) {
       this.closeAll();

@@ -55,6 +55,7 @@ for (const kind of byTier<readonly ServerKind[]>({ quick: ["mariadb"], ci: serve
       const own = (sql: string) => server.sql("bank", `${sql} WHERE owner = '${owner}'`).then((rows) => rows.flat());
       return {
         journal,
+        newServer,
         start: (changed = {}) => closing(new SqlDatabase(optionsWith(changed))),
         claim: (changed = {}) => closing(new Ownership(optionsWith(changed))),
         /** A process whose journal has these commits, and which looks for their marks in a table of this name. */
@@ -215,6 +216,22 @@ for (const kind of byTier<readonly ServerKind[]>({ quick: ["mariadb"], ci: serve
       await setGeneration(2);
       await database.forget(() => new Set(["needed"]));
       expect([await marks(), await generation(), journal.generation]).toEqual([["needed"], 2, 2]);
+    });
+
+    test("a reconnect leaves a copy of the idle database current, and a commit outdates it", async () => {
+      const { start, insert, journal, leftOver, newServer } = participant();
+      const database = await serving(start());
+      await database.forget(() => new Set());
+      const { run, id } = await leftOver();
+      const others = async () => (await newServer().sessions(run)).filter((session) => session !== id);
+      for (const session of await others()) await run(...newServer().terminate(session));
+      await expect.poll(others, { interval: 5 }).toEqual([]);
+      await (await serving(database)).forget(() => new Set());
+      expect(journal.generation).toBe(1);
+      await database.execute(insert("t"));
+      await database.end("t", "commit");
+      await database.forget(() => new Set());
+      expect(journal.generation).toBe(2);
     });
 
     test("a later process learns how each branch has ended, whatever it asks for", async () => {
