@@ -41,7 +41,7 @@ function absentMessage(
     case "work":
       if (rules.needsSharedLog && !env.sharesLog) {
         const detail = `${rules.protocol} needs a resource whose redo lies in the participant's own journal, as SQLite's does. Use 2pc`;
-        return { state: null, sends: [workFailed(from, body.token, body.item, detail, "RESOURCE_FAILED")] };
+        return { state: null, sends: [workFailed(from, body.token, body.item, detail, "CANNOT_PREPARE")] };
       }
       return absentWork(env, opened, absence, from, body);
     case "prepare":

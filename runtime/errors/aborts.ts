@@ -98,7 +98,7 @@ export const aborts: Readonly<Record<string, AbortEntry>> = {
   },
   CANNOT_PREPARE: {
     meaning:
-      "Prepared transactions are disabled in two of the transaction's databases, or in one database under a protocol that requires every database to prepare.",
+      "Prepared transactions are disabled in two of the transaction's databases, or in one database under a protocol that requires every database to prepare. Or the protocol is `2pc-presumed-commit`, under which only SQLite can prepare.",
     remedy: "Enable prepared transactions, or use `2pc` with at most one such database in a transaction.",
     retryable: false,
   },

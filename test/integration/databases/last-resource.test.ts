@@ -67,6 +67,21 @@ describe.skipIf(isMissing("postgres"))("with max_prepared_transactions = 0", () 
     expect(await cluster.client.submit({ branches: [add("last", 1)], protocol: "3pc" })).toMatchObject(refusal("3pc"));
   });
 
+  test("no protocol calls an abort retryable if it can never commit over such a participant", async () => {
+    const { cluster } = await banks();
+    await cluster.application("service");
+    const call = { participant: "service", operations: [{ call: "reserve" }] };
+    const final = { reason: "CANNOT_PREPARE", retryable: false };
+    const protocol = "2pc-presumed-commit";
+    for (const each of [[add("other", 1)], [add("last", 1)], [call], branches])
+      expect(await cluster.client.submit({ branches: each, protocol })).toMatchObject(final);
+    expect(await cluster.client.submit({ branches, protocol, key: "order-1" })).toMatchObject(final);
+    expect(await cluster.client.submit({ branches, protocol: "3pc" })).toMatchObject(final);
+    expect(await cluster.client.transact((tx) => tx.on("other").sql("SELECT 1"), { protocol })).toMatchObject(final);
+    const invited = await cluster.client.transact((tx) => tx.on("other").invite(async () => undefined), { protocol });
+    expect(invited).toMatchObject(final);
+  });
+
   test.each(["participant", "server"])("all abort if the %s ends between record and commit", async (who) => {
     const { cluster, data } = await banks();
     const [asked, vote] = [Promise.withResolvers<string>(), Promise.withResolvers<{ vote: string }>()];

@@ -316,7 +316,7 @@ describe("a resource with a log of its own", () => {
     const step = participant.stepWithoutState(apart, id, { kind: "fresh", sinceStart: true }, item(1, null));
     // An orphan of it would be told to commit (§A.11-m7): no work is begun.
     if (protocol === PrC)
-      expect(step.sends).toMatchObject([{ body: { kind: "work-failed", reason: "RESOURCE_FAILED", usable: false } }]);
+      expect(step.sends).toMatchObject([{ body: { kind: "work-failed", reason: "CANNOT_PREPARE", usable: false } }]);
     else expect(line(participant, step)).toBe("resource work, timer idle ⇒ active");
   });
 });
