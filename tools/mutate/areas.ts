@@ -69,29 +69,33 @@ const nearestToOrm = {
 };
 
 const resources = "participant/resources";
-const pure = (name: string): string[] => [`test/${resources}/sql-common/${name}.test.ts`];
+const pure = (name: string, folder = "sql-common"): string[] => [`test/${resources}/${folder}/${name}.test.ts`];
 const onServer = (...names: string[]): string[] => names.map((name) => `${databases}/${name}.test.ts`);
 
 const nearestToSqlCommon = {
-  branch: onServer("branch"),
+  branch: onServer("branch", "kept-session"),
   connections: onServer("branch"),
-  continuity: onServer("ownership"),
-  convoy: onServer("branch"),
+  continuity: onServer("continuity", "ownership"),
+  database: onServer("sql-database", "ownership"),
   "lock-watch": pure("lock-watch"),
   locks: pure("statements"),
+  ownership: onServer("claims", "ownership"),
   pool: pure("pool"),
   savepoints: [...pure("statements"), ...onServer("branch")],
   server: onServer("branch"),
   text: pure("statements"),
-  tickets: pure("tickets"),
-  "": onServer("ownership"),
+  "": [...pure("tickets"), ...onServer("sql-database")],
 };
 
 const nearestToMariadb = {
   address: pure("addresses"),
+  failures: pure("failures", "mariadb"),
+  inspect: [...pure("inspect", "mariadb"), ...onServer("xa-guards")],
+  "own-branches": onServer("xa-guards"),
+  resource: onServer("xa-guards", "mariadb-session", "kept-session"),
+  "schema-changes": onServer("kept-session"),
   statements: pure("statements"),
-  "schema-changes": onServer("ownership"),
-  "": onServer("xa-guards"),
+  "": onServer("mariadb-session"),
 };
 
 /** @param nearest by the start of a file's name in the folder */
