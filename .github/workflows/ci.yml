@@ -18,8 +18,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The checks, and Vitest's shards of the test files.
-        part: [checks, 1/6, 2/6, 3/6, 4/6, 5/6, 6/6]
+        # The checks, the installs on a bare machine, and Vitest's shards of the test files.
+        part: [checks, installs, 1/6, 2/6, 3/6, 4/6, 5/6, 6/6]
     runs-on: ubuntu-24.04
     # Debian 12 with Node 20, as root: .ci/run installs Debian's packages, and the oldest Node must get a clone going.
     container:

@@ -98,9 +98,9 @@ test.each(["22.18.0", "23.6.0"])(
 );
 
 test(
-  "npm 11 installs the clone, the image and a project on a machine without Python or a compiler",
+  "npm 10 and 11 install the clone, the image and a project on a machine without Python or a compiler",
   async () => {
-    expect(await shell("bash .ci/bare bash .ci/installs", root, { NPM_VERSION: "11.19.1" })).toMatch(/^VALID:/m);
+    expect(await shell("bash .ci/run installs", root)).toMatch(/^VALID:/m);
   },
   TIMEOUT_MS,
 );

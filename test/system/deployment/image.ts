@@ -49,7 +49,9 @@ export async function build({ dockerfile, context, directory, onCopied }: BuildO
     RUN: (rest) => {
       // Who runs this is the user of the image.
       const command = rest.replace("node:node", `${process.getuid?.()}:${process.getgid?.()}`);
-      return run("sh", ["-ec", command], { cwd: folder, env: { ...process.env, PATH: path }, maxBuffer: 2 ** 24 });
+      // The base image has no Python.
+      const env = { ...process.env, PATH: path, NODE_GYP_FORCE_PYTHON: join(directory, "missing") };
+      return run("sh", ["-ec", command], { cwd: folder, env, maxBuffer: 2 ** 24 });
     },
     ENV: (rest) => (path = rest.replace("PATH=", root).replace("$PATH", path)),
   };
