@@ -2,7 +2,7 @@
 
 import { insertInSavepoints } from "./find-or-create.ts";
 import { joinThrough, type Orm, type OrmWork, type TicketHeader, type WithTicketOptions } from "./join.ts";
-import { connectionOf, isFinished, parentOf } from "./packages/sequelize.ts";
+import { connectionOf, isFinished, parentOf, WITHOUT_SEARCH_PATH } from "./packages/sequelize.ts";
 
 /** With all of Sequelize's signatures, since the compiler pairs overloads from the last one. */
 interface Sequelize<Db, Options> {
@@ -11,9 +11,6 @@ interface Sequelize<Db, Options> {
   transaction(): PromiseLike<unknown>;
   query(sql: string, options: object): PromiseLike<unknown>;
 }
-
-/** The option `prependSearchPath` would put a SET first, and a text with parameters may have only one statement. */
-const AS_IT_IS = { supportsSearchPath: false };
 
 /**
  * Runs `work` in `sequelize.transaction`, as a part of the transaction that gave the ticket. As always with Sequelize,
@@ -32,8 +29,8 @@ export function joinSequelize<Db, Options, T>(
     transaction: (body, own) => (own === undefined ? sequelize.transaction(body) : sequelize.transaction(own, body)),
     // Sequelize prints statements by default, and with `logQueryParameters` it would print the ticket.
     rows: (transaction, sql, value) =>
-      sequelize.query(sql, { ...AS_IT_IS, transaction, bind: [value], type: "SELECT", logging: false }),
-    execute: (transaction, sql) => sequelize.query(sql, { ...AS_IT_IS, transaction }),
+      sequelize.query(sql, { ...WITHOUT_SEARCH_PATH, transaction, bind: [value], type: "SELECT", logging: false }),
+    execute: (transaction, sql) => sequelize.query(sql, { ...WITHOUT_SEARCH_PATH, transaction }),
     guarded: (transaction, guard) => {
       // After its own rollback() Sequelize refuses further queries, and gives the connection back.
       guard.watch(connectionOf(transaction), "query", () => !isFinished(transaction));

@@ -42,6 +42,13 @@ export function sequelizeManagerOf(target: unknown): SequelizeManager | null {
   return manager as SequelizeManager;
 }
 
+/** The option `prependSearchPath` puts a SET before each statement, unless its query has these options. */
+export const WITHOUT_SEARCH_PATH = { supportsSearchPath: false } as const;
+
+export function prependsSearchPath(sequelize: object): boolean {
+  return Boolean(memberAt(sequelize, "options.dialectOptions.prependSearchPath"));
+}
+
 export function queryInterfaceOf(sequelize: object): { insert: OrmMethod } | undefined {
   return memberAt(sequelize, "queryInterface") as { insert: OrmMethod } | undefined;
 }

@@ -3,11 +3,21 @@
  * choice of a replica, so a joined request reads on its joined connection.
  */
 
+import { factsOf, postgres } from "../../../runtime/sql/index.ts";
 import { insertInSavepoints } from "../../find-or-create.ts";
-import type { SequelizeManager, SequelizePool } from "../../packages/sequelize.ts";
+import {
+  prependsSearchPath,
+  WITHOUT_SEARCH_PATH,
+  type SequelizeManager,
+  type SequelizePool,
+} from "../../packages/sequelize.ts";
 import { currentScope, unjoined } from "../context.ts";
 import type { Lending } from "./lending.ts";
 import type { FoundPool } from "./ports.ts";
+
+interface Queryable {
+  query(sql: unknown, options?: object): unknown;
+}
 
 const DRIVERS: Readonly<Record<string, string>> = { postgres: "pg", mysql: "mysql2" };
 
@@ -36,8 +46,18 @@ export function ofSequelize(sequelize: object, manager: SequelizeManager): Found
         closedPool = manager.pool;
         return close();
       });
+      if (prependsSearchPath(sequelize)) sendControlAlone(sequelize as Queryable);
       if (dialectName === "postgres") insertInSavepoints(sequelize, () => currentScope() !== undefined);
     },
+  };
+}
+
+/** A joined request refuses transaction control among several statements, and such control needs no search path. */
+function sendControlAlone(sequelize: Queryable): void {
+  const query = sequelize.query.bind(sequelize);
+  sequelize.query = (sql, options) => {
+    const isControl = currentScope() && typeof sql === "string" && factsOf(sql, postgres).controls.length > 0;
+    return query(sql, isControl ? { ...options, ...WITHOUT_SEARCH_PATH } : options);
   };
 }
 

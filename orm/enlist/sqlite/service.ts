@@ -10,7 +10,8 @@ import { checkOptions, invalid } from "../options.ts";
 import type { PartRoute } from "../ports.ts";
 import type { TransactionScope } from "../scope-ports.ts";
 import { serviceOf, type EnlistedService } from "../service.ts";
-import { isStray } from "../strict.ts";
+import { refusesWrites } from "../strict.ts";
+import { holdShutdown } from "../waiting-work.ts";
 import { sqliteStatement, type SqliteResult } from "./statement.ts";
 import { UnjoinedWork } from "./unjoined.ts";
 import { rowsOf, withIntegers } from "./values.ts";
@@ -44,12 +45,16 @@ export function enlistSqlite(given: BranchOptions): SqliteService {
   const unjoined = new UnjoinedWork(options);
   const lender: SqliteLender = async () => {
     const context = currentContext();
-    const isRefused = options.strict === true && isStray(context);
+    const isRefused = refusesWrites(options, context);
     const joined = context?.kind === "scope" && !isRefused ? await context.borrow(pool) : null;
     const loan = joined ?? unjoined.borrow(isRefused);
+    const endHold = context?.kind === "scope" && joined === null ? holdShutdown(pool) : null;
     return {
       run: async (text, values = []) => (await loan.run(sqliteStatement(text, values))) as SqliteResult,
-      release: () => loan.release(false),
+      release: () => {
+        loan.release(false);
+        endHold?.();
+      },
     };
   };
   const query: SqliteService["query"] = async (sql, parameters = []) => {

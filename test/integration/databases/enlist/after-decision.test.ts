@@ -1,0 +1,269 @@
+/** Work that waits for a decision, and transactions that meet an outage or last long, on both routes and SQLite. */
+
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { ConnectedClient } from "../../../../client/client.ts";
+import { grpcDial } from "../../../../client/connection/connection.ts";
+import { connect, type Client, type ConnectOptions } from "../../../../client/index.ts";
+import { systemTime, Time } from "../../../../client/time.ts";
+import { serveCoordinator } from "../../../../coordinator/index.ts";
+import { enlistSqlite, type EnlistedService } from "../../../../orm/index.ts";
+import { loadConfig } from "../../../../runtime/config/index.ts";
+import { silentLog } from "../../../../runtime/logs/index.ts";
+import { patchingHttp, stateOf, turns, watchWarnings } from "../../../orm/globals.ts";
+import { refuse, saying } from "../../../orm/recording.ts";
+import { shared } from "../../../orm/shared.ts";
+import { isMissing } from "../../../support/database-servers.ts";
+import { serveHttp } from "../../../support/http-server.ts";
+import { until } from "../cluster.ts";
+import { runExample } from "./examples.ts";
+import { lent, sharedCoordinator, sharedServer } from "./servers.ts";
+import { enlistedShop, sharedShops } from "./shop.ts";
+
+type WithLock = <T>(key: string, job: () => Promise<T>) => Promise<T>;
+
+/** The manual's recipe, over one lock in this process. */
+function lockOf(service: EnlistedService): Promise<WithLock> {
+  let released = Promise.resolve();
+  const acquire = (): Promise<() => void> => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const turn = released.then(() => resolve);
+    released = promise;
+    return turn;
+  };
+  return runExample("function withLock", { service, acquire }, "withLock");
+}
+
+describe.skipIf(isMissing("postgres"))("afterDecision", () => {
+  const shop = sharedShops()("shop");
+  const coordinator = sharedCoordinator();
+  const file = shared("decided", () => {
+    const database = join(coordinator().directory, "decided.db");
+    const db = new DatabaseSync(database);
+    db.exec("CREATE TABLE item (id TEXT PRIMARY KEY)");
+    db.close();
+    return coordinator().serve("decided", { database });
+  });
+
+  function open(route: "own" | "branch" | "sqlite", max = 10) {
+    if (route !== "sqlite") {
+      const own = shop();
+      const { service, put, value, joined } = own.enlisted({ ...own.asCaller, route }, { max });
+      return { ...own, service, put, joined, count: async () => Number(await value("SELECT count(*) FROM item")) };
+    }
+    const judge = enlistSqlite({ client: file().client, participant: "decided" });
+    const own = lent(file(), async () =>
+      (await judge.query("DELETE FROM item RETURNING id"))
+        .map(({ id }) => id as string)
+        .toSorted()
+        .join(),
+    );
+    const service = enlistSqlite(own.asCaller);
+    const put = async (id: string) => void (await service.query("INSERT INTO item VALUES (?)", [id]));
+    return { ...own, service, put, count: async () => (await service.query("SELECT id FROM item")).length };
+  }
+
+  /** @returns an open transaction, in which `work` has joined and ended */
+  async function undecided({ client, asCaller, service }: ReturnType<typeof open>, work: () => unknown) {
+    const tx = await client.begin();
+    await tx.on(asCaller.participant).invite((ticket) => service.join(ticket, work).catch(String));
+    return tx;
+  }
+
+  describe.each(["own", "branch", "sqlite"] as const)("on the route %s", (route) => {
+    test.for([
+      ["commit", "committed", 1],
+      ["abort", "aborted", 0],
+    ] as const)(
+      "the work runs once after the %s, outside the transaction, and reads its result",
+      async ([end, outcome, rows]) => {
+        const on = open(route);
+        const { service, put, count } = on;
+        const seen: unknown[] = [];
+        const tx = await undecided(on, async () => {
+          service.afterDecision(async (told) => seen.push(told, service.transactionId(), await count()));
+          await put("a");
+        });
+        expect([await stateOf(service.drain()), seen]).toEqual(["pending", []]);
+        await tx[end]();
+        await service.drain();
+        expect(seen).toEqual([outcome, null, rows]);
+      },
+    );
+
+    test("the work of a request that rolls back does not wait for the caller", async () => {
+      const on = open(route);
+      const told = Promise.withResolvers<string>();
+      const tx = await undecided(on, async () => {
+        on.service.afterDecision(told.resolve);
+        await refuse();
+      });
+      expect(await told.promise).toBe("aborted");
+      await tx.abort();
+    });
+
+    test("the recipe's lock lasts until the decision, though its request takes it twice", async () => {
+      const on = open(route);
+      const withLock = await lockOf(on.service);
+      const buy = (id: string) => withLock("last", async () => (await on.count()) === 0 && on.put(id));
+      const tx = await undecided(on, () => Promise.all([buy("first"), buy("again")]));
+      const plain = buy("plain");
+      expect(await on.count()).toBe(0);
+      await tx.commit();
+      expect([await plain, await on.items()]).toEqual([false, "first"]);
+    });
+
+    test("a shutdown waits for the statements that follow a response", async () => {
+      const on = open(route);
+      let late = async (): Promise<void> => undefined;
+      const tx = await undecided(on, () => (late = on.service.bind(() => on.put("a").then(() => on.put("b")))));
+      const steps: string[] = [];
+      void late().then(() => steps.push("written"));
+      const closing = runExample("drain", { service: on.service, client: { close: () => steps.push("closed") } });
+      await tx.commit();
+      await closing;
+      expect([steps, await on.items()]).toEqual([["written", "closed"], "a,b"]);
+    });
+
+    test("the work of client.transact is warned of if it uses the pool", async () => {
+      const { client, put } = open(route);
+      const warnings = watchWarnings();
+      await client.transact(() => put("a"));
+      expect(warnings()).toEqual([expect.stringMatching(/^NEMCON_CLIENT_TRANSACT.*service\.transact/)]);
+    });
+  });
+
+  test("without a transaction the work runs at once, and its error is a warning", async () => {
+    const { service } = open("own");
+    const warnings = watchWarnings();
+    const cache = new Set(["prices"]);
+    void runExample("cache.delete", { service, cache });
+    expect(cache.size).toBe(0);
+    service.afterDecision(refuse);
+    await service.drain();
+    expect(warnings()).toEqual([saying("NEMCON_AFTER_DECISION")]);
+  });
+
+  test("a prepared attempt that is retried releases its lock to the next attempt", async () => {
+    const { service } = open("own");
+    const withLock = await lockOf(service);
+    const told: string[] = [];
+    const conflict = () => Promise.reject(Object.assign(new Error(), { code: "40001" }));
+    let attempts = 0;
+    await service.transact(async (tx) => {
+      attempts += 1;
+      service.afterDecision((outcome) => told.push(outcome));
+      await withLock("last", turns);
+      if (attempts === 1) await tx.on("shop").invite(conflict).catch(String);
+    });
+    await service.drain();
+    expect(told).toEqual(["aborted", "committed"]);
+  });
+
+  test("a lock is released though the requests that wait for it fill the pool", async () => {
+    const on = open("own", 1);
+    const withLock = await lockOf(on.service);
+    const first = await undecided(on, () => withLock("last", () => on.put("a")));
+    const second = await undecided(on, () => Promise.all([first.commit(), withLock("last", () => on.put("b"))]));
+    await second.commit();
+    expect(await on.items()).toBe("a,b");
+  });
+});
+
+describe.skipIf(isMissing("postgres"))("with a cluster of its own", () => {
+  const server = sharedServer("postgres");
+
+  function closingWithTest(client: Client): Client {
+    onTestFinished(() => client.close());
+    return client;
+  }
+
+  test("late work on the branch route outlasts an outage of the coordinator", async () => {
+    const { cluster, enlisted, items } = await enlistedShop(server());
+    const { address } = cluster.coordinator;
+    const client = closingWithTest(connect(address, { retryBudget: { ratio: 0, reserve: 0 } }));
+    const { service, joined, put } = enlisted({ client, participant: "shop", route: "branch" });
+    const [, late] = await joined("commit", () => put("a").then(() => service.bind(() => put("late"))));
+    await cluster.coordinator.close();
+    const warnings = watchWarnings();
+    const writing = (late as () => Promise<void>)();
+    await until("a question has failed", () => warnings().join().includes("NEMCON_DECISION_DELAYED"));
+    const flags = { node: "c", directory: join(cluster.directory, "c"), listen: address, "times.stopMs": "50" };
+    const config = loadConfig("coordinator", { file: null, environment: {}, flags });
+    const restarted = await serveCoordinator(config, { log: silentLog() });
+    onTestFinished(() => restarted.close());
+    await writing;
+    expect(await items()).toBe("a,late");
+  });
+
+  test("work whose client is closed still runs, with a warning", async () => {
+    const { cluster, enlisted } = await enlistedShop(server());
+    const client = connect(cluster.coordinator.address);
+    const { service } = enlisted({ client, participant: "shop", route: "branch" });
+    const work = vi.fn<(outcome: string) => void>();
+    const tx = await cluster.client.begin();
+    await tx.on("shop").invite((ticket) => service.join(ticket, () => service.afterDecision(work)));
+    const warnings = watchWarnings();
+    client.close();
+    await service.drain();
+    await tx.abort();
+    expect([work.mock.calls, warnings()]).toEqual([[["aborted"]], [saying("NEMCON_DECISION_UNKNOWN")]]);
+  });
+
+  test("the branch route has the transaction's deadline, unless a callee has chosen its own", async () => {
+    const { cluster, enlisted, items } = await enlistedShop(server());
+    let skippedMs = 0;
+    const time = new Time({ ...systemTime.source, nowMs: () => performance.now() + skippedMs });
+    const slowService = (options: ConnectOptions) => {
+      const client = new ConnectedClient([cluster.coordinator.address], options, { dial: grpcDial(), time });
+      const { service, put, value } = enlisted({
+        client: closingWithTest(client),
+        participant: "shop",
+        route: "branch",
+      });
+      const work = async () => {
+        await put("a");
+        skippedMs += 100_000;
+        await value("SELECT pg_sleep(0.1)");
+      };
+      return { service, work };
+    };
+    const LONG = { timeoutMs: 200_000, attempts: 1 };
+    const call = ({ service, work }: ReturnType<typeof slowService>) =>
+      cluster.client.transact((tx) => tx.on("shop").invite((ticket) => service.join(ticket, work)), LONG);
+    const hasty = slowService({ defaultTimeoutMs: 50_000 });
+    expect([(await hasty.service.transact(hasty.work, LONG)).kind, await items()]).toEqual(["committed", "a"]);
+    expect([(await call(slowService({}))).kind, await items()]).toEqual(["committed", "a"]);
+    await call(hasty).catch(String);
+    expect(await items()).toBe("");
+  });
+
+  test.for(["the caller", "a callee"])(
+    "transact runs again if a restart has voided the ticket of %s",
+    async (holder) => {
+      const { cluster, enlisted, items } = await enlistedShop(server());
+      const { client } = cluster;
+      const callee = enlisted();
+      const url = await serveHttp((request, response) =>
+        callee.service.middleware(request, response, () => callee.put("a").then(() => response.end())),
+      );
+      const { service, put } = patchingHttp(() =>
+        enlisted({ client, participant: "shop", services: { [url]: "shop" } }),
+      );
+      let attempts = 0;
+      const work = async () => {
+        attempts += 1;
+        if (attempts === 1) {
+          await server().kill();
+          await server().start();
+          await until("the participant serves", () => client.query("shop", "SELECT 1").then(Boolean, () => false));
+        }
+        if (holder === "the caller") await put("a");
+        else expect((await fetch(url)).status).toBe(200);
+      };
+      const { kind } = await service.transact(work, { tickets: ["shop"], timeoutMs: 200_000 });
+      expect([kind, await items()]).toEqual(["committed", "a"]);
+    },
+  );
+});

@@ -1,0 +1,19 @@
+/** Runs the examples of docs/use/beside-enlist.md as they are written. */
+
+import assert from "node:assert/strict";
+import { compileFunction } from "node:vm";
+import { examplesOf } from "../../../system/manual/page.ts";
+import type { Untyped } from "./servers.ts";
+
+/** @returns the example that has these words, without its import */
+export function exampleWith(words: string): string {
+  const example = examplesOf("docs/use/beside-enlist.md").find((each) => each.includes(words));
+  assert(example !== undefined, `The page has no example with: ${words}`);
+  return example.replace(/^import .*/, "");
+}
+
+/** @param given the variables that it uses @param result an expression, which is evaluated after it */
+export function runExample(words: string, given: Readonly<Record<string, unknown>>, result = ""): Promise<Untyped> {
+  const body = `return (async () => { ${exampleWith(words)}; return ${result}; })()`;
+  return compileFunction(body, Object.keys(given))(...Object.values(given));
+}

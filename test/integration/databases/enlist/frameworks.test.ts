@@ -1,0 +1,282 @@
+/** `enlist` beside Koa, GraphQL, RxJS, tRPC and Sentry, and what strangers learn with a bad ticket. */
+
+import { writeFileSync } from "node:fs";
+import type { RequestListener } from "node:http";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { gzipSync } from "node:zlib";
+import { Hono } from "hono";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { connect } from "../../../../client/index.ts";
+import { enlist, hasGraphqlErrors, joinPg, type EnlistOptions } from "../../../../orm/index.ts";
+import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
+import { refuse, saying, TICKET } from "../../../orm/recording.ts";
+import { ownFolder } from "../../../orm/service.ts";
+import { isMissing } from "../../../support/database-servers.ts";
+import { serveHttp } from "../../../support/http-server.ts";
+import { nodeOrms, runIn } from "../../../support/orms.ts";
+import { exampleWith, runExample } from "./examples.ts";
+import { sharedOrms, type Untyped } from "./servers.ts";
+import { sharedShops, type Enlisted } from "./shop.ts";
+
+const FAILED = '{"data":null,"errors":[{"message":"no"}]}';
+const JSON_TYPE = { "Content-Type": "application/json" };
+
+const asking = (url: string) => async (ticket: string) => {
+  const response = await fetch(url, { headers: { "nemcon-ticket": ticket } });
+  return `${response.status} ${await response.text()}`;
+};
+
+/** Serves a handler that inserts the item `a`, and then answers. */
+function serving(
+  { service, put }: Pick<Enlisted, "service" | "put">,
+  answer: RequestListener = (_, response) => response.end(),
+) {
+  return serveHttp((request, response) =>
+    service.middleware(request, response, () => put("a").then(() => answer(request, response))),
+  );
+}
+
+test("only a GraphQL result with errors counts as one", () => {
+  const has = (body: string) => hasGraphqlErrors({ status: 200, body });
+  expect([FAILED, `[{"data":1},${FAILED}]`].map(has)).toEqual([true, true]);
+  expect(
+    ['{"errors":[]}', '{"data":{"errors":[1]}}', '{"errors":[1],"saved":2}', '"errors" <', '[null,"errors"]'].filter(
+      has,
+    ),
+  ).toEqual([]);
+});
+
+test("with the manual's option, Sentry exports no ticket in an error or a trace", async () => {
+  const folder = ownFolder();
+  const program = `import assert from "node:assert/strict";
+    import { once } from "node:events";
+    import { createServer } from "node:http";
+    import * as Sentry from "@sentry/node";
+    let sent = "";
+    const send = async (envelope) => Object((sent += JSON.stringify(envelope)));
+    const transport = () => ({ send, flush: async () => true });
+    const options = { dsn: "http://key@127.0.0.1/1", tracesSampleRate: 1, transport };
+    ${exampleWith("Sentry.init")}
+    const server = createServer((_, response) => response.end(Sentry.captureException(new Error())));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const { TICKET, OTHER } = process.env;
+    await fetch("http://127.0.0.1:" + server.address().port, { headers: { "Nemcon-Ticket": TICKET, other: OTHER } });
+    await Sentry.flush();
+    assert.deepEqual([sent.includes(OTHER), sent.includes(TICKET)], [true, false]);
+    process.exit();`;
+  writeFileSync(join(folder, "main.js"), program);
+  const running = runIn(folder, [...(await nodeOrms(folder)), "main.js"], { TICKET, OTHER: "an-ordinary-header" });
+  await expect(running).resolves.toBeUndefined();
+});
+
+describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
+  const shop = sharedShops()("shop");
+  const need = sharedOrms("koa", "rxjs", "@trpc/client", "@trpc/server");
+
+  function open(options: EnlistOptions = {}) {
+    const own = shop();
+    const enlisted = (more: EnlistOptions) => patchingHttp(() => own.enlisted({ ...own.asCaller, ...more }));
+    return { ...own, ...enlisted(options), enlisted, warnings: watchWarnings() };
+  }
+
+  describe.each(["own", "branch"] as const)("on the route %s", (route) => {
+    test("Koa's handlers, errors and streams follow the decision", async () => {
+      const { service, put, calling, items } = open({ route });
+      async function* lazy() {
+        await put("b");
+        yield "streamed";
+      }
+      const app = Object.assign(new (need("koa"))(), { silent: true }).use(service.middleware);
+      app.use(async (context: Untyped) => {
+        await put("a");
+        if (context.path === "/node") context.body = Readable.from(lazy());
+        else if (context.path === "/web") context.body = ReadableStream.from(lazy());
+        else context.throw(Number(context.path.slice(1)));
+      });
+      const url = await serveHttp(app.callback());
+      for (const [path, end, ...wanted] of [
+        ["node", "commit", "committed", "200 streamed", "a,b"],
+        ["node", "abort", "aborted", "200 streamed", ""],
+        ["web", "abort", "aborted", "200 streamed", ""],
+        ["404", "commit", "committed", "404 Not Found", "a"],
+        ["503", "commit", "aborted", "503 Service Unavailable", ""],
+      ] as const)
+        expect([...(await calling(end, asking(`${url}/${path}`))), await items()]).toEqual(wanted);
+      for (const ticket of ["bad", TICKET]) expect(await asking(`${url}/node`)(ticket)).toMatch(/^400/);
+      expect([await (await fetch(`${url}/node`)).text(), await items()]).toEqual(["streamed", "a,b"]);
+    });
+
+    test("a request that is marked for rollback keeps its response, and aborts its caller", async () => {
+      const on = open({ route });
+      const url = await serving(on, (_, response) => {
+        on.service.setRollbackOnly();
+        void on.put("b").then(() => response.end("own"));
+      });
+      expect([await on.calling("commit", asking(url)), await on.items()]).toEqual([["aborted", "200 own"], ""]);
+      const outcome = await on.enlisted({ services: { [url]: "shop" } }).service.transact(() => fetch(url));
+      expect(outcome).toMatchObject({ reason: "NOT_JOINED" });
+      await expect(on.service.transact(() => on.put("c").then(on.service.setRollbackOnly))).rejects.toThrow("marked");
+      const [, late] = await on.joined("abort", () => on.service.bind(on.service.setRollbackOnly));
+      await expect((late as () => Promise<void>)()).rejects.toThrow("too late");
+      await fetch(url);
+      expect(await on.items()).toBe("a,b");
+    });
+
+    test("all bad tickets get the same 400, and a repeated request can't commit the first", async () => {
+      const on = open({ route });
+      const url = await serving(on);
+      const tx = await on.client.begin();
+      const madeUp = ["x", tx.id, `other${tx.id}`].map((id) => `${id}~${"s".repeat(22)}`);
+      const answers = new Set(await Promise.all(["", "undefined", ...madeUp].map(asking(url))));
+      expect([...answers]).toEqual([expect.stringMatching(/^400 .*TICKET_REFUSED/)]);
+      // Earlier releases abort only for a 5xx status.
+      const repeated = await tx.on("shop").invite((ticket) => asking(url)(ticket).then(() => asking(url)(ticket)));
+      const { kind } = await (repeated.startsWith("500") ? tx.abort() : tx.commit());
+      expect([kind, await on.items()]).toEqual(["aborted", ""]);
+    });
+  });
+
+  test("a stranger does not learn the address of a coordinator that can't be reached", async () => {
+    const { host } = new URL(await serveHttp((request) => request.destroy()));
+    const client = connect(host, { defaultTimeoutMs: 100 });
+    onTestFinished(() => client.close());
+    const answer = await asking(await serving(open({ route: "branch", client })))(TICKET);
+    expect([answer.slice(0, 3), answer.includes(host)]).toEqual(["500", false]);
+  });
+
+  test("a gateway that removes the header serves a plain request", async () => {
+    const { service } = open();
+    const url = await serveHttp((request, response) => {
+      void runExample("delete request", { request });
+      service.middleware(request, response, () => response.end("plain"));
+    });
+    expect(await asking(url)(TICKET)).toBe("200 plain");
+  });
+
+  test("a caller aborts at once if its ticket is refused, with the cause", async () => {
+    const { service, enlisted } = open();
+    const url = await serveHttp((request, response) => {
+      request.headers["nemcon-ticket"] = "mangled";
+      service.middleware(request, response, refuse);
+    });
+    const caller = enlisted({ services: { [url]: "shop" } }).service;
+    for (const call of [() => fetch(url).then(refuse), () => need("axios").get(url, { proxy: false })])
+      expect(await caller.transact(call)).toMatchObject({ kind: "aborted", detail: saying("400: TICKET_REFUSED") });
+  });
+
+  test.for<[string, RequestListener]>([
+    [
+      "in pieces",
+      (_, response) =>
+        response.setHeader("content-type", "application/json").write("7b", "hex", () => response.end(FAILED.slice(1))),
+    ],
+    [
+      "compressed",
+      (_, response) => response.writeHead(200, { ...JSON_TYPE, "Content-Encoding": "gzip" }).end(gzipSync(FAILED)),
+    ],
+  ])("GraphQL errors, %s, are warned of, and roll back with the manual's option", async ([, answer]) => {
+    const on = open();
+    expect(await on.calling("commit", asking(await serving(on, answer)))).toEqual(["committed", `200 ${FAILED}`]);
+    expect([await on.items(), on.warnings()]).toEqual(["a", [saying("rollbackIf: hasGraphqlErrors")]]);
+    const pool = new (need("pg").Pool)({ connectionString: on.url });
+    onTestFinished(() => pool.end());
+    const service = await runExample("rollbackIf", { enlist, hasGraphqlErrors, pool }, "service");
+    const url = await serving({ service, put: (id) => on.put(id, pool) }, answer);
+    expect(await on.calling("commit", asking(url))).toEqual(["aborted", `200 ${FAILED}`]);
+    expect([await on.items(), on.warnings()]).toEqual(["", []]);
+  });
+
+  test.for([
+    [hasGraphqlErrors, "aborted", 200],
+    [() => false, "committed", 200],
+    [() => expect.unreachable(), "aborted", 500],
+    [(async () => false) as never, "aborted", 500],
+  ] as const)(
+    "under Hono rollbackIf decides too, and a faulty predicate rolls back: %#",
+    async ([rollbackIf, ...wanted]) => {
+      const { service, calling } = open({ rollbackIf });
+      const app = new Hono().use(service.middleware).get("/", (context) => context.text(FAILED));
+      const call = async (ticket: string) => (await app.request("/", { headers: { "nemcon-ticket": ticket } })).status;
+      expect(await calling("commit", call)).toEqual(wanted);
+    },
+  );
+
+  test("no lazy result commits alone, and the advice for each one joins", async () => {
+    const { service, joined, calling, put, items } = open();
+    const { defer, from, lastValueFrom } = need("rxjs");
+    const next = { handle: () => defer(() => put("a")) };
+    async function* lazy() {
+      yield String(await put("b"));
+    }
+    expect(await joined("commit", next.handle)).toEqual(["aborted", saying("lastValueFrom")]);
+    await expect(service.transact(lazy)).rejects.toThrow("Array.fromAsync");
+    const [, stream] = await joined("abort", () => Readable.from(lazy()));
+    await expect((stream as Readable).toArray()).rejects.toThrow("has not committed");
+    const intercept = (ticket: string) =>
+      runExample("next.handle", { service, ticket, next, from, lastValueFrom }).then((result) => lastValueFrom(result));
+    for (const end of ["abort", "commit"] as const) {
+      await calling(end, intercept);
+      await joined(end, () => Array.fromAsync(lazy()));
+      expect(await items()).toBe(end === "abort" ? "" : "a,b");
+    }
+  });
+
+  test("a batch is warned of, and the manual's tRPC client keeps transactions apart", async () => {
+    const { service, put, enlisted, items, warnings } = open();
+    const { router, procedure } = need("@trpc/server").initTRPC.create();
+    const routes = router({ put: procedure.input(String).mutation(({ input }: Untyped) => put(input)) });
+    const handle = need("@trpc/server/adapters/standalone").createHTTPHandler({ router: routes });
+    const url = await serveHttp((request, response) =>
+      service.middleware(request, response, () => handle(request, response)),
+    );
+    const { transact } = enlisted({ services: { [url]: "shop" } }).service;
+    const { createTRPCClient, httpLink, httpBatchLink } = need("@trpc/client");
+    const { api } = await runExample("createTRPCClient", { createTRPCClient, httpLink, url }, "{ api }");
+    const begun = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const together = async (at: number) => {
+      begun[at]?.resolve();
+      await Promise.all(begun.map(({ promise }) => promise));
+      await api.put.mutate(`order ${at}`);
+    };
+    await Promise.allSettled([transact(() => together(0).then(refuse)), transact(() => together(1))]);
+    expect([await items(), warnings()]).toEqual(["order 1", []]);
+    for (const call of [
+      () => createTRPCClient({ links: [httpBatchLink({ url })] }).put.mutate("a"),
+      () => fetch(url, { method: "POST", body: '[{"query":"{ a }"}]' }),
+      () =>
+        need("axios")
+          .post(url, [{ jsonrpc: "2.0" }], { proxy: false })
+          .catch(String),
+    ]) {
+      const fresh = watchWarnings();
+      await transact(call);
+      expect(fresh()).toEqual([saying("NEMCON_BATCHED_CALL")]);
+    }
+  });
+
+  test("client.transact is warned of for a call without a ticket, and not for work that joins or is meant to be outside", async () => {
+    const on = open();
+    const url = await serving(on);
+    const { service, pool, put } = on.enlisted({ services: { [url]: "shop" } });
+    const outcome = await on.client.transact(async (tx) => {
+      await tx.on("shop").fetch(url);
+      await tx.on("shop").invite((ticket) => joinPg(pool, ticket, (db) => put("b", db)));
+      await service.outside(() => put("c"));
+      return service.bind(() => put("later"));
+    });
+    if (outcome.kind === "committed") await outcome.value();
+    expect([await on.items(), on.warnings()]).toEqual(["a,b,c,later", []]);
+    await on.client.transact(() => fetch(url));
+    expect(on.warnings()).toEqual([saying("NEMCON_CLIENT_TRANSACT")]);
+  });
+
+  test("strict refuses the writes and calls of client.transact, also within a plain request", async () => {
+    const on = open();
+    const url = await serving(on);
+    const { service, put } = on.enlisted({ services: { [url]: "shop" }, strict: true });
+    for (const work of [() => put("b"), () => fetch(url), () => need("axios").get(url, { proxy: false })])
+      await expect(service.join(null, () => on.client.transact(work))).rejects.toThrow("service.transact");
+    expect(await on.items()).toBe("");
+  });
+});
