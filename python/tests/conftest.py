@@ -1,22 +1,48 @@
 """test/integration/databases/recipes.test.ts starts the database and the cluster, and runs these tests."""
 
 import functools
+import json
 import os
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any
+from urllib.error import HTTPError
+from urllib.request import Request
 
 import pytest
-from stacks import Alchemy, Django, Stack, admin, sold
+from stacks import Alchemy, Django, Stack, admin, sold, urlopen
+
+from nemcon import _warnings
 
 IN_SOAK = os.environ.get("TIER") == "soak"
 DRIVERS = ["psycopg", "psycopg2", "asyncpg", *(["psycopg_async"] if IN_SOAK else [])]
 INTERFACES = ["wsgi", "asgi"]
+
+
+def clear_leftovers() -> None:
+    """The runs of python/mutate share their servers. What one mutant has left must not fail the tests of the next."""
+    url = f"{os.environ['NEMCON_URL']}/v1/transactions"
+    for each in json.load(urlopen(url))["transactions"]:
+        if "endedAt" not in each:
+            with suppress(HTTPError):
+                urlopen(Request(f"{url}/{each['transaction']}/abort", b"{}", {"Content-Type": "application/json"}))
+    admin.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
+    admin.execute("DROP FUNCTION IF EXISTS act")
+    sold()
+
 
 admin.execute("""CREATE TABLE IF NOT EXISTS line (
   sale text REFERENCES sale DEFERRABLE INITIALLY DEFERRED, place int UNIQUE DEFERRABLE INITIALLY IMMEDIATE)""")
 admin.execute(
     "CREATE OR REPLACE FUNCTION sell(text) RETURNS text LANGUAGE sql AS 'INSERT INTO sale VALUES ($1) RETURNING id'"
 )
+if "MUTANT_UNDER_TEST" in os.environ:
+    clear_leftovers()
+
+
+@pytest.fixture(autouse=True)
+def forget_warnings() -> None:
+    _warnings._minutes.clear()
 
 
 @functools.cache

@@ -171,7 +171,7 @@ def test_a_refused_ticket_runs_nothing(stack: Stack) -> None:
     stack.configure(required=True)
     for ticket in [None, "", "nonsense", "c.1~" + "a" * 22]:
         status, failure = stack.call(lambda: stack.auto(sell("a")), ticket)
-        assert (status, failure.split()[0], sold()) == (500, "TICKET_REFUSED", [])
+        assert (status, failure.split()[0], sold()) == (500 if ticket is None else 400, "TICKET_REFUSED", [])
 
 
 @pytest.mark.parametrize("commits", [True, False])

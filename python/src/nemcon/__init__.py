@@ -1,19 +1,26 @@
 """Atomic commit across services (docs/use/python.md). `nemcon.sqlalchemy` and `nemcon.django` have the middleware."""
 
 from ._client import Branch, Result, Transaction, join, transact
-from ._context import after_commit, bind, outside
+from ._context import Outcome, after_commit, after_decision, bind, outside, set_rollback_only, transaction_id
 from ._errors import NemconError, OutcomeUnknown, TransactionAborted
+from ._response import Response, has_graphql_errors
 
 __all__ = [
     "Branch",
     "NemconError",
+    "Outcome",
     "OutcomeUnknown",
+    "Response",
     "Result",
     "Transaction",
     "TransactionAborted",
     "after_commit",
+    "after_decision",
     "bind",
+    "has_graphql_errors",
     "join",
     "outside",
+    "set_rollback_only",
     "transact",
+    "transaction_id",
 ]

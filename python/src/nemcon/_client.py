@@ -17,8 +17,9 @@ from urllib.error import HTTPError
 from urllib.parse import quote, urlsplit
 from urllib.request import HTTPHandler, HTTPSHandler, OpenerDirector, Request, UnknownHandler
 
-from ._context import finished
+from ._context import client_attempt, current_request
 from ._errors import FAILURE_HEADER, TICKET_HEADER, NemconError, OutcomeUnknown, TransactionAborted, checked_ticket
+from ._lazy import finished
 from ._values import from_json, to_json
 
 T = TypeVar("T")
@@ -190,6 +191,8 @@ class Branch:
     def invite(self, call: Callable[[str], T]) -> T:
         """Gives `call` a ticket for the participant's service. If it raises, the transaction aborts."""
         ticket = self._run({"ticket": {}}).rows[0][0]
+        if request := current_request():
+            request.may_have_invited = True
         try:
             return finished(call(ticket))
         except BaseException as error:
@@ -233,7 +236,7 @@ def _failure_of(error: BaseException) -> tuple[str, bool]:
     response: Any = getattr(error, "response", error)
     with suppress(AttributeError):
         status = getattr(response, "status_code", None) or response.status
-        failure = response.headers.get(FAILURE_HEADER, "")[:300] if status >= 500 else ""
+        failure = response.headers.get(FAILURE_HEADER, "")[:300]
         answered = f"{urlsplit(str(response.url)).path} answered {status}"
         return f"{answered}: {failure}" if failure else f"{answered}.", failure.split(" ")[0] == "CONFLICT"
     return f"it raised {type(error).__name__}.", False
@@ -285,7 +288,8 @@ def transact(
 
 def _run_once(transaction: Transaction, work: Callable[[Transaction], T], is_keyed: bool) -> T:
     try:
-        value = finished(work(transaction))
+        with client_attempt():
+            value = finished(work(transaction))
         transaction._check()
         transaction._api.left_s()
         try:

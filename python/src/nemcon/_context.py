@@ -1,33 +1,60 @@
-"""Tracks which request the running code belongs to, also across threads."""
+"""Tracks which request the running code belongs to."""
 
 from __future__ import annotations
 
-import functools
 import inspect
-import threading
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
+
+from ._errors import NemconError
+from ._lazy import finished
+from ._warnings import warn
+
+T = TypeVar("T")
+Outcome = Literal["committed", "aborted"]
+
+
+class JoinedRequest(ABC):
+    """What the package's public functions need of a scope."""
+
+    transaction_id: str
+    is_open = False
+    is_rollback_only = False
+    # Whether other parts of the transaction may have run within this one.
+    may_have_invited = False
+
+    @abstractmethod
+    def after_commit(self, hook: Callable[[], object]) -> None: ...
+
+    @abstractmethod
+    def after_decision(self, work: Callable[[Outcome], object]) -> None: ...
+
+
+@dataclass
+class ClientAttempt:
+    """One run of the function of `transact`, in which an enlisted database does not join by itself."""
+
+    around: Place
+    is_over: bool = False
+
 
 if TYPE_CHECKING:
     from typing import ParamSpec
 
-    from ._scope import Scope
-
     # "plain" is a request without a ticket, or `outside()`. None is code that belongs to no request.
-    Place = Scope | Literal["plain"] | None
+    Place = JoinedRequest | ClientAttempt | Literal["plain"] | None
     P = ParamSpec("P")
-
-T = TypeVar("T")
 
 place: ContextVar[Place] = ContextVar("nemcon", default=None)
 
 
-def current_scope() -> Scope | None:
+def current_request() -> JoinedRequest | None:
     here = place.get()
-    return None if isinstance(here, str) else here
+    return here if isinstance(here, JoinedRequest) else None
 
 
 @contextmanager
@@ -46,7 +73,7 @@ def outside() -> AbstractContextManager[None]:
 
 def without_ticket() -> AbstractContextManager[None]:
     """A server may start a request in the context of an earlier one. Only a scope that is still open carries on."""
-    scope = current_scope()
+    scope = current_request()
     return within(scope if scope is not None and scope.is_open else "plain")
 
 
@@ -67,58 +94,59 @@ def bind(job: Callable[P, T]) -> Callable[P, T]:
     return run
 
 
-def finished(value: T) -> T:
-    """Refuses the result of a function whose body has not run yet, and would run outside the transaction."""
-    if inspect.isawaitable(value) or inspect.isgenerator(value) or inspect.isasyncgen(value):
-        raise TypeError("This function must do its work before it returns: it can't be async or a generator.")
-    return value
+@contextmanager
+def client_attempt() -> Iterator[None]:
+    """Within a request that has a ticket, statements go on joining that request."""
+    attempt = ClientAttempt(place.get())
+    try:
+        with within(current_request() or attempt):
+            yield
+    finally:
+        attempt.is_over = True
 
 
 def after_commit(hook: Callable[[], object]) -> None:
     """Calls `hook` in a thread once the caller has committed, and never if it aborts. Without a ticket it runs now."""
     if inspect.iscoroutinefunction(hook):
         raise TypeError("after_commit takes a plain function, which it calls in a thread.")
-    scope = current_scope()
+    scope = current_request()
     if scope is None:
         hook()
     else:
         scope.after_commit(hook)
 
 
-@functools.cache
-def follow_threads() -> None:
-    """Python gives threads and executors an empty context, in which a request's writes would commit by themselves."""
-    start: Any = threading.Thread.start
-    submit: Any = ThreadPoolExecutor.submit
+def after_decision(work: Callable[[Outcome], object]) -> None:
+    """Calls `work` in a thread once the decision is applied in this database. Without a ticket it runs now."""
+    if inspect.iscoroutinefunction(work):
+        raise TypeError("after_decision takes a plain function, which it calls in a thread.")
+    here = place.get()
+    if isinstance(here, JoinedRequest):
+        here.after_decision(work)
+        return
+    if isinstance(here, ClientAttempt) and not here.is_over:
+        warn("NEMCON_CLIENT_TRANSACT", "after_decision does not wait within nemcon.transact. Call it in service.join.")
+    run_after_decision(work, "committed")
 
-    @functools.wraps(start)
-    def start_bound(thread: Any) -> None:
-        if place.get() is not None:
-            run = bind(thread.run)
 
-            def run_once() -> None:
-                try:
-                    run()
-                finally:
-                    # The cycle would keep the thread and its scope alive until the next collection.
-                    vars(thread).pop("run", None)
+def run_after_decision(work: Callable[[Outcome], object], outcome: Outcome) -> None:
+    try:
+        finished(work(outcome))
+    except Exception as error:
+        warn("NEMCON_AFTER_DECISION", f"The work of after_decision has failed: {error!r}", error)
 
-            thread.run = run_once
-        start(thread)
 
-    @functools.wraps(submit)
-    def submit_bound(executor: ThreadPoolExecutor, job: Any, /, *args: Any, **kwargs: Any) -> Any:
-        # Jobs for another interpreter are pickled.
-        if place.get() is None or type(executor).__name__ == "InterpreterPoolExecutor":
-            return submit(executor, job, *args, **kwargs)
-        job = bind(job)
-        # A worker that starts now goes on to serve other requests.
-        with within(None):
-            future: Any = submit(executor, job, *args, **kwargs)
-        if current_scope() is not None:
-            add = future.add_done_callback
-            future.add_done_callback = lambda callback: add(bind(callback))
-        return future
+def set_rollback_only() -> None:
+    """Rolls the current request back when it ends, whatever it answers. Without a ticket it does nothing."""
+    request = current_request()
+    if request is None:
+        return
+    if not request.is_open:
+        raise NemconError("NOT_ACTIVE", "set_rollback_only comes too late: its request has ended.")
+    request.is_rollback_only = True
 
-    threading.Thread.start = start_bound  # type: ignore[method-assign,assignment]
-    ThreadPoolExecutor.submit = submit_bound  # type: ignore[method-assign,assignment]
+
+def transaction_id() -> str | None:
+    """The id of the transaction that the running code has joined."""
+    request = current_request()
+    return request.transaction_id if request is not None and request.is_open else None

@@ -1,24 +1,26 @@
-"""Presents a lease as a connection of psycopg, psycopg2 or SQLAlchemy's async adapters."""
+"""Presents a loan as a connection of psycopg, psycopg2 or SQLAlchemy's async adapters."""
 
 from __future__ import annotations
 
 import inspect
 from collections.abc import Iterator
+from contextlib import closing
 from typing import Any
 
-from ._lease import Lease
-from ._sql import Statement, analyze, text_of
+from ._loan import Loan
+from ._source import Statement
+from ._sql import Facts, facts_of, text_of
 
 
-def _unsupported(lease: Lease, name: str) -> Exception:
-    return lease.scope.refuse(f"The driver's {name} can't be used in a request with a ticket.")
+def _unsupported(loan: Loan, name: str) -> Exception:
+    return loan.scope.refuse(f"The driver's {name} can't be used in a request with a ticket.")
 
 
 class StandIn:
-    lease: Lease
+    loan: Loan
 
-    def __init__(self, lease: Lease) -> None:
-        vars(self)["lease"] = lease
+    def __init__(self, loan: Loan) -> None:
+        vars(self)["loan"] = loan
 
     def cursor(self, *args: Any, **kwargs: Any) -> Cursor:
         return Cursor(self, args, kwargs)
@@ -27,10 +29,10 @@ class StandIn:
         return self.cursor().execute(*args, **kwargs)
 
     def commit(self) -> None:
-        self.lease.end(commits=True)
+        self.loan.end(commits=True)
 
     def rollback(self) -> None:
-        self.lease.end(commits=False)
+        self.loan.end(commits=False)
 
     close = rollback
 
@@ -39,28 +41,28 @@ class StandIn:
 
     def __getattr__(self, name: str) -> Any:
         if name == "autocommit":
-            return self.lease.autocommit
-        value = getattr(self.lease.connection(), name)
+            return self.loan.autocommit
+        value = getattr(self.loan.connection(), name)
         is_method = inspect.ismethod(value) or inspect.isbuiltin(value)
         if name in ("_connection", "driver_connection"):
-            raise _unsupported(self.lease, "own connection")
+            raise _unsupported(self.loan, "own connection")
         if is_method and not name.startswith("get_"):
-            raise _unsupported(self.lease, name)
+            raise _unsupported(self.loan, name)
         return value
 
     def __setattr__(self, name: str, value: Any) -> None:
         if name != "autocommit":
-            raise _unsupported(self.lease, name)
-        self.lease.autocommit = value
+            raise _unsupported(self.loan, name)
+        self.loan.autocommit = value
 
 
 class Cursor:
-    """Makes its real cursor on first use, since only then it is known which connection serves the lease."""
+    """Makes its real cursor on first use, since only then it is known which connection serves the loan."""
 
     def __init__(self, connection: StandIn, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         self._attributes: dict[str, Any] = {}
         self._stand_in = connection
-        self._lease = connection.lease
+        self._loan = connection.loan
         self._arguments = (args, kwargs)
         self._real: Any = None
         self._made_on: Any = None
@@ -77,29 +79,41 @@ class Cursor:
                 setattr(self._real, name, value)
         return self._real
 
-    def _call(self, method: str, statement: Statement, /, *args: Any, **kwargs: Any) -> Cursor:
-        self._lease.execute(statement, lambda real: getattr(self._on(real), method)(*args, **kwargs))
+    def _call(self, method: str, facts: Facts, /, *args: Any, **kwargs: Any) -> Cursor:
+        def send(connection: Any) -> int:
+            cursor = self._on(connection)
+            getattr(cursor, method)(*args, **kwargs)
+            return int(cursor.rowcount)
+
+        def fetch(connection: Any) -> Any:
+            if method != "execute":
+                return None
+            with closing(connection.cursor()) as cursor:
+                cursor.execute(*args, **kwargs)
+                return cursor.fetchall()
+
+        self._loan.execute(Statement(facts, send, fetch))
         return self
 
     def execute(self, query: Any, *args: Any, **kwargs: Any) -> Cursor:
         parameters = args[0] if args else kwargs.get("params", kwargs.get("vars"))
-        statement = analyze(text_of(query, self._lease.connection()), parameters)
-        return self._call("execute", statement, query, *args, **kwargs)
+        facts = facts_of(text_of(query, self._loan.connection()), parameters)
+        return self._call("execute", facts, query, *args, **kwargs)
 
     def executemany(self, query: Any, rows: Any, **kwargs: Any) -> Cursor:
         # A generator may run queries of its own.
-        return self._call("executemany", analyze(text_of(query, self._lease.connection())), query, list(rows), **kwargs)
+        return self._call("executemany", facts_of(text_of(query, self._loan.connection())), query, list(rows), **kwargs)
 
     def close(self) -> None:
         if self._real is not None:
             self._real.close()
 
     def __getattr__(self, name: str) -> Any:
-        value = getattr(self._on(self._made_on or self._lease.connection()), name)
+        value = getattr(self._on(self._made_on or self._loan.connection()), name)
         if name in ("copy", "stream"):
-            raise _unsupported(self._lease, f"cursor.{name}")
+            raise _unsupported(self._loan, f"cursor.{name}")
         if name in ("callproc", "copy_expert", "copy_from", "copy_to"):
-            return lambda *args, **kwargs: self._call(name, Statement(is_query=False), *args, **kwargs)
+            return lambda *args, **kwargs: self._call(name, Facts(is_query=False), *args, **kwargs)
         return value
 
     def __setattr__(self, name: str, value: Any) -> None:

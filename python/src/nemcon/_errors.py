@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from http import HTTPStatus
 
 TICKET_HEADER = "Nemcon-Ticket"
 FAILURE_HEADER = "Nemcon-Failure"
@@ -31,17 +32,23 @@ class OutcomeUnknown(NemconError):
         self.transaction = transaction
 
 
+class UnknownTicket(NemconError):
+    """Anybody can send a malformed or made-up ticket, so it is the client's error, and the answer reveals nothing."""
+
+
 def checked_ticket(ticket: str | None) -> str:
     if ticket is not None and re.fullmatch(r"[\w.-]+~[\w-]{22}", ticket, re.ASCII):
         return ticket
     what = "This is no ticket" if ticket else "There is no ticket"
-    raise NemconError("TICKET_REFUSED", f"{what}. A caller sends the ticket in the header {TICKET_HEADER}.")
+    kind = NemconError if ticket is None else UnknownTicket
+    raise kind("TICKET_REFUSED", f"{what}. A caller sends the ticket in the header {TICKET_HEADER}.")
 
 
-def failure_response(failure: NemconError) -> tuple[list[tuple[str, str]], bytes]:
-    """The headers and the body that go with status 500."""
+def failure_response(failure: NemconError) -> tuple[HTTPStatus, list[tuple[str, str]], bytes]:
+    status = HTTPStatus.BAD_REQUEST if isinstance(failure, UnknownTicket) else HTTPStatus.INTERNAL_SERVER_ERROR
     text = re.sub(r"[^ -~]", "?", f"{failure.reason} {failure.detail}")[:300].strip()
-    return [(FAILURE_HEADER, text), ("Content-Type", "text/plain"), ("Content-Length", str(len(text)))], text.encode()
+    headers = [(FAILURE_HEADER, text), ("Content-Type", "text/plain"), ("Content-Length", str(len(text)))]
+    return status, headers, text.encode()
 
 
 def sql_state(error: BaseException) -> str:

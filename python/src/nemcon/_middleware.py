@@ -5,8 +5,9 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import AbstractAsyncContextManager
 from typing import Any, TypeVar
 
-from ._context import finished, outside, without_ticket
+from ._context import outside, without_ticket
 from ._errors import NemconError, failure_response
+from ._lazy import evaluated, finished
 from ._scope import Scope
 from ._source import Source
 
@@ -26,13 +27,36 @@ def join(source: Source, ticket: str | None, work: Callable[[], T]) -> T:
             return finished(work())
     scope = Scope(source)
     with scope.reporting(), scope.entered(ticket):
-        return finished(work())
+        value: T = evaluated(finished(work()))
+        return value
 
 
-def asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
+def asgi_class(source: Source, enter: Enter) -> Callable[[AsgiApp], AsgiApp]:
+    """Tools such as Sentry expect a middleware of Starlette to be a class, and replace its `__call__`."""
+
+    class NemconMiddleware:
+        def __init__(self, app: AsgiApp) -> None:
+            self.app = app
+            self._serve = _asgi(source, enter, app)
+
+        async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+            await self._serve(scope, receive, send)
+
+    return NemconMiddleware
+
+
+async def _draining(source: Source, receive: Any) -> Any:
+    """The application learns of a shutdown after the work that waits for decisions, since it then closes its pool."""
+    message = await receive()
+    if message["type"] == "lifespan.shutdown":
+        await source.drain()
+    return message
+
+
+def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
     async def middleware(request: Any, receive: Any, send: Any) -> None:
         if request["type"] == "lifespan":
-            await app(request, receive, send)
+            await app(request, lambda: _draining(source, receive), send)
             return
         tickets = [value.decode("latin-1") for name, value in request["headers"] if name.lower() == b"nemcon-ticket"]
         ticket = ",".join(tickets) if tickets else None
@@ -65,7 +89,8 @@ def asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
             return next((each["status"] for each in held if each["type"] == "http.response.start"), 500)
 
         def prepares() -> bool:
-            return status() < 500 and "status" not in held[-1] and not held[-1].get("more_body")
+            is_whole = bool(held) and "status" not in held[-1] and not held[-1].get("more_body")
+            return is_whole and scope.accepts(status(), b"".join(each.get("body", b"") for each in held))
 
         try:
             # FastAPI's dependencies may commit after the response, so the part lasts until the application returns.
@@ -81,10 +106,10 @@ def asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
         except Exception:
             if scope.failure is None:
                 raise
-            headers, body = failure_response(scope.failure)
+            code, headers, body = failure_response(scope.failure)
             encoded = [(name.lower().encode(), value.encode()) for name, value in headers]
             return [
-                {"type": "http.response.start", "status": 500, "headers": encoded},
+                {"type": "http.response.start", "status": code.value, "headers": encoded},
                 {"type": "http.response.body", "body": body},
             ]
         return held
@@ -113,7 +138,7 @@ def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
             return write
 
         try:
-            with scope.entered(ticket, lambda: int(head[0][:3]) < 500):
+            with scope.entered(ticket, lambda: scope.accepts(int(head[0][:3]), b"".join(chunks))):
                 body = app(environ, start)
                 try:
                     for chunk in body:
@@ -123,8 +148,8 @@ def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
         except Exception:
             if scope.failure is None:
                 raise
-            headers, text = failure_response(scope.failure)
-            start_response("500 Internal Server Error", headers)
+            status, headers, text = failure_response(scope.failure)
+            start_response(f"{status.value} {status.phrase}", headers)
             return [text]
         start_response(*head)
         return chunks

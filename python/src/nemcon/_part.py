@@ -1,88 +1,119 @@
-"""The one database transaction of a ticket: its join, its checks and its PREPARE."""
+"""What one scope does through its pool: whose turn it is, and what all its loans have read, locked and written."""
 
-import re
+import time
+from dataclasses import dataclass, field
+from typing import Any
 
-from ._errors import NemconError, database_failure, sql_state
-from ._session import Session
-from ._source import Borrowed, Source
-from ._sql import literal
+from ._errors import NemconError
+from ._route import Route
+from ._source import Options, Statement
+from ._sql import LEVELS, Facts
+from ._warnings import warn
 
-# Objects with an oid below 16384 are PostgreSQL's own. A function with BEGIN ATOMIC has no prosrc.
-JOIN = """SELECT nemcon.join({}), txid_current(), current_setting('transaction_isolation'),
-  (SELECT string_agg(DISTINCT connamespace::regnamespace || '.' || quote_ident(conname), ', ') FROM pg_constraint
-    WHERE condeferrable AND NOT condeferred AND has_schema_privilege(connamespace, 'USAGE')
-      AND NOT pg_is_other_temp_schema(connamespace)),
-  (SELECT string_agg(code, ';') FROM pg_proc, coalesce(nullif(prosrc, ''), pg_get_functiondef(oid)) code
-    WHERE oid >= 16384 AND pronamespace <> 'nemcon'::regnamespace
-      AND code ~* 'set_config|advisory_lock|set[[:space:]]')"""
+SCHEMA_CHANGE = (
+    "A joined request changes the schema, and an abort undoes that. Code that creates its tables once, at its first "
+    "use, would not create them again: run it before the first request."
+)
 
-WRITTEN_EARLIER = """WITH held AS (SELECT * FROM pg_locks WHERE pid IS NULL)
-SELECT string_agg(DISTINCT relation::text, ', ') FROM held JOIN pg_class ON oid = relation
-WHERE mode IN ('RowExclusiveLock', 'AccessExclusiveLock') AND relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace
-  AND virtualtransaction IN (SELECT virtualtransaction FROM held JOIN pg_prepared_xacts ON transaction = transactionid
-    WHERE starts_with(gid, {}))"""
 
-OWN_LOCKS = "pg_locks WHERE pid = pg_backend_pid()"
+@dataclass(eq=False)
+class LocalTransaction:
+    """A transaction of the application. It is a savepoint while it holds the part's turn."""
 
-REFUSALS = {
-    "NC001": "This ticket is in use, used, over, or not for this database.",
-    "NC002": "The service must connect with the role of its database's participant.",
-    "NC003": "The connection was within a savepoint.",
-    "3F000": "This database has no participant. Start one, which creates nemcon.join.",
-    "42883": "This database has no nemcon.join. Run nemcon doctor --database ADDRESS.",
-    "42501": "This role may not run nemcon.join. Use the role of the database's participant.",
-}
+    is_explicit: bool = False
+    isolation: str | None = None
+    read_only: bool | None = None
+    # Whether its savepoint holds something other than rows, such as a lock or a setting.
+    is_pinned: bool = False
+    has_failed: bool = False
+    may_have_written: bool = False
+    changes_settings: bool = False
+    # The values from before SET LOCAL, and the uncommitted ones of SET.
+    restores: dict[str, str] = field(default_factory=dict)
+    new_settings: dict[str, str] = field(default_factory=dict)
+    written: set[str] = field(default_factory=set)
+    # The reads of those tables by other loans, each with its rows, or with None if it has failed.
+    seen: list[tuple[Statement, Any]] = field(default_factory=list)
 
 
 class Part:
-    def __init__(self, source: Source, database: Borrowed, ticket: str) -> None:
-        self.database = database
-        self._written_earlier: str | None = None
-        try:
-            if source.options.isolation:
-                database.run(f"SET TRANSACTION ISOLATION LEVEL {source.options.isolation}")
-            joined = database.row(JOIN.format(source.placeholder), ticket)
-            self._last, self.number, self.isolation, immediate, functions = joined
-            name = re.search(r"PREPARE TRANSACTION '(.*/)\d+'", self._last)
-            if name and not source.options.independent_calls:
-                (self._written_earlier,) = database.row(WRITTEN_EARLIER.format(literal(name[1])))
-        except Exception as error:
-            if sql_state(error) in REFUSALS:
-                raise NemconError("TICKET_REFUSED", REFUSALS[sql_state(error)]) from None
-            raise database_failure("The join", error) from error
-        if not self._last.startswith("SET CONSTRAINTS"):
-            # The trigger of earlier participants takes a check of deferred constraints for a COMMIT.
-            raise NemconError("TICKET_REFUSED", "This database's participant must be nemcon 0.11.0 or later.")
-        self.session = Session(database, functions or "")
-        # These statements do what COMMIT does to deferred constraints, and then give each its declared mode again.
-        self.constraint_check = ["SET CONSTRAINTS ALL IMMEDIATE", "SET CONSTRAINTS ALL DEFERRED"]
-        self.constraint_modes = [f"SET CONSTRAINTS {immediate} IMMEDIATE"] if immediate else []
+    def __init__(self, route: Route, options: Options) -> None:
+        self.route = route
+        self.holder: LocalTransaction | None = None
+        # When the holder last ended a statement.
+        self.progress_at = time.monotonic()
+        self.written: set[str] = set()
+        self.read_unlocked: set[str] = set()
+        self._options = options
+        self._has_one_snapshot = route.isolation in LEVELS[2:]
+        self._has_locked = False
+        self._has_locked_before_snapshot = False
 
-    def savepoint_has_written(self) -> bool:
-        """A savepoint gets a transaction id, and a lock on that, when it first changes or locks a row."""
-        return bool(self.database.row(f"SELECT count(*) > 1 FROM {OWN_LOCKS} AND locktype = 'transactionid'")[0])
+    def idle_s(self) -> float:
+        return time.monotonic() - self.progress_at
 
-    def check_overlap(self, has_failed: bool) -> None:
-        """Follows each statement, since a rollback or an error releases the locks that show which tables it used."""
-        if self._written_earlier is None:
-            return
-        if has_failed:
-            what = "A statement failed, perhaps for lack of rows"
+    def is_overdue(self, waited_s: float) -> bool:
+        """An idle holder may be waiting for the code that waits for it."""
+        return min(waited_s, self.idle_s()) > self._options.wait_s
+
+    def free_turn(self) -> bool:
+        """Closes the holder's savepoint if nothing depends on it. Returns whether the turn is free."""
+        holder = self.holder
+        if holder is None:
+            return True
+        if holder.is_pinned or (not holder.has_failed and self.route.savepoint_has_written()):
+            return False
+        if holder.has_failed:
+            self.roll_back(holder)
         else:
-            query = f"SELECT min(relation::regclass::text) FROM {OWN_LOCKS} AND relation IN ({self._written_earlier})"
-            (table,) = self.database.row(query)
-            if table is None:
-                return
-            what = f"This call uses the table {table}, and can't see the rows"
-        raise NemconError(
-            "INVALID_REQUEST",
-            f"{what} that an earlier call of the transaction wrote. Make it one call, "
-            "or set independent_calls if the calls use different rows.",
-        )
+            self.route.release()
+            holder.seen.clear()
+        self.holder = None
+        return True
 
-    def prepare(self) -> None:
-        try:
-            self.database.run(*self.session.before_prepare, *self._last.split("; "))
-        except Exception as error:
-            hint = ", which refuses NOTIFY, temporary tables and WITH HOLD," if sql_state(error) == "0A000" else ""
-            raise database_failure(f"PREPARE TRANSACTION{hint}", error) from error
+    def roll_back(self, local: LocalTransaction) -> None:
+        self.route.roll_back()
+        self.refuse_if_writes_were_read(local)
+        local.seen.clear()
+
+    def refuse_if_writes_were_read(self, local: LocalTransaction) -> None:
+        """Follows a rollback. A read that still gives the same rows has not depended on what was undone."""
+        for statement, rows in local.seen:
+            if rows is None or statement.fetch(self.route.database.connection) != rows:
+                raise NemconError(
+                    "INVALID_REQUEST",
+                    f"A local transaction rolls back changes of {min(statement.facts.tables.reads & local.written)} "
+                    "that another connection of the same request has read. Under a ticket they share one connection: "
+                    "run that read in the transaction, or before it.",
+                )
+
+    def check_level(self, facts: Facts, wanted: str | None) -> None:
+        """`wanted` is the isolation level that the statement's own transaction asks for."""
+        joined = self.route.isolation
+        if wanted and LEVELS.index(wanted) > max(1, LEVELS.index(joined)):
+            raise NemconError(
+                "INVALID_REQUEST", f'The request joined at {joined}. Set the option isolation="{wanted}".'
+            )
+        expects_newer = self._has_locked_before_snapshot or (self._has_locked and wanted in LEVELS[:2])
+        reads = facts.tables.reads or facts.tables.locks
+        if reads and expects_newer and self._has_one_snapshot and self._options.isolation is None:
+            raise NemconError(
+                "INVALID_REQUEST",
+                f"The code reads after a lock, but the request joined at {joined}, so its snapshot is older than the "
+                'lock. Set the option isolation="read committed".',
+            )
+
+    def needs_guard(self, facts: Facts) -> bool:
+        """On one snapshot the database itself refuses to overwrite a newer row."""
+        is_write_back = not self.read_unlocked.isdisjoint(facts.tables.overwrites)
+        return is_write_back and self._options.guard and not self._has_one_snapshot
+
+    def note(self, facts: Facts) -> None:
+        """Follows each statement that has succeeded."""
+        self.read_unlocked |= facts.tables.reads
+        self.written |= facts.tables.writes
+        self._has_locked |= facts.takes_lock
+        self._has_locked_before_snapshot |= facts.locks_before_snapshot
+        if facts.changes_schema:
+            warn("NEMCON_SCHEMA_CHANGE", SCHEMA_CHANGE)
+        self.route.check_earlier_parts()

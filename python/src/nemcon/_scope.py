@@ -3,59 +3,53 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 import os
 import threading
-import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any
+from contextlib import contextmanager
 
-from ._context import current_scope, outside, place, within
+from ._context import JoinedRequest, Outcome, outside, place, within
+from ._decision import Decision
 from ._errors import NemconError, checked_ticket, database_failure
+from ._lazy import finished
 from ._part import Part
+from ._response import has_graphql_errors, response_of
+from ._route import Route
 from ._source import Source
-from ._sql import analyze, text_of
+from ._warnings import log, warn
 
-if TYPE_CHECKING:
-    from ._lease import Lease
-
-log = logging.getLogger("nemcon")
-
-# How long late work waits for the caller's decision.
-DECISION_S = 600.0
+GRAPHQL_ERRORS = (
+    "A response with GraphQL errors has a status below 500, so its writes commit unless the caller aborts. "
+    "To roll them back, set the option rollback_if=nemcon.has_graphql_errors."
+)
 RESPONSE_BYTES = 1 << 20
 
 
-class Scope:
+class Scope(JoinedRequest):
     part: Part
 
     def __init__(self, source: Source) -> None:
         self.source = source
-        self.is_open = False
         self.is_answered = False
         self.failure: NemconError | None = None
-        # The lease whose local transaction is the open savepoint.
-        self.holder: Lease | None = None
-        # When the holder last ended a statement.
-        self.progress_at = time.monotonic()
         # Django keeps its connection objects here.
         self.per_thread = threading.local()
         self._process = os.getpid()
         self._lock = threading.Lock()
         self._locked_by: int | None = None
-        self._is_prepared = False
-        self._has_committed: bool | None = None
-        self._hooks: list[Callable[[], object]] = []
-        self._hooks_lock = threading.Lock()
+        self._decision = Decision(source)
+        self._has_committed = False
         self._response_bytes = 0
 
     def fail(self, failure: NemconError) -> NemconError:
         """Makes the request fail with its first cause, even if the application catches the returned error."""
         if self.failure is None and not self.is_answered:
             self.failure = failure
-            level = logging.DEBUG if failure.reason == "CONFLICT" else logging.WARNING
-            log.log(level, "A request with a ticket is rolled back: %s", failure, exc_info=failure.__cause__)
+            text = f"A request with a ticket is rolled back: {failure}"
+            if failure.reason == "CONFLICT":
+                log.debug("%s", text, exc_info=failure.__cause__)
+            else:
+                warn("NEMCON_ROLLED_BACK", text, failure.__cause__, cause=failure.reason)
         return failure
 
     def refuse(self, detail: str) -> NemconError:
@@ -69,9 +63,16 @@ class Scope:
         if self.failure is not None:
             raise self.failure
 
-    def is_overdue(self, waited_s: float) -> bool:
-        """An idle holder may be waiting for the code that waits for it."""
-        return min(waited_s, time.monotonic() - self.progress_at) > self.source.options.wait_s
+    def accepts(self, status: int, body: bytes) -> bool:
+        """Whether a request with this response prepares."""
+        if status >= 500 or self.is_rollback_only:
+            return False
+        response = response_of(status, body)
+        if self.source.options.rollback_if is not None:
+            return not finished(self.source.options.rollback_if(response))
+        if has_graphql_errors(response):
+            warn("NEMCON_GRAPHQL_ERRORS", GRAPHQL_ERRORS)
+        return True
 
     def hold(self, chunk: bytes) -> None:
         """Counts a chunk of the response. One chunk may have any size, since it is in memory already."""
@@ -81,7 +82,7 @@ class Scope:
 
     @contextmanager
     def exclusive(self) -> Iterator[None]:
-        """Guards the connection, and the state of all leases."""
+        """Guards the connection, and the state of all loans."""
         if os.getpid() != self._process:
             raise NemconError("INVALID_REQUEST", "A forked process can't use its request's connection.")
         if self.source.is_async:
@@ -101,17 +102,24 @@ class Scope:
     def open(self, ticket: str | None) -> None:
         try:
             ticket = checked_ticket(ticket)
+            self.transaction_id = ticket.partition("~")[0]
             with outside():
-                database = self.source.borrow()
-                try:
-                    self.part = Part(self.source, database, ticket)
-                except BaseException:
-                    database.release()
-                    raise
+                self.part = Part(self._join(ticket, may_retry=True), self.source.options)
         except Exception as error:
             self.fail(database_failure("Connecting to the database", error))
             self.check()
         self.is_open = True
+
+    def _join(self, ticket: str, may_retry: bool) -> Route:
+        database = self.source.borrow()
+        try:
+            return Route(self.source, database, ticket)
+        except BaseException as error:
+            is_alive = database.release()
+            if is_alive or not may_retry or not isinstance(error, Exception):
+                raise
+        # The connection has died in the pool, as in a restart of the database, and no work has run yet.
+        return self._join(ticket, may_retry=False)
 
     def close(self, prepares: bool) -> None:
         """Prepares or rolls back, and returns the connection. `failure` then says whether it went wrong."""
@@ -120,69 +128,46 @@ class Scope:
         with outside():
             for waited_s in self.source.attempts():
                 with self.exclusive():
-                    if self._try_close(prepares, self.is_overdue(waited_s)):
+                    if self._try_close(prepares, self.part.is_overdue(waited_s)):
                         break
-            self._start_hooks()
+            self._decision.start_work()
 
     def _try_close(self, prepares: bool, is_overdue: bool) -> bool:
+        route = self.part.route
+        prepared = None
         try:
-            if prepares and self.failure is None:
-                if self.holder is None or self.holder.yield_turn():
-                    self.part.prepare()
-                    self._is_prepared = True
+            if prepares and self.failure is None and not self.is_rollback_only:
+                if self.part.free_turn():
+                    route.prepare(self.may_have_invited)
+                    prepared = route.number
                 elif is_overdue:
                     self.refuse("The request left a local transaction open. Commit it, or close its session.")
                 else:
                     return False
         except Exception as error:
             self.fail(database_failure("Ending the request", error))
+        if prepared is None:
+            route.session.abandon()
+        self._decision.close(prepared)
         self.is_open = False
-        if not self._is_prepared:
-            self.part.session.abandon()
-        self.part.database.release()
+        route.database.release()
         return True
 
     def after_commit(self, hook: Callable[[], object]) -> None:
-        with self._hooks_lock:
-            self._hooks.append(hook)
-        if not self.is_open:
-            self._start_hooks()
+        self._decision.after_commit(hook)
 
-    def _start_hooks(self) -> None:
-        with self._hooks_lock:
-            hooks, self._hooks = self._hooks, []
-
-        def run() -> None:
-            for hook in hooks:
-                try:
-                    hook()
-                except Exception:
-                    log.exception("An after-commit hook has failed.")
-
-        if hooks:
-            with outside():
-                self.source.run_later(self._await_decision, run)
+    def after_decision(self, work: Callable[[Outcome], object]) -> None:
+        self._decision.after_decision(work)
 
     def await_commit(self) -> None:
         """Work that outlives its request runs by itself, and only if the caller commits."""
         if not self.is_answered and not self.source.is_async and _is_on_event_loop():
             raise self.refuse("A task outlived its request, and would block the event loop until the decision.")
-        if not self._await_decision():
+        if not self._has_committed:
+            with self.source.late_work():
+                self._has_committed = self._decision.wait() == "committed"
+        if not self._has_committed:
             raise NemconError("NOT_ACTIVE", "This work belongs to a request whose transaction has aborted.")
-
-    def _await_decision(self) -> bool:
-        if not self._is_prepared:
-            return False
-        attempts = self.source.attempts(longest_pause_s=0.25)
-        while self._has_committed is None:
-            if next(attempts) > DECISION_S:
-                raise NemconError("DEADLINE_EXCEEDED", "The caller's decision has not come, so late work does not run.")
-            # The prepared transaction survives a restart of the database.
-            with suppress(Exception), outside():
-                status = self.source.scalar(f"SELECT txid_status({self.part.number})")
-                if status in ("committed", "aborted"):
-                    self._has_committed = status == "committed"
-        return self._has_committed
 
     @contextmanager
     def reporting(self) -> Iterator[None]:
@@ -192,6 +177,8 @@ class Scope:
         except Exception:
             self.check()
             raise
+        if self.is_rollback_only:
+            raise NemconError("NOT_ACTIVE", "The work has called set_rollback_only, so it is rolled back.")
 
     @contextmanager
     def entered(self, ticket: str | None, prepares: Callable[[], bool] = lambda: True) -> Iterator[None]:
@@ -208,20 +195,9 @@ class Scope:
         self.check()
 
 
-def guard(source: Source | None, query: Any, connection: Any) -> None:
-    """Checks a statement on an ordinary connection. `source` is None if its database is not enlisted."""
-    scope = current_scope()
-    if scope is None:
-        if source and source.options.strict and place.get() is None and analyze(text_of(query, connection)).writes:
-            raise NemconError("INVALID_REQUEST", "strict: this write is in no request. Use nemcon.bind or outside.")
-    elif scope.source is source:
-        if scope.is_open:
-            raise scope.refuse("A connection that was opened outside this request can't join. Open it in the request.")
-        scope.await_commit()
-    elif analyze(text_of(query, connection)).writes:
-        if scope.is_open:
-            raise scope.refuse("The ticket does not cover a write through another engine or alias. See nemcon.outside.")
-        scope.await_commit()
+def current_scope() -> Scope | None:
+    here = place.get()
+    return here if isinstance(here, Scope) else None
 
 
 def _is_on_event_loop() -> bool:

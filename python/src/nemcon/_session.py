@@ -1,4 +1,4 @@
-"""The settings and advisory locks of the one PostgreSQL session that all leases of a request share."""
+"""The settings and advisory locks of the one PostgreSQL session that all loans of a request share."""
 
 import re
 from collections.abc import Iterable
@@ -8,7 +8,7 @@ from typing import Any
 
 from ._errors import NemconError
 from ._source import Borrowed
-from ._sql import Statement, literal, settings_in_code
+from ._sql import Facts, facts_of_functions, literal
 
 # A lock guards writes that commit only with the decision, so the transaction takes each lock of the session too.
 KEEP_LOCKS = """SELECT CASE objsubid || mode
@@ -36,9 +36,10 @@ class Session:
     def __init__(self, database: Borrowed, functions: str) -> None:
         """`functions` is the code of the database's functions, any of which a statement may call."""
         self._database = database
-        self._has_locks = "advisory_lock" in functions.lower()
-        self.function_settings = settings_in_code(functions)
-        # The values of the settings that leases have set for the whole session.
+        facts = facts_of_functions(functions)
+        self._has_locks = facts.may_lock
+        self.function_settings = facts.possible_settings
+        # The values of the settings that loans have set for the whole session.
         self.at_join: dict[str, str] = {}
         self.in_force: dict[str, str] = {}
         self.lock_holders: dict[str, Share] = {}
@@ -62,12 +63,12 @@ class Session:
             if is_foreign and name not in overridden and not HARMLESS.fullmatch(name):
                 raise _shared(f"have set {name} differently. Use SET LOCAL.")
 
-    def note_locks(self, share: Share, statement: Statement) -> None:
-        self._has_locks |= statement.may_lock
-        for key in statement.locks:
+    def note_locks(self, share: Share, facts: Facts) -> None:
+        self._has_locks |= facts.may_lock
+        for key in facts.locks:
             if self.lock_holders.setdefault(key, share) is not share:
                 raise _shared("take the same advisory lock. Use pg_advisory_xact_lock.")
-        for key in statement.unlocks:
+        for key in facts.unlocks:
             for each in [key] if key else list(self.lock_holders):
                 self.lock_holders.pop(each, None)
 

@@ -1,15 +1,18 @@
 """What a scope needs from SQLAlchemy or Django. All of it is blocking code, which async engines run in a greenlet."""
 
+import asyncio
 import threading
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from ._context import Outcome
 from ._errors import NemconError
-from ._sql import LEVELS
+from ._response import Response
+from ._sql import LEVELS, Facts
 
 Isolation = Literal["read committed", "repeatable read", "serializable"]
 
@@ -22,10 +25,25 @@ class Options:
     independent_calls: bool = False
     # How long a statement or the response waits for an idle local transaction of the same request.
     wait_s: float = 2.0
+    guard: bool = True
+    rollback_if: Callable[[Response], bool] | None = None
 
     def __post_init__(self) -> None:
         if self.isolation not in (None, *LEVELS[1:]):
             raise NemconError("INVALID_REQUEST", f"isolation must be one of {LEVELS[1:]}, not {self.isolation!r}.")
+        if self.rollback_if is not None and not callable(self.rollback_if):
+            raise NemconError("INVALID_REQUEST", "rollback_if must be a function, such as nemcon.has_graphql_errors.")
+
+
+@dataclass(frozen=True)
+class Statement:
+    """A statement of the application. Its functions take the real connection."""
+
+    facts: Facts
+    # Runs it on the application's cursor, and returns the rowcount.
+    send: Callable[[Any], int | None]
+    # Runs a query on a cursor of its own, and returns the rows, or None if they can't be had.
+    fetch: Callable[[Any], Any] = lambda _: None
 
 
 @dataclass(frozen=True)
@@ -34,8 +52,8 @@ class Borrowed:
 
     connection: Any
     was_autocommit: bool
-    # Rolls back, and returns the connection to its owner. It raises nothing.
-    release: Callable[[], None]
+    # Rolls back, and returns the connection to its owner. It raises nothing, and says whether the connection is alive.
+    release: Callable[[], bool]
     takes_several_statements: bool
     # What the ORM keeps with the connection, and passes on to its stand-ins.
     info: dict[Any, Any]
@@ -46,9 +64,12 @@ class Borrowed:
                 cursor.execute(text)
 
     def row(self, query: str, *parameters: str) -> Any:
+        return self.rows(query, *parameters)[0]
+
+    def rows(self, query: str, *parameters: str) -> list[Any]:
         with closing(self.connection.cursor()) as cursor:
             cursor.execute(query, parameters or None)
-            return cursor.fetchone()
+            return list(cursor.fetchall())
 
 
 class Source(ABC):
@@ -57,6 +78,8 @@ class Source(ABC):
 
     def __init__(self, options: Options) -> None:
         self.options = options
+        # Each entry stands for work that waits for a decision, or runs after one.
+        self.pending: set[object] = set()
 
     @abstractmethod
     def borrow(self) -> Borrowed: ...
@@ -68,13 +91,42 @@ class Source(ABC):
     def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
 
-    def run_later(self, is_due: Callable[[], bool], job: Callable[[], None]) -> None:
-        """In the background, waits for `is_due`, which uses this source, and then runs `job` if it returned True."""
-        threading.Thread(target=lambda: job() if is_due() else None, name="nemcon-after-commit", daemon=False).start()
+    def run_later(self, wait: Callable[[], Outcome], job: Callable[[Outcome], None]) -> None:
+        """In the background, calls `wait`, which uses this source, and then `job`. An exit waits for both."""
 
-    def attempts(self, longest_pause_s: float = 0.01) -> Iterator[float]:
+        def run() -> None:
+            try:
+                job(wait())
+            finally:
+                self.pending.discard(job)
+
+        self.pending.add(job)
+        threading.Thread(target=run, name="nemcon-after-decision", daemon=False).start()
+
+    @contextmanager
+    def late_work(self) -> Iterator[None]:
+        """Surrounds a wait for a decision. A task may never end, so after the wait `drain` gives it only `wait_s`."""
+        entry = object()
+        self.pending.add(entry)
+        try:
+            yield
+        finally:
+            task = asyncio.current_task() if self.is_async else None
+            if task is None:
+                self.pending.discard(entry)
+            else:
+                task.add_done_callback(lambda _: self.pending.discard(entry))
+                task.get_loop().call_later(self.options.wait_s, self.pending.discard, entry)
+
+    async def drain(self) -> None:
+        """An event loop cancels its tasks when it ends, so a server has to wait for them before."""
+        while self.pending:  # noqa: ASYNC110 (threads end this work too)
+            await asyncio.sleep(0.01)
+
+    def attempts(self, first_pause_s: float = 0.0005, longest_pause_s: float = 0.01) -> Iterator[float]:
         """Yields the seconds since its start, with growing pauses. Threads and tasks have no lock in common."""
-        start, pause_s = time.monotonic(), 0.0005
+        start = time.monotonic()
+        pause_s = first_pause_s
         while True:
             yield time.monotonic() - start
             self.sleep(pause_s)

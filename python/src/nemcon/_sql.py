@@ -1,4 +1,4 @@
-"""Finds what a text of PostgreSQL's SQL does to its transaction."""
+"""The one reader of the application's SQL. Other modules decide by `facts_of`, and never match the text itself."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from ._errors import NemconError
+from ._tables import Tables
 
 TOKEN = re.compile(
     r"""--[^\n\r]*|/\*|[eE]'(?:[^'\\]|\\.|'')*'|(?:'[^']*')+|(?:"[^"]*")+|(\$(?:[^\W\d]\w*)?\$).*?\1"""
@@ -18,6 +19,7 @@ SET_IN_CODE = re.compile(
 )
 SET_CONFIG_IN_CODE = re.compile(r"""set_config"?\s*\(\s*'+([\w.]+)'""")
 SESSION_LOCK = re.compile(r"pg_(?:try_)?advisory_(?:lock|(unlock)(?:_all)?)")
+ADVISORY_LOCK = re.compile(r'"?pg_(?:try_)?advisory_(xact_)?lock(?:_shared)?"?')
 LEVELS = ("read uncommitted", "read committed", "repeatable read", "serializable")
 READS = {"select", "show", "values", "table", "with", "explain", "("}
 WRITES = {"insert", "update", "delete", "merge", "into"}
@@ -33,19 +35,27 @@ Control = Literal["begin", "commit", "rollback", "modes"]
 
 
 @dataclass
-class Statement:
-    # The lease carries out such a statement itself. "modes" is SET TRANSACTION.
+class Facts:
+    # The loan carries out such a statement itself. "modes" is SET TRANSACTION.
     control: Control | None = None
     isolation: str | None = None
     read_only: bool | None = None
     # These two are judged by the words alone: a function that a query calls may write too.
     is_query: bool = True
     writes: bool = False
+    tables: Tables = field(default_factory=Tables)
+    # Whether the driver's rowcount covers all its writes.
+    counts_changes: bool = False
+    changes_schema: bool = False
+    rolls_back_to_savepoint: bool = False
+    # Whether it takes a row or advisory lock, and whether it takes a lock that can precede a transaction's snapshot.
+    takes_lock: bool = False
+    locks_before_snapshot: bool = False
     # Whether it leaves something other than rows in its transaction, such as a savepoint, a lock or a setting.
     pins: bool = False
     local_settings: list[str] = field(default_factory=list)
     session_settings: list[str] = field(default_factory=list)
-    # The result of `settings_in_code` for a DO block.
+    # The settings that procedural code may change, each with whether it is local, or None if that varies.
     possible_settings: dict[str, bool | None] = field(default_factory=dict)
     # Whether it may take an advisory lock of the session, and the keys of exclusive ones. An empty key unlocks all.
     may_lock: bool = False
@@ -69,9 +79,9 @@ def text_of(query: Any, connection: Any) -> str:
     return query if isinstance(query, str) else str(query.as_string(connection))
 
 
-def analyze(text: str, parameters: Any = None) -> Statement:
-    found = Statement(may_lock="advisory_lock" in text.lower())
+def facts_of(text: str, parameters: Any = None) -> Facts:
     statements = list(_split(text))
+    found = Facts(counts_changes=len(statements) == 1 and statements[0][0] in WRITES)
     for words in statements:
         verb = words[0]
         is_query = verb in READS and WRITES.isdisjoint(words)
@@ -83,8 +93,11 @@ def analyze(text: str, parameters: Any = None) -> Statement:
             _read_settings(found, words, parameters)
         if found.pins:
             _read_locks(found, words, parameters)
-        if verb == "do":
-            found.possible_settings = settings_in_code(text)
+        found.changes_schema |= verb in ("create", "alter")
+        found.rolls_back_to_savepoint |= verb == "rollback" and "to" in words
+        _read_use(found, words)
+        for code in _strings(words) if verb == "do" else []:
+            _read_block(found, code)
         if verb in ("notify", "listen", "unlisten") or "pg_notify" in words:
             found.refuse("NOTIFY or LISTEN, which PostgreSQL can't prepare,")
     if found.control is not None and len(statements) > 1:
@@ -92,8 +105,37 @@ def analyze(text: str, parameters: Any = None) -> Statement:
     return found
 
 
-def settings_in_code(code: str) -> dict[str, bool | None]:
-    """The settings that procedural code may change, each with whether it is local, or None if that varies."""
+def facts_of_functions(code: str) -> Facts:
+    """What procedural code may do to its session. Its strings count too, since EXECUTE runs them."""
+    return Facts(may_lock="advisory_lock" in code.lower(), possible_settings=_settings_in_code(code))
+
+
+def _read_block(found: Facts, code: str) -> None:
+    block = facts_of_functions(code)
+    found.may_lock |= block.may_lock
+    found.possible_settings |= block.possible_settings
+    for words in _split(code):
+        _read_use(found, words)
+
+
+def _read_use(found: Facts, words: list[str]) -> None:
+    found.tables.add(words)
+    advisory = [call for call in map(ADVISORY_LOCK.fullmatch, words) if call]
+    is_of_session = any(call[1] is None for call in advisory)
+    found.may_lock |= is_of_session
+    found.locks_before_snapshot |= is_of_session or words[0] == "lock"
+    found.takes_lock |= bool(advisory) or found.tables.has_locking_clause
+
+
+def _strings(words: list[str]) -> Iterator[str]:
+    for word in words:
+        if word.endswith("'"):
+            yield word[word.index("'") + 1 : -1].replace("''", "'")
+        elif quoted := re.fullmatch(r"(\$\w*\$)(.*)\1", word, re.DOTALL):
+            yield quoted[2]
+
+
+def _settings_in_code(code: str) -> dict[str, bool | None]:
     code = code.lower()
     found: dict[str, bool | None] = {}
 
@@ -133,7 +175,7 @@ def _split(text: str) -> Iterator[list[str]]:
         yield words
 
 
-def _read_control(found: Statement, words: list[str]) -> None:
+def _read_control(found: Facts, words: list[str]) -> None:
     verb, text = words[0], " ".join(words[:16])
     if re.match(r"prepare transaction |(commit|rollback) prepared |(commit|end|rollback|abort) .*and chain", text):
         found.refuse("PREPARE TRANSACTION, or an ending with PREPARED or AND CHAIN,")
@@ -149,7 +191,7 @@ def _read_control(found: Statement, words: list[str]) -> None:
         found.read_only = True if "read only" in text else False if "read write" in text else None
 
 
-def _read_settings(found: Statement, words: list[str], parameters: Any) -> None:
+def _read_settings(found: Facts, words: list[str], parameters: Any) -> None:
     if words[0] in ("set", "reset") and words[1:2] != ["constraints"]:
         match = re.match(r"(local )?(?:session )*(\S+(?: \. \S+)*)", " ".join(words[1:]))
         if match:
@@ -165,7 +207,7 @@ def _read_settings(found: Statement, words: list[str], parameters: Any) -> None:
                 (found.local_settings if given[2] in ("true", "t") else found.session_settings).append(given[0])
 
 
-def _read_locks(found: Statement, words: list[str], parameters: Any) -> None:
+def _read_locks(found: Facts, words: list[str], parameters: Any) -> None:
     for at, word in enumerate(words):
         if call := SESSION_LOCK.fullmatch(word):
             arguments = _arguments(words[at + 2 :])

@@ -1,9 +1,8 @@
 """In a request with a ticket, `django.db.connections` gives each thread a stand-in for one joined connection."""
 
 import functools
-import threading
-from collections.abc import AsyncIterator, Callable
-from contextlib import suppress
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from typing import Any, TypeVar
 
@@ -14,15 +13,21 @@ from django.core.handlers.wsgi import WSGIHandler
 from django.core.signals import request_finished
 from django.db import close_old_connections, connections
 from django.db.backends.signals import connection_created
+from django.db.models import QuerySet
 from django.http import HttpResponse
 
+from . import _django_private as private
 from . import _middleware
-from ._context import current_scope, follow_threads, outside, without_ticket
+from ._context import Outcome, outside, without_ticket
 from ._dbapi import StandIn
 from ._errors import NemconError, database_failure, failure_response
-from ._lease import Lease
-from ._scope import Scope, guard
+from ._lazy import replayed
+from ._loan import Loan
+from ._patch import method_of
+from ._scope import Scope, current_scope
 from ._source import Borrowed, Options, Source
+from ._threads import follow_threads
+from ._unjoined import check_unjoined
 
 __all__ = ["Middleware", "join"]
 
@@ -34,7 +39,15 @@ _sends_finished = ContextVar("nemcon_sends_finished", default=False)
 
 def join(ticket: str | None, work: Callable[[], T]) -> T:
     """Runs `work` as the ticket's part, for other transports."""
-    return _middleware.join(_enlisted(), ticket, work)
+
+    def run() -> T:
+        value = work()
+        if ticket is not None and isinstance(value, QuerySet):
+            # The query would otherwise run after the part, and miss its writes.
+            len(value)
+        return value
+
+    return _middleware.join(_enlisted(), ticket, run)
 
 
 class Middleware:
@@ -73,19 +86,19 @@ class Middleware:
     def _joined(self, request: Any, ticket: str | None) -> Any:
         scope = Scope(self._source)
         response: Any = None
+        body = b""
         try:
-            with scope.entered(ticket, lambda: response.status_code < 500):
+            with scope.entered(ticket, lambda: scope.accepts(response.status_code, body)):
                 try:
                     response = (async_to_sync(self._get_response) if self._is_async else self._get_response)(request)
-                    if response.streaming:
-                        _read_stream(scope, response)
+                    body = _read_stream(scope, response) if response.streaming else response.content
                 finally:
                     _send_finished(scope, request)
         except Exception:
             if scope.failure is None:
                 raise
-            headers, body = failure_response(scope.failure)
-            response = HttpResponse(body, status=500, headers=dict(headers))
+            status, headers, body = failure_response(scope.failure)
+            response = HttpResponse(body, status=status, headers=dict(headers))
         response.close = functools.partial(_close_response, response.close)
         return response
 
@@ -93,22 +106,30 @@ class Middleware:
 def _send_finished(scope: Scope, request: Any) -> None:
     """Receivers may write, so they have to run before PREPARE."""
     try:
-        type(request_finished).send(request_finished, ASGIHandler if isinstance(request, ASGIRequest) else WSGIHandler)
+        with _muting_finished(False):
+            request_finished.send(ASGIHandler if isinstance(request, ASGIRequest) else WSGIHandler)
     except Exception as error:
         scope.fail(database_failure("A receiver of request_finished", error))
 
 
-def _close_response(close: Callable[[], None]) -> None:
-    token = _sends_finished.set(True)
+@contextmanager
+def _muting_finished(mutes: bool) -> Iterator[None]:
+    token = _sends_finished.set(mutes)
     try:
-        close()
+        yield
     finally:
         _sends_finished.reset(token)
 
 
+def _close_response(close: Callable[[], None]) -> None:
+    with _muting_finished(True):
+        close()
+
+
 def _mute_second_finished() -> None:
     """Django sends the signal when it closes the response, and under ASGI also when the caller has gone."""
-    send, asend, handle = request_finished.send, request_finished.asend, ASGIHandler.handle
+    send = method_of(request_finished, "send")
+    asend = method_of(request_finished, "asend")
 
     def send_once(*args: Any, **kwargs: Any) -> Any:
         if not _sends_finished.get():
@@ -119,14 +140,12 @@ def _mute_second_finished() -> None:
     async def asend_once(*args: Any, **kwargs: Any) -> Any:
         return await (sync_to_async(send_once) if _sends_finished.get() else asend)(*args, **kwargs)
 
-    async def handle_marked(handler: Any, request: Any, *channels: Any) -> None:
-        token = _sends_finished.set(any(name.lower() == b"nemcon-ticket" for name, _ in request.get("headers", [])))
-        try:
-            await handle(handler, request, *channels)
-        finally:
-            _sends_finished.reset(token)
+    def has_ticket(request: Any) -> bool:
+        return any(name.lower() == b"nemcon-ticket" for name, _ in request.get("headers", []))
 
-    request_finished.send, request_finished.asend, ASGIHandler.handle = send_once, asend_once, handle_marked
+    request_finished.send = send_once
+    request_finished.asend = asend_once
+    private.around_asgi_requests(lambda request: _muting_finished(has_ticket(request)))
 
 
 async def _plain_async_chunks(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
@@ -138,7 +157,7 @@ async def _plain_async_chunks(chunks: AsyncIterator[bytes]) -> AsyncIterator[byt
         yield chunk
 
 
-def _read_stream(scope: Scope, response: Any) -> None:
+def _read_stream(scope: Scope, response: Any) -> bytes:
     """A generator may use the database, so it has to run before PREPARE."""
     chunks: list[bytes] = []
 
@@ -150,24 +169,19 @@ def _read_stream(scope: Scope, response: Any) -> None:
         async for chunk in response.streaming_content:
             hold(chunk)
 
-    async def replay() -> AsyncIterator[bytes]:
-        for chunk in chunks:
-            yield chunk
-
     if response.is_async:
         async_to_sync(read)()
-        response.streaming_content = replay()
-        return
+        response.streaming_content = replayed(chunks)
+        return b"".join(chunks)
     try:
         for chunk in response.streaming_content:
             hold(chunk)
     except Exception:
         # A generator's `finally` would otherwise run when it is collected, outside the scope.
-        for close in response._resource_closers:
-            with suppress(Exception):
-                close()
+        private.close_streams(response)
         raise
     response.streaming_content = chunks
+    return b"".join(chunks)
 
 
 class _AliasSource(Source):
@@ -179,7 +193,7 @@ class _AliasSource(Source):
         own = connections[self.alias]
         if own.vendor != "postgresql":
             raise NemconError("TICKET_REFUSED", f"nemcon.django needs PostgreSQL, and the database is {own.vendor}.")
-        if own.in_atomic_block:
+        if private.is_in_atomic_block(own):
             raise NemconError("TICKET_REFUSED", "A ticket can't join within atomic(). Put nemcon's middleware first.")
         try:
             was_autocommit = own.get_autocommit()
@@ -191,7 +205,7 @@ class _AliasSource(Source):
         # Code in `outside()` gets another connection meanwhile.
         del connections[self.alias]
 
-        def release() -> None:
+        def release() -> bool:
             with suppress(Exception):
                 connections[self.alias].close()
             connections[self.alias] = own
@@ -201,12 +215,17 @@ class _AliasSource(Source):
             except Exception:
                 with suppress(Exception):
                     own.close()
+                return False
+            return True
 
         takes_several = getattr(own.connection, "prepare_threshold", None) != 0
-        return Borrowed(own.connection, was_autocommit, release, takes_several, {"wrappers": own.execute_wrappers})
+        return Borrowed(
+            own.connection, was_autocommit, release, takes_several, {"wrappers": private.execute_wrappers(own)}
+        )
 
     def scalar(self, query: str) -> Any:
         own = connections[self.alias]
+        was_closed = own.connection is None
         try:
             with own.cursor() as cursor:
                 cursor.execute(query)
@@ -214,42 +233,37 @@ class _AliasSource(Source):
         except Exception:
             own.close()
             raise
+        finally:
+            if was_closed:
+                own.close()
 
-    def run_later(self, is_due: Callable[[], bool], job: Callable[[], None]) -> None:
-        def run() -> None:
+    def run_later(self, wait: Callable[[], Outcome], job: Callable[[Outcome], None]) -> None:
+        def run(outcome: Outcome) -> None:
             try:
-                if is_due():
-                    job()
+                job(outcome)
             finally:
                 connections.close_all()
 
-        threading.Thread(target=run, name="nemcon-after-commit", daemon=False).start()
+        super().run_later(wait, run)
 
 
 @functools.cache
 def _joined_class(backend: Any) -> Any:
-    class Joined(backend):  # type: ignore[misc]
+    class Joined(private.OverStandIn, backend):  # type: ignore[misc]
         """Django's own logic for atomic blocks runs unchanged, over a stand-in."""
 
         scope: Scope
 
         def connect(self) -> None:
-            self.connection = StandIn(Lease(self.scope))
-            self.autocommit = self.connection.autocommit
-            self.in_atomic_block = self.needs_rollback = self.closed_in_transaction = False
+            self.attach(StandIn(Loan(self.scope)))
             # Applications set the request's tenant here, which was not yet known at the join.
             connection_created.send(sender=backend, connection=self)
 
-        def _close(self) -> None:
-            self.connection.close()
+        def after_close(self) -> None:
             if not self.scope.is_open:
                 # Late work has used the thread's ordinary connection.
                 with outside():
                     connections[self.alias].close()
-
-        def chunked_cursor(self) -> Any:
-            # QuerySet.iterator() would declare a cursor WITH HOLD, which PostgreSQL can't prepare.
-            return self.cursor()
 
         def on_commit(self, func: Any, robust: bool = False) -> None:
             super().on_commit((lambda: self.scope.after_commit(func)) if callable(func) else func, robust)
@@ -259,6 +273,7 @@ def _joined_class(backend: Any) -> Any:
 
 @functools.cache
 def _enlisted() -> _AliasSource:
+    private.check()
     source = _AliasSource(**getattr(settings, "NEMCON", {}))
     handler = type(connections)
     ordinary = handler.__getitem__
@@ -272,12 +287,12 @@ def _enlisted() -> _AliasSource:
         if joined is None:
             joined = scope.per_thread.connection = _joined_class(own.__class__)(own.settings_dict, alias)
             joined.scope = scope
-            joined.execute_wrappers = list(scope.part.database.info["wrappers"])
+            private.execute_wrappers(joined).extend(scope.part.route.database.info["wrappers"])
         return joined
 
     def watch(connection: Any, **_: Any) -> None:
-        if _check not in connection.execute_wrappers:
-            connection.execute_wrappers.insert(0, _check)
+        if _check not in private.execute_wrappers(connection):
+            private.execute_wrappers(connection).insert(0, _check)
 
     handler.__getitem__ = choose
     connection_created.connect(watch, weak=False)
@@ -291,5 +306,6 @@ def _enlisted() -> _AliasSource:
 def _check(execute: Any, sql: Any, parameters: Any, many: bool, context: Any) -> Any:
     source, connection = _enlisted(), context["connection"]
     if not isinstance(connection.connection, StandIn):
-        guard(source if connection.alias == source.alias else None, sql, connection.connection)
+        enlisted = source if connection.alias == source.alias else None
+        check_unjoined(enlisted, sql, connection.connection, connection.vendor == "postgresql")
     return execute(sql, parameters, many, context)

@@ -7,18 +7,25 @@ import functools
 from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
+from contextvars import copy_context
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from sqlalchemy import Engine, NullPool, SingletonThreadPool, StaticPool, event, exc, util
+from sqlalchemy import Engine, NullPool, SingletonThreadPool, StaticPool, event, exc
 
 from . import _middleware
-from ._context import current_scope, follow_threads, within, without_ticket
+from . import _sqlalchemy_private as private
+from ._context import Outcome, after_decision, set_rollback_only, transaction_id, within, without_ticket
 from ._dbapi import Cursor, StandIn
 from ._errors import NemconError
-from ._lease import Lease
-from ._middleware import AsgiApp, WsgiApp
-from ._scope import Scope, guard
+from ._lazy import evaluated_async
+from ._loan import Loan
+from ._middleware import WsgiApp
+from ._patch import method_of
+from ._response import Response
+from ._scope import Scope, current_scope
 from ._source import Borrowed, Isolation, Options, Source
+from ._threads import follow_threads
+from ._unjoined import check_unjoined
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncEngine
@@ -39,25 +46,34 @@ def enlist(
     isolation: Isolation | None = None,
     independent_calls: bool = False,
     wait_s: float = Options.wait_s,
+    guard: bool = True,
+    rollback_if: Callable[[Response], bool] | None = None,
 ) -> Service:
     """Lets requests with a ticket run all their statements on this engine in their caller's transaction."""
-    options = Options(required, strict, isolation, independent_calls, wait_s)
+    options = Options(required, strict, isolation, independent_calls, wait_s, guard, rollback_if)
     engine = engine if isinstance(engine, Engine) else engine.sync_engine
+    private.check(engine)
     source = _source_of(engine.dialect) or _EngineSource(engine, options)
     if source.options != options:
         raise NemconError("INVALID_REQUEST", "This engine is already enlisted with other options.")
     follow_threads()
-    _guard_all_engines()
+    _watch_all_engines()
     return Service(source)
 
 
 class Service:
+    after_decision = staticmethod(after_decision)
+    set_rollback_only = staticmethod(set_rollback_only)
+    transaction_id = staticmethod(transaction_id)
+
     def __init__(self, source: Source) -> None:
         self._source = source
+        # Wraps an ASGI application. Starlette and FastAPI take it in `add_middleware`.
+        self.asgi = _middleware.asgi_class(source, _entered)
 
-    def asgi(self, app: AsgiApp) -> AsgiApp:
-        """Wraps an ASGI application. Starlette and FastAPI take this method in `add_middleware`."""
-        return _middleware.asgi(self._source, _entered, app)
+    async def drain(self) -> None:
+        """Waits for the work that follows decisions. The ASGI middleware does so when its server shuts down."""
+        await self._source.drain()
 
     def wsgi(self, app: WsgiApp) -> WsgiApp:
         self._require_sync("asgi")
@@ -75,7 +91,8 @@ class Service:
         scope = Scope(self._source)
         with scope.reporting():
             async with _entered(scope, ticket, lambda: True):
-                return await work()
+                value: T = await evaluated_async(await work())
+                return value
 
     def _require_sync(self, other: str) -> None:
         if self._source.is_async:
@@ -89,7 +106,7 @@ async def _entered(scope: Scope, ticket: str | None, prepares: Callable[[], bool
     thread = ThreadPoolExecutor(1, "nemcon")
 
     async def run(step: Callable[[], None]) -> None:
-        await (util.greenlet_spawn(step) if scope.source.is_async else asyncio.wrap_future(thread.submit(step)))
+        await (private.in_greenlet(step) if scope.source.is_async else asyncio.wrap_future(thread.submit(step)))
 
     async def close() -> None:
         with suppress(NemconError):
@@ -123,10 +140,11 @@ def _source_of(dialect: Any) -> Source | None:
 
 
 @functools.cache
-def _guard_all_engines() -> None:
+def _watch_all_engines() -> None:
     def check(cursor: Any, statement: str, *rest: Any) -> None:
         if not isinstance(cursor, Cursor):
-            guard(_source_of(getattr(rest[-1], "dialect", None)), statement, None)
+            dialect = getattr(rest[-1], "dialect", None)
+            check_unjoined(_source_of(dialect), statement, None, getattr(dialect, "name", None) == "postgresql")
 
     for name in ("do_execute", "do_executemany", "do_execute_no_params"):
         event.listen(Engine, name, check)
@@ -142,21 +160,19 @@ class _EngineSource(Source):
         self.placeholder = "$1" if dialect.driver == "asyncpg" else "%s"
         self._stand_ins = NullPool(self._stand_in, dialect=dialect)
         # Applications set a tenant or a role in these events.
-        event.listen(self._stand_ins, "checkout", lambda *given: engine.pool.dispatch.checkout(*given))
+        event.listen(self._stand_ins, "checkout", lambda *given: private.listeners(engine.pool, "checkout")(*given))
         event.listen(self._stand_ins, "checkin", self._on_checkin)
         event.listen(self._stand_ins, "connect", self._on_connect)
         self._wrap_pool()
         event.listen(engine, "engine_disposed", lambda _: self._wrap_pool())
         if dialect.name == "postgresql":
-            _redirect(dialect, "set_isolation_level", _set_isolation)
-            _redirect(dialect, "set_readonly", lambda lease, value: setattr(lease, "read_only", bool(value)))
-            _redirect(dialect, "set_deferrable", lambda lease, value: None)
-            is_disconnect = dialect.is_disconnect
+            private.intercept_modes(dialect, _set_mode)
+            is_disconnect = method_of(dialect, "is_disconnect")
             dialect.is_disconnect = lambda error, connection, cursor: is_disconnect(error, _real(connection), cursor)
 
     def _wrap_pool(self) -> None:
         pool: Any = self._engine.pool
-        connect = pool.connect
+        connect = method_of(pool, "connect")
 
         def lend() -> Any:
             scope = current_scope()
@@ -172,25 +188,25 @@ class _EngineSource(Source):
     def _stand_in(self, rec: Any) -> Any:
         scope = current_scope()
         assert scope is not None
-        lease = Lease(scope)
-        rec.info.update(lease.share.info)
-        return StandIn(lease)
+        loan = Loan(scope)
+        rec.info.update(loan.share.info)
+        return StandIn(loan)
 
     def _on_connect(self, stand_in: Any, record: Any) -> None:
         """With NullPool each checkout connects, so the application's listeners may depend on the request."""
         if isinstance(self._engine.pool, NullPool):
-            for listener in self._engine.pool.dispatch.connect:
+            for listener in private.listeners(self._engine.pool, "connect"):
                 if not getattr(listener, "__module__", "").startswith("sqlalchemy."):
                     listener(stand_in, record)
 
     def _on_checkin(self, stand_in: Any, record: Any) -> None:
         pool = self._engine.pool
-        pool.dispatch.checkin(stand_in, record)
+        private.listeners(pool, "checkin")(stand_in, record)
         # A connection that is invalidated, closed or reset passes nothing on.
-        if stand_in is not None and not isinstance(pool, NullPool) and not pool.dispatch.reset:
-            lease = stand_in.lease
-            lease.share.info = dict(record.info)
-            lease.scope.part.session.returned.append(lease.share)
+        if stand_in is not None and not isinstance(pool, NullPool) and not private.listeners(pool, "reset"):
+            loan = stand_in.loan
+            loan.share.info = dict(record.info)
+            loan.scope.part.route.session.returned.append(loan.share)
 
     def borrow(self) -> Borrowed:
         dialect = self._engine.dialect
@@ -211,15 +227,20 @@ class _EngineSource(Source):
             level: Any = dialect.default_isolation_level
             connection.execution_options(isolation_level="READ COMMITTED" if level == "AUTOCOMMIT" else level)
 
-        def release() -> None:
+        def release() -> bool:
             try:
                 real.rollback()
                 # The rollback of a lost asyncpg connection raises nothing.
-                if dialect.driver == "asyncpg" and real.driver_connection.is_closed():
-                    connection.invalidate()
+                is_alive = dialect.driver != "asyncpg" or not real.driver_connection.is_closed()
             except Exception:
+                is_alive = False
+            if not is_alive:
+                # SQLAlchemy renews its whole pool only when one of its own statements finds a connection lost.
+                with suppress(Exception):
+                    connection.exec_driver_sql("SELECT 1")
                 connection.invalidate()
             connection.close()
+            return is_alive
 
         # Neither asyncpg nor psycopg can prepare a text with several statements.
         threshold = getattr(connection.connection.driver_connection, "prepare_threshold", None)
@@ -232,39 +253,39 @@ class _EngineSource(Source):
 
     def sleep(self, seconds: float) -> None:
         if self.is_async:
-            util.await_only(asyncio.sleep(seconds))
+            private.block_on(asyncio.sleep(seconds))
         else:
             super().sleep(seconds)
 
-    def run_later(self, is_due: Callable[[], bool], job: Callable[[], None]) -> None:
+    def run_later(self, wait: Callable[[], Outcome], job: Callable[[Outcome], None]) -> None:
         async def run() -> None:
-            if await util.greenlet_spawn(is_due):
-                await asyncio.to_thread(job)
+            # The threads of a shared executor may all be waiting for a lock that this job releases.
+            thread = ThreadPoolExecutor(1, "nemcon-after-decision")
+            try:
+                await asyncio.wrap_future(thread.submit(copy_context().run, job, await private.in_greenlet(wait)))
+            finally:
+                thread.shutdown(wait=False)
+                self.pending.discard(job)
 
         if self.is_async:
+            self.pending.add(job)
             _spawn(run())
         else:
-            super().run_later(is_due, job)
-
-
-def _redirect(dialect: Any, method: str, on_lease: Callable[[Lease, Any], None]) -> None:
-    """Each driver sets a transaction's modes in its own way, so they are taken from the dialect."""
-    original = getattr(dialect, method)
-
-    def choose(connection: Any, value: Any) -> None:
-        if isinstance(connection, StandIn):
-            on_lease(connection.lease, value)
-        else:
-            original(connection, value)
-
-    setattr(dialect, method, choose)
+            super().run_later(wait, job)
 
 
 def _real(pooled: Any) -> Any:
     connection = getattr(pooled, "dbapi_connection", pooled)
-    return connection.lease.connection() if isinstance(connection, StandIn) else pooled
+    return connection.loan.connection() if isinstance(connection, StandIn) else pooled
 
 
-def _set_isolation(lease: Lease, level: str) -> None:
-    lease.autocommit = level == "AUTOCOMMIT"
-    lease.isolation = None if lease.autocommit else level.lower()
+def _set_mode(connection: Any, mode: str, value: Any) -> bool:
+    if not isinstance(connection, StandIn):
+        return False
+    loan = connection.loan
+    if mode == "isolation_level":
+        loan.autocommit = value == "AUTOCOMMIT"
+        loan.isolation = None if loan.autocommit else value.lower()
+    elif mode == "readonly":
+        loan.read_only = bool(value)
+    return True

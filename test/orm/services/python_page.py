@@ -1,9 +1,12 @@
 """The examples of docs/use/python.md. pytest runs them beside the package's own tests."""
 import os
+import threading
 import fastapi, flask, sqlalchemy
 import nemcon
 import stacks
 from django.conf import settings
+
+lamp = threading.Lock()
 
 def enlisted(url):
     engine = sqlalchemy.create_engine(url.replace("postgres:", "postgresql+psycopg:"))
@@ -46,3 +49,23 @@ def test_a_join_through_the_sidecar():
 
     nemcon.transact(lambda tx: tx.on("stock").invite(callee))
     assert stacks.sold() == ["lamp"]
+
+def test_a_lock_outside_the_database_lasts_until_the_decision():
+    lock_for = {"lamp": lamp}.get
+    # PAGE: class Hold
+
+    def buy():
+        for _ in range(2):
+            with locked("lamp"):
+                (count,) = stack.auto("SELECT count(*) FROM sale")
+                stack.auto(stacks.sell(count))
+
+    def start_plain_buyer():
+        assert lamp.locked()
+        buyers.append(stacks.Stack().start(lambda: stack.call(buy)))
+
+    buyers = []
+    for stack in (stacks.Alchemy("psycopg"), stacks.Django("wsgi")):
+        for commits, rows in ((True, "0123"), (False, "01")):
+            assert stack.order(buy, commits=commits, then=start_plain_buyer)[0] == 200
+            assert (buyers.pop()()[0], stacks.sold(), lamp.locked()) == (200, [*rows], False)

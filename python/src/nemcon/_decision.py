@@ -1,0 +1,72 @@
+"""Waits until the caller's decision is applied in this service's database, and runs the work that follows it."""
+
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+
+from ._context import Outcome, outside, run_after_decision
+from ._source import Source
+from ._warnings import log, warn
+
+DELAYED_S = 60.0
+
+
+class Decision:
+    def __init__(self, source: Source) -> None:
+        self._source = source
+        self._is_closed = False
+        self._prepared: int | None = None
+        self._outcome: Outcome | None = None
+        self._works: list[Callable[[Outcome], object]] = []
+        self._commit_hooks: list[Callable[[], object]] = []
+        self._lock = threading.Lock()
+
+    def close(self, prepared: int | None) -> None:
+        """`prepared` is the database's number of the part, or None if the part has rolled back."""
+        self._prepared = prepared
+        self._is_closed = True
+
+    def after_decision(self, work: Callable[[Outcome], object]) -> None:
+        with self._lock:
+            self._works.append(work)
+        self.start_work()
+
+    def after_commit(self, hook: Callable[[], object]) -> None:
+        with self._lock:
+            self._commit_hooks.append(hook)
+        self.start_work()
+
+    def start_work(self) -> None:
+        if not self._is_closed:
+            return
+        with self._lock:
+            works, self._works = self._works, []
+            hooks, self._commit_hooks = self._commit_hooks, []
+        if works or hooks:
+            with outside():
+                self._source.run_later(self.wait, lambda outcome: _run(outcome, works, hooks))
+
+    def wait(self) -> Outcome:
+        """Outlasts any outage, since the prepared transaction does. It holds no connection between its queries."""
+        if self._prepared is None:
+            return "aborted"
+        attempts = self._source.attempts(first_pause_s=0.005, longest_pause_s=0.25)
+        while self._outcome is None:
+            if next(attempts) > DELAYED_S:
+                warn("NEMCON_DECISION_DELAYED", "Work has waited over a minute for a decision, and goes on waiting.")
+            with suppress(Exception), outside():
+                status = self._source.scalar(f"SELECT txid_status({self._prepared})")
+                if status in ("committed", "aborted"):
+                    self._outcome = status
+        return self._outcome
+
+
+def _run(outcome: Outcome, works: list[Callable[[Outcome], object]], hooks: list[Callable[[], object]]) -> None:
+    """The works come first, since they release locks that a hook may take."""
+    for work in works:
+        run_after_decision(work, outcome)
+    for hook in hooks if outcome == "committed" else []:
+        try:
+            hook()
+        except Exception:
+            log.exception("An after-commit hook has failed.")

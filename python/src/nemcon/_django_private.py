@@ -1,0 +1,74 @@
+"""The members of Django that its manual does not promise. Most would fail silently, so they are checked at start-up."""
+
+import functools
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+import django
+from django.core.handlers.asgi import ASGIHandler
+from django.db.backends.dummy.base import DatabaseWrapper
+from django.http import StreamingHttpResponse
+
+from ._patch import require_members
+
+TESTED = "5.2.x"
+METHODS = ("connect", "_close", "chunked_cursor", "on_commit")
+STATE = ("autocommit", "in_atomic_block", "needs_rollback", "closed_in_transaction", "execute_wrappers")
+
+
+def check() -> None:
+    members = dict.fromkeys([f"DatabaseWrapper.{name}" for name in METHODS + STATE], DatabaseWrapper({}))
+    members["HttpResponse._resource_closers"] = StreamingHttpResponse()
+    members["ASGIHandler.handle"] = ASGIHandler
+    require_members(f"Django {django.__version__}", TESTED, members)
+
+
+def close_streams(response: Any) -> None:
+    """Unlike `response.close`, this does not send request_finished."""
+    for close in response._resource_closers:
+        with suppress(Exception):
+            close()
+
+
+def around_asgi_requests(context: Callable[[Any], Any]) -> None:
+    """Runs all of each request in `context(request)`, also what Django does outside its middleware."""
+    handle = ASGIHandler.handle
+
+    @functools.wraps(handle)
+    async def handle_within(handler: Any, request: Any, *args: Any, **kwargs: Any) -> None:
+        with context(request):
+            await handle(handler, request, *args, **kwargs)
+
+    ASGIHandler.handle = handle_within
+
+
+def execute_wrappers(connection: Any) -> list[Any]:
+    wrappers: list[Any] = connection.execute_wrappers
+    return wrappers
+
+
+def is_in_atomic_block(connection: Any) -> bool:
+    return bool(connection.in_atomic_block)
+
+
+class OverStandIn:
+    """Precedes a backend's DatabaseWrapper among the bases of a class whose `connection` is a stand-in."""
+
+    cursor: Callable[[], Any]
+
+    def after_close(self) -> None:
+        raise NotImplementedError
+
+    def attach(self, stand_in: Any) -> None:
+        self.connection = stand_in
+        self.autocommit = stand_in.autocommit
+        self.in_atomic_block = self.needs_rollback = self.closed_in_transaction = False
+
+    def _close(self) -> None:
+        self.connection.close()
+        self.after_close()
+
+    def chunked_cursor(self) -> Any:
+        # QuerySet.iterator() would declare a cursor WITH HOLD, which PostgreSQL can't prepare.
+        return self.cursor()

@@ -1,0 +1,104 @@
+"""How a part reaches its database: the service's own connection, with its join, its savepoints and its PREPARE."""
+
+import re
+
+from ._errors import NemconError, UnknownTicket, database_failure, sql_state
+from ._other_parts import OtherParts
+from ._session import Session
+from ._source import Borrowed, Source
+
+# Objects with an oid below 16384 are PostgreSQL's own. A function with BEGIN ATOMIC has no prosrc.
+JOIN = """SELECT nemcon.join({}), txid_current(), current_setting('transaction_isolation'),
+  (SELECT string_agg(DISTINCT connamespace::regnamespace || '.' || quote_ident(conname), ', ') FROM pg_constraint
+    WHERE condeferrable AND NOT condeferred AND has_schema_privilege(connamespace, 'USAGE')
+      AND NOT pg_is_other_temp_schema(connamespace)),
+  (SELECT string_agg(code, ';') FROM pg_proc, coalesce(nullif(prosrc, ''), pg_get_functiondef(oid)) code
+    WHERE oid >= 16384 AND pronamespace <> 'nemcon'::regnamespace
+      AND code ~* 'set_config|advisory_lock|set[[:space:]]')"""
+
+# A ticket's row stays visible until its part commits.
+IS_KNOWN = """SELECT EXISTS (SELECT FROM nemcon.tickets
+  WHERE starts_with(hash, encode(sha256(convert_to({}, 'UTF8')), 'hex')))"""
+
+SAVEPOINT = "SAVEPOINT nemcon_local"
+RELEASE = "RELEASE nemcon_local"
+READ_ONLY = "SET TRANSACTION READ ONLY"
+OWN_LOCKS = "pg_locks WHERE pid = pg_backend_pid()"
+
+REFUSALS = {
+    "NC001": "This ticket is in use, used, over, or not for this database.",
+    "NC002": "The service must connect with the role of its database's participant.",
+    "NC003": "The connection was within a savepoint.",
+    "3F000": "This database has no participant. Start one, which creates nemcon.join.",
+    "42883": "This database has no nemcon.join. Run nemcon doctor --database ADDRESS.",
+    "42501": "This role may not run nemcon.join. Use the role of the database's participant.",
+}
+
+
+class Route:
+    def __init__(self, source: Source, database: Borrowed, ticket: str) -> None:
+        self.database = database
+        self._others: OtherParts | None = None
+        try:
+            if source.options.isolation:
+                database.run(f"SET TRANSACTION ISOLATION LEVEL {source.options.isolation}")
+            joined = database.row(JOIN.format(source.placeholder), ticket)
+            self._last, self.number, self.isolation, immediate, functions = joined
+            name = re.search(r"PREPARE TRANSACTION '(.*/)\d+'", self._last)
+            if name and not source.options.independent_calls:
+                self._others = OtherParts(database, name[1])
+        except Exception as error:
+            if sql_state(error) == "NC001" and not _is_known(source, database, ticket):
+                raise UnknownTicket("TICKET_REFUSED", REFUSALS["NC001"]) from None
+            if sql_state(error) in REFUSALS:
+                raise NemconError("TICKET_REFUSED", REFUSALS[sql_state(error)]) from None
+            raise database_failure("The join", error) from error
+        if not self._last.startswith("SET CONSTRAINTS"):
+            # The trigger of earlier participants takes a check of deferred constraints for a COMMIT.
+            raise NemconError("TICKET_REFUSED", "This database's participant must be nemcon 0.11.0 or later.")
+        self.session = Session(database, functions or "")
+        # These statements do what COMMIT does to deferred constraints, and then give each its declared mode again.
+        self.constraint_check = ["SET CONSTRAINTS ALL IMMEDIATE", "SET CONSTRAINTS ALL DEFERRED"]
+        self.constraint_modes = [f"SET CONSTRAINTS {immediate} IMMEDIATE"] if immediate else []
+
+    def savepoint_has_written(self) -> bool:
+        """A savepoint gets a transaction id, and a lock on that, when it first changes or locks a row."""
+        return bool(self.database.row(f"SELECT count(*) > 1 FROM {OWN_LOCKS} AND locktype = 'transactionid'")[0])
+
+    def is_usable(self) -> bool:
+        """Whether an error has left the transaction intact. asyncpg gives its own errors a SQLSTATE too."""
+        try:
+            self.database.run("SELECT 1")
+        except Exception as error:
+            if sql_state(error) != "25P02":
+                raise
+            return False
+        return True
+
+    def release(self, *first: str) -> None:
+        self.database.run(*first, RELEASE)
+
+    def roll_back(self) -> None:
+        self.release("ROLLBACK TO nemcon_local")
+        # A statement may have failed for lack of an earlier part's rows.
+        self.check_earlier_parts()
+
+    def check_earlier_parts(self) -> None:
+        if self._others is not None:
+            self._others.check_earlier()
+
+    def prepare(self, may_have_invited: bool) -> None:
+        self.check_earlier_parts()
+        if may_have_invited and self._others is not None:
+            self._others.check_nested()
+        try:
+            self.database.run(*self.session.before_prepare, *self._last.split("; "))
+        except Exception as error:
+            hint = ", which refuses NOTIFY, temporary tables and WITH HOLD," if sql_state(error) == "0A000" else ""
+            raise database_failure(f"PREPARE TRANSACTION{hint}", error) from error
+
+
+def _is_known(source: Source, database: Borrowed, ticket: str) -> bool:
+    """A repeated request has a real ticket. It needs a 5xx, or its caller might commit what the first one prepared."""
+    database.connection.rollback()
+    return bool(database.row(IS_KNOWN.format(source.placeholder), ticket)[0])

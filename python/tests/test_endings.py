@@ -1,0 +1,262 @@
+"""How a request ends: rollbacks on demand, refused tickets, lazy results, and work after the decision."""
+
+import asyncio
+import gzip
+import itertools
+import json
+import logging
+import queue
+import threading
+import time
+from collections.abc import AsyncIterator, Iterator
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+import pytest
+from django import db
+from sqlalchemy import NullPool, event, text
+from sqlalchemy.ext.asyncio import create_async_engine
+from stacks import NEVER_S, Alchemy, Django, Regret, Stack, admin, alias, sell, sold, url_for
+
+import nemcon
+from nemcon._response import response_of
+from nemcon._warnings import warn
+from nemcon.sqlalchemy import enlist
+
+FAILED = {"data": None, "errors": [{"message": "sold out"}]}
+
+
+def test_a_handler_marks_its_request_for_rollback(stack: Stack) -> None:
+    def handler() -> str:
+        nemcon.set_rollback_only()
+        stack.auto(sell("a"))
+        return "own"
+
+    assert (stack.order(handler), sold()) == ((200, '"own"'), [])
+    assert (stack.call(handler), sold()) == ((200, '"own"'), ["a"])
+
+
+def test_join_raises_after_set_rollback_only(sync_api: Alchemy) -> None:
+    def call(ticket: str) -> None:
+        with pytest.raises(nemcon.NemconError, match="NOT_ACTIVE"):
+            sync_api.service.join(ticket, sync_api.service.set_rollback_only)
+
+    with pytest.raises(nemcon.TransactionAborted):
+        nemcon.transact(lambda tx: tx.on("stock").invite(call))
+
+
+def test_graphql_errors_are_warned_of_or_rolled_back(stack: Stack, caplog: pytest.LogCaptureFixture) -> None:
+    def handler(result: object) -> object:
+        stack.auto(sell("a"))
+        return result
+
+    assert (stack.order(partial(handler, FAILED))[0], sold()) == (200, ["a"])
+    assert "rollback_if=nemcon.has_graphql_errors" in caplog.text
+    stack.configure(rollback_if=nemcon.has_graphql_errors)
+    for result in (FAILED, iter(json.dumps(FAILED).partition("rr"))):
+        assert (stack.order(partial(handler, result)), sold()) == ((200, json.dumps(FAILED)), [])
+    stack.keeps_meaning(partial(handler, {"data": FAILED}), ["a"])
+    stack.configure(rollback_if=lambda _: 1 / 0)
+    assert (stack.order(partial(handler, None))[0], sold()) == (500, [])
+
+
+def test_what_counts_as_graphql_errors() -> None:
+    assert nemcon.has_graphql_errors(response_of(200, gzip.compress(json.dumps([1, FAILED]).encode())))
+    for body in [b"", b'\xff"errors"', b'{"errors": []}', b'{"errors": 1}', b'{"errors": ["message", {}]}']:
+        assert not nemcon.has_graphql_errors(response_of(200, body))
+
+
+def test_a_made_up_ticket_reveals_nothing_and_logs_no_error(stack: Stack, caplog: pytest.LogCaptureFixture) -> None:
+    for ticket in ["echo", "echo.1~" + "a" * 22]:
+        status, failure = stack.call(lambda: None, ticket)
+        assert (status, "echo" in failure) == (400, False)
+    assert [each for each in caplog.records if each.levelno >= logging.ERROR] == []
+
+
+def test_a_repeated_request_is_a_failed_call(stack: Stack) -> None:
+    def twice(ticket: str) -> list[int]:
+        return [stack.call(lambda: None, ticket)[0] for _ in range(2)]
+
+    assert nemcon.transact(lambda tx: tx.on("stock").invite(twice)) == [200, 500]
+
+
+def test_a_caller_learns_why_its_ticket_was_refused(sync_api: Alchemy) -> None:
+    with pytest.raises(nemcon.TransactionAborted, match="400: TICKET_REFUSED"):
+        nemcon.transact(lambda tx: tx.on("orders").fetch(sync_api.request(lambda: None)))
+
+
+def test_a_write_in_transact_that_does_not_join_is_named(sync_api: Alchemy, caplog: pytest.LogCaptureFixture) -> None:
+    def as_advised(tx: nemcon.Transaction) -> Any:
+        sync_api.auto("TABLE sale")
+        with nemcon.outside():
+            sync_api.auto(sell("a"))
+        tx.on("stock").invite(lambda ticket: sync_api.service.join(ticket, lambda: sync_api.auto(sell("b"))))
+        return nemcon.bind(sync_api.auto)
+
+    nemcon.transact(as_advised)(sell("c"))
+    assert "NEMCON_" not in caplog.text
+    nemcon.transact(lambda _: sync_api.auto(sell("d")))
+    assert "NEMCON_CLIENT_TRANSACT: A write" in caplog.text
+    nemcon.transact(lambda _: nemcon.after_decision(str))
+    assert "NEMCON_CLIENT_TRANSACT: after_decision" in caplog.text
+    sync_api.configure(strict=True)
+    with nemcon.outside(), pytest.raises(nemcon.NemconError, match=r"service\.join"):
+        nemcon.transact(lambda _: sync_api.auto(sell("e")))
+    assert sold() == [*"abcd"]
+
+
+def test_lazy_results_join(sync_api: Alchemy) -> None:
+    async def coroutine() -> Any:
+        return sync_api.auto(sell("a"))
+
+    async def stream() -> AsyncIterator[Any]:
+        yield sync_api.auto(sell("b"))
+
+    def work(commits: bool, tx: nemcon.Transaction) -> None:
+        async def joined(lazy: Any) -> Any:
+            return await sync_api.service.join_async(tx.on("stock").invite(str), lambda: asyncio.sleep(0, lazy))
+
+        async def consume() -> None:
+            assert await (await joined(coroutine())) == []
+            assert [each async for each in await joined(stream())] == [[]]
+            assert list(await joined(sync_api.auto(sell(id)) for id in "c")) == [[]]
+
+        asyncio.run(consume())
+        assert list(sync_api.service.join(tx.on("stock").invite(str), lambda: map(sync_api.auto, [sell("d")]))) == [[]]
+        if not commits:
+            raise Regret
+
+    for commits in (False, True):
+        with suppress(Regret):
+            nemcon.transact(partial(work, commits))
+        assert sold() == ([*"abcd"] if commits else [])
+
+
+def test_after_decision_runs_once_with_the_outcome(stack: Stack, caplog: pytest.LogCaptureFixture) -> None:
+    seen: queue.Queue[object] = queue.Queue()
+
+    def handler(status: int = 200) -> int:
+        stack.auto(sell("a"))
+        nemcon.after_decision(lambda _: 1 / 0)
+        nemcon.after_decision(
+            lambda outcome: seen.put((outcome, admin.execute("TABLE sale").rowcount, nemcon.transaction_id()))
+        )
+        return status
+
+    stack.order(handler, commits=False)
+    assert seen.get(timeout=NEVER_S) == ("aborted", 0, None)
+    stack.order(partial(handler, 500))
+    assert seen.get(timeout=NEVER_S) == ("aborted", 0, None)
+    stack.order(handler)
+    assert (seen.get(timeout=NEVER_S), sold()) == (("committed", 1, None), ["a"])
+    assert (stack.call(handler)[0], seen.get_nowait(), seen.empty()) == (200, ("committed", 1, None), True)
+    assert "NEMCON_AFTER_DECISION" in caplog.text
+
+
+def test_work_that_waits_for_a_decision_holds_no_connection(site: Django, monkeypatch: pytest.MonkeyPatch) -> None:
+    ran = threading.Event()
+
+    def use_pool() -> None:
+        while db.connection.pool.get_stats()["requests_num"] < 2:
+            time.sleep(0.001)
+        assert site.call(lambda: site.auto("SELECT 1")) == (200, "[1]")
+
+    monkeypatch.setitem(alias, "OPTIONS", {"pool": {"min_size": 1, "max_size": 1}})
+    try:
+        site.order(lambda: db.transaction.on_commit(ran.set), then=use_pool)
+        site.wait(ran)
+    finally:
+        db.connection.close_pool()
+
+
+def test_work_outlasts_an_outage_of_hours(monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
+    stack = Alchemy("psycopg", poolclass=NullPool)
+    ran = threading.Event()
+    failures = iter(range(3))
+
+    def refuse(*_: Any) -> None:
+        if next(failures, None) is not None:
+            raise ConnectionRefusedError
+
+    def hours(**_: float) -> Iterator[float]:
+        return itertools.count(0, 3600)
+
+    def handler() -> None:
+        nemcon.after_commit(ran.set)
+        event.listen(stack.engine, "do_connect", refuse)
+
+    monkeypatch.setattr(stack.source, "attempts", hours)
+    stack.order(handler)
+    stack.wait(ran)
+    assert "NEMCON_DECISION_DELAYED" in caplog.text
+
+
+@pytest.mark.parametrize("kind", ["hook", "task"])
+def test_a_shutdown_waits_for_late_work(kind: str) -> None:
+    engine = create_async_engine(url_for("asyncpg"))
+    service = enlist(engine, wait_s=NEVER_S)
+    is_stopping = threading.Event()
+    answered = asyncio.Event()
+
+    async def late() -> None:
+        await answered.wait()
+        async with engine.begin() as connection:
+            await connection.execute(text(sell("a")))
+
+    async def work() -> Any:
+        if kind == "task":
+            return asyncio.create_task(late())
+        return service.after_decision(lambda _: admin.execute(sell("a")))
+
+    async def app(_: Any, receive: Any, __: Any) -> None:
+        await receive()
+        await engine.dispose()
+
+    async def shut_down() -> Any:
+        is_stopping.set()
+        return {"type": "lifespan.shutdown"}
+
+    async def serve(ticket: str) -> None:
+        await service.join_async(ticket, work)
+        answered.set()
+        await asyncio.sleep(0)
+        await service.asgi(app)({"type": "lifespan"}, shut_down, None)
+
+    def call(ticket: str) -> Any:
+        server = Stack().start(lambda: asyncio.run(serve(ticket)))
+        Stack().wait(is_stopping)
+        return server
+
+    assert (nemcon.transact(lambda tx: tx.on("stock").invite(call))(), sold()) == (None, ["a"])
+
+
+@pytest.mark.parametrize("driver", ["psycopg", "psycopg2", "asyncpg"])
+def test_a_pool_whose_connections_have_died_costs_no_request(driver: str) -> None:
+    stack = Alchemy(driver)
+
+    def fill(count: int = 3) -> Any:
+        with stack.transaction() as run:
+            return run("SELECT pg_backend_pid()") + (fill(count - 1) if count > 1 else [])
+
+    for pid in json.loads(stack.call(fill)[1]):
+        admin.execute(f"SELECT pg_terminate_backend({pid}, {int(NEVER_S * 1000)})")
+    assert (stack.order(lambda: stack.auto(sell("a")))[0], sold()) == (200, ["a"])
+
+
+def test_warnings_are_limited_for_each_code_and_minute(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    class Clock:
+        now = 100.0
+
+        def monotonic(self) -> float:
+            return self.now
+
+    clock = Clock()
+    monkeypatch.setattr("nemcon._warnings.time", clock)
+    for clock.now in (100, 159, 160):
+        for number in range(30):
+            warn("FREQUENT", str(number // 2))
+        warn("RARE", "0")
+    assert caplog.messages == [*(f"FREQUENT: {number}" for number in range(10)), "RARE: 0"] * 2
