@@ -115,7 +115,10 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
         expect
           .soft([...(await order(post(path))), await sold()], path)
           .toEqual([expect.stringContaining(cause), "aborted", []]);
-      expect([await post("plain")("made up"), await sold()]).toEqual([expect.stringContaining("TICKET_REFUSED"), []]);
+      expect([await post("plain")("made up"), await sold()]).toEqual([
+        expect.stringContaining("400 TICKET_REFUSED"),
+        [],
+      ]);
     },
   );
 

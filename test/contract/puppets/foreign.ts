@@ -1,0 +1,31 @@
+/** The puppets in Python and Java. Each function builds its program in an empty folder. */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { programOf } from "../../orm/service.ts";
+import { javaOrms, pythonOrms, type CommandLine } from "../../support/orms.ts";
+import { examplesOf } from "../../system/manual/page.ts";
+
+interface Program {
+  readonly command: CommandLine;
+  readonly env?: Record<string, string>;
+}
+
+const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
+
+async function inPython(file: string): Promise<Program> {
+  return { command: [...(await pythonOrms()), "-B", pathOf(file)], env: { PYTHONPATH: pathOf("../../../python/src") } };
+}
+
+async function spring(folder: string): Promise<Program> {
+  const take = (words: string) => examplesOf("docs/use/recipes.md").find((example) => example.includes(words))!;
+  writeFileSync(join(folder, "Puppet.java"), programOf("../../contract/puppets/Puppet.java", take));
+  return { command: [...(await javaOrms(folder, ["-d", ".", "Puppet.java"])), "contract.Puppet"] };
+}
+
+export const foreignPuppets: Record<string, (folder: string) => Promise<Program>> = {
+  sqlalchemy: () => inPython("with_sqlalchemy.py"),
+  django: () => inPython("with_django.py"),
+  spring,
+};

@@ -1,0 +1,42 @@
+"""What the puppets in Python share. test/contract/puppet.ts describes the protocol."""
+
+import json
+import re
+import socket
+import sys
+import threading
+
+from werkzeug.serving import make_server
+
+DATABASE_URL = sys.argv[1]
+OPTIONS = {re.sub("([A-Z])", r"_\1", name).lower(): value for name, value in json.loads(sys.argv[2]).items()}
+
+
+def obey(port, connect):
+    """`connect()` gives an object with `run(sql)`, which returns rows and a count, and `close()`. Returns the status."""
+    connections = {}
+    with socket.create_connection(("127.0.0.1", port)) as test, test.makefile() as lines:
+        try:
+            for line in lines:
+                name, text = line.rstrip("\n").split(" ", 1)
+                if name == "end":
+                    return int(text)
+                try:
+                    if name not in connections:
+                        connections[name] = connect()
+                    rows, count = connections[name].run(text)
+                    answer = {"rows": [[each if each is None else str(each) for each in row] for row in rows], "count": count}
+                except Exception as error:
+                    answer = {"error": getattr(error.__cause__, "sqlstate", None) or type(error).__name__}
+                test.sendall(json.dumps(answer).encode() + b"\n")
+            return 500
+        finally:
+            for connection in connections.values():
+                connection.close()
+
+
+def serve(app):
+    server = make_server("127.0.0.1", 0, app, threaded=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    print(server.port, flush=True)
+    sys.stdin.read()

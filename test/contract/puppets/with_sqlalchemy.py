@@ -1,0 +1,41 @@
+"""The contract's puppet for Flask and SQLAlchemy."""
+
+import flask
+import sqlalchemy
+from puppet import DATABASE_URL, OPTIONS, obey, serve
+
+from nemcon.sqlalchemy import enlist
+
+engine = sqlalchemy.create_engine(DATABASE_URL.replace("postgres:", "postgresql+psycopg:", 1), pool_size=12)
+
+
+class Connection:
+    def __init__(self):
+        self.db = engine.connect()
+
+    def run(self, sql):
+        if sql.startswith("BEGIN"):
+            level = sql.partition("ISOLATION LEVEL ")[2] or self.db.default_isolation_level
+            self.db.execution_options(isolation_level=level, postgresql_readonly=sql.endswith("READ ONLY")).begin()
+        elif sql == "COMMIT":
+            self.db.commit()
+        elif sql == "ROLLBACK":
+            self.db.rollback()
+        elif self.db.in_transaction():
+            return self.execute(sql)
+        else:
+            with self.db.execution_options(isolation_level="AUTOCOMMIT", postgresql_readonly=False).begin():
+                return self.execute(sql)
+        return [], 0
+
+    def execute(self, sql):
+        result = self.db.exec_driver_sql(sql, execution_options={"no_parameters": True})
+        return (result.all(), 0) if result.returns_rows else ([], max(result.rowcount, 0))
+
+    def close(self):
+        self.db.close()
+
+
+app = flask.Flask(__name__)
+app.post("/<int:port>")(lambda port: ("", obey(port, Connection)))
+serve(enlist(engine, **OPTIONS).wsgi(app))
