@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
+import { mysql, postgres as postgresDialect } from "../runtime/sql/index.ts";
 import { shortageText, type Resource } from "../runtime/engine/index.ts";
 import { isError, NemconError } from "../runtime/errors/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
@@ -24,7 +25,7 @@ import { ExternalResource, PLAIN_REDO, type BranchFailure } from "./resources/ex
 import { WithTickets } from "./resources/external/tickets.ts";
 import { SqlDatabase } from "./resources/sql-common/database.ts";
 import type { SqlServer, SqlServerOptions } from "./resources/sql-common/server.ts";
-import { namesIn } from "./resources/sql-common/text.ts";
+import { namesIn, piecesOf } from "./resources/sql-common/text.ts";
 import { HttpApplication } from "./resources/http/index.ts";
 import * as mariadb from "./resources/mariadb/index.ts";
 import * as postgres from "./resources/postgres/index.ts";
@@ -77,7 +78,7 @@ export function parameterNamesFor({
 }: Pick<ParticipantConfig, "database">): ((sql: string) => string[]) | undefined {
   const kind = databaseKindOf(database);
   if (kind !== "postgres" && kind !== "mariadb") return undefined;
-  return (sql) => namesIn(kind === "postgres" ? postgres.piecesOf(sql) : mariadb.splitterFor()(sql));
+  return (sql) => namesIn(piecesOf(sql, kind === "postgres" ? postgresDialect : mysql()));
 }
 
 /** @throws NemconError DATABASE_UNUSABLE, CONFIG_INVALID */

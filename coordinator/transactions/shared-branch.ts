@@ -5,6 +5,15 @@
 
 import type { Cause } from "../../protocols/index.ts";
 import {
+  factsOf,
+  isHarmlessSetting,
+  likelyDialectOf,
+  postgres,
+  settingChanges,
+  type SavepointControl,
+} from "../../runtime/sql/index.ts";
+import {
+  isList,
   isNativeError,
   LOCAL_TRANSACTION,
   unpackResults,
@@ -25,20 +34,9 @@ interface Assignment {
 }
 
 interface Savepoint {
-  readonly name: string;
+  readonly name: string | null;
   readonly settings: ReadonlyMap<string, Assignment>;
 }
-
-/** Quotes are matched so that no comment begins within them. */
-const QUOTE_OR_COMMENT = /('[^']*'|"[^"]*"|`[^`]*`)|\/\*[^]*?(?:\*\/|$)|--[^\n]*/g;
-const SAVEPOINT_STATEMENT =
-  /^(SAVEPOINT|RELEASE|ROLLBACK)\b(?: (?:WORK|TRANSACTION)\b)?(?: TO\b)?(?: SAVEPOINT\b)? ?("[^"]*"|`[^`]*`|[^ ;]*)/i;
-const SETTING = /^SET LOCAL "?([\w.]+)|\bset_config ?\( ?(?:'([\w.]+)')?/gi;
-const RESET = /^SET LOCAL .*\b(DEFAULT|ROLE NONE)[ ;]*$/i;
-/** These change how fast a statement runs, or whether it fails, and never its result. */
-const HARMLESS = /_timeout$|_mem$|_cost$|^enable_|^(jit|application_name|synchronous_commit)$/;
-const LAST_ID = /\b(last_insert_id|last_insert_rowid|lastval) ?\( ?\)/i;
-const LAST_COUNT = /\b(row_count|found_rows|changes) ?\( ?\)/i;
 
 export class SharedBranch {
   private latest: Party = CALLER;
@@ -67,23 +65,26 @@ export class SharedBranch {
 
   private addStatement(party: Party, { statement, parameters, native }: SqlOperation): Interference | null {
     if (native !== undefined) this.followLocalTransaction(party, statement);
-    const sql = withoutComments(statement);
-    const [, verb, name = ""] = SAVEPOINT_STATEMENT.exec(sql) ?? [];
-    if (verb !== undefined) return this.addSavepoint(verb.toUpperCase(), savepointName(name));
-    const settings = [...sql.matchAll(SETTING)].map(([, set, called]) => (set ?? called ?? "a setting").toLowerCase());
-    for (const setting of settings.filter((each) => !HARMLESS.test(each)))
-      this.assign(party, setting, RESET.test(sql) ? null : sql + JSON.stringify(parameters, withBigints));
-    if (settings.length > 0) return null;
-    const [, lookingBack] =
-      ((this.latestInserter ?? party) === party ? null : LAST_ID.exec(sql)) ??
-      (this.latest === party ? null : LAST_COUNT.exec(sql)) ??
-      [];
-    if (lookingBack !== undefined)
+    const facts = factsOf(statement, likelyDialectOf(statement));
+    if (facts.savepoint !== null) return this.addSavepoint(facts.savepoint);
+    for (const { name, isReset } of settingChanges(facts.settings, isList(parameters) ? parameters : [])) {
+      if (name !== null && isHarmlessSetting(name)) continue;
+      this.assign(
+        party,
+        name ?? "a setting",
+        isReset ? null : withoutComments(statement) + JSON.stringify(parameters, withBigints),
+      );
+    }
+    if (facts.settings.length > 0) return null;
+    const lookingBack =
+      ((this.latestInserter ?? party) === party ? null : facts.asksLastId) ??
+      (this.latest === party ? null : facts.asksLastResult);
+    if (lookingBack !== null)
       return {
         reason: "CONFLICT",
-        detail: `${lookingBack}() would answer for a statement of another service in this transaction. Use RETURNING, or call the services one after the other.`,
+        detail: `${lookingBack} would answer for a statement of another service in this transaction. Use RETURNING, or call the services one after the other.`,
       };
-    if (/^(INSERT|REPLACE|MERGE|CALL|WITH\b.*\bINSERT)\b/i.test(sql)) this.latestInserter = party;
+    if (facts.mayInsert) this.latestInserter = party;
     return this.foreignSetting(party);
   }
 
@@ -100,11 +101,11 @@ export class SharedBranch {
     }
   }
 
-  private addSavepoint(verb: string, name: string): Interference | null {
+  private addSavepoint({ action, name }: SavepointControl): Interference | null {
     const at = this.savepoints.findLastIndex((each) => each.name === name);
     const savepoint = this.savepoints[at];
-    if (verb === "SAVEPOINT") this.savepoints.push({ name, settings: new Map(this.settings) });
-    else if (verb === "RELEASE") this.savepoints.length = Math.max(0, at);
+    if (action === "set") this.savepoints.push({ name, settings: new Map(this.settings) });
+    else if (action === "release") this.savepoints.length = Math.max(0, at);
     else if (savepoint === undefined)
       return {
         reason: "STATEMENT_REFUSED",
@@ -144,18 +145,11 @@ export function hasRun([first]: readonly BranchOperation[], result: Uint8Array):
   return first.native !== "prepare" && !unpackResults(result).some(isNativeError);
 }
 
-/** Quotes change nothing about a name in lower case, in any database. */
-function savepointName(written: string): string {
-  return /^\w+$/.test(written) ? written.toLowerCase() : written.replace(/^["`]([a-z\d_]+)["`]$/, "$1");
-}
-
-/** With single spaces. MariaDB's `#` is an operator in PostgreSQL, so it begins a comment only before the first word. */
 function withoutComments(statement: string): string {
-  return statement
-    .replace(/^(?:\s|#[^\n]*)+/, "")
-    .replaceAll(QUOTE_OR_COMMENT, (_, quoted?: string) => quoted ?? " ")
-    .replace(/^(?:\s|#[^\n]*|[^]*?\*\/(?=\s*ROLLBACK\b))+/i, "")
-    .replaceAll(/\s+/g, " ");
+  return postgres
+    .tokensOf(statement)
+    .map(({ text }) => text)
+    .join(" ");
 }
 
 function withBigints(_: string, value: unknown): unknown {

@@ -6,6 +6,10 @@ import { isSymbol, isWord, type Dialect, type Token } from "./tokens.ts";
 export const ISOLATIONS = ["read uncommitted", "read committed", "repeatable read", "serializable"] as const;
 export type IsolationName = (typeof ISOLATIONS)[number];
 
+export function isStronger(level: IsolationName, than: IsolationName): boolean {
+  return ISOLATIONS.indexOf(level) > ISOLATIONS.indexOf(than);
+}
+
 export interface SavepointControl {
   readonly kind: "savepoint";
   readonly action: "set" | "release" | "rollback";
@@ -64,7 +68,8 @@ export function controlOf(tokens: readonly Token[], dialect: Dialect): Transacti
   if (savepoint !== null) {
     const [name, ...rest] = tokens.slice(savepoint[0].split(" ").length - 1);
     const action = verb === "SAVEPOINT" ? "set" : verb === "RELEASE" ? "release" : "rollback";
-    return { kind: "savepoint", action, name: rest.length === 0 ? savepointName(name, dialect) : null };
+    const isWellFormed = rest.length === 0 && !(dialect.name === "sqlite" && words.startsWith("ROLLBACK WORK"));
+    return { kind: "savepoint", action, name: isWellFormed ? savepointName(name, dialect) : null };
   }
   if (forms.end.test(words)) return { kind: verb === "COMMIT" || verb === "END" ? "commit" : "rollback", verb };
   if (!forms.begin.test(words)) return null;

@@ -57,6 +57,8 @@ function mysqlRules(sqlMode: string): TokenRule[] {
     quotedBy("`", "quoted", false),
     ...(sqlMode.includes("MSSQL") ? [{ kind: "quoted", pattern: String.raw`\[[^\]]*\]?` } as const] : []),
     WORD,
+    // A name may begin with digits, unless they begin a number such as 0x1F or 1e5, or follow a decimal point.
+    { kind: "word", pattern: String.raw`(?<![.!])(?!0[xb]|\d+[eE][\d+-])\d+${WORD.pattern}` },
     DIGITS,
     { kind: "parameter", pattern: String.raw`\?|:[A-Za-z_]\w*` },
     { kind: "symbol", pattern: "[^]" },

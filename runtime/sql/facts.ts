@@ -19,6 +19,8 @@ export interface StatementFacts extends TableFacts, CallFacts {
   readonly isQuery: boolean;
   /** Whether it may change the id of the session's last INSERT. */
   readonly mayInsert: boolean;
+  /** Whether it names one of MySQL's `@variables`. */
+  readonly usesVariables: boolean;
   readonly settings: readonly WrittenSetting[];
   /** All its words and quoted names, in lower case. */
   readonly names: ReadonlySet<string>;
@@ -26,8 +28,8 @@ export interface StatementFacts extends TableFacts, CallFacts {
 
 const QUERIES = new Set(["SELECT", "WITH", "TABLE", "VALUES", "SHOW"]);
 const INSERTS = new Set(["INSERT", "REPLACE", "MERGE", "CALL"]);
-/** The same few texts come again and again. These limits count characters. */
-const REMEMBERED = { each: 32_768, all: 262_144 } as const;
+/** The same few texts come again and again. So many characters of them are remembered, and always the latest text. */
+const REMEMBERED_LENGTH = 262_144;
 const memories = new Map<Dialect, { readonly known: Map<string, StatementFacts>; length: number }>();
 
 export function factsOf(sql: string, dialect: Dialect): StatementFacts {
@@ -35,8 +37,7 @@ export function factsOf(sql: string, dialect: Dialect): StatementFacts {
   const known = memory?.known.get(sql);
   if (known !== undefined) return known;
   const facts = read(sql, dialect);
-  if (sql.length > REMEMBERED.each) return facts;
-  if (memory === undefined || memory.length > REMEMBERED.all) {
+  if (memory === undefined || memory.length > REMEMBERED_LENGTH) {
     memory = { known: new Map(), length: 0 };
     memories.set(dialect, memory);
   }
@@ -63,6 +64,7 @@ function read(sql: string, dialect: Dialect): StatementFacts {
     savepoint: verbs.length === 1 && controls[0]?.kind === "savepoint" ? controls[0] : null,
     isQuery: tables.writes.length === 0 && verbs.every((verb) => QUERIES.has(verb)),
     mayInsert: verbs.some((verb) => INSERTS.has(verb)) || (tables.writes.length > 0 && names.has("insert")),
+    usesVariables: dialect.name === "mysql" && tokens.some((token) => isSymbol(token, "@")),
     settings: isPostgres ? run.flatMap(settingsIn) : [],
     names,
   };

@@ -1,8 +1,10 @@
 /** Reads callers' SQL, for libraries and servers alike. */
 
 export { assignmentsAt } from "./assignments.ts";
-export { ISOLATIONS, type IsolationName, type SavepointControl } from "./control.ts";
+export { ISOLATIONS, isStronger, type IsolationName, type SavepointControl } from "./control.ts";
 export { likelyDialectOf, mysql, postgres, sqlite } from "./dialects.ts";
 export { factsOf, type StatementFacts } from "./facts.ts";
+export { lostUpdateIn, UnlockedReads, WITHOUT_WAITING } from "./guard.ts";
+export { levelComment, levelRequestIn } from "./level-request.ts";
 export { isHarmlessSetting, settingChanges } from "./settings.ts";
 export { isSymbol, isWord, nameOf, type Dialect, type Token } from "./tokens.ts";

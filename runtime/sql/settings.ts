@@ -64,7 +64,9 @@ export function settingChanges(written: readonly WrittenSetting[], values: reado
 
 /** Such a setting changes how fast a statement runs, or whether it fails, and never its result. */
 export function isHarmlessSetting(name: string): boolean {
-  return /_(timeout|mem|cost)$|^(enable_|jit)|^(application_name|synchronous_commit|client_min_messages)$/.test(name);
+  return /_(timeout|mem|cost)$|^(enable_|jit_)|^(jit|application_name|synchronous_commit|client_min_messages)$/.test(
+    name,
+  );
 }
 
 function nameAt(tokens: readonly Token[], from: number): string {

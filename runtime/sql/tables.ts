@@ -86,8 +86,9 @@ class TableWalk {
   private readName(at: number): void {
     const { level, tokens } = this;
     const name = nameOf(tokens[at]);
+    const isVariable = isSymbol(tokens[at - 1], "@");
     const isFunction = level.next === level.list && isSymbol(tokens[at + 1], "(");
-    if (name !== null && !isFunction) level.next?.push(name);
+    if (name !== null && !isVariable && !isFunction) level.next?.push(name);
     level.next = null;
   }
 

@@ -1,4 +1,3 @@
 /** Public API: MariaDB as an external database. */
 
 export { mariadbServer } from "./resource.ts";
-export { splitterFor } from "./statements.ts";

@@ -1,8 +1,10 @@
 /** MariaDB and MySQL, by XA (protocols §A.14). */
 
+import { isStronger, mysql, type IsolationName } from "../../../runtime/sql/index.ts";
 import { statement, type ConnectionUse, type SqlServer, type SqlServerOptions } from "../sql-common/server.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { readAddress } from "./address.ts";
+import { guardOf } from "./guard.ts";
 import {
   findingsIn,
   lockWaitsOf,
@@ -38,6 +40,13 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
   /** Where a string ends depends on the mode. So callers' sessions all get the first one seen, by which their statements are read. */
   let callers = { sqlMode: "", translate: translatorFor(), isKnown: false };
   let hasSnapshotChecks = false;
+  const usualLevel = isolation === "read-committed" ? "read committed" : "serializable";
+  // Under REPEATABLE READ a branch would keep one snapshot for all of a request's transactions, so that a read after a
+  // lock would miss the last holder's writes. SERIALIZABLE has the same gap locks, and reads the latest rows.
+  const levelFor = (wanted: IsolationName = usualLevel): IsolationName => {
+    const isChosen = isolation === "serializable" || isolation === "locking-reads";
+    return isChosen || isStronger(wanted, "read committed") ? "serializable" : "read committed";
+  };
   const assignmentsFor = (purpose: ConnectionUse, facts: SessionFacts): string[] => {
     if (purpose === "own") latest = facts;
     // Under MariaDB's REPEATABLE READ a transaction that reads and then writes loses updates. SERIALIZABLE locks what it reads.
@@ -70,8 +79,13 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
     tables: { marks: "nemcon_marks", nodes: "nemcon_nodes" },
     connect: (purpose) =>
       connect(purpose === "own" ? { ...address, foundRows: true } : address, (facts) => assignmentsFor(purpose, facts)),
-    translate: (operation, purpose) =>
-      callers.translate(operation, purpose === "branches" && isolation === "read-committed"),
+    get dialect() {
+      return mysql(callers.sqlMode);
+    },
+    levelFor,
+    guard: (write, conflict) => guardOf(write, mysql(callers.sqlMode), conflict),
+    translate: (operation, purpose, level = usualLevel) =>
+      callers.translate(operation, purpose === "branches" && level === "read committed"),
     inspect: async (run) => {
       if (!callers.isKnown)
         callers = { sqlMode: latest.sqlMode, translate: translatorFor(latest.sqlMode), isKnown: true };
@@ -108,7 +122,11 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
     },
     cancel: (session) => [statement(`KILL QUERY ${session}`)],
     terminate: (session) => [statement(`KILL CONNECTION ${session}`)],
-    begin: (name) => [statement(`XA START ${xid(name)}`)],
+    // The session is reset after the branch, which restores its level.
+    begin: (name, level = usualLevel) => [
+      ...(level === usualLevel ? [] : [statement(`SET SESSION TRANSACTION ISOLATION LEVEL ${level}`)]),
+      statement(`XA START ${xid(name)}`),
+    ],
     convoy: {
       between: (next) =>
         next.some(({ text }) => /LAST_INSERT_ID|ROW_COUNT/i.test(text)) ? [statement("DO LAST_INSERT_ID(0)")] : [],

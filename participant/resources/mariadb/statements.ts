@@ -1,43 +1,13 @@
 /** Callers' statements for MariaDB and MySQL. */
 
+import { mysql } from "../../../runtime/sql/index.ts";
 import type { SqlOperation } from "../../../runtime/values/index.ts";
 import { savepointIn } from "../sql-common/savepoints.ts";
 import { lockFor, noLock } from "../sql-common/locks.ts";
 import type { CallerStatement } from "../sql-common/server.ts";
-import {
-  edited,
-  endingWith,
-  outlines,
-  placesOf,
-  type SqlEdit,
-  type SqlOutline,
-  type SqlPiece,
-} from "../sql-common/text.ts";
+import { edited, endingWith, outlines, placesOf, type SqlEdit, type SqlOutline } from "../sql-common/text.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { geometryOf, isGeoJson, literalOf } from "./values.ts";
-
-/** @param sqlMode the session's, which says where a string ends */
-export function splitterFor(sqlMode = ""): (sql: string) => SqlPiece[] {
-  const quoted = (quote: string, escapes: boolean): string =>
-    escapes ? String.raw`${quote}(?:[^${quote}\\]|\\[^])*${quote}?` : `${quote}[^${quote}]*${quote}?`;
-  const escapes = !sqlMode.includes("NO_BACKSLASH_ESCAPES");
-  const piece = new RegExp(
-    [
-      // The server runs what stands in a comment that begins with an exclamation mark.
-      String.raw`(?<piece>/\*M?!|[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*|[?@();]|:[A-Za-z_]\w*)`,
-      String.raw`(?:--(?=[\0- \x7f]|$)|#)[^\n]*|/\*[^]*?(?:\*/|$)`,
-      quoted("'", escapes),
-      quoted('"', escapes && !sqlMode.includes("ANSI_QUOTES")),
-      quoted("`", false),
-      ...(sqlMode.includes("MSSQL") ? [String.raw`\[[^\]]*\]?`] : []),
-    ].join("|"),
-    "g",
-  );
-  return (sql) =>
-    [...sql.matchAll(piece)]
-      .filter(({ groups }) => groups?.["piece"] !== undefined)
-      .map((match) => ({ text: match[0], start: match.index }));
-}
 
 /** Other statements commit by themselves, could end the branch, or change the session. */
 const VERBS = ["SELECT", "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH", "VALUES", "CALL", "SHOW"];
@@ -49,13 +19,14 @@ const NO_GEOMETRY = 1416;
 
 /** @param losesSharedLocks the server frees them when it prepares the branch, so that exclusive ones are taken in their place */
 export function translatorFor(sqlMode = ""): (operation: SqlOperation, losesSharedLocks?: boolean) => CallerStatement {
-  const outlineOf = outlines(splitterFor(sqlMode));
+  const dialect = mysql(sqlMode);
+  const outlineOf = outlines(dialect);
   const translate = (operation: SqlOperation, losesSharedLocks = false, hasGeometries = false): CallerStatement => {
     const { statement: sql, parameters, forUpdate = false, isLockOptional = false, native } = operation;
     const outline = outlineOf(sql);
     const { pieces, verb, all } = outline;
     const isDescribed = native === "prepare" && DESCRIBED.has(verb);
-    const savepoint = isDescribed ? null : savepointIn(sql, pieces, false);
+    const savepoint = isDescribed || VERBS.includes(verb) ? null : savepointIn(sql, dialect);
     if (savepoint === null && !isDescribed && !VERBS.includes(verb))
       throw new Refusal(
         "STATEMENT_REFUSED",

@@ -12,9 +12,11 @@ import {
   type SqlServerOptions,
 } from "../sql-common/server.ts";
 import { Connector, readPostgresAddress, refusedByServer, REQUIRED_SETTINGS } from "../../../runtime/drivers/index.ts";
+import { postgres, type IsolationName } from "../../../runtime/sql/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { deleteMarks } from "./by-key.ts";
 import { PostgresConnection, type TypeNames } from "./connection.ts";
+import { guard } from "./guard.ts";
 import {
   findingsIn,
   NO_PREPARE,
@@ -102,7 +104,13 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
   };
   const isSerializable = (): boolean =>
     isolation === "serializable" || (server.isSerializable && isolation !== "read-committed");
-  const usualLevel = isolation === "read-committed" ? "READ COMMITTED" : "REPEATABLE READ";
+  const levelFor = (wanted?: IsolationName): IsolationName => {
+    // An operator chooses these two for rules that span databases, so a service can't weaken them.
+    const isChosen = isolation === "serializable" || isolation === "locking-reads";
+    if (wanted === "serializable" || (wanted !== undefined && !isChosen)) return wanted;
+    if (isSerializable()) return "serializable";
+    return isolation === "read-committed" ? "read committed" : "repeatable read";
+  };
   let finishingAsOwner = Promise.resolve(false);
   const tickets = new PostgresTickets(options);
   return {
@@ -113,6 +121,10 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
     lockLookMs: 30,
     tables: { marks: "nemcon.marks", nodes: "nemcon.nodes" },
     connect,
+    dialect: postgres,
+    levelFor,
+    guard,
+    hasWritten: statement("SELECT 1 WHERE txid_current_if_assigned() IS NOT NULL"),
     translate: (operation, purpose) =>
       translator.translate(operation, purpose === "branches" && isolation === "locking-reads"),
     inspect: async (run) => {
@@ -165,7 +177,7 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
     },
     cancel: (session) => [AS_LOGIN, statement(`SELECT pg_cancel_backend(${session})`)],
     terminate: (session) => [AS_LOGIN, statement(`SELECT pg_terminate_backend(${session})`)],
-    begin: () => [tagged("BEGIN", reused(`BEGIN ISOLATION LEVEL ${isSerializable() ? "SERIALIZABLE" : usualLevel}`))],
+    begin: (_, level = levelFor()) => [tagged("BEGIN", reused(`BEGIN ISOLATION LEVEL ${level.toUpperCase()}`))],
     convoy: { between: () => [...RESET, ...setAgain], obstacle: () => DEFERRABLE },
     // A rollback takes back what the branch has set. A commit would keep it, so it is undone before.
     mark: (_, transaction) => [

@@ -1,33 +1,12 @@
 /** Callers' statements for PostgreSQL. */
 
-import { endOfComment, isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
+import { postgres } from "../../../runtime/sql/index.ts";
+import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
 import { savepointIn } from "../sql-common/savepoints.ts";
 import type { CallerStatement, ServerRefusal } from "../sql-common/server.ts";
 import { lockFor, noLock } from "../sql-common/locks.ts";
-import { edited, endingWith, outlines, placesOf, type SqlPiece } from "../sql-common/text.ts";
+import { edited, endingWith, outlines, placesOf } from "../sql-common/text.ts";
 import { Refusal } from "../../sql/refusal.ts";
-
-const PIECE = new RegExp(
-  [
-    String.raw`--[^\n\r]*`,
-    String.raw`[eE]'(?:[^'\\]|\\[^]|'')*'?`,
-    String.raw`'[^']*'?|"[^"]*"?|::`,
-    String.raw`(?<tag>\$(?:[A-Za-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$)[^]*?(?:\k<tag>|$)`,
-    String.raw`(?<comment>/\*)`,
-    // The colon of a slice, as in list[1:n], follows a word or a number.
-    String.raw`(?<piece>[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*|\$\d+|[?();]|(?<!\w):[A-Za-z_]\w*)`,
-  ].join("|"),
-  "g",
-);
-
-export function piecesOf(sql: string): SqlPiece[] {
-  const pieces: SqlPiece[] = [];
-  PIECE.lastIndex = 0;
-  for (let match = PIECE.exec(sql); match !== null; match = PIECE.exec(sql))
-    if (match.groups?.["comment"] !== undefined) PIECE.lastIndex = endOfComment(sql, PIECE.lastIndex);
-    else if (match.groups?.["piece"] !== undefined) pieces.push({ text: match[0], start: match.index });
-  return pieces;
-}
 
 /** These would end the branch, outlast it in the session, or need a stream. The server runs one statement of a text only. */
 const REFUSED =
@@ -36,7 +15,7 @@ const REFUSED =
 const MOST_VALUES = 65_535;
 const MOST_UNLOCKABLE = 1_000;
 
-const outlineOf = outlines(piecesOf);
+const outlineOf = outlines(postgres);
 
 export class Translator {
   /** Under row security a lock silently drops the rows that the role may not update, so none is added unasked to these. */
@@ -53,8 +32,9 @@ export class Translator {
       throw new Refusal("STATEMENT_FAILED", "The statement is empty, or has a NUL character.");
     if (native !== undefined && native !== "query")
       throw new Refusal("STATEMENT_REFUSED", `Only MariaDB and MySQL take a native ${native}.`);
-    const savepoint = savepointIn(sql, pieces, true);
-    if (savepoint === null && REFUSED.test(all))
+    const isControl = REFUSED.test(all);
+    const savepoint = isControl ? savepointIn(sql, postgres) : null;
+    if (savepoint === null && isControl)
       throw new Refusal(
         "STATEMENT_REFUSED",
         `${verb} is not allowed in a branch: the participant begins and ends the transaction, and other transactions use the same session.${verb === "SET" ? " Use SET LOCAL." : ""}`,

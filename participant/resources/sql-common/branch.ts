@@ -3,13 +3,15 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { assert, type Decision, type ResourceResult, type TransactionId } from "../../../protocols/index.ts";
 import type { LockHolder } from "../../../runtime/engine/index.ts";
-import { packResults, type OperationResult } from "../../../runtime/values/index.ts";
+import type { IsolationName } from "../../../runtime/sql/index.ts";
+import { LOCAL_TRANSACTION, packResults, type OperationResult } from "../../../runtime/values/index.ts";
 import type { DefinedStatement } from "../../tables/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { BRANCH_LIMITS, unmetBy } from "../../sql/results.ts";
 import type { DatabaseCall } from "../external/branch.ts";
 import { OWN_STATEMENT_MS, type ServerConnection } from "./connections.ts";
 import { convoyWork, MEMBER_MS, plainWork, SLOW_CONVOY } from "./convoy.ts";
+import { EnlistedBranch } from "./enlisted-branch.ts";
 import type { Ownership } from "./ownership.ts";
 import type { ConnectionPool } from "./pool.ts";
 import { refusal, type BranchEnding, type BranchFailure } from "../external/resource.ts";
@@ -20,6 +22,7 @@ import {
   statement,
   type CallerStatement,
   type ServerStatement,
+  type ServerWork,
   type SqlServer,
 } from "./server.ts";
 
@@ -49,6 +52,7 @@ export class SqlBranch implements LockHolder {
   /** Why it can't go on; null: it can. */
   stopped: BranchFailure | null = null;
   private readonly setting: SqlBranchSetting;
+  private readonly enlisted: EnlistedBranch;
   /** none: the server has nothing of it. unknown: the server may have prepared or committed it. */
   private state: "none" | "open" | "prepared" | "unknown" = "none";
   /** The number of the last call's savepoint. With one name for all, a failure could undo the call before. */
@@ -66,6 +70,7 @@ export class SqlBranch implements LockHolder {
 
   constructor(setting: SqlBranchSetting, { transaction, began }: DatabaseCall, name: string) {
     this.setting = setting;
+    this.enlisted = new EnlistedBranch(setting.server);
     this.transaction = transaction;
     this.began = began;
     this.name = name;
@@ -100,16 +105,18 @@ export class SqlBranch implements LockHolder {
    * first call, so that call can run again on a newer snapshot.
    */
   private async runUntilTaken(call: DatabaseCall): Promise<OperationResult[]> {
-    const { server, lockWaitMs } = this.setting;
+    const { lockWaitMs } = this.setting;
     const operations = call.operations.filter((operation) => operation.kind === "sql");
-    let statements = operations.map((operation) => server.translate(operation, "branches"));
+    const level = this.enlisted.note(operations);
+    if (level !== null) await this.beginAgainAt(level);
+    let statements = operations.map((operation) => this.enlisted.translate(operation));
     const acts = statements.flatMap(({ savepoint }) => savepoint ?? []);
     const savepoints = savepointsAfter(this.callersSavepoints, acts, call.ownChanges ?? { before: 0, after: 0 });
     const isFirst = this.state === "none";
     const untilMs = isFirst ? performance.now() + lockWaitMs : 0;
     for (;;)
       try {
-        const results = await this.run(call, operations, statements);
+        const results = await this.runGuarded(call, operations, statements);
         this.callersSavepoints = savepoints;
         return results;
       } catch (error) {
@@ -122,13 +129,44 @@ export class SqlBranch implements LockHolder {
       }
   }
 
+  /** No server changes the level of a transaction that has read. A branch that has written keeps its level. */
+  private async beginAgainAt(level: IsolationName): Promise<void> {
+    const { hasWritten } = this.setting.server;
+    if (this.state === "open") {
+      if (hasWritten !== undefined && (await this.connection?.run(hasWritten))?.rows.length !== 0) return;
+      await this.rollBack();
+    }
+    if (this.state !== "none") throw new Refusal("RESOURCE_FAILED", "The connection to the database was lost.");
+    this.enlisted.level = level;
+  }
+
+  private async runGuarded(
+    call: DatabaseCall,
+    operations: readonly DefinedStatement[],
+    statements: readonly CallerStatement[],
+  ): Promise<OperationResult[]> {
+    const run = (work: ServerWork): Promise<OperationResult[]> => this.run(call, operations, statements, work);
+    if (call.convoy !== undefined) return run(convoyWork(this.setting.server, statements, call.convoy));
+    const guard = call.request.act === "work" ? this.enlisted.guardOf(statements) : null;
+    if (guard === null) return run(plainWork(statements));
+    try {
+      return await run(guard.atOnce);
+    } catch (error) {
+      if (!(error instanceof ServerRefusal) || this.connection?.isOpen !== true) throw error;
+      if (guard.wouldWait(error)) return run(guard.waiting);
+      if (error.statement === statements[0]) throw error;
+      // The guard's own statement has failed, as for an unknown column. The service gets the answer to its statement.
+      return run(plainWork(statements));
+    }
+  }
+
   private async run(
     { request, convoy }: DatabaseCall,
     operations: readonly DefinedStatement[],
     statements: readonly CallerStatement[],
+    work: ServerWork,
   ): Promise<OperationResult[]> {
     const { server, statementMs } = this.setting;
-    const work = convoy === undefined ? plainWork(statements) : convoyWork(server, statements, convoy);
     this.checkStopped();
     const isWork = request.act === "work";
     const connection = (this.connection ??= await this.takeConnection(isWork));
@@ -184,9 +222,15 @@ export class SqlBranch implements LockHolder {
   /** @param isUndoable the call gets a savepoint, so that the branch can go on after it has failed */
   private statementsBefore(isUndoable: boolean): readonly ServerStatement[] {
     const release = this.isReleasable ? [statement(`RELEASE SAVEPOINT nemcon_${this.savepoint}`)] : [];
-    const before = this.state === "none" ? this.setting.server.begin(this.name) : release;
+    const before = this.state === "none" ? this.beginning() : release;
     this.savepoint += 1;
     return isUndoable ? [...before, statement(`SAVEPOINT nemcon_${this.savepoint}`)] : before;
+  }
+
+  /** A branch that begins again at another level has at most one savepoint, that of a service's local transaction. */
+  private beginning(): readonly ServerStatement[] {
+    const savepoints = this.callersSavepoints.map(() => statement(LOCAL_TRANSACTION.begin));
+    return [...this.setting.server.begin(this.name, this.enlisted.level), ...savepoints];
   }
 
   /** Interactive transactions can wait for each other's connections at two participants, so their wait is limited. */

@@ -1,16 +1,8 @@
 /** The statements of several transactions in one branch (coordinator/convoys/convoys.ts). After a no vote each runs by itself. */
 
-import type { OperationResult } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { BranchFailure } from "../external/resource.ts";
-import type { CallerStatement, ServerStatement, SqlServer } from "./server.ts";
-
-/** What the server runs for callers' statements. */
-export interface ServerWork {
-  readonly statements: readonly ServerStatement[];
-  /** Picks the results of the callers' statements. @throws Refusal */
-  results(all: readonly OperationResult[]): readonly OperationResult[];
-}
+import type { CallerStatement, ServerWork, SqlServer } from "./server.ts";
 
 /** Other statements can change what the following ones mean, such as SET CONSTRAINTS, or a procedure's variables. */
 const VERBS = new Set(["SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "REPLACE", "WITH", "VALUES"]);

@@ -1,42 +1,18 @@
 /** A caller's savepoints in a branch. */
 
+import { factsOf, type Dialect, type SavepointControl } from "../../../runtime/sql/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
-import type { SqlPiece } from "./text.ts";
 
 export interface SavepointAct {
-  readonly act: "set" | "release" | "roll-back";
+  readonly act: SavepointControl["action"];
   /** As the server compares it. */
   readonly name: string;
 }
 
-/** Spaces, and the comments that all servers end at the same place. A statement with another one is refused. */
-const GAP = String.raw`(?:[ \t\n\r\f]|/\*(?!M?!)(?:(?!/\*|\*/)[^])*\*/|(?:--|#)[^\n\r]*(?=\r?\n|$))`;
-const NAME = String.raw`(?<name>"(?:[^"]|"")+"|\x60(?:[^\x60]|\x60\x60)+\x60|[\w$\u0080-\uffff]+)`;
-const forms: readonly (readonly [SavepointAct["act"], RegExp])[] = (
-  [
-    ["set", "SAVEPOINT"],
-    ["release", "RELEASE(?: SAVEPOINT)?"],
-    ["roll-back", "ROLLBACK(?: (?:WORK|TRANSACTION))? TO(?: SAVEPOINT)?"],
-  ] as const
-).map(([act, words]) => [act, new RegExp(`^${words.split(" ").join(`${GAP}+`)}${GAP}+${NAME}(?:${GAP}|;)*$`, "i")]);
-
-/**
- * What the statement does with a savepoint; null: it is another statement, or the savepoint is one of nemcon's.
- *
- * @param keepsCase whether the server tells names in quotes apart by their case
- */
-export function savepointIn(sql: string, [first]: readonly SqlPiece[], keepsCase: boolean): SavepointAct | null {
-  if (first === undefined || !/^(SAVEPOINT|RELEASE|ROLLBACK)$/i.test(first.text)) return null;
-  for (const [act, form] of forms) {
-    const written = form.exec(sql.slice(first.start))?.groups?.["name"];
-    if (written === undefined) continue;
-    const isQuoted = /^["`]/.test(written);
-    const name = isQuoted ? written.slice(1, -1) : written;
-    if (/^nemcon_/i.test(name)) return null;
-    if (!keepsCase) return { act, name: name.toLowerCase() };
-    return { act, name: isQuoted ? name : name.replaceAll(/[A-Z]/g, (letter) => letter.toLowerCase()) };
-  }
-  return null;
+/** What the statement does with a savepoint; null: it is another statement, or the savepoint is one of nemcon's. */
+export function savepointIn(sql: string, dialect: Dialect): SavepointAct | null {
+  const { action, name = null } = factsOf(sql, dialect).savepoint ?? {};
+  return action === undefined || name === null || /^nemcon_/i.test(name) ? null : { act: action, name };
 }
 
 /** A branch's savepoints, the latest last, each with how many changes to nemcon's own tables came before it. */

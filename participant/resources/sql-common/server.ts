@@ -2,6 +2,7 @@
 
 import type { AbortReason, Decision, TransactionId } from "../../../protocols/index.ts";
 import { sqlFailureText, type SqlFailure } from "../../../runtime/errors/index.ts";
+import type { Dialect, IsolationName } from "../../../runtime/sql/index.ts";
 import type { NativeCommand, OperationResult, ParameterValue, SqlOperation } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { ResultLimits } from "../../sql/results.ts";
@@ -59,6 +60,22 @@ export class ServerRefusal extends Refusal {
     this.statement = refused;
     this.errorNumber = failure.errorNumber;
   }
+}
+
+/** What the server runs for callers' statements. */
+export interface ServerWork {
+  readonly statements: readonly ServerStatement[];
+  /** Picks the results of the callers' statements. @throws Refusal */
+  results(all: readonly OperationResult[]): readonly OperationResult[];
+}
+
+/** Two ways to run a statement that must not overwrite an undecided write (runtime/sql/guard.ts). */
+export interface ServerGuard {
+  /** Fails where it would wait for a lock. */
+  readonly atOnce: ServerWork;
+  wouldWait(failure: ServerRefusal): boolean;
+  /** Waits for the holder's decision, and is a conflict if the statement then finds a row to overwrite. */
+  readonly waiting: ServerWork;
 }
 
 /** The statements in the form to try after this error; null: there is none. */
@@ -204,7 +221,15 @@ export interface SqlServer {
    *
    * @throws Refusal if it could end the branch, its parameters do not fit, or it can't have the lock that it asks for
    */
-  translate(operation: SqlOperation, purpose: "branches" | "queries"): CallerStatement;
+  translate(operation: SqlOperation, purpose: "branches" | "queries", level?: IsolationName): CallerStatement;
+  /** How callers' statements are read. */
+  readonly dialect: Dialect;
+  /** The level of a branch for which an enlisted service asks for `wanted`, or for which none asks. */
+  levelFor(wanted?: IsolationName): IsolationName;
+  /** @returns null: a statement of this form can't be guarded */
+  guard(write: CallerStatement, conflict: () => Refusal): ServerGuard | null;
+  /** Returns a row if the open branch has written, as a query of a view may. Absent: the server does not tell. */
+  readonly hasWritten?: ServerStatement;
 
   /** Looks at the server's version, settings and rights, and changes nothing there. Later connections follow it. */
   inspect(run: RunStatements): Promise<Inspection>;
@@ -230,7 +255,8 @@ export interface SqlServer {
   cancel(session: number): readonly ServerStatement[];
   terminate(session: number): readonly ServerStatement[];
 
-  begin(name: string): readonly ServerStatement[];
+  /** @param level from `levelFor`; default: the participant's */
+  begin(name: string, level?: IsolationName): readonly ServerStatement[];
   /** What keeps the members of a convoy apart. */
   readonly convoy: {
     between(next: readonly CallerStatement[]): readonly ServerStatement[];

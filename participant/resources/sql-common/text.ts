@@ -1,10 +1,11 @@
 /** Callers' SQL in the form that a server takes: `?` and `:name` become its placeholders or values. */
 
+import type { Dialect } from "../../../runtime/sql/index.ts";
 import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 
 /** A word, a parameter, a parenthesis or a semicolon, outside of strings, quoted names and comments. */
-export interface SqlPiece {
+interface SqlPiece {
   readonly text: string;
   readonly start: number;
 }
@@ -28,11 +29,18 @@ export interface SqlOutline {
 
 const REMEMBERED = { texts: 256, length: 4_096 } as const;
 
+/** In MySQL `@` begins a variable, and the last two signs begin comments that the server runs. */
+const SIGNS = new Set(["(", ")", ";", "@", "/*!", "/*M!"]);
+
+export function piecesOf(sql: string, dialect: Dialect): SqlPiece[] {
+  return dialect.tokensOf(sql).filter(({ kind, text }) => kind === "word" || kind === "parameter" || SIGNS.has(text));
+}
+
 /** Splits a text once, since the same few come again and again. */
-export function outlines(split: (sql: string) => readonly SqlPiece[]): (sql: string) => SqlOutline {
+export function outlines(dialect: Dialect): (sql: string) => SqlOutline {
   const known = new Map<string, SqlOutline>();
   return (sql) => {
-    const outline = known.get(sql) ?? outlineOf(split(sql));
+    const outline = known.get(sql) ?? outlineOf(piecesOf(sql, dialect));
     if (known.size > REMEMBERED.texts) known.clear();
     if (sql.length <= REMEMBERED.length) known.set(sql, outline);
     return outline;

@@ -1,6 +1,6 @@
 /** SAVEPOINT, RELEASE and ROLLBACK TO, by SQLite's grammar. SQLite never sees them (prepare/savepoints.ts). */
 
-import { isSymbol, isWord, nameOf, tokensOf } from "../../../sql/tokens.ts";
+import { factsOf, sqlite } from "../../../../runtime/sql/index.ts";
 
 export interface SavepointStatement {
   readonly verb: "savepoint" | "release" | "rollback";
@@ -10,14 +10,8 @@ export interface SavepointStatement {
 
 /** @returns null for any other text, which `parseStatement` judges */
 export function parseSavepoint(sql: string): SavepointStatement | null {
+  // Most statements are none, and need not be read.
   if (!/SAVEPOINT|RELEASE|ROLLBACK/i.test(sql) || sql.includes("\0")) return null;
-  const tokens = tokensOf(sql);
-  while (isSymbol(tokens.at(-1), ";")) tokens.pop();
-  const last = tokens.pop();
-  const name = last?.kind === "string" ? last.value.toLowerCase() : nameOf(last);
-  if (name === null || isWord(last, "SAVEPOINT") || tokens.some(({ kind }) => kind !== "word")) return null;
-  const words = tokens.map(({ value }) => value).join(" ");
-  if (words === "SAVEPOINT") return { verb: "savepoint", name };
-  if (/^RELEASE( SAVEPOINT)?$/.test(words)) return { verb: "release", name };
-  return /^ROLLBACK( TRANSACTION)? TO( SAVEPOINT)?$/.test(words) ? { verb: "rollback", name } : null;
+  const { action, name = null } = factsOf(sql, sqlite).savepoint ?? {};
+  return action === undefined || name === null ? null : { verb: action === "set" ? "savepoint" : action, name };
 }

@@ -111,15 +111,16 @@ test.each([postgres, mariadb])(
   "savepoints are the caller's, except nemcon's own",
   (translate: (given: Given) => { savepoint: unknown }) => {
     expect(
-      ["savepoint /* x */ A; -- y", "RELEASE SAVEPOINT /* x */ a--y", '/* x */ ROLLBACK WORK TO "a"'].map(
+      ["savepoint /* x */ A; -- y", "RELEASE SAVEPOINT /* x */ a-- y", '/* x */ ROLLBACK WORK TO "a"'].map(
         (statement) => translate({ statement }).savepoint,
       ),
-    ).toEqual(["set", "release", "roll-back"].map((act) => ({ act, name: "a" })));
+    ).toEqual(["set", "release", "rollback"].map((act) => ({ act, name: "a" })));
     for (const statement of [
       'ROLLBACK TO "nemcon_1"',
       "RELEASE SAVEPOINT NEMCON_1",
       "ROLLBACK TO SAVEPOINT /* x */ nemcon_1",
-      "ROLLBACK TO -- \ra /*\nnemcon_1 -- */",
+      // A carriage return ends a comment only in PostgreSQL.
+      translate === postgres ? "ROLLBACK TO -- \rnemcon_1 /*\na -- */" : "ROLLBACK TO -- \ra /*\nnemcon_1 -- */",
       "ROLLBACK",
       "ROLLBACK PREPARED 'a'",
       'ROLLBACK TO U&"a"',

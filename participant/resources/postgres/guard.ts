@@ -1,0 +1,22 @@
+/** The guard in a branch on PostgreSQL (runtime/sql/guard.ts). */
+
+import { WITHOUT_WAITING } from "../../../runtime/sql/index.ts";
+import { nativeReplyIn } from "../../../runtime/values/index.ts";
+import { statement, type SqlServer } from "../sql-common/server.ts";
+
+export const guard: SqlServer["guard"] = (write, conflict) => ({
+  atOnce: {
+    statements: [statement(WITHOUT_WAITING.before), write, statement(WITHOUT_WAITING.after)],
+    results: (all) => all.slice(1),
+  },
+  wouldWait: ({ code }) => WITHOUT_WAITING.sqlStates.includes(code),
+  waiting: {
+    statements: [write],
+    results: (all) => {
+      const head = all[0] && nativeReplyIn(all[0])?.head;
+      // The count of a WITH is that of its last query, and not of the UPDATE in it.
+      if (write.verb !== "WITH" && head?.database === "postgres" && head.tag.endsWith(" 0")) return all;
+      throw conflict();
+    },
+  },
+});
