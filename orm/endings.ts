@@ -4,15 +4,17 @@
  */
 
 import { NemconError } from "../runtime/errors/index.ts";
-import { statementsIn } from "./tokens.ts";
+import { factsOf, postgres } from "../runtime/sql/index.ts";
 
-const ENDING = /^(ABORT|COMMIT|END|PREPARE TRANSACTION|ROLLBACK(?!(?: WORK| TRANSACTION)? TO )) /;
+const NO_WRITES = new Set(["", "SELECT", "WITH", "TABLE", "VALUES", "SHOW", "SET", "SAVEPOINT", "RELEASE", "ROLLBACK"]);
 
 /** The verb of a statement in the text that would end the transaction; null: there is none. */
 export function endingIn(sql: string): string | null {
-  if (!/\b(ABORT|COMMIT|END|PREPARE|ROLLBACK)\b/i.test(sql)) return null;
-  const verbs = statementsIn(sql).map((tokens) => ENDING.exec(`${tokens.slice(0, 3).join(" ")} `)?.[1]);
-  return verbs.find((verb) => verb !== undefined) ?? null;
+  for (const control of factsOf(sql, postgres).controls) {
+    if (control.kind === "commit" || control.kind === "rollback") return control.verb;
+    if (control.kind === "other" && control.ending !== null) return control.ending;
+  }
+  return null;
 }
 
 export type OrmMethod = (this: unknown, ...given: unknown[]) => unknown;
@@ -39,7 +41,7 @@ export class EndingGuard {
   /** @returns the error with which the query is refused; null: it may be sent */
   check(query: unknown): NemconError | null {
     const text = textOf(query);
-    this.hasWritten ||= !/^\W*(SELECT|WITH|TABLE|VALUES|SHOW|SET|SAVEPOINT|RELEASE|ROLLBACK|$)/i.test(text);
+    this.hasWritten ||= !NO_WRITES.has(factsOf(text, postgres).verb);
     const verb = this.isOver ? null : endingIn(text);
     if (verb === null) return null;
     return (this.refusal ??= new NemconError(

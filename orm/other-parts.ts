@@ -6,6 +6,15 @@
 /** Runs a query with one text as `$1`, which every ORM can do. @returns its one value */
 export type TextQuery = (sql: string, value: string) => Promise<string>;
 
+const FIRST_PART = " /* first part */";
+/**
+ * Joins with the ticket in $1, and selects the part's last statement. A comment at its end says that the transaction has
+ * no prepared part yet, which saves a round trip. A ticket's number does not tell: tickets are used in any order.
+ */
+export const JOINED = `ending || CASE WHEN EXISTS (
+  SELECT FROM pg_prepared_xact() WHERE gid LIKE 'nc1:%/%' AND strpos(ending, rtrim(gid, '0123456789')) > 0
+) THEN '' ELSE '${FIRST_PART}' END AS last FROM nemcon.join($1) ending`;
+
 const OTHERS = "SELECT gid FROM pg_prepared_xacts WHERE starts_with(gid, $1)";
 
 /** The tables that the prepared transactions named in $1 have used. */
@@ -50,12 +59,11 @@ export class OtherParts {
   /** This session's scans, at the start, of each table that an earlier part has written. */
   private readonly scansBefore = new Map<string, number>();
 
-  /** @param last what `nemcon.join` has returned */
+  /** @param last what `JOINED` has returned */
   constructor(query: TextQuery, last: string) {
-    const [, prefix = "", number = "1"] = /'(nc1:.*\/)(\d+)'/.exec(last) ?? [];
     this.query = query;
-    this.prefix = prefix;
-    this.isFirst = number === "1";
+    this.prefix = /'(nc1:.*\/)\d+'/.exec(last)?.[1] ?? "";
+    this.isFirst = last.endsWith(FIRST_PART);
   }
 
   /** To be called before the part's first statement. */

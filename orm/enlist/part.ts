@@ -4,9 +4,11 @@
  * exclude each other, so loans take turns: one local transaction or one statement at a time.
  */
 
+import { isStronger, type IsolationName } from "../../runtime/sql/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { outside } from "./context.ts";
-import { invalid, ISOLATIONS, type EnlistOptions } from "./options.ts";
+import { SnapshotWatch, tooWeak } from "./isolation.ts";
+import { invalid, type EnlistOptions } from "./options.ts";
 import type { Characteristics, Loan, DriverStatement, PartRoute } from "./ports.ts";
 import type { TransactionScope } from "./scope-ports.ts";
 
@@ -14,7 +16,6 @@ import type { TransactionScope } from "./scope-ports.ts";
 const STUCK_MS = 2_000;
 /** How long a read of a table that the local transaction has changed waits for it, before it runs beside it. */
 const READ_WAITS_MS = 100;
-const WRITTEN_TABLE = /\b(?:INTO|UPDATE|DELETE\s+FROM|TRUNCATE(?:\s+TABLE)?)\s+(?:ONLY\s+)?(?:[^\s.(]+\.)?["`]?(\w+)/gi;
 const SCHEMA_CHANGE =
   "A joined request changes the schema, and an abort undoes that. Code that creates its tables once, at its first use, would not create them again: run it before the first request.";
 
@@ -24,21 +25,25 @@ interface LocalTransaction {
   readonly written: Set<string>;
   /** One of them that another loan has read since; null: none. */
   seen: string | null;
+  /** The level that it names; null: none. */
+  isolation: IsolationName | null;
 }
 
 export class PoolPart {
   readonly route: PartRoute;
   private readonly scope: TransactionScope;
   private readonly stuckMs: number;
+  private readonly snapshot: SnapshotWatch;
   private loans = 0;
   private local: LocalTransaction | null = null;
   private localEnded = Promise.withResolvers<void>();
   private tail: Promise<unknown> = Promise.resolve();
 
-  constructor(scope: TransactionScope, route: PartRoute, { waitMs = STUCK_MS }: EnlistOptions) {
+  constructor(scope: TransactionScope, route: PartRoute, options: EnlistOptions) {
     this.scope = scope;
     this.route = route;
-    this.stuckMs = waitMs;
+    this.stuckMs = options.waitMs ?? STUCK_MS;
+    this.snapshot = new SnapshotWatch(route, options);
   }
 
   /** A loan belongs to this scope, in whatever context it is used. */
@@ -69,18 +74,20 @@ export class PoolPart {
   }
 
   private async run(statement: DriverStatement, loan: Loan): Promise<unknown> {
-    const [{ route, scope }, { meaning }] = [this, statement];
+    const { route, scope } = this;
+    const { meaning, facts } = statement;
     const own = this.local?.loan === loan ? this.local : null;
     switch (meaning.kind) {
       case "refused":
         throw this.refuse(meaning.why);
       case "begin":
-        this.checkIsolation(meaning);
-        if (own === null) await this.inTurn(() => this.begin(loan));
+        if (own === null) await this.inTurn(() => this.begin(loan, meaning));
+        else await this.reachIsolation(meaning);
         if (meaning.isReadOnly) await this.step(() => route.setReadOnly());
         return statement.resultOf("BEGIN");
       case "characteristics":
-        this.checkIsolation(meaning);
+        if (own !== null) own.isolation = meaning.isolation ?? own.isolation;
+        await this.reachIsolation(meaning);
         if (own !== null && meaning.isReadOnly) await this.step(() => route.setReadOnly());
         return statement.resultOf("SET");
       case "commit":
@@ -91,16 +98,18 @@ export class PoolPart {
         return statement.resultOf("ROLLBACK");
       case "savepoint":
         if (own === null) throw this.refuse("A savepoint outside a transaction is refused: send BEGIN first.");
-        if (/\bROLLBACK\b/i.test(statement.text)) this.checkUnseen(own);
+        if (facts.savepoint?.action === "rollback") this.refuseIfWritesWereRead(own);
         return this.step(() => route.within(statement, loan));
       case "write":
-        if (/^\s*(CREATE|ALTER)\s/i.test(statement.text)) warnOnce("NEMCON_SCHEMA_CHANGE", SCHEMA_CHANGE);
+        if (facts.verb === "CREATE" || facts.verb === "ALTER") warnOnce("NEMCON_SCHEMA_CHANGE", SCHEMA_CHANGE);
         break;
       case "read":
         break;
     }
+    const staleRead = this.snapshot.note(facts, own?.isolation ?? null);
+    if (staleRead !== null) throw this.refuse(staleRead);
     if (own === null) return this.autocommit(statement, loan);
-    for (const [, table = ""] of statement.text.matchAll(WRITTEN_TABLE)) own.written.add(table.toLowerCase());
+    for (const table of facts.writes) own.written.add(table);
     return this.step(() => route.within(statement, loan));
   }
 
@@ -109,10 +118,7 @@ export class PoolPart {
     while (statement.meaning.kind === "read" && this.local !== null) {
       const { local } = this;
       const changed = (): string | undefined =>
-        statement.text
-          .toLowerCase()
-          .match(/\w+/g)
-          ?.find((word) => local.written.has(word));
+        local.written.values().find((table) => statement.facts.names.has(table));
       if (changed() !== undefined && (await this.scope.waitFor(this.localEnded.promise, READ_WAITS_MS))) continue;
       local.seen ??= changed() ?? null;
       const passed = await this.step(() => this.route.beside(statement, loan));
@@ -132,8 +138,9 @@ export class PoolPart {
     return start();
   }
 
-  private begin(loan: Loan): Promise<void> {
-    this.local = { loan, written: new Set(), seen: null };
+  private async begin(loan: Loan, asked: Characteristics): Promise<void> {
+    this.local = { loan, written: new Set(), seen: null, isolation: asked.isolation };
+    if (asked.isolation !== null) await this.reachIsolation(asked);
     return this.step(() => this.route.begin());
   }
 
@@ -143,7 +150,7 @@ export class PoolPart {
     this.local = null;
     this.localEnded.resolve();
     this.localEnded = Promise.withResolvers();
-    if (!(await ending.catch(() => false))) this.checkUnseen(local);
+    if (!(await ending.catch(() => false))) this.refuseIfWritesWereRead(local);
     return ending;
   }
 
@@ -153,18 +160,18 @@ export class PoolPart {
     else this.refuse("A connection was released with a local transaction left open. Send COMMIT or ROLLBACK first.");
   }
 
-  private checkUnseen({ seen }: LocalTransaction): void {
+  private refuseIfWritesWereRead({ seen }: LocalTransaction): void {
     if (seen !== null)
       throw this.refuse(
         `A local transaction rolls back changes of ${seen} that another connection of the same request has read. In a joined request they share one connection: run that read in the transaction, or before it.`,
       );
   }
 
-  private checkIsolation({ isolation }: Characteristics): void {
-    if (isolation !== null && ISOLATIONS.indexOf(isolation) > ISOLATIONS.indexOf(this.route.isolation))
-      throw this.refuse(
-        `The code asks for ${isolation}, and the request has joined with ${this.route.isolation}. Give enlist the option isolation: "${isolation}".`,
-      );
+  private async reachIsolation({ isolation }: Characteristics): Promise<void> {
+    const { route } = this;
+    if (isolation === null || !isStronger(isolation, route.isolation)) return;
+    await this.step(async () => route.raiseIsolation?.(isolation));
+    if (isStronger(isolation, route.isolation)) throw this.refuse(tooWeak(isolation, route.isolation));
   }
 
   /** A scope that has closed can no longer roll back. */

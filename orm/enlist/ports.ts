@@ -1,6 +1,6 @@
 /** What differs between drivers, pools and routes. The rules that they share are in scope.ts and part.ts. */
 
-import type { IsolationName } from "./options.ts";
+import type { IsolationName, StatementFacts } from "../../runtime/sql/index.ts";
 
 export interface Characteristics {
   /** null: the statement names none. */
@@ -20,6 +20,7 @@ export type StatementMeaning =
 export interface DriverStatement {
   readonly text: string;
   readonly values: readonly unknown[];
+  readonly facts: StatementFacts;
   readonly meaning: StatementMeaning;
   /** Makes the same call on a real connection. */
   runOn(connection: object): Promise<unknown>;
@@ -67,6 +68,10 @@ export interface Lender {
  */
 export interface PartRoute {
   readonly isolation: IsolationName;
+  /** The level of a request without a ticket. Absent: the part reads the latest rows at any level. */
+  readonly poolIsolation?: IsolationName | undefined;
+  /** Tries to continue at a stronger level; `isolation` then shows whether it does. Absent: the level is fixed. */
+  raiseIsolation?(level: IsolationName): Promise<void>;
   readonly connection: object | null;
   /** Runs a statement outside a local transaction. If it fails, nothing of it stays. */
   alone(statement: DriverStatement, loan: Loan): Promise<unknown>;

@@ -1,7 +1,8 @@
 /** What the route `branch` refuses before it sends it, for every database. */
 
 import { expect, test } from "vitest";
-import { BranchRoute, functionIn } from "../../orm/enlist/branch/route.ts";
+import { BranchRoute } from "../../orm/enlist/branch/route.ts";
+import { factsOf, mysql, postgres } from "../../runtime/sql/index.ts";
 import { LOCAL_TRANSACTION } from "../../runtime/values/index.ts";
 import { idleLoan, statementOf } from "./recording.ts";
 
@@ -24,7 +25,7 @@ function branch(...lasting: string[]) {
     lasting: new Set(lasting),
   });
   const send = (how: "alone" | "within" | "beside", text: string, loan = one) =>
-    route[how](statementOf(text), loan).catch(String);
+    route[how](statementOf(text, [], mysql()), loan).catch(String);
   return { route, sent, send };
 }
 
@@ -64,8 +65,9 @@ test("a function that another loan has called keeps its transaction from rolling
 });
 
 test("any function may write, but for those that are known", () => {
-  for (const name of ["recount", "counter", '"sell"']) expect(functionIn(`SELECT count(*), ${name}  (1)`)).toBe(name);
-  expect(functionIn("SELECT json_agg(a), jsonb_agg(a), 'a sell()' WHERE a IN (1)")).toBeNull();
+  for (const name of ["recount", "counter", '"sell"'])
+    expect(factsOf(`SELECT count(*), ${name}  (1)`, postgres).calls).toEqual([name.replaceAll('"', "")]);
+  expect(factsOf("SELECT json_agg(a), jsonb_agg(a), 'a sell()' WHERE a IN (1)", postgres).calls).toEqual([]);
 });
 
 test("a loan can't ask about its last statement or id once another has overtaken it", async () => {
@@ -87,8 +89,8 @@ test("a loan can't ask about its last statement or id once another has overtaken
 });
 
 test("a write that names a table without rollback is refused", async () => {
-  const { send } = branch("visit2", "old-log", "café");
-  for (const text of ["DELETE FROM Visit2", "UPDATE `old-log`", "UPDATE a, café SET b = 'c'"])
+  const { send } = branch("visit2", "old-log", "café", "2fa");
+  for (const text of ["DELETE FROM Visit2", "DELETE FROM 2fa", "UPDATE `old-log`", "UPDATE a, café SET b = 'c'"])
     expect(await send("alone", text)).toContain("no abort would undo");
   for (const text of ["SELECT * FROM visit2", String.raw`UPDATE visit22 SET a = ' visit2 it\'s visit2 '`, "?"])
     expect(await send("alone", text)).toBe(text);

@@ -5,13 +5,15 @@ import type { EnlistOptions } from "../../orm/enlist/options.ts";
 import type { DriverStatement, Loan, PartRoute } from "../../orm/enlist/ports.ts";
 import type { EnlistedPool } from "../../orm/enlist/scope-ports.ts";
 import { meaningOf } from "../../orm/enlist/postgres/meaning.ts";
+import { factsOf, postgres } from "../../runtime/sql/index.ts";
 
 export const TICKET = `c.1~${"s".repeat(22)}`;
 export const saying = (text: string): unknown => expect.stringContaining(text);
 export const refuse = (): Promise<never> => Promise.reject(new Error("no"));
 
-export function statementOf(text: string, values: readonly unknown[] = []): DriverStatement {
-  return { text, values, meaning: meaningOf(text), runOn: async () => text, resultOf: (command) => command };
+export function statementOf(text: string, values: readonly unknown[] = [], dialect = postgres): DriverStatement {
+  const facts = factsOf(text, dialect);
+  return { text, values, facts, meaning: meaningOf(text), runOn: async () => text, resultOf: (command) => command };
 }
 
 export function idleLoan(from = 1, to = Number.POSITIVE_INFINITY, isDestroyed = false): Loan {

@@ -4,9 +4,14 @@ import { expect, test } from "vitest";
 import { mysqlMeaningOf } from "../../orm/enlist/mysql/meaning.ts";
 import type { StatementMeaning } from "../../orm/enlist/ports.ts";
 import { meaningOf } from "../../orm/enlist/postgres/meaning.ts";
-import { settingChangesIn } from "../../orm/enlist/postgres/settings.ts";
 import { sqliteStatement } from "../../orm/enlist/sqlite/statement.ts";
-import { statementsIn } from "../../orm/tokens.ts";
+import { factsOf, mysql, postgres, settingChanges } from "../../runtime/sql/index.ts";
+import { statementsIn as split } from "../../runtime/sql/tokens.ts";
+
+const statementsIn = (sql: string) =>
+  split(postgres.tokensOf(sql)).map((tokens) =>
+    tokens.map(({ kind, value, text }) => (kind === "word" ? value : text)),
+  );
 
 /** @param table texts by their meaning: its kind, its level, and `only` if it is read-only */
 function expectMeanings(read: (text: string) => StatementMeaning, table: Record<string, string[]>): void {
@@ -91,7 +96,7 @@ test("PostgreSQL's transaction control is known by its first words, and refused 
   }));
 
 test("MySQL's transaction control is known only in the forms that a branch can imitate", () =>
-  expectMeanings((text) => mysqlMeaningOf(text, true), {
+  expectMeanings((text) => mysqlMeaningOf(factsOf(text, mysql())), {
     read: ["select 1; ;", "(SELECT 1)", "SHOW WARNINGS", "SELECT '; a', \"; b\", `; c` # ; d", "SELECT get_locks()"],
     write: [
       "INSERT INTO a SELECT (1)",
@@ -112,7 +117,10 @@ test("MySQL's transaction control is known only in the forms that a branch can i
 
 test("a backslash hides the end of a MySQL string, unless the session has NO_BACKSLASH_ESCAPES", () => {
   const text = String.raw`SELECT '\'; COMMIT -- '`;
-  expect([mysqlMeaningOf(text, true).kind, mysqlMeaningOf(text, false).kind]).toEqual(["read", "refused"]);
+  expect([
+    mysqlMeaningOf(factsOf(text, mysql())).kind,
+    mysqlMeaningOf(factsOf(text, mysql("NO_BACKSLASH_ESCAPES"))).kind,
+  ]).toEqual(["read", "refused"]);
 });
 
 test("SQLite's transaction control stands alone, and a WITH that writes is no read", () =>
@@ -139,7 +147,7 @@ function expectChanges(table: Record<string, string[]>, values: unknown[] = []):
   for (const [wanted, texts] of Object.entries(table))
     for (const text of texts)
       expect(
-        settingChangesIn(text, values)
+        settingChanges(factsOf(text, postgres).settings, values)
           .map(({ name, isLocal }) => `${name}:${isLocal}`)
           .join(" "),
         text,

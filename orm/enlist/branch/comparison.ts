@@ -1,9 +1,11 @@
 /** Statements run in the participant's session, so a request fails unless that is set up like the pool's. */
 
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { invalid, ISOLATIONS, type IsolationName } from "../options.ts";
+import { isStronger, levelComment, type IsolationName } from "../../../runtime/sql/index.ts";
+import { invalid } from "../options.ts";
 import type { Lender, PartRoute } from "../ports.ts";
 import type { TransactionScope } from "../scope-ports.ts";
+import type { BranchLevel } from "./route.ts";
 import { BranchSession, type BranchOptions, type BranchPool } from "./session.ts";
 
 /** By name. `isolation` is the level of the session's transactions. */
@@ -12,9 +14,9 @@ export type SessionSettings = Readonly<Record<string, string | null>>;
 /** What one of the pool's connections has shown. */
 export interface PoolSample {
   readonly settings: SessionSettings;
-  /** Reads the same settings at the participant. */
-  readAt(session: BranchSession): Promise<SessionSettings>;
-  routeOver(session: BranchSession, isolation: IsolationName): Promise<PartRoute>;
+  /** Reads the same settings at the participant, by a query that begins with the comment. */
+  readAt(session: BranchSession, comment: string): Promise<SessionSettings>;
+  routeOver(session: BranchSession, level: BranchLevel): Promise<PartRoute>;
 }
 
 export class ComparedPool implements BranchPool {
@@ -36,8 +38,7 @@ export class ComparedPool implements BranchPool {
     scope.onFailure((failure) => NemconError.is(failure, "INVALID_REQUEST") && (this.sample = null));
     try {
       const sample = await (this.sample ??= this.takeSample());
-      const theirs = await sample.readAt(session);
-      return await sample.routeOver(session, this.compare(sample.settings, theirs));
+      return await sample.routeOver(session, await this.agreeOnLevel(sample, session));
     } catch (thrown) {
       // A default of the server may have changed since the sample.
       this.sample = null;
@@ -56,8 +57,25 @@ export class ComparedPool implements BranchPool {
     return sampling;
   }
 
-  /** @returns the participant's isolation level @throws NemconError INVALID_REQUEST */
-  private compare({ isolation: own, ...ours }: SessionSettings, theirs: SessionSettings): IsolationName {
+  /** @throws NemconError INVALID_REQUEST */
+  private async agreeOnLevel(sample: PoolSample, session: BranchSession): Promise<BranchLevel> {
+    const { isolation: own, ...ours } = sample.settings;
+    const { isolation: wanted = own as IsolationName, guard: hasGuard = true } = this.options;
+    const ask = (kind: "join" | "raise", isolation: IsolationName): Promise<SessionSettings> =>
+      sample.readAt(session, levelComment({ kind, isolation, hasGuard }));
+    const theirs = await ask("join", wanted);
+    this.compare(ours, theirs);
+    const level = theirs["isolation"] as IsolationName;
+    if (isStronger(wanted, level))
+      throw invalid(
+        `The service asks for ${wanted}, and its branch has ${level}: other work has begun it, or the participant is older than 0.14.0. Raise the participant's setting isolation, and give all its services the same level.`,
+      );
+    const raise = async (to: IsolationName): Promise<IsolationName> =>
+      (await ask("raise", to))["isolation"] as IsolationName;
+    return { isolation: level, poolIsolation: wanted, raise };
+  }
+
+  private compare(ours: SessionSettings, theirs: SessionSettings): void {
     const differences = Object.entries(ours)
       .filter(([name, value]) => (value ?? "") !== (theirs[name] ?? ""))
       // An application's own variable may hold a secret, and the caller gets this text.
@@ -67,11 +85,5 @@ export class ComparedPool implements BranchPool {
       throw invalid(
         `The pool and its participant differ in ${differences.join(", ")}. Put the pool's values into the participant's address${example} (docs/use/branch-route.md).`,
       );
-    const [level, wanted] = [theirs["isolation"] as IsolationName, this.options.isolation ?? (own as IsolationName)];
-    if (ISOLATIONS.indexOf(wanted) > ISOLATIONS.indexOf(level))
-      throw invalid(
-        `The service asks for ${wanted}, and its participant's isolation is ${level}. Raise the participant's setting isolation.`,
-      );
-    return level;
   }
 }

@@ -1,10 +1,16 @@
 /** The route `branch`: local transactions are savepoints at the participant, which undoes a failed statement itself. */
 
+import type { IsolationName, StatementFacts } from "../../../runtime/sql/index.ts";
 import { LOCAL_TRANSACTION } from "../../../runtime/values/index.ts";
 import type { Loan, DriverStatement, PartRoute } from "../ports.ts";
 import type { BranchSession } from "./session.ts";
 
-export interface BranchRouteOptions extends Pick<PartRoute, "isolation" | "connection"> {
+export interface BranchLevel extends Pick<PartRoute, "isolation" | "poolIsolation"> {
+  /** Asks the participant for a stronger level. @returns the level that the branch has then */
+  readonly raise?: (level: IsolationName) => Promise<IsolationName>;
+}
+
+export interface BranchRouteOptions extends BranchLevel, Pick<PartRoute, "connection"> {
   readonly session: BranchSession;
   /** What a statement's `runOn` takes. */
   readonly target: object;
@@ -12,20 +18,12 @@ export interface BranchRouteOptions extends Pick<PartRoute, "isolation" | "conne
   readonly lasting?: ReadonlySet<string>;
 }
 
-/** A locking read counts, since it has to wait for the open local transaction. */
-const WRITES = /\b(INSERT|UPDATE|DELETE|MERGE|INTO|SHARE)\b/i;
-const QUOTED = /'[^']*'|"[^"]*"|`[^`]*`/g;
-const CALLED = /([\w"`]+)\s*\(/g;
-/** What may stand before a parenthesis in a query that is sure not to write. */
-const PURE =
-  /^(select|from|join|lateral|on|using|where|having|by|and|or|not|in|exists|any|all|as|distinct|union|over|filter|when|then|else|values|count|sum|min|max|avg|coalesce|cast|lower|upper|now|current_setting|concat|row_number|jsonb?_(agg|array|arrayagg|object|build_array|build_object))$/i;
-const LAST_ID = /\b(last_insert_id|last_insert_rowid)\s*\(\s*\)/i;
-const LAST_STATEMENT = /\b(row_count|found_rows|changes)\s*\(\s*\)|^\s*SHOW\s+(WARNINGS|ERRORS)/i;
-
 export class BranchRoute implements PartRoute {
-  readonly isolation: PartRoute["isolation"];
+  isolation: IsolationName;
+  readonly poolIsolation: IsolationName | undefined;
   readonly connection: object | null;
   protected readonly session: BranchSession;
+  private readonly raise: BranchLevel["raise"];
   private readonly target: object;
   private readonly lasting: ReadonlySet<string>;
   private isReadOnly = false;
@@ -34,8 +32,18 @@ export class BranchRoute implements PartRoute {
   private readonly senders = new LatestLoan();
   private readonly inserters = new LatestLoan();
 
-  constructor({ isolation, connection, session, target, lasting = new Set() }: BranchRouteOptions) {
+  constructor({
+    isolation,
+    poolIsolation,
+    raise,
+    connection,
+    session,
+    target,
+    lasting = new Set(),
+  }: BranchRouteOptions) {
     this.isolation = isolation;
+    this.poolIsolation = poolIsolation;
+    this.raise = raise;
     this.connection = connection;
     this.session = session;
     this.target = target;
@@ -44,12 +52,17 @@ export class BranchRoute implements PartRoute {
 
   readonly hasCommitted = (): Promise<boolean> => this.session.hasCommitted();
 
+  async raiseIsolation(level: IsolationName): Promise<void> {
+    this.isolation = (await this.raise?.(level)) ?? this.isolation;
+  }
+
   alone(statement: DriverStatement, loan: Loan): Promise<unknown> {
     return this.send(statement, loan);
   }
 
   begin(): Promise<void> {
-    [this.isReadOnly, this.calledBeside] = [false, null];
+    this.isReadOnly = false;
+    this.calledBeside = null;
     return this.session.control(LOCAL_TRANSACTION.begin);
   }
 
@@ -58,16 +71,16 @@ export class BranchRoute implements PartRoute {
   }
 
   async within(statement: DriverStatement, loan: Loan): Promise<unknown> {
-    const { meaning, text } = statement;
-    if (meaning.kind === "savepoint" && /\bROLLBACK\b/i.test(text)) this.checkUndo();
-    if (this.isReadOnly && writes(statement) && !/^\s*SET\b/i.test(text))
+    const { savepoint, verb } = statement.facts;
+    if (savepoint?.action === "rollback") this.checkUndo();
+    if (this.isReadOnly && writes(statement) && verb !== "SET")
       throw this.session.scope.refuse("A write in a READ ONLY transaction is refused.");
     return this.send(statement, loan);
   }
 
   async beside(statement: DriverStatement, loan: Loan): Promise<{ readonly result: unknown } | null> {
     if (writes(statement)) return null;
-    this.calledBeside ??= functionIn(statement.text);
+    this.calledBeside ??= statement.facts.calls[0] ?? null;
     return { result: await this.send(statement, loan) };
   }
 
@@ -86,27 +99,22 @@ export class BranchRoute implements PartRoute {
   }
 
   protected async send(statement: DriverStatement, loan: Loan): Promise<unknown> {
-    const { text } = statement;
-    if (this.lasting.size > 0 && writes(statement)) this.checkUndoable(text);
-    const [asked] =
-      (this.inserters.isOvertaken(loan) ? LAST_ID.exec(text) : null) ??
-      (this.senders.isOvertaken(loan) ? LAST_STATEMENT.exec(text) : null) ??
-      [];
-    if (asked !== undefined)
+    const { facts } = statement;
+    if (this.lasting.size > 0 && writes(statement)) this.checkUndoable(facts);
+    const asked =
+      (this.inserters.isOvertaken(loan) ? facts.asksLastId : null) ??
+      (this.senders.isOvertaken(loan) ? facts.asksLastResult : null);
+    if (asked !== null)
       throw this.session.scope.refuse(
         `${asked} would answer for another connection. In a joined request they share one session: use the statement's own result.`,
       );
     this.senders.note(loan);
-    if (/\b(INSERT|REPLACE|CALL|last_insert_id)\b/i.test(text)) this.inserters.note(loan);
+    if (facts.mayInsert || facts.calls.includes("last_insert_id")) this.inserters.note(loan);
     return statement.runOn(this.target);
   }
 
-  private checkUndoable(text: string): void {
-    const words = text
-      .replaceAll(/'(?:[^'\\]|\\[^])*'/g, "")
-      .toLowerCase()
-      .match(/(?<=`)[^`\s]+(?=`)|[\p{L}\d_$]+/gu);
-    const table = words?.find((word) => this.lasting.has(word));
+  private checkUndoable({ names }: StatementFacts): void {
+    const table = names.values().find((name) => this.lasting.has(name));
     if (table !== undefined)
       throw this.session.scope.refuse(
         `A write uses the table ${table}, whose changes no abort would undo. Give it ENGINE = InnoDB, or write in service.outside.`,
@@ -121,14 +129,9 @@ export class BranchRoute implements PartRoute {
   }
 }
 
-/** @returns the first function in the text that may write; null: there is none */
-export function functionIn(text: string): string | null {
-  const called = [...text.replaceAll(/'[^']*'/g, "''").matchAll(CALLED)].map(([, name = ""]) => name);
-  return called.find((name) => !PURE.test(name)) ?? null;
-}
-
-function writes({ meaning, text }: DriverStatement): boolean {
-  return meaning.kind === "write" || (meaning.kind === "read" && WRITES.test(text.replaceAll(QUOTED, "")));
+/** A locking read counts, since it has to wait for the open local transaction. */
+function writes({ meaning, facts }: DriverStatement): boolean {
+  return meaning.kind === "write" || (meaning.kind === "read" && facts.hasLockingClause);
 }
 
 class LatestLoan {

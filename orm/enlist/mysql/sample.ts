@@ -30,16 +30,16 @@ export async function sampleMysql(given: object): Promise<PoolSample> {
   const lasting = new Set((await mysqlTextRows(connection, NOT_TRANSACTIONAL)).flat().map(String));
   const maker = new ConnectionMaker(connection);
   return {
-    // REPEATABLE READ is the server's default, so it is no demand of the service.
-    settings: settings["isolation"] === "serializable" ? settings : { ...settings, isolation: null },
-    readAt: async (session) => {
-      const { head, rows } = session.replyIn(await session.send(query), "mysql");
+    settings,
+    readAt: async (session, comment) => {
+      const { head, rows } = session.replyIn(await session.send(comment + query), "mysql");
       const row = rows.find(([kind]) => kind === "row")?.[1] as Uint8Array | undefined;
       if (row === undefined) throw invalid("The pool and its participant use different kinds of servers.");
       return settingsOf(textsIn(Buffer.from(row)), head.foundRows);
     },
-    routeOver: async (session, isolation) =>
-      new BranchRoute({ session, isolation, connection: maker, target: session, lasting }),
+    // InnoDB reads the latest rows at both levels that a branch can have.
+    routeOver: async (session, level) =>
+      new BranchRoute({ ...level, poolIsolation: undefined, session, connection: maker, target: session, lasting }),
   };
 }
 

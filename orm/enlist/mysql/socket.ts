@@ -5,6 +5,7 @@
 
 import { Duplex } from "node:stream";
 
+import { factsOf, mysql, type Dialect } from "../../../runtime/sql/index.ts";
 import {
   framePackets,
   MYSQL_PAYLOAD_BYTES,
@@ -43,6 +44,7 @@ export class LoanSocket extends Duplex {
   private readonly splitter = new PacketSplitter();
   /** The texts of prepared statements, by their ids. */
   private readonly prepared: string[] = [""];
+  private readonly dialect: Dialect;
   private status: number;
   /** null: the driver has not logged in. */
   private wantsExtendedTypes: boolean | null = null;
@@ -54,6 +56,8 @@ export class LoanSocket extends Duplex {
     super();
     this.loan = loan;
     this.status = status;
+    const escapes = status & statusFlags.noBackslashEscapes ? "NO_BACKSLASH_ESCAPES" : "";
+    this.dialect = mysql(status & statusFlags.ansiQuotes ? `${escapes},ANSI_QUOTES` : escapes);
     this.keepsAccessMode = !/mariadb/i.test(greeting.serverVersion);
     this.push(framePackets([greetingPacket(greeting, status)], 0));
   }
@@ -142,14 +146,14 @@ export class LoanSocket extends Duplex {
     sendTo?: (session: BranchSession) => Promise<ReplyOf<"mysql">>,
   ): Promise<ReplyOf<"mysql"> | null> {
     const runOn = async (session: object): Promise<unknown> => sendTo?.(session as BranchSession);
-    const reply = await this.loan.run({ text, values: [], meaning, runOn, resultOf: () => null });
+    const facts = factsOf(text, this.dialect);
+    const reply = await this.loan.run({ text, values: [], facts, meaning, runOn, resultOf: () => null });
     return reply as ReplyOf<"mysql"> | null;
   }
 
   private meaningOf(text: string): StatementMeaning {
     const staysReadOnly = this.keepsAccessMode && (this.status & statusFlags.readOnly) !== 0;
-    const hasEscapes = (this.status & statusFlags.noBackslashEscapes) === 0;
-    return mysqlMeaningOf(text, hasEscapes, this.isNextReadOnly || staysReadOnly);
+    return mysqlMeaningOf(factsOf(text, this.dialect), this.isNextReadOnly || staysReadOnly);
   }
 
   private packetsOf(reply: ReplyOf<"mysql"> | null): Buffer[] {

@@ -1,13 +1,15 @@
 /** What in a database's schema acts at the end of a transaction, and so has to be imitated at the end of a savepoint. */
 
+import { factsOf, postgres, settingChanges } from "../../../runtime/sql/index.ts";
 import { textRows, type PgConnection } from "./driver.ts";
-import { settingChangesIn } from "./settings.ts";
 
 export interface EndOfTransaction {
   /** Gives each constraint its initial mode after SET CONSTRAINTS ALL IMMEDIATE; null: none can be deferred. */
   readonly deferAgain: readonly string[] | null;
   /** The settings that functions set for the rest of the transaction. */
   readonly localSettings: readonly string[];
+  /** The identity of the database, which its physical replicas share. */
+  readonly database: string;
 }
 
 /** Objects below this number are PostgreSQL's own. */
@@ -18,7 +20,9 @@ SELECT CASE WHEN condeferred THEN 'deferred' ELSE 'immediate' END, format('%I.%I
   WHERE ${OF_USERS} AND condeferrable AND has_schema_privilege(n.oid, 'USAGE')
 UNION ALL
 SELECT 'function', prosrc FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace
-  WHERE ${OF_USERS} AND prosrc ~* 'set_config|set[[:space:]]+local'`;
+  WHERE ${OF_USERS} AND prosrc ~* 'set_config|set[[:space:]]+local'
+UNION ALL
+SELECT 'database', concat(current_database(), ' ', oid, ' ', xmin) FROM pg_namespace WHERE nspname = 'nemcon'`;
 
 /** How long it takes at most until a migration is noticed, in milliseconds. */
 const FRESH_MS = 1_000;
@@ -42,9 +46,10 @@ function fromRows(rows: readonly string[][]): EndOfTransaction {
   const [deferred, immediate] = [of("deferred"), of("immediate")];
   const deferAgain =
     deferred.length === 0 ? [] : [`SET CONSTRAINTS ${immediate.length === 0 ? "ALL" : deferred.join()} DEFERRED`];
-  const changes = of("function").flatMap((body) => settingChangesIn(body));
+  const changes = of("function").flatMap((body) => settingChanges(factsOf(body, postgres).settings));
   const local = changes.flatMap(({ name, isLocal }) => (name !== null && isLocal === true ? [name] : []));
   return {
+    database: of("database").join(),
     deferAgain: deferred.length + immediate.length === 0 ? null : deferAgain,
     // The characteristics of a transaction can't be set back.
     localSettings: [...new Set(local)].filter((name) => !name.startsWith("transaction")),

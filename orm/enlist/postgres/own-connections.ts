@@ -2,7 +2,7 @@
 
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { propertyOf } from "../../endings.ts";
-import { OtherParts, unseenChanges, type TextQuery } from "../../other-parts.ts";
+import { JOINED, OtherParts, unseenChanges, type TextQuery } from "../../other-parts.ts";
 import { invalid, type EnlistOptions, type IsolationName } from "../options.ts";
 import type { Lender, PartRoute } from "../ports.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
@@ -41,9 +41,9 @@ export class OwnConnections implements EnlistedPool {
         () => give(true),
       );
     try {
-      const { isolation, independentCalls = false } = this.options;
+      const { isolation, independentCalls = false, guard: hasGuard = true } = this.options;
       const schema = await this.catalog.get(connection);
-      const [level, last = "", number = ""] = await join(connection, ticket, isolation);
+      const [level, number = "", last = ""] = await join(connection, ticket, isolation);
       const query: TextQuery = async (sql, value) => String(await textRows(connection, sql, [value]));
       const others = ticket === null || independentCalls ? null : new OtherParts(query, last);
       await others?.noteEarlier();
@@ -59,7 +59,15 @@ export class OwnConnections implements EnlistedPool {
         }
       };
       const hasCommitted = ticket === null ? null : (): Promise<boolean> => this.decisions.hasCommitted(number);
-      return new OwnRoute({ scope, connection, schema, isolation: level as IsolationName, end, hasCommitted });
+      return new OwnRoute({
+        scope,
+        connection,
+        schema,
+        isolation: level as IsolationName,
+        hasGuard,
+        end,
+        hasCommitted,
+      });
     } catch (thrown) {
       await rollBack();
       throw thrown;
@@ -99,7 +107,7 @@ export class OwnConnections implements EnlistedPool {
   }
 }
 
-/** @returns the isolation level; with a ticket also the last statement, and the number of the transaction */
+/** @returns the isolation level; with a ticket also the number of the transaction, and its last statement */
 async function join(
   connection: PgConnection,
   ticket: string | null,
@@ -107,7 +115,7 @@ async function join(
 ): Promise<string[]> {
   const begin = `BEGIN${isolation ? ` ISOLATION LEVEL ${isolation}` : ""}${ticket ? "" : " READ ONLY"}`;
   const query: PipelinedStatement =
-    ticket === null ? [`SELECT ${LEVEL}`] : [`SELECT ${LEVEL}, nemcon.join($1), txid_current()::text`, ticket];
+    ticket === null ? [`SELECT ${LEVEL}`] : [`SELECT ${LEVEL}, txid_current()::text, ${JOINED}`, ticket];
   try {
     return await pipelined(connection, [[begin], query, [BEGIN_LOCAL]]);
   } catch (thrown) {

@@ -1,52 +1,61 @@
 /** Imitates transactions with savepoints, on a connection that has joined. */
 
+import { isStronger, lostUpdateIn, WITHOUT_WAITING } from "../../../runtime/sql/index.ts";
 import { propertyOf } from "../../endings.ts";
 import type { Loan, DriverStatement, PartRoute } from "../ports.ts";
 import type { TransactionScope } from "../scope-ports.ts";
 import type { EndOfTransaction } from "./catalog.ts";
 import { pgDriver, textRows, type PgConnection } from "./driver.ts";
+import { holdThroughRollback, KEEP_LOCKS } from "./session-locks.ts";
 import { SessionState } from "./session-state.ts";
-import { settingChangesIn } from "./settings.ts";
+import { UsedTables } from "./used-tables.ts";
 
 export interface OwnRouteOptions extends Pick<PartRoute, "isolation" | "hasCommitted"> {
   readonly scope: TransactionScope;
   readonly connection: PgConnection;
   readonly schema: EndOfTransaction;
+  readonly hasGuard: boolean;
   /** @param owed statements that have to run before the part is prepared @param isDiscarded its session ends too */
   readonly end: (owed: readonly string[], isDiscarded: boolean) => Promise<void>;
 }
 
-const [LOCAL, BESIDE] = ["nemcon_local", "nemcon_beside"];
-/** The first one travels with the join. */
+const LOCAL = "nemcon_local";
+const BESIDE = "nemcon_beside";
+const GUARD = "nemcon_guard";
+/** A part's first savepoint is set in the round trip that joins. */
 export const BEGIN_LOCAL = `SAVEPOINT ${LOCAL}`;
 const READ_ONLY = "SET LOCAL transaction_read_only = on";
 const SETTINGS = "SELECT coalesce(current_setting(name, true), '') FROM unnest($1::text[]) name";
-/** An advisory lock of the session guards writes that commit only with the decision, so it has to last until then. */
-export const KEEP_LOCKS = `SELECT CASE objsubid || mode
-    WHEN '1ExclusiveLock' THEN pg_advisory_xact_lock(key) WHEN '1ShareLock' THEN pg_advisory_xact_lock_shared(key)
-    WHEN '2ExclusiveLock' THEN pg_advisory_xact_lock(classid::int, objid::int) ELSE pg_advisory_xact_lock_shared(classid::int, objid::int) END
-  FROM pg_locks, int8or(classid::bigint << 32, objid::bigint) key WHERE locktype = 'advisory' AND pid = pg_backend_pid()`;
 
 export class OwnRoute implements PartRoute {
   readonly isolation: PartRoute["isolation"];
+  readonly poolIsolation: PartRoute["isolation"];
   readonly connection: PgConnection;
   readonly hasCommitted: PartRoute["hasCommitted"];
   private readonly options: OwnRouteOptions;
   private readonly session: SessionState;
-  /** Statements that travel with the next one of nemcon's own, to save a round trip. */
+  private readonly tables: UsedTables;
+  /** Statements of nemcon's own that are sent together, before the next statement of the service. */
   private readonly owed: string[] = [];
+  /** Statements that have to follow the end of the local transaction, however it ends. */
+  private readonly afterLocal: string[] = [];
   /** Whether an error has aborted the local transaction. */
   private isBroken = false;
   private isReadOnly = false;
   private hasBegun = false;
+  private hasUnlocked = false;
 
   constructor(options: OwnRouteOptions) {
     this.options = options;
     this.isolation = options.isolation;
+    this.poolIsolation = options.isolation;
+    this.tables = UsedTables.of(options.scope);
     this.connection = options.connection;
     this.hasCommitted = options.hasCommitted;
-    const read = async (names: readonly string[]): Promise<string[]> =>
-      (await textRows(this.connection, SETTINGS, [names])).flat();
+    const read = async (names: readonly string[]): Promise<string[]> => {
+      await this.control();
+      return (await textRows(this.connection, SETTINGS, [names])).flat();
+    };
     this.session = new SessionState(read, options.schema.localSettings);
   }
 
@@ -64,7 +73,7 @@ export class OwnRoute implements PartRoute {
 
   async begin(): Promise<void> {
     this.isReadOnly = false;
-    if (this.hasBegun) await this.control(BEGIN_LOCAL);
+    if (this.hasBegun) this.owed.push(BEGIN_LOCAL);
     this.hasBegun = true;
   }
 
@@ -75,10 +84,13 @@ export class OwnRoute implements PartRoute {
   }
 
   async within(statement: DriverStatement, loan: Loan): Promise<unknown> {
-    if (!this.isBroken) await this.note(statement, loan);
-    if (!this.isBroken && /advisory_unlock/i.test(statement.text)) await this.control(KEEP_LOCKS);
+    const guarded = this.isBroken ? null : await this.note(statement, loan);
+    const unlocks = !this.isBroken && statement.facts.calls.some((name) => name.includes("advisory_unlock"));
+    this.hasUnlocked ||= unlocks;
+    if (unlocks) this.owed.push(KEEP_LOCKS);
     try {
-      const result = await this.send(statement);
+      const result = await (guarded === null ? this.send(statement) : this.sendGuarded(statement, guarded));
+      if (unlocks) this.afterLocal.push(...(await this.orFail(holdThroughRollback(this.connection))));
       if (statement.meaning.kind === "savepoint") this.isBroken = false;
       return result;
     } catch (thrown) {
@@ -93,8 +105,9 @@ export class OwnRoute implements PartRoute {
 
   /** The read runs without the local settings of the open transaction, and the server confirms that it only reads. */
   async beside(statement: DriverStatement, loan: Loan): Promise<{ readonly result: unknown } | null> {
-    const { text, values } = statement;
-    if (this.isBroken || /advisory|pg_notify/i.test(text) || settingChangesIn(text, values).length > 0) return null;
+    const { calls, settings } = statement.facts;
+    const outlasts = calls.some((name) => name.includes("advisory") || name === "pg_notify");
+    if (this.isBroken || outlasts || settings.length > 0) return null;
     await this.note(statement, loan);
     await this.control(`SAVEPOINT ${BESIDE}`, ...this.session.undoing, READ_ONLY);
     try {
@@ -112,17 +125,19 @@ export class OwnRoute implements PartRoute {
     // The ticket's own deferred trigger writes.
     const deferAgain = this.isReadOnly ? null : this.options.schema.deferAgain;
     // Deferred triggers run under the local settings, and the service gets their error.
-    if (deferAgain !== null)
+    if (deferAgain !== null) {
+      await this.control();
       await this.connection.query("SET CONSTRAINTS ALL IMMEDIATE").catch(async (thrown: unknown) => {
         if (propertyOf(thrown, "code") === "NC003")
           this.options.scope.refuse(
             "Deferrable constraints need the functions of nemcon 0.11.0 or later: run nemcon doctor.",
           );
-        this.failIfLost(thrown, "");
+        this.failIfLost(thrown);
         await this.rollback();
         throw thrown;
       });
-    this.owed.push(`RELEASE ${LOCAL}`, ...this.session.undoing, ...(deferAgain ?? []));
+    }
+    this.owed.push(`RELEASE ${LOCAL}`, ...this.afterLocal.splice(0), ...this.session.undoing, ...(deferAgain ?? []));
     this.session.endTransaction();
     return true;
   }
@@ -130,47 +145,85 @@ export class OwnRoute implements PartRoute {
   rollback(): Promise<void> {
     this.isBroken = false;
     this.session.endTransaction();
-    return this.control(`ROLLBACK TO ${LOCAL}`, `RELEASE ${LOCAL}`);
+    return this.control(`ROLLBACK TO ${LOCAL}`, `RELEASE ${LOCAL}`, ...this.afterLocal.splice(0));
   }
 
   async end(): Promise<void> {
     // The service can no longer release them.
-    if (this.options.scope.failure !== null && this.session.hasLocks)
+    if (this.options.scope.failure !== null && (this.session.hasLocks || this.hasUnlocked))
       await this.connection.query("ROLLBACK; SELECT pg_advisory_unlock_all(); BEGIN").catch(() => undefined);
     const { isDiscarded, hasLocks } = this.session;
     if (isDiscarded && hasLocks) this.owed.push(KEEP_LOCKS, "SELECT pg_advisory_unlock_all()");
     return this.options.end(this.owed, isDiscarded);
   }
 
-  private note(statement: DriverStatement, loan: Loan): Promise<void> {
-    return this.session
-      .note(statement, loan)
-      .catch((thrown: unknown) => Promise.reject(this.options.scope.fail(thrown)));
+  /** @returns the table for which the statement needs the guard; null: none */
+  private async note(statement: DriverStatement, loan: Loan): Promise<string | null> {
+    const { scope, schema, hasGuard } = this.options;
+    const { facts } = statement;
+    await this.orFail(this.session.note(statement, loan));
+    if (this.hasCommitted === null) {
+      const missed = await this.orFail(this.tables.missedBy(this.connection, schema.database, facts));
+      if (missed !== undefined)
+        throw scope.refuse(
+          `The request has changed ${missed}, and reads it through a second pool or a replica, which can't see those changes. Read it through the pool that has written.`,
+        );
+    } else this.tables.noteWrites(schema.database, facts);
+    const overwritten = this.tables.unlockedReads.note(facts);
+    // At stronger levels PostgreSQL itself refuses to lose an update.
+    return hasGuard && !isStronger(this.isolation, "read committed") ? overwritten : null;
   }
 
-  private send(statement: DriverStatement): Promise<unknown> {
+  private async send(statement: DriverStatement): Promise<unknown> {
+    await this.control();
     return statement.runOn(this.connection).catch((thrown: unknown) => {
-      this.failIfLost(thrown, statement.text);
+      this.failIfLost(thrown, statement);
       throw thrown;
     });
+  }
+
+  /** A statement that would wait runs again and does wait, so that the caller's retry comes after the holder's decision. */
+  private async sendGuarded(statement: DriverStatement, table: string): Promise<unknown> {
+    const undo = [`ROLLBACK TO ${GUARD}`, `RELEASE ${GUARD}`];
+    await this.control(`SAVEPOINT ${GUARD}`, WITHOUT_WAITING.before);
+    try {
+      const result = await statement.runOn(this.connection);
+      this.owed.push(WITHOUT_WAITING.after, `RELEASE ${GUARD}`);
+      return result;
+    } catch (thrown) {
+      if (!WITHOUT_WAITING.sqlStates.includes(String(propertyOf(thrown, "code")))) {
+        // After the server's error the service has to roll back, which ends the guard's savepoint too.
+        if (propertyOf(thrown, "severity") === undefined) this.owed.push(...undo);
+        this.failIfLost(thrown, statement);
+        throw thrown;
+      }
+    }
+    this.owed.push(...undo);
+    const result = await this.send(statement);
+    // The count of a WITH is not that of the UPDATE in it.
+    if (propertyOf(result, "rowCount") === 0 && statement.facts.verb !== "WITH") return result;
+    throw this.options.scope.fail(Object.assign(new Error(lostUpdateIn(table)), { code: "40001" }));
   }
 
   /**
    * After a conflict a retry within the request would keep its snapshot and its locks. A cancelled or ended wait for a
    * lock may be the participant's doing, which the service does not expect.
    */
-  private failIfLost(error: unknown, text: string): void {
+  private failIfLost(error: unknown, statement?: DriverStatement): void {
     if (propertyOf(error, "message") === "Query read timeout")
       this.options.scope.refuse("A statement has exceeded the pool's query_timeout, so its result is unknown.");
     const code = String(propertyOf(error, "code"));
-    if (/^(40|57)/.test(code) || (code === "55P03" && !/\bNOWAIT\b/i.test(text))) this.options.scope.fail(error);
+    if (/^(40|57)/.test(code) || (code === "55P03" && statement?.facts.names.has("nowait") !== true))
+      this.options.scope.fail(error);
   }
 
+  /** Sends what is owed, and then these statements. */
   private async control(...statements: string[]): Promise<void> {
-    try {
-      await this.connection.query([...this.owed.splice(0), ...statements].join("; "));
-    } catch (thrown) {
-      throw this.options.scope.fail(thrown);
-    }
+    const all = [...this.owed.splice(0), ...statements];
+    if (all.length > 0) await this.orFail(this.connection.query(all.join("; ")));
+  }
+
+  private orFail<T>(work: Promise<T>): Promise<T> {
+    return work.catch((thrown: unknown) => Promise.reject(this.options.scope.fail(thrown)));
   }
 }

@@ -5,16 +5,12 @@
 
 import { inspect } from "node:util";
 
+import { isHarmlessSetting, settingChanges } from "../../../runtime/sql/index.ts";
 import { invalid } from "../options.ts";
 import type { Loan, DriverStatement } from "../ports.ts";
-import { settingChangesIn } from "./settings.ts";
 
 /** @returns the value of each setting, or "" */
 export type SettingsReader = (names: readonly string[]) => Promise<readonly string[]>;
-
-/** Settings that change no result. */
-const HARMLESS = /_timeout$|^(enable_|jit|work_mem$|application_name$|client_min_messages$)/;
-const SESSION_LOCK = /\bpg_(?:try_)?advisory_(un)?lock\s*\(([^)]*)/i;
 
 export class SessionState {
   /** Whether the session has taken advisory locks, which no rollback releases. */
@@ -27,7 +23,10 @@ export class SessionState {
   private readonly changed = new Set<string>();
   /** The statement that has last set each setting for the session: of each loan, and of all. */
   private readonly wanted = new Map<Loan, Map<string, string>>();
-  private readonly inForce = new Map<string, { readonly how: string; readonly loan: Loan }>();
+  private readonly inForce = new Map<
+    string,
+    { readonly how: string; readonly isReset: boolean; readonly loan: Loan }
+  >();
   private readonly lockHolders = new Map<string, Loan>();
   private readonly writers = new WeakSet<Loan>();
   private lastWriter: Loan | null = null;
@@ -42,8 +41,8 @@ export class SessionState {
   /** To be called before each statement. @throws NemconError INVALID_REQUEST */
   async note(statement: DriverStatement, loan: Loan): Promise<void> {
     for (const name of this.ofFunctions) if (!this.kept.has(name)) this.changed.add(name);
-    const changes = settingChangesIn(statement.text, statement.values);
-    for (const { name, isLocal } of changes) {
+    const changes = settingChanges(statement.facts.settings, statement.values);
+    for (const { name, isLocal, isReset } of changes) {
       if (name === null || isLocal === null)
         throw invalid(
           "In a joined request, set_config needs a literal or a parameter as its first and third argument.",
@@ -53,7 +52,7 @@ export class SessionState {
       if (name === "session_authorization")
         throw invalid("SET SESSION AUTHORIZATION is refused in a joined request. Use SET LOCAL ROLE.");
       if (isLocal) this.changed.add(name);
-      else this.noteSessionSetting(name, statement, loan);
+      else this.noteSessionSetting(name, isReset, statement, loan);
     }
     if (changes.every(({ isLocal }) => isLocal)) this.checkSettings(loan);
     this.checkSharing(statement, loan);
@@ -84,7 +83,7 @@ export class SessionState {
     this.kept.clear();
   }
 
-  private noteSessionSetting(name: string, { text, values }: DriverStatement, loan: Loan): void {
+  private noteSessionSetting(name: string, isReset: boolean, { text, values }: DriverStatement, loan: Loan): void {
     const names = name === "all" ? [...this.changed, ...this.bases.keys(), ...this.inForce.keys()] : [name];
     const [wanted, how] = [this.wanted.get(loan) ?? new Map<string, string>(), text + inspect(values)];
     this.wanted.set(loan, wanted);
@@ -95,31 +94,34 @@ export class SessionState {
       this.bases.delete(each);
       this.kept.add(each);
       wanted.set(each, how);
-      this.inForce.set(each, { how, loan });
+      this.inForce.set(each, { how, isReset, loan });
     }
   }
 
   /** A pool would pass a setting on only from a connection that it has got back. */
   private checkSettings(loan: Loan): void {
-    for (const [name, { how, loan: setter }] of this.inForce) {
+    for (const [name, { how, isReset, loan: setter }] of this.inForce) {
       const { to = 0, isDestroyed = false } = setter.period ?? {};
-      const mayInherit =
-        /^\s*RESET\b|(=|\bTO)\s*DEFAULT\b/i.test(how) || (!isDestroyed && to < (loan.period?.from ?? 0));
+      const mayInherit = isReset || (!isDestroyed && to < (loan.period?.from ?? 0));
       const own = this.wanted.get(loan)?.get(name);
-      if (!HARMLESS.test(name) && (own === undefined ? !mayInherit : own !== how))
+      if (!isHarmlessSetting(name) && (own === undefined ? !mayInherit : own !== how))
         throw shared(`Two connections have set ${name} differently`, "use SET LOCAL in a transaction");
     }
   }
 
-  private checkSharing({ text, values, meaning }: DriverStatement, loan: Loan): void {
-    if (/\b(lastval|currval)\s*\(/i.test(text) && this.writers.has(loan) && this.lastWriter !== loan)
+  private checkSharing({ facts, values, meaning }: DriverStatement, loan: Loan): void {
+    const { calls, advisory } = facts;
+    if ((calls.includes("lastval") || calls.includes("currval")) && this.writers.has(loan) && this.lastWriter !== loan)
       throw shared("lastval or currval could answer for another connection", "use RETURNING");
-    if (meaning.kind === "write" || /\bnextval\b/i.test(text)) this.writers.add((this.lastWriter = loan));
-    this.hasLocks ||= /advisory_lock/i.test(text);
-    const lock = SESSION_LOCK.exec(text);
-    if (lock === null) return;
-    const key = lock[2] + inspect(values);
-    if (lock[1] !== undefined) this.lockHolders.delete(key);
+    if (meaning.kind === "write" || calls.includes("nextval")) this.writers.add((this.lastWriter = loan));
+    // A function of the database may wrap the lock under a name of its own.
+    this.hasLocks ||= calls.some((name) => name.includes("advisory_lock"));
+    for (const { action, isOfSession, isShared, key } of advisory)
+      if (isOfSession && !isShared) this.noteLock(action, key + inspect(values), loan);
+  }
+
+  private noteLock(action: "lock" | "unlock", key: string, loan: Loan): void {
+    if (action === "unlock") this.lockHolders.delete(key);
     else if ((this.lockHolders.get(key) ?? loan) === loan) this.lockHolders.set(key, loan);
     else throw shared("Two connections take the same advisory lock", "use pg_advisory_xact_lock in a transaction");
   }

@@ -61,7 +61,7 @@ const REFUSED_HERE: Record<string, Handler> = {
   "option binary": ({ pool }) => pool.query({ text: "SELECT 1", binary: true } as never),
   "larger than 1048576": ({ value }) => value("SELECT repeat('x', 2000000)"),
   "LISTEN is refused on the branch route": ({ value }) => value("  listen news"),
-  "A statement is refused": ({ value }) => value("/* why */ LISTEN news"),
+  "DISCARD is refused": ({ value }) => value("/* why */ DISCARD ALL"),
   "A name without text": ({ pool }) => pool.query({ name: "kept" } as never),
   "A list in types": ({ pool }) => pool.query({ text: "SELECT $1", values: [1], types: [23] } as never),
   "Several statements": ({ value }) => value("SELECT 1;SELECT 2"),
@@ -178,7 +178,6 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       "differ in app.tenant. ": replica({}, { options: "-c app.tenant=secret" }),
       "differ in app.owner. ": hooked,
       "database (postgres here": replica({}, { connectionString: new URL("postgres", url).href }),
-      "asks for serializable": replica({ isolation: "serializable" }),
       "option binary": replica({}, { binary: true } as PoolConfig),
     };
     for (const [cause, on] of Object.entries(different)) await expectRefused(on, cause, async () => 1);
@@ -238,7 +237,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   test("a conflict runs the work again even if it is caught, and late work waits for the decision", async () => {
     const { replica, items, sql } = branchShop();
     await sql("INSERT INTO item VALUES ('a')");
-    const { service, value, joined, put } = replica();
+    const { service, value, joined, put } = replica({ isolation: "repeatable read" });
     let runs = 0;
     await service.transact(async () => {
       await value("TABLE item");

@@ -159,7 +159,6 @@ const REFUSED: [string, Work][] = [
   ),
   ["GET_LOCK", sending("SELECT GET_LOCK('a', 0)")],
   ["READ ONLY", sending("SET TRANSACTION READ ONLY", "BEGIN", put("a"), "COMMIT")],
-  ["serializable", sending("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")],
   ["left open", sending("BEGIN")],
   ["larger than 1048576", sending(put("a"), "SELECT REPEAT('x', 2000000)")],
   ["are larger than 1048576", sending(put("a"), "SELECT REPEAT('x', 9000000)")],
@@ -285,7 +284,6 @@ for (const kind of byTier({ quick: BOTH.slice(0, 1), ci: BOTH, soak: BOTH }))
       [/rowCount \(changed/, { flags: ["-FOUND_ROWS"] }],
       [/database \(literal/, {}, "USE literal"],
       [/time_zone.*sql_mode.*@`tenant`\./, {}, "SET time_zone = '+01:00', sql_mode = '', @tenant = 7"],
-      [/asks for serializable/, {}, "SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE"],
     ])("a pool that differs from its participant is refused with %s", async ([cause, config, setUp = "DO 1"]) => {
       const { joined, onConnection } = enlisted(config);
       onConnection((db) => db.query(setUp));

@@ -2,9 +2,9 @@
 
 import { Client } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { samplePg } from "../../../../orm/enlist/branch/pg-sample.ts";
+import { samplePg } from "../../../../orm/enlist/postgres/sample.ts";
 import { EndOfTransactionCache } from "../../../../orm/enlist/postgres/catalog.ts";
-import { KEEP_LOCKS } from "../../../../orm/enlist/postgres/own-route.ts";
+import { KEEP_LOCKS } from "../../../../orm/enlist/postgres/session-locks.ts";
 import { OtherParts, type TextQuery } from "../../../../orm/other-parts.ts";
 import { warnIfUnwritten } from "../../../../orm/unwritten.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -94,6 +94,6 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     const tables = ["nemcon", "pg_temp", "hidden"].map((at) => `CREATE TABLE ${at}.t (id int UNIQUE DEFERRABLE)`);
     await db.query(`CREATE SCHEMA hidden; ${tables.join("; ")}; CREATE ROLE app; GRANT USAGE ON SCHEMA nemcon TO app;
       CREATE FUNCTION f() RETURNS void LANGUAGE sql AS 'SET  LOCAL a.b = 1'; SET LOCAL ROLE app`);
-    expect(await new EndOfTransactionCache().get(db)).toEqual({ deferAgain: null, localSettings: ["a.b"] });
+    expect(await new EndOfTransactionCache().get(db)).toMatchObject({ deferAgain: null, localSettings: ["a.b"] });
   });
 });

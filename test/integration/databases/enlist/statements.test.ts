@@ -274,7 +274,8 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
 
   test("an error that only looks like a lost lock or conflict may be caught", async () => {
     const { joined, value } = plainShop().enlisted();
-    const raise = (code: string) => value(`DO $$ BEGIN RAISE SQLSTATE '${code}'; END $$ -- NOWAIT`).catch(String);
+    const raise = (code: string) =>
+      value(`DO $$ BEGIN LOCK item NOWAIT; RAISE SQLSTATE '${code}'; END $$`).catch(String);
     expect(await joined("commit", () => Promise.all(["55P03", "53400"].map(raise)))).toEqual([
       "committed",
       ["error: 55P03", "error: 53400"],
@@ -297,7 +298,7 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
         const now = vi.spyOn(performance, "now").mockReturnValue(startMs);
         onTestFinished(() => now.mockRestore());
         const at = (ms: number) => (now.mockReturnValue(startMs + ms), cache.get(db));
-        const none = { deferAgain: null, localSettings: [] };
+        const none = { database: expect.any(String), deferAgain: null, localSettings: [] };
         expect(await at(0)).toEqual(none);
         await db.query("BEGIN; CREATE TABLE a (id int UNIQUE DEFERRABLE)");
         expect([await at(999), ...(await Promise.all([at(1_001), at(1_001)]))]).toEqual([
@@ -307,7 +308,11 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
         ]);
         await db.query(`DROP TABLE a; CREATE TABLE b (id int UNIQUE INITIALLY DEFERRED);
         CREATE FUNCTION f() RETURNS text LANGUAGE sql AS $$ SELECT set_config('a.local', '', true) || set_config('a.kept', '', false) $$`);
-        expect(await at(9_000)).toEqual({ deferAgain: ["SET CONSTRAINTS ALL DEFERRED"], localSettings: ["a.local"] });
+        expect(await at(9_000)).toEqual({
+          ...none,
+          deferAgain: ["SET CONSTRAINTS ALL DEFERRED"],
+          localSettings: ["a.local"],
+        });
         await db.query("CREATE TABLE c (id int UNIQUE DEFERRABLE)");
         for (const { deferAgain } of await Promise.all([at(11_500), at(11_500)]))
           expect(deferAgain).toEqual(["SET CONSTRAINTS public.b_id_key DEFERRED"]);

@@ -1,11 +1,12 @@
 /** What the route `branch` learns from a connection of a PostgreSQL pool. */
 
 import { propertyOf } from "../../endings.ts";
-import { EndOfTransactionCache } from "../postgres/catalog.ts";
-import { textRows, type PgConnection } from "../postgres/driver.ts";
-import type { PoolSample, SessionSettings } from "./comparison.ts";
-import { BranchPgConnection, classesOf } from "./pg-connection.ts";
-import { PgBranchRoute } from "./pg-route.ts";
+import { EndOfTransactionCache } from "./catalog.ts";
+import { textRows, type PgConnection } from "./driver.ts";
+import type { PoolSample, SessionSettings } from "../branch/comparison.ts";
+import { classesOf } from "../../packages/pg.ts";
+import { BranchPgConnection } from "./branch-connection.ts";
+import { PgBranchRoute } from "./branch-route.ts";
 
 /** These change what a statement does or returns. */
 const COMPARED = `search_path DateStyle IntervalStyle timezone_abbreviations bytea_output client_encoding
@@ -33,18 +34,18 @@ export async function samplePg(client: object): Promise<PoolSample> {
   real.on("error", ignore);
   const own = [...(await textRows(real, READ_BY_SCHEMA)).flat(), ...(options?.match(/\w+(\.\w+)+(?==)/g) ?? [])];
   const names = [...COMPARED, ...own.filter((name) => !name.startsWith("nemcon."))];
-  const read = async (from: PgConnection): Promise<SessionSettings> =>
-    Object.fromEntries(await textRows(from, SETTINGS, [names])) as SessionSettings;
+  const read = async (from: PgConnection, comment = ""): Promise<SessionSettings> =>
+    Object.fromEntries(await textRows(from, comment + SETTINGS, [names])) as SessionSettings;
   const settings = await read(real);
   real.off("error", ignore);
   // Knex cancels a query by this number, and the real client serves other requests.
   const connection = Object.assign(Object.create(client) as object, { processID: null });
   return {
     settings,
-    readAt: (session) => read(new BranchPgConnection(session, classes)),
-    routeOver: async (session, isolation) => {
+    readAt: (session, comment) => read(new BranchPgConnection(session, classes), comment),
+    routeOver: async (session, level) => {
       const target = new BranchPgConnection(session, classes);
-      return new PgBranchRoute({ session, isolation, connection, target }, await catalog.get(target));
+      return new PgBranchRoute({ ...level, session, connection, target }, await catalog.get(target));
     },
   };
 }

@@ -1,14 +1,13 @@
 /** Adds what PostgreSQL ties to a transaction: its failure after an error, local settings and deferred constraints. */
 
+import { settingChanges } from "../../../runtime/sql/index.ts";
 import { propertyOf } from "../../endings.ts";
-import { statementsIn } from "../../tokens.ts";
 import type { Loan, DriverStatement } from "../ports.ts";
-import type { EndOfTransaction } from "../postgres/catalog.ts";
-import { textRows } from "../postgres/driver.ts";
-import { SessionState } from "../postgres/session-state.ts";
-import { settingChangesIn } from "../postgres/settings.ts";
-import type { BranchPgConnection } from "./pg-connection.ts";
-import { BranchRoute, functionIn, type BranchRouteOptions } from "./route.ts";
+import type { EndOfTransaction } from "./catalog.ts";
+import { textRows } from "./driver.ts";
+import { SessionState } from "./session-state.ts";
+import type { BranchPgConnection } from "./branch-connection.ts";
+import { BranchRoute, type BranchRouteOptions } from "../branch/route.ts";
 
 const BESIDE = "enlisted_beside";
 const SETTINGS = "SELECT coalesce(current_setting(name, true), '') FROM unnest($1::text[]) name";
@@ -50,7 +49,7 @@ export class PgBranchRoute extends BranchRoute {
   }
 
   override async within(statement: DriverStatement, loan: Loan): Promise<unknown> {
-    const isUndo = statement.meaning.kind === "savepoint" && /\bROLLBACK\b/i.test(statement.text);
+    const isUndo = statement.facts.savepoint?.action === "rollback";
     if (this.isBroken && !isUndo) throw this.pg.errorOf(IN_FAILED_TRANSACTION);
     try {
       const result = await super.within(statement, loan);
@@ -64,11 +63,11 @@ export class PgBranchRoute extends BranchRoute {
   }
 
   override async beside(statement: DriverStatement, loan: Loan): Promise<{ readonly result: unknown } | null> {
-    if (changesSettings(statement) || /advisory/i.test(statement.text)) return null;
+    if (changesSettings(statement) || statement.facts.advisory.length > 0) return null;
     const { undoing } = this.state;
     if (undoing.length === 0) return super.beside(statement, loan);
     // A rollback gives the open transaction its local settings again, and would also undo what a function writes.
-    if (functionIn(statement.text) !== null) return null;
+    if (statement.facts.calls.length > 0) return null;
     await this.session.control(`SAVEPOINT ${BESIDE}`, ...undoing);
     try {
       return await super.beside(statement, loan);
@@ -109,16 +108,16 @@ export class PgBranchRoute extends BranchRoute {
   }
 }
 
-function changesSettings({ text, values }: DriverStatement): boolean {
-  return settingChangesIn(text, values).length > 0;
+function changesSettings({ facts }: DriverStatement): boolean {
+  return facts.settings.length > 0;
 }
 
-function refusalOf({ text, values }: DriverStatement): string | null {
-  if (/;\s*\S/.test(text) && statementsIn(text).length > 1)
+function refusalOf({ facts, values }: DriverStatement): string | null {
+  if (facts.verbs.length > 1)
     return "Several statements in one text are refused on the branch route. Send each one alone.";
-  if (settingChangesIn(text, values).some(({ isLocal }) => isLocal === false))
+  if (settingChanges(facts.settings, values).some(({ isLocal }) => isLocal === false))
     return "SET for the session is refused on the branch route, where the session is shared. Use SET LOCAL in a transaction.";
-  if (/\bpg_(try_)?advisory_lock(_shared)?\s*\(/i.test(text))
+  if (facts.advisory.some(({ action, isOfSession }) => action === "lock" && isOfSession))
     return "pg_advisory_lock is refused on the branch route, where the session is shared. Use pg_advisory_xact_lock in a transaction.";
   return null;
 }

@@ -1,0 +1,12 @@
+/** What a text means for its connection's transaction, as far as all dialects agree. */
+
+import type { StatementFacts } from "../../runtime/sql/index.ts";
+import type { StatementMeaning } from "./ports.ts";
+
+/** @param isReadOnly the access mode of a transaction whose text names none */
+export function meaningOfFacts({ controls, verbs, isQuery }: StatementFacts, isReadOnly = false): StatementMeaning {
+  const [control] = controls;
+  if (control === undefined || verbs.length > 1) return { kind: isQuery ? "read" : "write" };
+  if (control.kind === "other") return { kind: "refused", why: `${control.words} is refused in a joined request.` };
+  return "isolation" in control ? { ...control, isReadOnly: control.isReadOnly ?? isReadOnly } : { kind: control.kind };
+}
