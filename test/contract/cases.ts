@@ -1,0 +1,57 @@
+/** The contract's cases, as they are written in cases/ (docs/internals/enlist.md). */
+
+import { readdirSync, readFileSync } from "node:fs";
+import { parse } from "yaml";
+import { z } from "zod";
+
+/** `own` and `branch` are Node's routes on PostgreSQL, and `mysql` is its branch route on MariaDB and MySQL. */
+export const IMPLEMENTATIONS = ["own", "branch", "mysql", "sqlalchemy", "django", "spring"] as const;
+export type Implementation = (typeof IMPLEMENTATIONS)[number];
+
+const implementations = z.array(z.enum(IMPLEMENTATIONS));
+
+/** A row of the manual's table. */
+const abort = z.strictObject({
+  request: z.string(),
+  remedy: z.string(),
+  in: implementations.default([...IMPLEMENTATIONS]),
+});
+
+const contractCase = z.strictObject({
+  case: z.string(),
+  /** `2b SQL` runs on the connection b of request 2. `2 answers`, `2 commits` and `2 aborts` end that request. */
+  steps: z.array(z.string()),
+  /** A condition on the tables at the end. Without one, results and tables must be those of a run without a ticket. */
+  holds: z.string().optional(),
+  /** The requests that always have a ticket. The others run with and without one. */
+  joined: z.array(z.number()).default([]),
+  /** The requests are calls of one transaction, whose tickets are used in this order. */
+  calls: z.array(z.number()).optional(),
+  database: z.enum(["postgres", "mysql"]).optional(),
+  /** Where a request may lose a conflict, and run again. */
+  retried: z.union([z.literal(true), implementations]).default([]),
+  /** Where it may abort, with a cause that matches. Everywhere else it must commit. */
+  aborts: abort.extend({ cause: z.string() }).optional(),
+});
+
+const rule = z.strictObject({
+  rule: z.string(),
+  cases: z.array(contractCase).default([]),
+  /** Aborts that steps can't express, since they are about a driver or a framework. */
+  elsewhere: z.array(abort.extend({ test: z.string() })).default([]),
+});
+
+export type ContractCase = z.infer<typeof contractCase>;
+
+const folder = new URL("cases/", import.meta.url);
+export const rules = readdirSync(folder)
+  .toSorted()
+  .map((file) => rule.parse(parse(readFileSync(new URL(file, folder), "utf8"), { merge: true })));
+
+export function caseNamed(name: string): ContractCase {
+  return rules.flatMap(({ cases }) => cases).find((each) => each.case === name)!;
+}
+
+export function caseOf(written: z.input<typeof contractCase>): ContractCase {
+  return contractCase.parse(written);
+}

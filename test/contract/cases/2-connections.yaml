@@ -1,0 +1,26 @@
+rule: The connections of a request do not act on each other's uncommitted work
+cases:
+  - case: a rolled-back write is never acted on
+    steps:
+      - a BEGIN
+      - a UPDATE stock SET free = 1 WHERE id = 1
+      - b SELECT free FROM stock WHERE id = 1
+      - a ROLLBACK
+      - b INSERT INTO seen VALUES ({read})
+    aborts:
+      request: rolls back writes that another of its connections has read
+      remedy: run that read in the transaction, or before it
+      cause: stock|REQUIRES_NEW
+  - case: a read of another table passes an open transaction
+    steps: [a BEGIN, a UPDATE stock SET free = 1, b SELECT id FROM room, a ROLLBACK, b INSERT INTO seen VALUES (1)]
+    aborts:
+      request: uses a second connection while a transaction is open, as `REQUIRES_NEW` does
+      remedy: run the statement in that transaction, or after it
+      cause: REQUIRES_NEW
+      in: [spring]
+  - case: a rollback does not take another connection's write with it
+    steps: [a BEGIN, a UPDATE stock SET free = 1, b INSERT INTO seen VALUES (1), a ROLLBACK]
+    aborts:
+      request: writes on one connection while its transaction on another stays idle, in Node for 2 seconds
+      remedy: run the write in that transaction or after it, or raise `waitMs` (`wait_s`)
+      cause: local transaction|REQUIRES_NEW

@@ -1,0 +1,163 @@
+rule: Locks, constraints, relative updates and version columns hold until the decision
+cases:
+  - case: relative updates take turns, also after a read
+    steps:
+      [
+        1a UPDATE stock SET free = free - 1 WHERE id = 1,
+        2a SELECT free FROM stock WHERE id = 1,
+        "2a UPDATE stock SET free = free - 1, version = 5 WHERE id = 1",
+      ]
+    holds: (SELECT free FROM stock WHERE id = 1) = 8
+  - case: the last items go to one of three buyers, after the first has aborted
+    steps:
+      [
+        1a UPDATE stock SET free = free - 10 WHERE id = 1,
+        2a UPDATE stock SET free = free - 10 WHERE id = 1 AND free >= 10,
+        3a UPDATE stock SET free = free - 10 WHERE id = 1 AND free >= 10,
+        1 aborts,
+        "2a INSERT INTO seen VALUES ({count})",
+        "3a INSERT INTO seen VALUES ({count})",
+      ]
+    joined: [1]
+    holds: (SELECT sum(n) FROM seen) = 1
+    retried: true
+  - case: a write after a locking read waits its turn
+    steps:
+      [
+        1a UPDATE stock SET free = free - 1 WHERE id = 1,
+        2a BEGIN,
+        2a SELECT free FROM stock WHERE id = 1 FOR UPDATE,
+        "2a UPDATE stock SET free = {read} - 1 WHERE id = 1",
+        2a COMMIT,
+      ]
+    holds: (SELECT free FROM stock WHERE id = 1) = 8
+  # The second request's first read is a transaction of its own. Under InnoDB's REPEATABLE READ it would fix the snapshot.
+  - case: a read after a row lock sees what the last holder wrote
+    steps:
+      [
+        1a BEGIN,
+        1a SELECT id FROM room FOR UPDATE,
+        2a SELECT free FROM stock,
+        2a BEGIN,
+        2a SELECT id FROM room FOR UPDATE,
+        "1a INSERT INTO booking VALUES (7, 1)",
+        1a COMMIT,
+        2a SELECT count(*) FROM booking,
+        "2a INSERT INTO booking SELECT id, 2 FROM room WHERE {read} = 0",
+        2a COMMIT,
+      ]
+    holds: (SELECT count(*) FROM booking) = 1
+  - case: a read after an advisory lock sees what the last holder wrote
+    database: postgres
+    steps:
+      [
+        1a BEGIN,
+        1a SELECT 1 FROM pg_advisory_xact_lock(7),
+        2a BEGIN,
+        2a SELECT 1 FROM pg_advisory_xact_lock(7),
+        "1a INSERT INTO booking VALUES (7, 1)",
+        1a COMMIT,
+        2a SELECT count(*) FROM booking,
+        "2a INSERT INTO booking SELECT id, 2 FROM room WHERE {read} = 0",
+        2a COMMIT,
+      ]
+    holds: (SELECT count(*) FROM booking) = 1
+  - case: a session's advisory lock outlasts its unlock
+    database: postgres
+    steps:
+      [
+        1a SELECT 1 FROM pg_advisory_lock(7),
+        "1a INSERT INTO booking VALUES (7, 1)",
+        1a SELECT pg_advisory_unlock(7),
+        2a SELECT 1 FROM pg_advisory_lock(7),
+        2a SELECT count(*) FROM booking,
+        "2a INSERT INTO booking SELECT id, 2 FROM room WHERE {read} = 0",
+        2a SELECT pg_advisory_unlock(7),
+      ]
+    holds: (SELECT count(*) FROM booking) <= 1
+    aborts:
+      request: takes a lock for the session, by `pg_advisory_lock` or `GET_LOCK`
+      remedy: use `pg_advisory_xact_lock`, or lock a row
+      cause: advisory
+      in: [branch, mysql, spring]
+  - case: a session's advisory lock outlasts an unlock in a transaction that is rolled back
+    database: postgres
+    steps:
+      [
+        1a SELECT 1 FROM pg_advisory_lock(7),
+        "1a INSERT INTO booking VALUES (7, 1)",
+        1a BEGIN,
+        1a SELECT pg_advisory_unlock(7),
+        1a ROLLBACK,
+        2a SELECT 1 FROM pg_advisory_lock(7),
+        2a SELECT count(*) FROM booking,
+        "2a INSERT INTO booking SELECT id, 2 FROM room WHERE {read} = 0",
+        2a SELECT pg_advisory_unlock(7),
+      ]
+    holds: (SELECT count(*) FROM booking) <= 1
+    aborts:
+      request: takes a lock for the session, by `pg_advisory_lock` or `GET_LOCK`
+      remedy: use `pg_advisory_xact_lock`, or lock a row
+      cause: advisory
+      in: [branch, mysql, spring]
+  - case: a gap lock keeps a second booking out
+    database: mysql
+    steps:
+      [
+        1a BEGIN,
+        2a BEGIN,
+        1a SELECT count(*) FROM booking WHERE room = 7 FOR UPDATE,
+        2a SELECT count(*) FROM booking WHERE room = 7 FOR UPDATE,
+        "1a INSERT INTO booking SELECT id, 1 FROM room WHERE {read} = 0",
+        "2a INSERT INTO booking SELECT id, 2 FROM room WHERE {read} = 0",
+        1a COMMIT,
+        2a COMMIT,
+      ]
+    holds: (SELECT count(*) FROM booking) = 1
+    retried: true
+  - case: a unique key admits one of two, and the other handles the error
+    steps:
+      [
+        1a INSERT INTO room VALUES (8),
+        2a INSERT INTO room VALUES (8),
+        "1a INSERT INTO seen VALUES ({count})",
+        "2a INSERT INTO seen VALUES ({count})",
+      ]
+    holds: (SELECT sum(n) = 1 AND count(*) = 2 FROM seen)
+  - case: a version column refuses the stale write by itself
+    steps:
+      [
+        "1a UPDATE stock SET free = 9, version = 1 WHERE id = 1",
+        2a SELECT free FROM stock WHERE id = 1,
+        "2a UPDATE stock SET free = 5, version = 1 WHERE id = 1 AND version = 0",
+        "2a INSERT INTO seen VALUES ({count})",
+      ]
+    holds: (SELECT free FROM stock WHERE id = 1) = 9 AND (SELECT n FROM seen) = 0
+  - case: SKIP LOCKED gives each job to one worker
+    steps:
+      [
+        1a BEGIN,
+        1a SELECT id FROM stock ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED,
+        "1a DELETE FROM stock WHERE id = {read}",
+        1a COMMIT,
+        2a BEGIN,
+        2a SELECT id FROM stock ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED,
+        "2a DELETE FROM stock WHERE id = {read}",
+        2a COMMIT,
+      ]
+    holds: (SELECT count(*) FROM stock) = 0
+  - case: the loser of a deadlock runs again
+    steps:
+      [
+        1a BEGIN,
+        2a BEGIN,
+        1a UPDATE stock SET free = free - 1 WHERE id = 1,
+        2a UPDATE stock SET free = free - 5 WHERE id = 2,
+        2a UPDATE stock SET free = free + 5 WHERE id = 1,
+        1a UPDATE stock SET free = free + 1 WHERE id = 2,
+        1a COMMIT,
+        2a COMMIT,
+      ]
+    joined: [1, 2]
+    holds: (SELECT min(free) = 14 AND max(free) = 16 FROM stock)
+    retried: true

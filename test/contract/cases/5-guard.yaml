@@ -1,0 +1,63 @@
+rule: A request does not overwrite an undecided write that it could not read
+cases:
+  - case: a value is read and written back after another request has answered
+    steps:
+      [
+        1a UPDATE stock SET free = free - 1 WHERE id = 1,
+        2a SELECT free FROM stock WHERE id = 1,
+        "2a UPDATE stock SET free = {read} - 1 WHERE id = 1",
+      ]
+    joined: [2]
+    holds: (SELECT free FROM stock WHERE id = 1) = 8
+    retried: true
+  - case: the read and the write are on two connections, and the write is in a transaction
+    steps:
+      [
+        1a UPDATE stock SET free = free - 1 WHERE id = 1,
+        2b SELECT free FROM stock WHERE id = 1,
+        2a BEGIN,
+        "2a UPDATE stock SET free = {read} - 1, version = version + 1 WHERE id = 1",
+        2a COMMIT,
+      ]
+    joined: [1, 2]
+    holds: (SELECT free FROM stock WHERE id = 1) = 8
+    retried: true
+  - case: the write is an upsert
+    database: postgres
+    steps:
+      [
+        1a UPDATE stock SET free = free - 1 WHERE id = 1,
+        2a SELECT free FROM stock WHERE id = 1,
+        "2a INSERT INTO stock VALUES (1, {read} - 1) ON CONFLICT (id) DO UPDATE SET free = excluded.free",
+      ]
+    joined: [1, 2]
+    holds: (SELECT free FROM stock WHERE id = 1) = 8
+    retried: true
+  - case: the first request's caller aborts
+    steps:
+      [
+        1a UPDATE stock SET free = free - 1 WHERE id = 1,
+        2a SELECT free FROM stock WHERE id = 1,
+        "2a UPDATE stock SET free = {read} - 1 WHERE id = 1",
+        1 aborts,
+      ]
+    joined: [1]
+    holds: (SELECT free FROM stock WHERE id = 1) = 9
+    retried: true
+  - case: another row is no conflict, and later statements wait as usual
+    steps:
+      [
+        1a UPDATE stock SET free = 9 WHERE id = 1,
+        2a BEGIN,
+        2a SELECT free FROM stock WHERE id = 2,
+        "2a UPDATE stock SET free = {read} - 1 WHERE id = 2",
+        2a UPDATE stock SET free = free - 1 WHERE id = 1,
+        2a COMMIT,
+      ]
+    joined: [1, 2]
+    holds: (SELECT sum(free) FROM stock) = 27
+  - case: a write that follows no read of its table waits its turn
+    steps:
+      [1a UPDATE stock SET free = 9 WHERE id = 1, 2a SELECT id FROM room, 2a UPDATE stock SET free = 5 WHERE id = 1]
+    joined: [1, 2]
+    holds: (SELECT free FROM stock WHERE id = 1) = 5

@@ -1,0 +1,36 @@
+rule: A request never misses the writes of its own transaction
+cases:
+  - case: two calls insert into one table
+    steps: [1a INSERT INTO seen VALUES (1), 2a INSERT INTO seen VALUES (2)]
+    calls: [1, 2]
+  - case: two calls use different tables, and the second catches an error
+    steps: [1a INSERT INTO seen VALUES (1), 2a INSERT INTO room VALUES (7), 2a SELECT id FROM room]
+    calls: [1, 2]
+  - case: a call reads what the first has written
+    steps:
+      &booking [
+        "1a INSERT INTO booking VALUES (7, 1)",
+        2a SELECT count(*) FROM booking,
+        "2a INSERT INTO booking SELECT id, 2 FROM room WHERE {read} = 0",
+      ]
+    calls: [1, 2]
+    aborts: &unseen
+      request: reads a table that another call of the same transaction has changed
+      remedy: 'merge the calls, use Node''s `route: "branch"`, or set `independentCalls` (`independent_calls`) if they use different rows'
+      cause: booking
+      in: [own, sqlalchemy, django, spring]
+  - case: the later call has the first ticket
+    steps: *booking
+    calls: [2, 1]
+    aborts: *unseen
+  - case: the read is in a transaction that is rolled back
+    steps:
+      [
+        "1a INSERT INTO booking VALUES (7, 1)",
+        2a BEGIN,
+        2a SELECT count(*) FROM booking,
+        2a ROLLBACK,
+        "2a INSERT INTO seen VALUES ({read})",
+      ]
+    calls: [1, 2]
+    aborts: *unseen

@@ -1,0 +1,127 @@
+/** Runs the contract against one implementation, on a real server. */
+
+import { setTimeout as delay } from "node:timers/promises";
+import { createConnection } from "mariadb";
+import { Client } from "pg";
+import { describe, expect, test } from "vitest";
+import type { EnlistOptions } from "../../orm/index.ts";
+import { sharedCoordinator, sharedServer } from "../integration/databases/enlist/servers.ts";
+import { shared } from "../orm/shared.ts";
+import { isPostgres, type ServerKind } from "../support/database-servers.ts";
+import { rules, type ContractCase, type Implementation } from "./cases.ts";
+import { PLANNED_ABORT, play, requestsOf, type Played } from "./play.ts";
+import type { Puppet } from "./puppet.ts";
+
+const TABLES = {
+  stock: "id int PRIMARY KEY, free int CHECK (free >= 0), version int DEFAULT 0",
+  booking: "room int, guest int",
+  room: "id int PRIMARY KEY",
+  seen: "n int",
+};
+const ROWS = ["INSERT INTO stock (id, free) VALUES (1, 10), (2, 20)", "INSERT INTO room VALUES (7)"];
+const WAITERS = {
+  // The guard's first attempt waits for a millisecond, which does not count.
+  postgres: "SELECT count(*) FROM pg_locks WHERE NOT granted AND waitstart < clock_timestamp() - interval '5 ms'",
+  mariadb:
+    "SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'INNODB_ROW_LOCK_CURRENT_WAITS'",
+  mysql: "SELECT count(DISTINCT requesting_engine_transaction_id) FROM performance_schema.data_lock_waits",
+};
+
+async function judgeOf(kind: ServerKind, url: string) {
+  if (!isPostgres(kind)) {
+    const db = await createConnection(`${url.replace(/^\w+/, "mariadb")}?rowsAsArray=true`);
+    return { rows: (sql: string) => db.query<unknown[][]>(sql), end: () => db.end() };
+  }
+  const db = new Client(url);
+  await db.connect();
+  return { rows: async (text: string) => (await db.query({ text, rowMode: "array" })).rows, end: () => db.end() };
+}
+
+type StartPuppet = (url: string, caller: Pick<EnlistOptions, "client" | "participant">) => Promise<Puppet>;
+
+/** @returns what makes a database with its participant and its puppet, which the tests of a file share */
+export function sharedStages(kind: ServerKind) {
+  const [server, coordinator] = [sharedServer(kind), sharedCoordinator()];
+  return (name: string, start: StartPuppet, flags = {}, moreOfAddress = "") =>
+    shared(`contract-${kind}-${name}`, async () => {
+      const participant = `${kind.replace("-", "")}${name}`;
+      const schema = Object.entries(TABLES).map(([table, columns]) => `CREATE TABLE ${table} (${columns})`);
+      await server().create(participant, ...schema, "CREATE INDEX by_room ON booking (room)");
+      const url = server().urlOf(participant);
+      const database = isPostgres(kind) ? url : `${url}?collation=utf8mb4_unicode_ci${moreOfAddress}`;
+      const times = { "times.lockWaitMs": "60000", "times.statementMs": "120000" };
+      const served = await coordinator().serve(participant, { database, ...times, ...flags });
+      const { client } = served;
+      const [judge, puppet] = await Promise.all([judgeOf(kind, url), start(url, { client, participant })]);
+      const number = async (sql: string) => Number((await judge.rows(sql))[0]?.[0]);
+      const countWaiters = () => number(WAITERS[kind === "newest-postgres" ? "postgres" : kind]);
+      const run = async (given: ContractCase, joined: readonly number[]) => {
+        for (const sql of [...Object.keys(TABLES).map((table) => `DELETE FROM ${table}`), ...ROWS])
+          await judge.rows(sql);
+        const played = await play({ puppet, client, participant, countWaiters }, given, joined);
+        while (!served.isIdle()) await delay(1);
+        const tables: Record<string, string[]> = {};
+        for (const table of Object.keys(TABLES))
+          tables[table] = (await judge.rows(`SELECT * FROM ${table}`)).map(String).toSorted();
+        return { played, tables, holds: (await number(`SELECT ${given.holds ?? "true"}`)) === 1 };
+      };
+      return { run, client, participant, close: () => Promise.all([puppet.close(), judge.end(), served.close()]) };
+    });
+}
+
+export type SharedStage = ReturnType<ReturnType<typeof sharedStages>>;
+
+/** Every choice of the requests that have tickets. The choice of none shows that the case's code is right by itself. */
+function choicesOf(given: ContractCase): number[][] {
+  const all = requestsOf(given);
+  if (given.calls !== undefined || given.holds === undefined) return [all];
+  const optional = all.filter((request) => !given.joined.includes(request));
+  return optional.reduce(
+    (choices, request) => [...choices, ...choices.map((each) => [...each, request])],
+    [given.joined],
+  );
+}
+
+/** Fails unless the case ends as it allows, with these requests joined. */
+export async function expectCase(
+  stage: SharedStage,
+  implementation: Implementation,
+  given: ContractCase,
+  joined: readonly number[],
+) {
+  const { played, tables, holds } = await stage().run(given, joined);
+  const story = JSON.stringify({ joined, played, tables });
+  const aborted = played.find(({ outcome }) => outcome !== "committed" && outcome !== PLANNED_ABORT);
+  if (aborted !== undefined) {
+    expect(given.aborts?.in ?? [], `It must commit: ${story}`).toContain(implementation);
+    expect(aborted.outcome).toMatch(new RegExp(given.aborts!.cause, "i"));
+    if (played.length === 1) {
+      const untouched = await stage().run({ ...given, steps: [], calls: undefined }, []);
+      expect(tables).toEqual(untouched.tables);
+      return;
+    }
+  }
+  expect(holds, `${given.holds} must hold: ${story}`).toBe(true);
+  if (given.retried !== true && !given.retried.includes(implementation))
+    expect(
+      played.filter(({ runs }) => runs > 1),
+      `Nothing may run twice: ${story}`,
+    ).toEqual([]);
+  if (given.holds !== undefined) return;
+  const plain = await stage().run(given, []);
+  const answersOf = (all: Played[]) => all.map(({ answers }) => answers);
+  expect([answersOf(played), tables]).toEqual([answersOf(plain.played), plain.tables]);
+}
+
+export function describeContract(stage: SharedStage, implementation: Implementation): void {
+  const database = implementation === "mysql" ? "mysql" : "postgres";
+  for (const { rule, cases } of rules) {
+    const own = cases.filter((each) => (each.database ?? database) === database);
+    if (own.length > 0)
+      describe(`rule: ${rule}`, () => {
+        test.for(own.map((each) => [each.case, each] as const))("%s", async ([, given]) => {
+          for (const joined of choicesOf(given)) await expectCase(stage, implementation, given, joined);
+        });
+      });
+  }
+}
