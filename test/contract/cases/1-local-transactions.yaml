@@ -68,3 +68,12 @@ cases:
       request: has `BEGIN` or `COMMIT` among several statements in one text
       remedy: send them one by one
       cause: several statements|COMMIT
+elsewhere:
+  - request: "leaves a local transaction open, or in Node keeps a connection unused for 5 seconds after its response"
+    remedy: "end the transaction, and release the connection, before the response"
+    in: [own, branch, mysql, sqlalchemy, django]
+    test: test/integration/databases/enlist/handlers.ts
+  - request: "calls a database function that changes a setting which functions set both locally and for the session"
+    remedy: "make all functions set it in the same way, with a constant `is_local`"
+    in: [sqlalchemy, django]
+    test: python/tests/test_session.py

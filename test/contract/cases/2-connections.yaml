@@ -24,3 +24,16 @@ cases:
       request: writes on one connection while its transaction on another stays idle, in Node for 2 seconds
       remedy: run the write in that transaction or after it, or raise `waitMs` (`wait_s`)
       cause: local transaction|REQUIRES_NEW
+elsewhere:
+  - request: "sets a session's setting differently on two connections, or lets them compete for a session's advisory lock"
+    remedy: "use `SET LOCAL` and `pg_advisory_xact_lock`"
+    in: [own, sqlalchemy, django]
+    test: test/integration/databases/enlist/handlers.ts
+  - request: "asks for `lastval()`, `LAST_INSERT_ID()` or `ROW_COUNT()` after another connection's statement"
+    remedy: "use `RETURNING`, or the statement's own result"
+    in: [own, branch, mysql]
+    test: test/integration/databases/enlist/mysql.test.ts
+  - request: "rolls back a local transaction during which another connection has called a function that may write"
+    remedy: "call the function outside the local transaction"
+    in: [branch, mysql]
+    test: test/integration/databases/enlist/branch.test.ts

@@ -161,3 +161,15 @@ cases:
     joined: [1, 2]
     holds: (SELECT min(free) = 14 AND max(free) = 16 FROM stock)
     retried: true
+elsewhere:
+  - request: "meets a serialization failure, a deadlock or [the guard](#the-guard)"
+    remedy: "nothing: the reason is `CONFLICT`, and the caller's `transact` retries"
+    test: test/integration/databases/enlist/isolation.test.ts
+  - request: "does not get a lock, also with `NOWAIT`"
+    remedy: "nothing: `transact` retries"
+    in: [branch, mysql]
+    test: test/integration/databases/enlist/branch.test.ts
+  - request: "has a statement cancelled, or a lock wait time out"
+    remedy: "shorten the statement, or the transaction that holds the lock"
+    in: [own]
+    test: test/integration/databases/enlist/statements.test.ts

@@ -34,3 +34,12 @@ cases:
       ]
     calls: [1, 2]
     aborts: *unseen
+elsewhere:
+  - request: "changes a table, and then reads it through a replica's pool or another pool without a ticket"
+    remedy: "read that table through the pool that has written"
+    in: [own, sqlalchemy, django]
+    test: test/integration/databases/enlist/isolation.test.ts
+  - request: "calls a service of the same participant from within a local transaction, or leaves a local transaction idle for 3 seconds while another call waits"
+    remedy: "make calls outside the local transaction"
+    in: [branch, mysql]
+    test: test/integration/databases/enlist/branch.test.ts

@@ -19,3 +19,40 @@ cases:
     database: mysql
     steps: [a INSERT INTO seen VALUES (1), a TRUNCATE booking]
     aborts: *alone
+elsewhere:
+  - request: "gets no connection: in Node for 3 seconds while no joined request gets one, and in Python within the pool's timeout"
+    remedy: "enlarge the pool: a request keeps its connection while it calls other services"
+    in: [own, sqlalchemy, django]
+    test: test/integration/databases/enlist/statements.test.ts
+  - request: "streams a response of more than 1 MiB, or uses `COPY` or a driver's streaming cursor"
+    remedy: "serve it without a ticket"
+    in: [own, branch, mysql, sqlalchemy, django]
+    test: test/integration/databases/enlist/handlers.ts
+  - request: "calls `service.transact`"
+    remedy: "call the work directly when the request has a ticket"
+    in: [own, branch, mysql]
+    test: test/orm/scope.test.ts
+  - request: "uses a connection from before the request, or writes through another engine or alias"
+    remedy: "open the session in the request, or use `nemcon.outside()`"
+    in: [sqlalchemy, django]
+    test: python/tests/test_sqlalchemy.py
+  - request: "gets a result over 1 MiB, or from PostgreSQL or SQLite over 10,000 rows"
+    remedy: "read with `LIMIT`"
+    in: [branch, mysql]
+    test: test/integration/databases/enlist/branch.test.ts
+  - request: "sends several statements in one text"
+    remedy: "send each one alone"
+    in: [branch, mysql]
+    test: test/integration/databases/enlist/branch.test.ts
+  - request: "changes the session by `SET`, `changeUser` or `reset`"
+    remedy: "use the participant's address, or `SET LOCAL`"
+    in: [branch, mysql]
+    test: test/integration/databases/enlist/mysql.test.ts
+  - request: "sends [what a branch refuses](database-servers.md), such as `LISTEN` or `LOAD DATA`"
+    remedy: "do that in a request without a ticket"
+    in: [branch, mysql]
+    test: test/integration/databases/enlist/branch.test.ts
+  - request: "uses node-postgres's `binary` or pg-native, or mysql2's `attributes` or a `charset` other than utf8mb4"
+    remedy: "leave the option out"
+    in: [branch, mysql]
+    test: test/integration/databases/enlist/mysql.test.ts

@@ -1,0 +1,54 @@
+/** The manual's rules and its table of aborts follow from the contract's cases. */
+
+import { existsSync, readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { IMPLEMENTATIONS, rules, type Implementation } from "./cases.ts";
+
+const pathOf = (file: string) => fileURLToPath(new URL(`../../${file}`, import.meta.url));
+
+/** The first group that is complete names its members. */
+const GROUPS: [string, readonly Implementation[]][] = [
+  ["everywhere", IMPLEMENTATIONS],
+  ["PostgreSQL", ["own", "branch", "sqlalchemy", "django", "spring"]],
+  ["Node", ["own", "branch", "mysql"]],
+  ["own route", ["own"]],
+  ["branch route", ["branch", "mysql"]],
+  ["Python", ["sqlalchemy", "django"]],
+  ["Spring", ["spring"]],
+];
+
+function whereOf(implementations: readonly Implementation[]): string {
+  const left = new Set(implementations);
+  const named = GROUPS.filter(
+    ([, all]) => all.every((each) => left.has(each)) && all.every((each) => left.delete(each)),
+  );
+  return [...named.map(([name]) => name), ...left].join(", ");
+}
+
+function tableOf(head: string[], rows: string[][]): string {
+  const widths = head.map((_, at) => Math.max(...[head, ...rows].map((row) => row[at]!.length)));
+  const lines = [head, widths.map((width) => "-".repeat(width)), ...rows];
+  return lines.map((row) => `| ${row.map((cell, at) => cell.padEnd(widths[at]!)).join(" | ")} |\n`).join("");
+}
+
+test("the reference lists every abort that the contract allows", async () => {
+  const aborts = rules.flatMap(({ cases, elsewhere }) => [...cases.flatMap((each) => each.aborts ?? []), ...elsewhere]);
+  const rows = [...Map.groupBy(aborts, ({ request }) => request)].map(([request, all]) => [
+    request,
+    whereOf(all.flatMap((each) => each.in)),
+    all[0]!.remedy,
+  ]);
+  const page = pathOf("docs/reference/joined-requests.md");
+  const [written] = readFileSync(page, "utf8").split(/(?<=-->\n)/);
+  await expect(`${written}\n${tableOf(["the request", "where", "what to do"], rows)}`).toMatchFileSnapshot(page);
+});
+
+test("an abort without steps names a file that tests it", () => {
+  expect(rules.flatMap(({ elsewhere }) => elsewhere).filter((each) => !existsSync(pathOf(each.test)))).toEqual([]);
+});
+
+test("the rules have the numbers of their files", () => {
+  const page = readFileSync(pathOf("docs/internals/enlist.md"), "utf8");
+  expect(page.match(/^\d+\. \*\*.*?\*\*/gm)).toEqual(rules.map(({ rule }, at) => `${at + 1}. **${rule}.**`));
+});
