@@ -6,6 +6,7 @@ import { ServerConnection } from "../../../participant/resources/sql-common/conn
 import { statement, type ConnectionUse } from "../../../participant/resources/sql-common/server.ts";
 import { isMissing, type DatabaseServer } from "../../support/database-servers.ts";
 import { onEmptyServer } from "./empty-server.ts";
+import { participantAt, sessionOf } from "./sql-parts.ts";
 
 describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
   let database: DatabaseServer;
@@ -132,6 +133,62 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     await expect(server.prepared(run)).rejects.toThrow("Lock wait");
   });
 
+  /** Prepares a branch that has no mark in any database. */
+  async function preparedWithoutMark(owner: string) {
+    const { ask } = await participant();
+    const xid = `nc1:${owner}:a`;
+    for (const verb of ["START", "END", "PREPARE"]) await ask(`XA ${verb} '${xid}'`);
+    onTestFinished(async () => void (await ask(`XA ROLLBACK '${xid}'`)));
+    return xid;
+  }
+
+  test("an original without a running copy lists its branches without a look at their marks", async () => {
+    await participant();
+    await sql("INSERT INTO nemcon_nodes VALUES ('0', '', 0)");
+    const { server, run, owner } = await participant();
+    const xid = await preparedWithoutMark(owner);
+    expect(await server.prepared(run)).toEqual([xid]);
+  });
+
+  test("a copy with a restored journal neither lists nor ends the original's branches of the earlier journal", async () => {
+    await database.create("restored");
+    const { server, run, ask } = await participant({ name: "restored" });
+    await ask("REPLACE INTO nemcon_nodes VALUES ('home', '', CRC32('shop')), ('earlier', 'a', 1), ('it''s', '', 0)");
+    await server.setUp(run);
+    const [xid, stranger] = [await preparedWithoutMark("earlier"), await preparedWithoutMark("it''s")];
+    expect(await server.prepared(run)).toEqual([stranger.replace("''", "'")]);
+    const sent: string[] = [];
+    const noting: typeof run = (...statements) => {
+      sent.push(...statements.map(({ text }) => text));
+      return run(...statements);
+    };
+    expect(await server.finish(noting, xid, "abort")).toBe(false);
+    expect(sent.join()).not.toContain("XA ROLLBACK");
+  });
+
+  test("a user who may not create tables serves once an administrator has run the statements that it names", async () => {
+    await database.create("granted", "CREATE USER eve", "GRANT SELECT ON granted.* TO eve");
+    const { server } = participantAt(database.urlOf("granted", "eve"));
+    const { run } = await sessionOf(server);
+    const detailsOf = async (wanted: string) =>
+      (await server.inspect(run)).findings.filter(({ verdict }) => verdict === wanted).map(({ detail }) => detail);
+    const [remedy = ""] = await detailsOf("failed");
+    await database.sql("granted", ...(remedy.match(/(CREATE|GRANT) [^;]*/g) ?? []));
+    await server.setUp(run);
+    expect(await detailsOf("failed")).toEqual([]);
+    expect((await detailsOf("warning")).join()).toContain("GRANT PROCESS");
+    for (const right of [
+      "INSERT ON nemcon_marks",
+      "DELETE ON nemcon_marks",
+      "INSERT ON nemcon_nodes",
+      "UPDATE ON nemcon_nodes",
+    ]) {
+      await database.sql("granted", `REVOKE ${right} FROM eve`);
+      expect(await detailsOf("failed"), `without ${right}`).toHaveLength(1);
+      await database.sql("granted", `GRANT ${right} TO eve`);
+    }
+  });
+
   test("two participants may set up a new database at once", async () => {
     await database.create("fresh");
     const [first, second] = [await participant({ name: "fresh" }), await participant({ name: "fresh" })];
@@ -175,7 +232,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     const { server, connect } = await participant();
     const { run, ask } = await connect("branches");
     await ask("DO LAST_INSERT_ID(7)");
-    await run(...server.convoy.between([{ text: "SELECT LAST_INSERT_ID()" } as never]));
+    await run(...server.convoy.between([{ text: "DO 1" } as never, { text: "SELECT LAST_INSERT_ID()" } as never]));
     expect([await ask("SELECT LAST_INSERT_ID()"), await ask(server.convoy.obstacle().text)]).toEqual([["0"], []]);
     await ask("SET @tenant = 1");
     expect(await ask(server.convoy.obstacle().text)).toEqual([expect.stringContaining("@tenant")]);
