@@ -22,9 +22,12 @@ export const tooLong = ["test/coordinator/ids/ids.test.ts", "test/coordinator/ad
 
 const unit = (...names: string[]): string[] => names.map((name) => `test/orm/${name}.test.ts`);
 const served = (...names: string[]): string[] => names.map((name) => `${databases}/enlist/${name}.test.ts`);
+const ofOwnRoute = [...served("statements", "isolation"), `${databases}/contract/postgres.test.ts`];
+const ofEnlistedBranches = [...served("isolation"), `${databases}/contract/mysql-levels.test.ts`];
 
 /** Nearly every test of orm/ reaches its core, so a survivor would otherwise cost the time of all of them. */
 const nearestToOrm = {
+  "orm/enlist/branch/comparison": served("branch", "isolation"),
   "orm/enlist/branch/route": unit("branch-route"),
   "orm/enlist/branch/session": served("sqlite", "branch"),
   "orm/enlist/branch/": served("branch"),
@@ -34,7 +37,11 @@ const nearestToOrm = {
   "orm/enlist/mysql/meaning": unit("texts"),
   "orm/enlist/mysql/": served("mysql"),
   "orm/enlist/postgres/meaning": unit("texts"),
-  "orm/enlist/postgres/settings": unit("texts"),
+  "orm/enlist/postgres/used-tables": served("isolation"),
+  "orm/enlist/postgres/own-route": ofOwnRoute,
+  "orm/enlist/postgres/session-locks": ofOwnRoute,
+  "orm/enlist/postgres/branch-route": served("branch", "isolation"),
+  "orm/enlist/postgres/sample": served("branch", "isolation"),
   "orm/enlist/postgres/session-state": unit("session-state"),
   "orm/enlist/postgres/driver": [...unit("pg-driver"), ...served("libraries")],
   "orm/enlist/postgres/branch-connection": served("branch"),
@@ -46,6 +53,8 @@ const nearestToOrm = {
   "orm/enlist/after-decision": served("after-decision"),
   "orm/enlist/client-transact": served("frameworks"),
   "orm/enlist/decision": served("decision", "after-decision"),
+  "orm/enlist/isolation": served("isolation"),
+  "orm/enlist/meaning": unit("texts"),
   "orm/enlist/lazy-results": served("frameworks"),
   "orm/enlist/rollback-if": served("frameworks"),
   "orm/enlist/unverified": served("frameworks"),
@@ -61,8 +70,7 @@ const nearestToOrm = {
   "orm/enlist/strict": [...unit("scope"), ...served("libraries")],
   "orm/enlist/": [...unit("scope"), ...served("sqlite", "after-decision")],
   "orm/endings": unit("endings"),
-  "orm/other-parts": served("statements"),
-  "orm/tokens": unit("texts"),
+  "orm/other-parts": ofOwnRoute,
   "orm/packages/": [...unit("pg-driver"), ...served("packages", "libraries", "branch")],
   "orm/warnings": unit("warnings"),
   "orm/": [...unit("join"), ...served("libraries", "sqlite")],
@@ -73,10 +81,11 @@ const pure = (name: string, folder = "sql-common"): string[] => [`test/${resourc
 const onServer = (...names: string[]): string[] => names.map((name) => `${databases}/${name}.test.ts`);
 
 const nearestToSqlCommon = {
-  branch: onServer("branch", "kept-session"),
+  branch: [...onServer("branch", "kept-session"), ...ofEnlistedBranches],
   connections: onServer("branch"),
   continuity: onServer("continuity", "ownership"),
   database: onServer("sql-database", "ownership"),
+  "enlisted-branch": ofEnlistedBranches,
   "lock-watch": pure("lock-watch"),
   locks: pure("statements"),
   ownership: onServer("claims", "ownership"),
@@ -90,6 +99,7 @@ const nearestToSqlCommon = {
 const nearestToMariadb = {
   address: pure("addresses"),
   failures: pure("failures", "mariadb"),
+  guard: ofEnlistedBranches,
   inspect: [...pure("inspect", "mariadb"), ...onServer("xa-guards")],
   "own-branches": onServer("xa-guards"),
   resource: onServer("xa-guards", "mariadb-session", "kept-session"),
@@ -139,6 +149,15 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   "sql-common": resourceArea("sql-common", nearestToSqlCommon),
   mariadb: resourceArea("mariadb", nearestToMariadb),
+  sql: {
+    sources: ["runtime/sql"],
+    tests: [
+      "test/runtime/sql",
+      "test/coordinator/transactions/interactive/shared-statements.test.ts",
+      ...unit("texts", "branch-route", "session-state", "endings", "part"),
+      ...pure("statements"),
+    ],
+  },
   transactions: {
     sources: ["coordinator/transactions", "coordinator/convoys"],
     tests: ["test/coordinator"],
