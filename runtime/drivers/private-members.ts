@@ -25,7 +25,9 @@ function missingMember(driver: keyof typeof testedVersions, member: string): Nem
 }
 
 /** pg's types declare `connection`, although its documentation does not. */
-export interface PgClient extends Client {
+export type PgClient = Client & PgMembers;
+
+interface PgMembers {
   /** The session's number as the server or a pooler has announced it; null before the client has connected. */
   readonly processID: number | null;
   readonly connectionParameters: { options: string };
@@ -35,8 +37,8 @@ export interface PgClient extends Client {
 const PG_MESSAGES = ["parse", "bind", "describe", "execute", "close", "sync"] as const;
 
 /** @throws NemconError DATABASE_UNUSABLE */
-export function checkPgClient(client: Partial<PgClient>): asserts client is PgClient {
-  const { connection } = client;
+export function checkPgClient(client: Client & Partial<PgMembers>): asserts client is PgClient {
+  const { connection }: Partial<Client> = client;
   if (!(connection?.stream instanceof Duplex)) throw missingMember("pg", "connection.stream");
   // Before 8.2 the driver has a parser of its own, with which a pipeline gets no results.
   if ("parseMessage" in connection) throw driverTooOld("pg", "8.2");

@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { statement } from "../../../participant/resources/sql-common/server.ts";
 import { isMissing, type DatabaseServer } from "../../support/database-servers.ts";
 import { onEmptyServer } from "./empty-server.ts";
-import { ownershipAt, participantAt, sessionOf, untilDone } from "./sql-parts.ts";
+import { ownershipAt, participantAt, sessionOf } from "./sql-parts.ts";
 
 describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
   let database: DatabaseServer;
@@ -17,8 +17,8 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
   function participant(changed: Parameters<typeof ownershipAt>[1] = {}) {
     const made = ownershipAt(database.urlOf("shop"), changed);
     const leadTo = (name: string, user?: string): void => {
-      const { connect } = participantAt(database.urlOf(name, user), { owner: made.owner }).server;
-      Object.assign(made.server, { connect });
+      const other = participantAt(database.urlOf(name, user), { owner: made.owner }).server;
+      Object.assign(made.server, { connect: other.connect.bind(other) });
     };
     return { ...made, leadTo };
   }
@@ -38,7 +38,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     await makeReadOnly();
     await expect(ownership.check()).rejects.toThrow("it is read-only");
     await database.sql("shop", setGeneration(1), "SET GLOBAL read_only = OFF");
-    await untilDone(() => ownership.check());
+    await expect.poll(() => ownership.check(), { interval: 5 }).toBeUndefined();
     expect([listLost.mock.calls, fatal]).toEqual([[], []]);
   });
 
@@ -110,7 +110,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     const { ownership, server, owner } = participant({ incarnation: 2 });
     const paused = await sessionOf(server);
     await server.lock(paused.run, owner);
-    const { sessions } = server;
+    const sessions = server.sessions.bind(server);
     let looks = 0;
     Object.assign(server, {
       terminate: () => [statement("KILL 999999999")],

@@ -29,7 +29,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
   test("branches of other journals are never listed as its own, and only its service's are orphans", async () => {
     const [restored, lost, stranger] = [newOwner(), newOwner(), newOwner()];
     const noteOrphans = vi.fn<(branches: readonly ForeignBranch[]) => void>();
-    const take = vi.fn((all: readonly ForeignBranch[]) => all.filter(({ owner }) => owner !== restored));
+    const take = vi.fn<SqlDatabaseOptions["earlier"]["take"]>((all) => all.filter(({ owner }) => owner !== restored));
     const { database, owner, warnings } = participant({ earlier: { take, noteOrphans } });
     await database.execute(callOf("own", ["SELECT 1"]));
     const foreign = [restored, lost, stranger].map((each) => `nc1:${each}:t/1`);
@@ -42,8 +42,8 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     expect(namesOf(take.mock.lastCall?.[0])).toEqual(new Set(foreign));
     expect(namesOf(noteOrphans.mock.lastCall?.[0])).toEqual(new Set(foreign.slice(0, 2)));
     expect(warnings.filter((text) => text.startsWith("nc1:"))).toEqual([expect.stringContaining(lost)]);
-    for (const { transaction, end } of take.mock.lastCall?.[0] ?? [])
-      expect([transaction, await end("abort")]).toEqual(["t", true]);
+    for (const branch of take.mock.lastCall?.[0] ?? [])
+      expect([branch.transaction, await branch.end("abort", null)]).toEqual(["t", true]);
   });
 
   test("commits are listed by their marks, which go in batches, also those of an earlier process", async () => {

@@ -1,7 +1,7 @@
 /** The parts of a participant for an SQL server, without an engine or a coordinator. Each is closed when its test ends. */
 
 import { randomBytes } from "node:crypto";
-import { onTestFinished, vi } from "vitest";
+import { onTestFinished } from "vitest";
 import { sqlServerOf } from "../../../participant/open-resource.ts";
 import type { DatabaseCall } from "../../../participant/resources/external/branch.ts";
 import { ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
@@ -78,9 +78,4 @@ export function callOf(transaction: string, texts: readonly string[], act: "prep
     operations,
     ...more,
   } as unknown as DatabaseCall;
-}
-
-/** Waits until a call succeeds, as it does once the server has ended the sessions of an earlier claim. */
-export function untilDone<Result>(call: () => Promise<Result>): Promise<Result> {
-  return vi.waitFor(call, { interval: 5, timeout: 40_000 });
 }
