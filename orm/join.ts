@@ -3,7 +3,7 @@
 import { checkFunction, NemconError } from "../runtime/errors/index.ts";
 import { checkTicket } from "../runtime/values/index.ts";
 import { EndingGuard } from "./endings.ts";
-import { OtherParts, unseenChanges, type TextQuery } from "./other-parts.ts";
+import { JOINED, OtherParts, unseenChanges, type TextQuery } from "./other-parts.ts";
 import { warnIfUnwritten } from "./unwritten.ts";
 import { warnOnce } from "./warnings.ts";
 
@@ -41,7 +41,7 @@ export interface RowsResult {
   readonly rows: unknown;
 }
 
-const JOIN = "SELECT nemcon.join($1) AS last";
+const JOIN = `SELECT ${JOINED}`;
 /** The SQLSTATEs with which `nemcon.join` refuses a ticket, a role or a savepoint. */
 const REFUSED = /^NC00[123]$/;
 /** Those with which PostgreSQL refuses to run it. */

@@ -12,7 +12,6 @@ export { inNameOrder } from "./name-order.ts";
 export * from "./native.ts";
 export { isList } from "./notes.ts";
 export { afterTransaction, firstPage } from "./pages.ts";
-export { endOfComment } from "./sql-comments.ts";
 export * from "./tickets.ts";
 export { mistakeInText, wallClockOf } from "./typed.ts";
 export * from "./values.ts";

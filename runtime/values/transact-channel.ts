@@ -11,5 +11,5 @@ export const transactChannel = channel("nemcon:transact");
 
 /** Runs `work` in the context that `enlist` derives from `run`. In a process without `enlist` it only calls `work`. */
 export function announced<T>(run: TransactRun | null, work: () => T): T {
-  return transactChannel.runStores(run, work) as T;
+  return transactChannel.runStores(run, work);
 }

@@ -10,14 +10,17 @@ import {
   type TicketHeader,
   type TicketOptions,
 } from "../../orm/index.ts";
+import { JOINED } from "../../orm/other-parts.ts";
 import { asRefusal } from "../../orm/join.ts";
 
+/** As PostgreSQL answers for a transaction without earlier parts. */
+const LAST = "LAST /* first part */";
 const ticket = `c.1~${"s".repeat(22)}`;
 
 /** @returns the statements and parameters that reach the database, or the reason of the error */
 async function sent(header: TicketHeader, options?: TicketOptions): Promise<unknown[]> {
   const seen: unknown[] = [];
-  const db = { query: async (sql: string, values: string[] = []) => (seen.push(sql, ...values), [{ last: "LAST" }]) };
+  const db = { query: async (sql: string, values: string[] = []) => (seen.push(sql, ...values), [{ last: LAST }]) };
   const source = { transaction: (body: unknown) => (body as (own: typeof db) => Promise<unknown>)(db) };
   await joinTypeOrm<typeof db, never, unknown>(source, header, (own) => own.query("WORK"), options).catch(
     (error: { reason: string }) => seen.push(error.reason),
@@ -26,8 +29,8 @@ async function sent(header: TicketHeader, options?: TicketOptions): Promise<unkn
 }
 
 test.for([[ticket], [[ticket]]] as const)("the header %j is a ticket, and goes as a parameter", async ([header]) => {
-  const join = "SELECT nemcon.join($1) AS last";
-  expect(await sent(header, { required: true })).toEqual([join, ticket, "WORK", "LAST"]);
+  const join = `SELECT ${JOINED}`;
+  expect(await sent(header, { required: true })).toEqual([join, ticket, "WORK", LAST]);
 });
 
 test.for([[null], [undefined], [[]]] as const)("%j is no ticket, and needs nothing of nemcon", async ([header]) => {
@@ -64,7 +67,7 @@ test("the server's refusal is found where each ORM keeps it, and loses the state
 
 test("joinPrisma guards the raw methods, also of a nested transaction, and changes nothing on the client", async () => {
   const seen: unknown[] = [];
-  const raw = async (sql: string) => (seen.push(sql), [{ last: "LAST" }]);
+  const raw = async (sql: string) => (seen.push(sql), [{ last: LAST }]);
   class Prisma {
     readonly $queryRawUnsafe = raw;
     readonly $executeRawUnsafe = raw;
@@ -78,7 +81,7 @@ test("joinPrisma guards the raw methods, also of a nested transaction, and chang
   const prisma = Object.seal(new Prisma());
   const work = async (db: Prisma) => (await db.$executeRawUnsafe("WORK"), [db.other("END"), db[Symbol.dispose]("END")]);
   expect(await joinPrisma(prisma, ticket, work, { timeout: 1, required: true })).toEqual(["END", "END"]);
-  expect(seen.splice(0)).toEqual([{ timeout: 1 }, expect.stringContaining("nemcon.join"), "WORK", "LAST"]);
+  expect(seen.splice(0)).toEqual([{ timeout: 1 }, expect.stringContaining("nemcon.join"), "WORK", LAST]);
   const ending = joinPrisma(prisma, ticket, (db) =>
     db.$transaction((inner) => inner.$queryRawUnsafe("END")).catch(String),
   );

@@ -56,3 +56,11 @@ elsewhere:
     remedy: "leave the option out"
     in: [branch, mysql]
     test: test/integration/databases/enlist/mysql.test.ts
+  - request: "returns an Observable or a generator to `join` or `transact`"
+    remedy: "[consume it within the work](../use/beside-enlist.md#lazy-results)"
+    in: [own, branch, mysql]
+    test: test/integration/databases/enlist/frameworks.test.ts
+  - request: "borrows through a wrapper of Knex or Sequelize that returns a connection from elsewhere"
+    remedy: "let the wrapper return what the original method returns"
+    in: [own, branch, mysql]
+    test: test/integration/databases/enlist/packages.test.ts

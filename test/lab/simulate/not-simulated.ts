@@ -1,7 +1,10 @@
 /** The shipped files that no simulation runs, and the tests that guard them. */
 
 export const notSimulated = [
-  { files: ["client/"], tests: ["test/client/", "test/integration/client/", "test/system/clients/client.test.ts"] },
+  {
+    files: ["client/", "runtime/values/transact-channel.ts"],
+    tests: ["test/client/", "test/integration/client/", "test/system/clients/client.test.ts"],
+  },
   {
     files: [
       "runtime/link/",
@@ -175,7 +178,6 @@ export const notSimulated = [
     files: ["coordinator/transactions/local-turns.ts", "runtime/values/mysql-packets.ts", "runtime/values/native.ts"],
     tests: ["test/coordinator/transactions/shared-branch.test.ts", "test/integration/databases/enlist/branch.test.ts"],
   },
-  { files: ["runtime/values/sql-comments.ts"], tests: ["test/orm/texts.test.ts"] },
   { files: ["cli/", "trace/"], tests: ["test/cli/", "test/trace/"] },
   {
     files: [
