@@ -67,15 +67,12 @@ export class SharedBranch {
     if (native !== undefined) this.followLocalTransaction(party, statement);
     const facts = factsOf(statement, likelyDialectOf(statement));
     if (facts.savepoint !== null) return this.addSavepoint(facts.savepoint);
-    for (const { name, isReset } of settingChanges(facts.settings, isList(parameters) ? parameters : [])) {
-      if (name !== null && isHarmlessSetting(name)) continue;
-      this.assign(
-        party,
-        name ?? "a setting",
-        isReset ? null : withoutComments(statement) + JSON.stringify(parameters, withBigints),
-      );
+    if (facts.settings.length > 0) {
+      const text = withoutComments(statement) + JSON.stringify(parameters, withBigints);
+      for (const { name, isReset } of settingChanges(facts.settings, isList(parameters) ? parameters : []))
+        if (name === null || !isHarmlessSetting(name)) this.assign(party, name ?? "a setting", isReset ? null : text);
+      return null;
     }
-    if (facts.settings.length > 0) return null;
     const lookingBack =
       ((this.latestInserter ?? party) === party ? null : facts.asksLastId) ??
       (this.latest === party ? null : facts.asksLastResult);

@@ -25,14 +25,14 @@ export function isOverwrite(assignments: readonly (readonly Token[])[], proposed
   let storesData = false;
   for (const assignment of assignments) {
     const sign = assignment.findIndex((token) => isSymbol(token, "="));
-    const columns = assignment
-      .slice(0, sign)
-      .flatMap((token, at) => (isSymbol(assignment[at + 1], ".") ? [] : (nameOf(token) ?? [])));
-    const value = assignment.slice(sign + 1);
-    const isRelative = value.some(
-      (token, at) => columns.includes(nameOf(token) ?? "") && isOldValue(value, at, proposed),
+    const columns = new Set(
+      assignment
+        .slice(0, sign)
+        .flatMap((token, at) => (isSymbol(assignment[at + 1], ".") ? [] : (nameOf(token) ?? []))),
     );
-    if (isRelative && !columns.every((column) => column.endsWith("version"))) return false;
+    const value = assignment.slice(sign + 1);
+    const isRelative = value.some((token, at) => columns.has(nameOf(token) ?? "") && isOldValue(value, at, proposed));
+    if (isRelative && !columns.values().every((column) => column.endsWith("version"))) return false;
     storesData ||= !isRelative && value.some((token) => isData(token, proposed));
   }
   return storesData;

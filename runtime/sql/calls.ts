@@ -28,6 +28,8 @@ const PURE =
 const ADVISORY = /^pg_(?:try_)?advisory_(xact_)?(un)?lock(_shared)?(?:_all)?$/;
 const LAST_ID = new Set(["last_insert_id", "last_insert_rowid", "lastval"]);
 const LAST_RESULT = new Set(["row_count", "found_rows", "changes"]);
+/** Only so many tokens tell two keys apart, so that nested calls are not read again and again. */
+const KEY_TOKENS = 64;
 
 export function callsIn(tokens: readonly Token[]): CallFacts {
   const calls = new Set<string>();
@@ -43,7 +45,7 @@ export function callsIn(tokens: readonly Token[]): CallFacts {
     if (isSymbol(tokens[at + 2], ")") && LAST_RESULT.has(name)) asksLastResult = `${token.text}()`;
     const [found, ofTransaction, undoing, shared] = ADVISORY.exec(name) ?? [];
     if (found === undefined) continue;
-    const key = listAt(tokens, at + 2)
+    const key = listAt(tokens.slice(at + 2, at + 2 + KEY_TOKENS), 0)
       .items.map((item) => item.map(({ text }) => text).join(""))
       .join();
     advisory.push({ action: undoing ? "unlock" : "lock", isOfSession: !ofTransaction, isShared: Boolean(shared), key });

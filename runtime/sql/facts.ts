@@ -30,6 +30,8 @@ const QUERIES = new Set(["SELECT", "WITH", "TABLE", "VALUES", "SHOW"]);
 const INSERTS = new Set(["INSERT", "REPLACE", "MERGE", "CALL"]);
 /** The same few texts come again and again. So many characters of them are remembered, and always the latest text. */
 const REMEMBERED_LENGTH = 262_144;
+/** How many levels of code within strings are read. */
+const DEEPEST_CODE = 8;
 const memories = new Map<Dialect, { readonly known: Map<string, StatementFacts>; length: number }>();
 
 export function factsOf(sql: string, dialect: Dialect): StatementFacts {
@@ -76,7 +78,8 @@ function verbOf(tokens: readonly Token[]): string {
 }
 
 /** The strings of DO and of PL/pgSQL's EXECUTE are code. @returns the statement, and those in such strings */
-function withEmbedded(tokens: Token[], dialect: Dialect): Token[][] {
+function withEmbedded(tokens: Token[], dialect: Dialect, depth = 0): Token[][] {
+  if (depth === DEEPEST_CODE) return [tokens];
   const isCode = (at: number): boolean =>
     isWord(tokens[0], "DO") ||
     isWord(tokens[at - 1], "EXECUTE") ||
@@ -84,5 +87,5 @@ function withEmbedded(tokens: Token[], dialect: Dialect): Token[][] {
   const embedded = tokens
     .filter(({ kind }, at) => kind === "string" && isCode(at))
     .flatMap(({ value }) => statementsIn(dialect.tokensOf(value)));
-  return [tokens, ...embedded.flatMap((each) => withEmbedded(each, dialect))];
+  return [tokens, ...embedded.flatMap((each) => withEmbedded(each, dialect, depth + 1))];
 }

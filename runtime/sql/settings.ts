@@ -21,6 +21,9 @@ export interface SettingChange {
   readonly isReset: boolean;
 }
 
+/** Further calls of set_config in one statement count as computed, since each nested one costs a pass over the text. */
+const MOST_CALLS = 256;
+
 const ALIASES = new Map([
   ["time", "timezone"],
   ["schema", "search_path"],
@@ -32,11 +35,13 @@ const ALIASES = new Map([
 
 /** @param tokens of one statement, which may be in the body of a function */
 export function settingsIn(tokens: readonly Token[]): WrittenSetting[] {
+  let callsLeft = MOST_CALLS;
   return tokens.flatMap((token, at): WrittenSetting[] => {
     if (token.kind !== "word") return [];
     const next = tokens[at + 1];
     if (token.value === "SET_CONFIG" && isSymbol(next, "(") && !isWord(tokens[0], "CREATE")) {
-      const [name = null, , isLocal = null] = listAt(tokens, at + 2).items.map(argumentOf);
+      callsLeft -= 1;
+      const [name = null, , isLocal = null] = callsLeft < 0 ? [] : listAt(tokens, at + 2).items.map(argumentOf);
       return [{ name, isLocal, isReset: false }];
     }
     if (token.value !== "SET" && token.value !== "RESET") return [];

@@ -21,6 +21,7 @@ interface Level {
   isStatement: boolean;
   readonly sources: string[];
   readonly targets: string[];
+  overwrites: boolean;
   /** The list that a comma or a JOIN continues; null: the current clause names no tables. */
   list: string[] | null;
   /** The list to which the next name belongs. */
@@ -35,23 +36,23 @@ const AFTER_TABLES = new Set(
 );
 
 export function tablesIn(statements: readonly (readonly Token[])[]): TableFacts {
-  const walks = statements.map((tokens) => new TableWalk(tokens));
-  const levels = walks.flatMap((walk) => walk.levels);
+  const levels = statements.flatMap((tokens) => new TableWalk(tokens).levels);
   const isCovered = ({ lock, sources }: Level): boolean => lock === "all" || (lock === "named" && sources.length === 1);
   return {
     reads: [...new Set(levels.flatMap((level) => (isCovered(level) ? [] : level.sources)))],
     locks: [...new Set(levels.flatMap(({ lock, sources }) => (lock === "none" ? [] : sources)))],
     writes: [...new Set(levels.flatMap(({ targets }) => targets))],
-    overwrites: [...new Set(walks.flatMap(({ overwritten }) => overwritten))],
+    overwrites: [...new Set(levels.flatMap(({ overwrites, targets }) => (overwrites ? targets : [])))],
     hasLockingClause: levels.some(({ lock }) => lock !== "none"),
   };
 }
 
 class TableWalk {
   readonly levels: Level[] = [];
-  readonly overwritten: string[] = [];
   private readonly tokens: readonly Token[];
   private readonly around: Level[] = [];
+  /** Assignments hold no further ones, and malformed text must not be read again for each SET in it. */
+  private endOfAssignments = 0;
   private level = this.newLevel();
 
   constructor(tokens: readonly Token[]) {
@@ -66,7 +67,15 @@ class TableWalk {
   }
 
   private newLevel(): Level {
-    const level: Level = { isStatement: false, sources: [], targets: [], list: null, next: null, lock: "none" };
+    const level: Level = {
+      isStatement: false,
+      sources: [],
+      targets: [],
+      overwrites: false,
+      list: null,
+      next: null,
+      lock: "none",
+    };
     this.levels.push(level);
     return level;
   }
@@ -142,7 +151,10 @@ class TableWalk {
   }
 
   private readAssignments(from: number, proposed: string): void {
-    if (isOverwrite(assignmentsAt(this.tokens, from).items, proposed)) this.overwritten.push(...this.level.targets);
+    if (from < this.endOfAssignments) return;
+    const { items, end } = assignmentsAt(this.tokens, from);
+    this.endOfAssignments = end;
+    this.level.overwrites ||= isOverwrite(items, proposed);
     this.beginList(null);
   }
 

@@ -61,6 +61,14 @@ test.for([
   );
 });
 
+test("malformed text has facts too, however deep it is nested", () => {
+  const nested = Array.from({ length: 20_000 }, (_, at) => `DO $q${at}$ `).join("") + " ".repeat(200_000);
+  expect(factsOf(nested, postgres).verb).toBe("DO");
+  expect(factsOf(`UPDATE ${"a, ".repeat(150_000)}a SET b = 1`, postgres).overwrites).toEqual(["a"]);
+  for (const dialect of Object.values(dialects))
+    fc.assert(fc.property(noise, (text) => typeof factsOf(text, dialect).verb === "string"));
+});
+
 test("a value of many megabytes is one token", () => {
   expect(mysql().tokensOf(`SELECT '${"a\\'".repeat(4_000_000)}', 1`)).toHaveLength(4);
 });
