@@ -106,17 +106,20 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     expect((await live?.run(statement("SELECT 1")))?.rows).toHaveLength(1);
   });
 
-  test("a successor waits for the sessions that it ends, also if one has ended by itself", async () => {
-    const { ownership, server, owner } = participant({ incarnation: 2 });
+  test.each([
+    ["a replica", 2, 4],
+    ["a restarted process", undefined, 2],
+  ])("%s claims the server if earlier sessions end while it looks", async (_, incarnation, lastLook) => {
+    const { ownership, server, owner } = participant({ incarnation });
     const paused = await sessionOf(server);
-    await server.lock(paused.run, owner);
+    if (incarnation !== undefined) await server.lock(paused.run, owner);
     const sessions = server.sessions.bind(server);
     let looks = 0;
     Object.assign(server, {
       terminate: () => [statement("KILL 999999999")],
       sessions: async (run: typeof paused.run) => {
         looks += 1;
-        if (looks === 4) await paused.ask("DO RELEASE_ALL_LOCKS()");
+        if (looks === lastLook) await paused.ask("DO RELEASE_ALL_LOCKS()");
         return sessions(run);
       },
     });
@@ -129,6 +132,17 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     ownership.close();
     await expect(claim).rejects.toThrow("is stopping");
     await expect(ownership.held()).rejects.toThrow("is stopping");
+  });
+
+  test("a participant that stops while its generation rises does not write to its closed journal", async () => {
+    const { ownership, journal, owner } = participant();
+    const holder = await ownership.held();
+    const { run } = holder;
+    const stopping: typeof run = (...statements) =>
+      run(...statements).finally(() => statements[0]?.text.includes(owner) && ownership.close());
+    Object.assign(holder, { run: stopping });
+    await expect(ownership.advance()).rejects.toThrow("has ended");
+    expect(journal.generation).toBe(0);
   });
 
   test("missing rights stop a participant at its start, and only then", async () => {

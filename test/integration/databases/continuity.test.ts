@@ -9,6 +9,7 @@ import { onEmptyServer } from "./empty-server.ts";
 import { participantAt, sessionOf } from "./sql-parts.ts";
 
 const OLDER = "an older copy of the database";
+const SERVED = "not refused";
 
 describe.skipIf(isMissing("postgres"))("on postgres", () => {
   let database: DatabaseServer;
@@ -52,16 +53,16 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
 
   /** The journal has recorded the commits of `early` at row 10, and of `late` at row 15. */
   const confirmedAfter = async (row: number) => [...(row < 10 ? ["early"] : []), ...(row < 15 ? ["late"] : [])];
-  const verdictOf = (comparison: Promise<void>) => comparison.then(() => "served", String);
+  const verdictOf = (comparison: Promise<void>) => comparison.then(() => SERVED, String);
 
   test.each([
-    ["has the marks of all later commits", { "row-": 9, next: 5 }, ["early", "late"], "served"],
+    ["has the marks of all later commits", { "row-": 9, next: 5 }, ["early", "late"], SERVED],
     ["lacks one of two marks", { "row-": 9, next: 5 }, ["early"], OLDER],
     ["lacks a mark, and has announced no generation", { "row-": 9 }, ["early"], OLDER],
-    ["lacks only marks that were deleted", { "row-": 10, lost: 3 }, ["late"], "served"],
-    ["lacks only what an operator has accepted", { "row-": 3, lost: 10 }, ["late"], "served"],
-    ["was served only by a release without the sequence row", {}, [], "served"],
-    ["was served by such a release in between", { "row-": 9, next: 4 }, [], "served"],
+    ["lacks only marks that were deleted", { "row-": 10, lost: 3 }, ["late"], SERVED],
+    ["lacks only what an operator has accepted", { "row-": 3, lost: 10 }, ["late"], SERVED],
+    ["was served only by a release without the sequence row", {}, [], SERVED],
+    ["was served by such a release in between", { "row-": 9, next: 4 }, [], SERVED],
   ])("a database with the journal's generation that %s", async (_, numbers, marks, verdict) => {
     const { start, run, mark } = await served({ generation: 5, ...numbers });
     for (const id of marks) await mark(id);
@@ -69,13 +70,14 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
   });
 
   test("a loss is listed once, stays refused after a restart, and is served once an operator has accepted it", async () => {
-    const { owner, start, run, ask, listed, mark, prepare, set } = await served({ generation: 5, "row-": 9 });
+    const { owner, start, run, ask, listed, mark, prepare, set, get } = await served({ generation: 5, "row-": 9 });
     await mark("early");
     await prepare("open");
     await prepare("foreign", `nc1:${"f".repeat(22)}:late`);
     const first = start({ confirmedAfter });
     await expect(first.compareAnew(run)).rejects.toThrow("List 1.");
     await expect(first.compareAnew(run)).rejects.toThrow("List 1.");
+    expect(await get("lost")).toBe("20");
     const prepared = new Map([["open", `nc1:${owner}:open`]]);
     expect(listed).toEqual([{ sequence: 9, marks: new Set(["early"]), prepared, inherited: [] }]);
     const refusal = await verdictOf(start({ confirmedAfter }).compareAnew(run));
@@ -98,7 +100,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
       "20",
     ]);
     await ask("DELETE FROM nemcon.marks");
-    expect(await verdictOf(continuity.compareAnew(run))).toBe("served");
+    expect(await verdictOf(continuity.compareAnew(run))).toBe(SERVED);
   });
 
   test("a copy whose generation is refused does not get the journal's row, and a closed journal is not written", async () => {
@@ -124,7 +126,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
   test("a lost connection proves nothing, and an older copy is refused even if its losses can't be listed", async () => {
     const { start, losing, set } = await served({ generation: 5, "row-": 9 });
     await expect(start({ confirmedAfter }).compareAnew(losing)).rejects.toThrow("connection lost");
-    expect(await verdictOf(start().compareAnew(losing))).toBe("served");
+    expect(await verdictOf(start().compareAnew(losing))).toBe(SERVED);
     await set("generation", 4);
     await expect(start().compare(losing)).rejects.toThrow(/older copy of the database.*connection lost/);
   });
@@ -149,8 +151,8 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
   test.each([
     [{}, OLDER],
     [{ generation: 4 }, OLDER],
-    [{ generation: 5 }, "served"],
-    [{ generation: 9 }, "served"],
+    [{ generation: 5 }, SERVED],
+    [{ generation: 9 }, SERVED],
   ])("a restored journal of generation 5 meets a database with %o", async (numbers, verdict) => {
     const { restore, run, warnings } = await served(numbers);
     expect([await verdictOf(restore([]).compareAnew(run)), warnings]).toEqual([expect.stringContaining(verdict), []]);
@@ -164,7 +166,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     const { restore, run, mark, prepare, listed, warnings } = await served({ generation: 5, "row-": row });
     await mark("marked");
     await prepare("prepared");
-    expect(await verdictOf(restore(ids).compareAnew(run))).toContain(lost.length > 0 ? OLDER : "served");
+    expect(await verdictOf(restore(ids).compareAnew(run))).toContain(lost.length > 0 ? OLDER : SERVED);
     expect([listed.map(({ inherited }) => inherited), warnings.length]).toEqual([lost, warned]);
   });
 

@@ -19,6 +19,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     await database.create(
       "shop",
       "CREATE DATABASE elsewhere",
+      "CREATE DATABASE `web-shop`",
       "CREATE USER with_process, without_process",
       "GRANT ALL ON shop.* TO with_process, without_process",
       "GRANT PROCESS ON *.* TO with_process",
@@ -33,7 +34,8 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     await ask(`CREATE TABLE ${table} (id INT PRIMARY KEY, n INT)`, `INSERT INTO ${table} VALUES (0, 0)`);
     /** Not `expect.poll`, which would move virtual time. */
     async function untilState(session: number, state: string | undefined): Promise<void> {
-      while ((await ask(`SELECT state FROM information_schema.processlist WHERE id = ${session}`))[0] !== state);
+      while ((await ask(`SELECT state FROM information_schema.processlist WHERE id = ${session}`))[0] !== state)
+        await ask("DO SLEEP(0.005)");
     }
     /** Starts a statement in which `item` is this participant's table, and returns when it is in this state. */
     async function start(text: string, state: string): Promise<void> {
@@ -143,6 +145,11 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     await expect(checkNoOnlineBuild(run)).rejects.toThrow(Postponed);
   });
 
+  test("a build is found in a database whose name InnoDB writes in another way", async () => {
+    const { run } = await building("ALTER TABLE item FORCE", "root", "web-shop");
+    await expect(checkNoOnlineBuild(run)).rejects.toThrow(Postponed);
+  });
+
   test("a build in a database without rights postpones nothing", async () => {
     await building("ALTER TABLE item FORCE", "root", "elsewhere");
     await expect(checkNoOnlineBuild((await participant()).run)).resolves.toBeUndefined();
@@ -176,6 +183,15 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     const { server, run, branch } = await waitingFor(change, state, user);
     expect(await mayChangeSchema(run)).toBe(true);
     await expect.poll(() => server.finish(run, branch.name, "commit")).toBe(true);
+  });
+
+  test("a copy that waits for a parent row has read already, and so postpones a commit", async () => {
+    await database.sql("shop", "CREATE TABLE child (parent INT)", "INSERT INTO child VALUES (1)");
+    const { run } = await waitingFor(
+      "ALTER TABLE child ADD FOREIGN KEY (parent) REFERENCES item (id)",
+      "copy to tmp table",
+    );
+    await expect(checkNoOnlineBuild(run)).rejects.toThrow(Postponed);
   });
 
   test("a copy that does not wait for a row postpones a commit, and names its own session", async () => {
