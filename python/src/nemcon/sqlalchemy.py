@@ -158,7 +158,8 @@ class _EngineSource(Source):
         dialect._nemcon_source = self
         self.is_async = dialect.is_async
         self.placeholder = "$1" if dialect.driver == "asyncpg" else "%s"
-        self._stand_ins = NullPool(self._stand_in, dialect=dialect)
+        # The pool inspects this function's parameters, which a wrapper around the method would hide.
+        self._stand_ins = NullPool(lambda rec: self._stand_in(rec), dialect=dialect)
         # Applications set a tenant or a role in these events.
         event.listen(self._stand_ins, "checkout", lambda *given: private.listeners(engine.pool, "checkout")(*given))
         event.listen(self._stand_ins, "checkin", self._on_checkin)

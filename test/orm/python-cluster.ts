@@ -1,0 +1,53 @@
+/** Runs the command in its arguments beside the databases and servers that the Python package's tests expect. */
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { serveCoordinator } from "../../coordinator/index.ts";
+import { serveParticipant } from "../../participant/index.ts";
+import { loadConfig } from "../../runtime/config/index.ts";
+import { silentLog } from "../../runtime/logs/index.ts";
+import { startServer } from "../support/database-servers.ts";
+
+const TABLES = [
+  "CREATE TABLE account (id int PRIMARY KEY, balance bigint)",
+  "INSERT INTO account VALUES (1, 100), (2, 100)",
+  "CREATE TABLE sale (id text PRIMARY KEY, level text DEFAULT current_setting('transaction_isolation'))",
+];
+
+const folder = mkdtempSync(join(tmpdir(), "nemcon-python-"));
+const log = silentLog();
+const sourcesOf = (node: string, flags: Record<string, string>) => ({
+  file: null,
+  environment: {},
+  flags: { node, directory: join(folder, node), listen: "127.0.0.1:0", ...flags },
+});
+
+const server = await startServer("postgres");
+const coordinator = await serveCoordinator(loadConfig("coordinator", sourcesOf("c", { "times.voteMs": "20000" })), {
+  log,
+});
+const running: { close(): Promise<unknown> }[] = [coordinator];
+try {
+  for (const node of ["stock", "orders"]) {
+    await server.create(node, ...TABLES);
+    const sources = sourcesOf(node, { database: server.urlOf(node), coordinators: coordinator.address });
+    running.push(await serveParticipant(loadConfig("participant", sources), { log }));
+  }
+  const env = {
+    ...process.env,
+    DATABASE_URL: server.urlOf("stock"),
+    NEMCON_URL: `http://${coordinator.address}`,
+    NEMCON_PARTICIPANT: "orders",
+  };
+  const [program = "", ...rest] = process.argv.slice(2);
+  const child = spawn(program, rest, { env, stdio: "inherit" });
+  await once(child, "close");
+  process.exitCode = child.exitCode ?? 1;
+} finally {
+  await Promise.all(running.map((each) => each.close()));
+  await server.close();
+  rmSync(folder, { recursive: true, force: true });
+}
