@@ -14,6 +14,7 @@ from django.db import models, transaction
 from stacks import Django, Regret, alias, sold, urlpatterns
 
 import nemcon
+import nemcon.django
 
 
 class Sale(models.Model):  # type: ignore[misc]
@@ -138,3 +139,13 @@ def test_request_finished_does_not_write_for_a_caller_that_has_gone() -> None:
     finally:
         request_finished.disconnect(receiver)
     assert sold() == []
+
+
+def test_a_queryset_that_join_returns_has_seen_its_writes() -> None:
+    def work() -> Any:
+        Sale.objects.create(id="a")
+        return Sale.objects.values_list("id", flat=True)
+
+    ids = nemcon.transact(lambda tx: tx.on("stock").invite(lambda ticket: list(nemcon.django.join(ticket, work))))
+    db.connection.close()
+    assert (ids, sold()) == (["a"], ["a"])

@@ -110,15 +110,17 @@ def test_a_read_after_a_lock_needs_the_snapshot_that_it_would_have_had() -> None
         partial(handler, "REPEATABLE READ", "LOCK line", "SELECT 1", COUNT),
         partial(handler, "REPEATABLE READ", "SELECT pg_advisory_lock(5)", "TABLE sale FOR UPDATE"),
         partial(handler, "READ COMMITTED", "TABLE line FOR UPDATE", "SELECT 1", COUNT),
+        partial(handler, "READ COMMITTED", "TABLE line FOR UPDATE", "DELETE FROM sale"),
     ]
     for each in stale:
         stack.aborts(each, 'isolation="read committed"')
     stack.keeps_meaning(partial(handler, "REPEATABLE READ", "TABLE line FOR UPDATE", COUNT), [])
     stack.keeps_meaning(partial(handler, "READ COMMITTED", COUNT, "LOCK line", sell("a")), ["a"])
+    stack.keeps_meaning(partial(handler, "READ COMMITTED", "TABLE sale FOR UPDATE", "SELECT 1", "DELETE FROM sale"), [])
     stack.configure(isolation="read committed")
     stack.keeps_meaning(stale[2], [])
     stack.configure(isolation="repeatable read")
-    assert [stack.order(each)[0] for each in stale] == [200] * 3
+    assert [stack.order(each)[0] for each in stale] == [200] * 4
 
 
 def test_two_calls_may_insert_into_one_table_and_read_another(stack: Stack) -> None:

@@ -46,6 +46,7 @@ class Part:
         self.read_unlocked: set[str] = set()
         self._options = options
         self._has_one_snapshot = route.isolation in LEVELS[2:]
+        self._locked: set[str] = set()
         self._has_locked = False
         self._has_locked_before_snapshot = False
 
@@ -95,7 +96,9 @@ class Part:
                 "INVALID_REQUEST", f'The request joined at {joined}. Set the option isolation="{wanted}".'
             )
         expects_newer = self._has_locked_before_snapshot or (self._has_locked and wanted in LEVELS[:2])
-        reads = facts.tables.reads or facts.tables.locks
+        searched = facts.tables.locks | (set() if facts.may_insert else facts.tables.writes)
+        # PostgreSQL itself reports a conflict for a locked row that is newer than the snapshot.
+        reads = facts.tables.reads or searched - self._locked
         if reads and expects_newer and self._has_one_snapshot and self._options.isolation is None:
             raise NemconError(
                 "INVALID_REQUEST",
@@ -112,6 +115,7 @@ class Part:
         """Follows each statement that has succeeded."""
         self.read_unlocked |= facts.tables.reads
         self.written |= facts.tables.writes
+        self._locked |= facts.tables.locks
         self._has_locked |= facts.takes_lock
         self._has_locked_before_snapshot |= facts.locks_before_snapshot
         if facts.changes_schema:

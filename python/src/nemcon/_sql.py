@@ -46,6 +46,7 @@ class Facts:
     tables: Tables = field(default_factory=Tables)
     # Whether the driver's rowcount covers all its writes.
     counts_changes: bool = False
+    may_insert: bool = False
     changes_schema: bool = False
     rolls_back_to_savepoint: bool = False
     # Whether it takes a row or advisory lock, and whether it takes a lock that can precede a transaction's snapshot.
@@ -120,6 +121,7 @@ def _read_block(found: Facts, code: str) -> None:
 
 def _read_use(found: Facts, words: list[str]) -> None:
     found.tables.add(words)
+    found.may_insert |= "insert" in words
     advisory = [call for call in map(ADVISORY_LOCK.fullmatch, words) if call]
     is_of_session = any(call[1] is None for call in advisory)
     found.may_lock |= is_of_session

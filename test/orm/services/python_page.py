@@ -1,7 +1,7 @@
 """The examples of docs/use/python.md. pytest runs them beside the package's own tests."""
 import os
 import threading
-import fastapi, flask, sqlalchemy
+import fastapi, flask, sentry_sdk, sqlalchemy
 import nemcon
 import stacks
 from django.conf import settings
@@ -69,3 +69,17 @@ def test_a_lock_outside_the_database_lasts_until_the_decision():
         for commits, rows in ((True, "0123"), (False, "01")):
             assert stack.order(buy, commits=commits, then=start_plain_buyer)[0] == 200
             assert (buyers.pop()()[0], stacks.sold(), lamp.locked()) == (200, [*rows], False)
+
+def test_sentry_exports_no_ticket():
+    events = []
+    options = {"dsn": "", "spotlight": False, "attach_stacktrace": True, "before_send": lambda event, hint: events.append(event)}
+    # PAGE: sentry_sdk.init
+    stack = stacks.Django("wsgi")
+
+    def call(ticket):
+        stack.call(lambda: sentry_sdk.capture_message("sold out"), ticket)
+        return ticket
+
+    ticket = nemcon.transact(lambda tx: tx.on("stock").invite(call))
+    assert "Nemcon-Ticket" in str(events)
+    assert ticket not in str(events)
