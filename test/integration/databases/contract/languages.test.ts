@@ -8,12 +8,13 @@ import { startPuppet } from "../../../contract/puppet.ts";
 import { foreignPuppets } from "../../../contract/puppets/foreign.ts";
 import { testRaces } from "../../../contract/races.ts";
 import { describeContract, sharedStages } from "../../../contract/suite.ts";
+import { inSoak } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 
 describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   const stages = sharedStages("postgres");
 
-  describe.for(["sqlalchemy", "django", "spring"] as const)("%s", (name) => {
+  describe.for(["sqlalchemy", "django", ...(inSoak ? (["spring"] as const) : [])] as const)("%s", (name) => {
     const stage = stages(name, async (url) => {
       const folder = mkdtempSync(join(tmpdir(), "nemcon-puppet-"));
       const { command, env } = await foreignPuppets[name]!(folder);
