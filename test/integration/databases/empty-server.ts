@@ -16,15 +16,6 @@ export function onEmptyServer(kind: ServerKind, setUp: (server: DatabaseServer) 
   }, SET_UP_MS);
 }
 
-/** Runs the statements that a query returns, until it returns none. A session may end before its statement runs. */
-async function runListed(server: DatabaseServer, query: string): Promise<void> {
-  for (;;) {
-    const statements = (await server.sql("", query)).flat();
-    if (statements.length === 0) return;
-    await server.sql("", ...statements).catch(() => undefined);
-  }
-}
-
 async function emptyPostgres(server: DatabaseServer): Promise<void> {
   const prepared = await server.sql(
     "",
@@ -42,14 +33,22 @@ async function emptyPostgres(server: DatabaseServer): Promise<void> {
 }
 
 async function emptyMariadb(server: DatabaseServer): Promise<void> {
-  await runListed(server, "SELECT CONCAT('KILL ', id) FROM information_schema.processlist WHERE db IS NOT NULL");
-  // The rollback of a branch that has changed nothing is reported as an error.
-  for (const row of await server.sql("", "SET GLOBAL read_only = OFF", "XA RECOVER FORMAT = 'SQL'"))
-    await server.sql("", `XA ROLLBACK ${row[3]}`).catch(() => undefined);
-  await runListed(
-    server,
-    `SELECT CONCAT('DROP DATABASE ', schema_name) FROM information_schema.schemata
+  // A branch can end only after its session, and a killed schema change may still wait for that branch.
+  for (;;) {
+    const kills = await server.sql(
+      "",
+      "SELECT CONCAT('KILL ', id) FROM information_schema.processlist WHERE db IS NOT NULL",
+    );
+    const prepared = await server.sql("", "SET GLOBAL read_only = OFF", "XA RECOVER FORMAT = 'SQL'");
+    const endings = [...kills.flat(), ...prepared.map((row) => `XA ROLLBACK ${row[3]}`)];
+    if (endings.length === 0) break;
+    for (const text of endings) await server.sql("", text).catch(() => undefined);
+  }
+  const drops = await server.sql(
+    "",
+    `SELECT CONCAT('DROP DATABASE \`', schema_name, '\`') FROM information_schema.schemata
       WHERE schema_name NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')
       UNION ALL SELECT CONCAT('DROP USER ', user) FROM mysql.global_priv WHERE host = '%'`,
   );
+  await server.sql("", ...drops.flat());
 }

@@ -110,6 +110,16 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     expect((await pool.take()).isOpen).toBe(true);
   });
 
+  test("an index that is being built counts as a schema change", async () => {
+    const { run, ask, table, start } = await participant();
+    await ask(
+      `INSERT INTO ${table} SELECT seq, 1 FROM seq_1_to_20000`,
+      `ALTER TABLE ${table} ADD slow CHAR(32) AS (MD5(REPEAT(n, 200000)))`,
+    );
+    await start("CREATE INDEX by_slow ON item (slow)", "altering table");
+    expect(await mayChangeSchema(run)).toBe(true);
+  });
+
   /** Holds an online build at its end, where it needs the table for itself. */
   async function building(change: string, user?: string, name?: string) {
     const made = await participant(user, name);
