@@ -74,7 +74,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     await connection.clean();
     expect(connection.isOpen).toBe(true);
     await run(statement("DO 1"), server.translate(sqlOperation("CALL promote()"), "branches"));
-    await asCaller("SELECT 1");
+    await run(statement("SELECT 1"));
     await connection.clean();
     expect(connection.isOpen).toBe(false);
   });
@@ -99,6 +99,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     expect(await read("SELECT seq, SLEEP(0.02) AS slept FROM seq_1_to_2")).toMatchObject([
       { rowsAffected: 2, columns: ["seq", "slept"] },
     ]);
+    await expect(read("SELECT REPEAT('x', 600) FROM seq_1_to_2")).rejects.toMatchObject(exceeded);
     await expect(read("SELECT * FROM seq_1_to_3")).rejects.toMatchObject(exceeded);
     await expect(read("SELECT REPEAT('x', 1000)", { native: "query" })).rejects.toMatchObject(exceeded);
     await expect(
@@ -195,6 +196,31 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     expect(await ask("SELECT ST_AsText(at), note FROM place")).toEqual(["POINT(1 2)", texts[1]]);
   });
 
+  test.each([true, false])(
+    "a native reply says whether it counts found rows (%s), and has its warnings",
+    async (foundRows) => {
+      const { run } = await session({ query: `?rowCount=${foundRows ? "found" : "changed"}` });
+      const reply = nativeReplyIn(await run({ ...statement("SELECT 'a' + 1"), native: "query" }));
+      const eof = reply?.rows.at(-1)?.[1] as Uint8Array;
+      expect([reply?.head, eof[1]]).toMatchObject([{ foundRows }, 1]);
+    },
+  );
+
+  test("a native row that fills more than one packet is not returned in pieces", async () => {
+    const { run } = await session();
+    const wide = statement("SELECT REPEAT('x', 9000000), REPEAT('y', 9000000)");
+    await expect(run({ ...wide, native: "query" })).rejects.toThrow("more than 16 MiB");
+  });
+
+  test("callers' statements run and are quoted under the sql_mode of the address", async () => {
+    const mode = encodeURIComponent("SET sql_mode = 'NO_BACKSLASH_ESCAPES'");
+    const { server } = participantAt(`${database.urlOf("shop")}?init_command=${mode}`);
+    await server.inspect((await sessionOf(server)).run);
+    const { run } = await sessionOf(server, "branches");
+    const select = server.translate(sqlOperation("SELECT @@sql_mode, ?", { parameters: ["\\'"] }), "branches");
+    expect((await run(select)).rows).toEqual([["NO_BACKSLASH_ESCAPES", "\\'"]]);
+  });
+
   test.each([
     ["query", "DO 1", "ok"],
     ["query", "SELECT * FROM seq_1_to_2", "count column eof row row eof"],
@@ -205,6 +231,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
       "SELECT (SELECT 1 FROM seq_1_to_2 b WHERE b.seq <= a.seq) FROM seq_1_to_2 a",
       "refused count column eof row error",
     ],
+    ["prepare", "DO 1", "prepared"],
     ["prepare", "SELECT ?, 1", "prepared column eof column column eof"],
     ["execute", "SELECT missing", "refused error"],
     ["execute", "SELECT * FROM seq_1_to_2", "count column eof row row eof"],
