@@ -4,7 +4,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { propertyOf } from "../endings.ts";
 import { warnOnce } from "../warnings.ts";
 
-/** tools/orm-versions.ts tries each oldest version. The newest ones are those of test/orm/packages/. */
+/** test/orm/versions.ts tries each oldest version. The newest ones are those of test/orm/packages/. */
 export const TESTED_VERSIONS = {
   "@prisma/adapter-pg": { oldest: "7.0.0", newest: "7.10.1" },
   "drizzle-orm": { oldest: "0.40.0", newest: "0.45.4" },

@@ -22,7 +22,7 @@ import { promisify } from "node:util";
 import { serversFolder } from "./conda.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-/** tools/orm-versions.ts names a folder with other versions. */
+/** test/orm/versions.ts names a folder with other versions. */
 const packages = process.env["ORM_PACKAGES"] ?? join(root, "test", "orm", "packages");
 
 /** A program and its first arguments. */

@@ -1,6 +1,6 @@
 /**
  * Runs the tests that rest on other packages' private members with other versions of those packages:
- * `node tools/orm-versions.ts oldest` takes the oldest tested ones, and `latest` the registry's newest.
+ * `node test/orm/versions.ts oldest` takes the oldest tested ones, and `latest` the registry's newest.
  */
 
 import { execFileSync, spawnSync } from "node:child_process";
@@ -8,13 +8,13 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { TESTED_VERSIONS } from "../orm/packages/members.ts";
+import { TESTED_VERSIONS } from "../../orm/packages/members.ts";
 
 /** The file mysql.test.ts also expects behaviour that only recent versions of mysql2 have. */
 const TESTS = { oldest: ["packages", "libraries"], latest: ["packages", "libraries", "mysql"] };
-const root = join(import.meta.dirname, "..");
+const root = join(import.meta.dirname, "..", "..");
 const [which] = process.argv.slice(2);
-if (which !== "oldest" && which !== "latest") throw new Error("Usage: node tools/orm-versions.ts oldest|latest");
+if (which !== "oldest" && which !== "latest") throw new Error("Usage: node test/orm/versions.ts oldest|latest");
 
 const folder = mkdtempSync(join(tmpdir(), "nemcon-versions-"));
 try {
