@@ -2,7 +2,7 @@
 
 import { Client, Query, type PoolClient } from "pg";
 import { expect, test, vi } from "vitest";
-import { classesOf } from "../../orm/enlist/postgres/branch-connection.ts";
+import { classesOf } from "../../orm/packages/pg.ts";
 import { within } from "../../orm/enlist/context.ts";
 import { pgDriver, type PgStatement } from "../../orm/enlist/postgres/driver.ts";
 import { pipelined } from "../../orm/enlist/postgres/pipeline.ts";

@@ -217,7 +217,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       runExample("next.handle", { service, ticket, next, from, lastValueFrom }).then((result) => lastValueFrom(result));
     for (const end of ["abort", "commit"] as const) {
       await calling(end, intercept);
-      await joined(end, () => Array.fromAsync(lazy()));
+      await joined(end, () => (Array as Untyped).fromAsync(lazy()));
       expect(await items()).toBe(end === "abort" ? "" : "a,b");
     }
   });
