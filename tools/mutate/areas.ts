@@ -84,6 +84,7 @@ const nearestToSqlCommon = {
   branch: [...onServer("branch", "kept-session"), ...ofEnlistedBranches],
   connections: onServer("branch"),
   continuity: onServer("continuity", "ownership"),
+  convoy: onServer("sql-database", "branch"),
   database: onServer("sql-database", "ownership"),
   "enlisted-branch": ofEnlistedBranches,
   "lock-watch": pure("lock-watch"),

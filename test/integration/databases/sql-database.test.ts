@@ -152,13 +152,13 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     const { database } = participant();
     const texts = [
       "SELECT set_config('app.tenant', 'a', true)",
-      ...Array<string>(2).fill("SELECT current_setting('app.tenant')"),
+      ...Array<string>(2).fill("SELECT 'is ' || current_setting('app.tenant')"),
     ];
     const vote = await database.execute(callOf("v", texts, "prepare", { convoy: [2, 1] }));
     expect(unpackResults((vote as { result: Uint8Array }).result).map(({ rows }) => rows.join())).toEqual([
       "a",
-      "a",
-      "",
+      "is a",
+      "is ",
     ]);
     await database.end("v", "abort");
   });

@@ -12,7 +12,7 @@ import { BRIEF_MS } from "../../../../runtime/engine/index.ts";
 afterEach(() => void vi.useRealTimers());
 
 test("an older interactive branch waits briefly behind a prepared submit, and then gives up", async () => {
-  vi.useFakeTimers();
+  vi.useFakeTimers().advanceTimersByTime(5_000);
   const stop = vi.fn<SqlBranch["stop"]>();
   const running = { sinceMs: performance.now(), isAtOnce: false };
   const waiter = { transaction: "a", began: 1, phase: "working", connection: { id: 1 }, running, stopped: null, stop };

@@ -17,7 +17,7 @@ function leftOver() {
   const run = () => expect.unreachable();
   const ownership = { run, held: async () => server as never, cannotPrepare: null };
   const store = new SqlTickets({ server, tickets: table as never, ownership, run, prefix: "", beginWatch: String });
-  return { table, server, store, sweep: () => store.sweep(() => new Set()) };
+  return { table, server, store, ownership, sweep: () => store.sweep(() => new Set()) };
 }
 
 test("a listing that has failed is repeated by the next sweep", async () => {
@@ -41,3 +41,25 @@ test("a prepared part is rolled back although its table is locked, as by a VACUU
   await expect(store.withdraw(PART)).rejects.toThrow("lock timeout");
   expect(server.finish).toHaveBeenCalledExactlyOnceWith(expect.anything(), PART, "abort");
 });
+
+test("a table is listed again if it could not be listed, and under each new claim", async () => {
+  const { table, sweep, ownership } = leftOver();
+  table.ids.mockResolvedValueOnce(null);
+  for (const _ of [1, 2, 3]) await sweep();
+  expect(table.withdraw).toHaveBeenCalledOnce();
+  ownership.held = async () => ({}) as never;
+  await sweep();
+  expect(table.withdraw).toHaveBeenCalledTimes(2);
+});
+
+test.each([true, false])(
+  "a ticket whose release has returned %s is swept only if it is still there",
+  async (isDeleted) => {
+    const { table, store, sweep } = leftOver();
+    await store.sweep(() => new Set(["c.0001.00000001"]));
+    table.release.mockResolvedValueOnce(isDeleted);
+    await store.release(PART);
+    await sweep();
+    expect(table.withdraw).toHaveBeenCalledTimes(isDeleted ? 0 : 1);
+  },
+);
