@@ -6,8 +6,9 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+from psycopg.sql import SQL
 
-from nemcon._sql import TOKEN, facts_of, facts_of_functions, literal
+from nemcon._sql import TOKEN, facts_of, facts_of_functions, literal, text_of
 
 ROOT = Path(os.environ.get("PROJECT_ROOT") or Path(__file__).parents[2])
 SHARED = [
@@ -85,6 +86,7 @@ def test_what_can_not_run_under_a_ticket() -> None:
         "SELECT set_config(a, 'b', true)",
         "SELECT set_config('a', 'b', c)",
         "SELECT set_config('a' || b, 'b', true)",
+        "SELECT set_config('a'::text || b, 'b', true)",
     ]:
         assert facts_of(sql).refusal is not None, sql
     for sql in ["COMMIT", "SELECT 1; SELECT 2", ""]:
@@ -135,3 +137,37 @@ def test_comments_and_data_change_no_fact() -> None:
     for sql in [*(entry["sql"] for entry in SHARED), *(sql for values in FACTS.values() for sql in values)] * 3:
         text = "".join(disguised(token[0]) for token in TOKEN.finditer(sql))
         assert facts_of(text) == facts_of(sql), text
+
+
+def test_each_assignment_of_an_update_is_judged_by_itself() -> None:
+    for assignments, overwrites in {
+        "name = lower('a'), free = free - 1": False,
+        "free = abs(1) WHERE free > 0": True,
+        "sold = name IS DISTINCT FROM 'a'": True,
+        "free = CASE WHEN id = 1 THEN 5 ELSE stock.free END": True,
+        "free = 1 + stock": True,
+        "sold = matched AND true": True,
+        "sold = CASE WHEN a AND matched THEN true END": True,
+        "free": False,
+    }.items():
+        assert bool(facts_of(f"UPDATE stock SET {assignments}").tables.overwrites) == overwrites, assignments
+
+
+def test_tables_in_unusual_places() -> None:
+    for sql, reads in {
+        "SELECT (TABLE stock), (TABLE room FOR UPDATE)": {"stock"},
+        "SELECT 1 FROM stock, room FOR UPDATE": set(),
+        "SELECT 1 FROM shop.order, t$1": {"order", "t$1"},
+        "DO 'PERFORM FROM stock'": {"stock"},
+        "SELECT 1) FROM stock": {"stock"},
+    }.items():
+        assert facts_of(sql).tables.reads == reads, sql
+
+
+def test_a_number_in_the_key_of_a_lock_is_no_placeholder() -> None:
+    assert facts_of("SELECT pg_advisory_lock(21, $1)", [7]).locks == ["21 7"]
+
+
+def test_a_value_is_quoted_and_a_query_is_decoded() -> None:
+    assert literal("a\\'") == "E'a\\\\'''"
+    assert text_of(b"TABLE t", None) == text_of("TABLE t", None) == text_of(SQL("TABLE t"), None) == "TABLE t"
