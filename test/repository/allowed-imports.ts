@@ -35,7 +35,7 @@ const allowed: Readonly<Record<string, Row>> = {
   leaf: { folders: ["protocols", "leaf"], packages: /^(node:|@opentelemetry\/api$)/ },
   "runtime/engine": { folders: ["protocols", "trace", "leaf"], packages: none },
   "runtime/journal": { folders: ["protocols", "leaf", "runtime/engine"], packages: /^(node:|better-sqlite3$)/ },
-  "runtime/drivers": { folders: ["leaf"], packages: /^(node:|pg$)/ },
+  "runtime/drivers": { folders: ["leaf"], packages: /^(node:|pg$|mariadb$)/ },
   "runtime/config": { folders: ["protocols", "leaf"], packages: /^(node:|yaml$|zod$)/ },
   "runtime/logs": { folders: ["leaf"], packages: /^(node:|pino$)/ },
   "runtime/shared-journal": {

@@ -15,6 +15,13 @@ test("a test reads each page that has examples", () => {
   expect(withExamples.filter((page) => !new RegExp(`${page.slice("docs/".length)}"`).test(tests))).toEqual([]);
 });
 
+test("the tests of enlist run each example of the page that they share", () => {
+  const tests = globSync("test/integration/databases/enlist/*.test.ts", { cwd: root }).map(read).join("\n");
+  const taken = [...tests.matchAll(/(?:runExample|exampleWith)\("([^"]+)"/g)].map(([, words = ""]) => words);
+  const examples = examplesOf("docs/use/beside-enlist.md");
+  expect(new Set(taken.map((words) => examples.find((each) => each.includes(words))))).toEqual(new Set(examples));
+});
+
 test("each file or folder of the repository that a page names is there", () => {
   const folders = globSync("*/", { cwd: root }).filter((name) => !/^(node_modules|dist|data)\b/.test(name));
   const named = [...pages, "README.md", "CONTRIBUTING.md", "spec/README.md"].flatMap((page) =>

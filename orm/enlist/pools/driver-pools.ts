@@ -6,7 +6,7 @@ import { currentContext, within } from "../context.ts";
 import { invalid } from "../options.ts";
 import type { AcquireHooks } from "./lending.ts";
 
-export interface PooledConnection {
+export interface LentConnection {
   release: (error?: unknown) => void;
 }
 
@@ -17,7 +17,7 @@ export function inThisContext<Given extends unknown[]>(callback: (...given: Give
 }
 
 export function beforeRelease(connection: object, listener: () => unknown): object {
-  const pooled = connection as PooledConnection;
+  const pooled = connection as LentConnection;
   const release = pooled.release.bind(pooled);
   pooled.release = (error) => {
     listener();

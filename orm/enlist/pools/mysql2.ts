@@ -1,11 +1,11 @@
 /** The pool of mysql2. */
 
 import { isMysql2, type MysqlBorrower, type MysqlPool } from "../../packages/mysql2.ts";
-import { announcing, inThisContext, refuseWrapped, type PooledConnection } from "./driver-pools.ts";
+import { announcing, inThisContext, refuseWrapped, type LentConnection } from "./driver-pools.ts";
 import type { Lending } from "./lending.ts";
 import type { FoundPool } from "./ports.ts";
 
-interface Pooled extends PooledConnection {
+interface Pooled extends LentConnection {
   destroy(): void;
 }
 

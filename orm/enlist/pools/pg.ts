@@ -1,7 +1,7 @@
 /** The pool of node-postgres. */
 
 import type { PgPool } from "../../packages/pg.ts";
-import { announcing, beforeRelease, inThisContext, refuseWrapped, type PooledConnection } from "./driver-pools.ts";
+import { announcing, beforeRelease, inThisContext, refuseWrapped, type LentConnection } from "./driver-pools.ts";
 import type { FoundPool } from "./ports.ts";
 
 export function ofPg(pool: PgPool): FoundPool {
@@ -11,7 +11,7 @@ export function ofPg(pool: PgPool): FoundPool {
     owner: pool,
     dialect: "pg",
     take,
-    give: (connection, isBroken) => (connection as PooledConnection).release(isBroken),
+    give: (connection, isBroken) => (connection as LentConnection).release(isBroken),
     isEnded: () => pool.ending,
     connectExtra: async () => {
       const client = new pool.Client(pool.options);
@@ -28,7 +28,7 @@ export function ofPg(pool: PgPool): FoundPool {
         if (borrower === undefined) return lent ?? take();
         if (lent === null) return connect(inThisContext(borrower));
         return void lent.then(
-          (connection) => borrower(undefined, connection, (connection as PooledConnection).release),
+          (connection) => borrower(undefined, connection, (connection as LentConnection).release),
           (error: unknown) => borrower(error, undefined, () => undefined),
         );
       };
