@@ -106,6 +106,7 @@ const nearestToMariadb = {
   resource: onServer("xa-guards", "mariadb-session", "kept-session"),
   "schema-changes": onServer("kept-session"),
   statements: pure("statements"),
+  values: [...pure("values", "mariadb"), ...onServer("mariadb-session")],
   "": onServer("mariadb-session"),
 };
 

@@ -72,3 +72,27 @@ test("an empty pool says so, and opens a connection for later", async () => {
   for (const connection of server.open) connection.isOpen = false;
   expect(pool.isEmpty()).toBe(true);
 });
+
+test("a connection comes back after failed work, and is lent again only while it is open", async () => {
+  const connect = async () => ({ isOpen: true, clean: () => null });
+  const single = new ConnectionPool({ size: 1, connect, onShortage: () => undefined });
+  const first = await single.use(async (connection) => connection);
+  await expect(single.use(() => Promise.reject(new Error("refused")))).rejects.toThrow("refused");
+  expect(await single.take()).toBe(first);
+  expect(single.free).toBe(0);
+  single.giveBack(first);
+  expect(single.free).toBe(1);
+  first.isOpen = false;
+  expect((await single.take()).isOpen).toBe(true);
+});
+
+test("only callers beyond the pool's size count as waiters, and one failed attempt fails none of them", async () => {
+  const attempts = [Promise.reject(new Error("full")), Promise.resolve({ isOpen: true, clean: () => null })];
+  const connect = () => attempts.shift() ?? new Promise<never>(() => undefined);
+  const pair = new ConnectionPool({ size: 2, connect, onShortage: () => undefined });
+  const [first] = [pair.take(), pair.take()];
+  expect(pair.hasWaiters).toBe(false);
+  void pair.take();
+  expect(pair.hasWaiters).toBe(true);
+  expect((await first).isOpen).toBe(true);
+});
