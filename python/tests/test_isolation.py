@@ -176,3 +176,34 @@ def test_a_replica_may_not_miss_the_rows_of_its_request(sync_api: Alchemy) -> No
 
 def test_another_alias_may_not_miss_the_rows_of_its_request(site: Django) -> None:
     site.aborts(lambda: db.connections["other"].cursor().execute(COUNT), "has written sale")
+
+
+def test_an_overwrite_whose_wait_times_out_is_a_conflict(sync_api: Alchemy) -> None:
+    def handler() -> None:
+        with sync_api.transaction() as run:
+            for sql in ["TABLE account", "SET LOCAL lock_timeout = 5", "UPDATE account SET balance = 1"]:
+                run(sql)
+
+    with psycopg.connect(DATABASE) as other:
+        other.execute("TABLE account FOR UPDATE")
+        sync_api.aborts(handler, "CONFLICT")
+
+
+def test_the_guard_leaves_no_timeout_to_later_requests() -> None:
+    stack = Alchemy("psycopg", pool_size=1)
+    before = stack.auto("SHOW lock_timeout")
+    assert stack.order(lambda: stack.auto(COUNT) + stack.auto("UPDATE sale SET level = 'mine'"))[0] == 200
+    assert (stack.auto("SHOW lock_timeout"), sold()) == (before, [])
+
+
+def test_an_earlier_call_is_not_taken_for_a_nested_one(sync_api: Alchemy) -> None:
+    def work(tx: nemcon.Transaction) -> None:
+        def own() -> None:
+            sync_api.auto(sell("a"))
+            tx.on("stock").fetch(sync_api.request(lambda: None))
+
+        tx.on("stock").fetch(sync_api.request(lambda: sync_api.auto(COUNT)))
+        tx.on("stock").invite(lambda ticket: sync_api.service.join(ticket, own))
+
+    nemcon.transact(work)
+    assert sold() == ["a"]
