@@ -345,20 +345,24 @@ const begin = fields({
   protocol: text.optional().describe("The commit protocol; default: the coordinator's."),
   timeoutMs: timeoutMs.describe("How long votes may take, in milliseconds; default: the coordinator's."),
   openTimeoutMs: timeoutMs.describe("How long the transaction may stay open, in milliseconds; default: no limit."),
+  since: whole(Number.MAX_SAFE_INTEGER).optional().describe("For a retry: the `began` of its first attempt."),
   initiator: text.optional().describe("The participant whose last operation begins the commit; default: none."),
   keyAt,
   tickets: z
     .array(text, expected("a list of participants"))
     .optional()
     .describe("The participants whose services will be called. The response brings a ticket for each entry."),
-}).transform(({ protocol = "", timeoutMs: votes = 0, openTimeoutMs = 0, initiator = "", keyAt: home, tickets }) => ({
-  ...(tickets !== undefined && { tickets }),
-  ...(home !== undefined && { keyAt: home }),
-  protocol,
-  timeoutMs: votes,
-  openTimeoutMs,
-  initiator,
-}));
+}).transform(
+  ({ protocol = "", timeoutMs: votes = 0, openTimeoutMs = 0, initiator = "", keyAt: home, tickets, since }) => ({
+    ...(since !== undefined && { since }),
+    ...(tickets !== undefined && { tickets }),
+    ...(home !== undefined && { keyAt: home }),
+    protocol,
+    timeoutMs: votes,
+    openTimeoutMs,
+    initiator,
+  }),
+);
 
 const work = fields({
   operations: operationList,

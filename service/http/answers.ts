@@ -84,7 +84,13 @@ export function answerSchemas(place: (name: string) => string): Readonly<Record<
   return schemasOf(place, {
     result,
     outcome,
-    begun: z.object({ transaction: text, protocol: text, idleTimeoutMs: count, tickets: z.array(text).optional() }),
+    begun: z.object({
+      transaction: text,
+      protocol: text,
+      idleTimeoutMs: count,
+      began: count,
+      tickets: z.array(text).optional(),
+    }),
     joined: z.object({ transaction: text, participant: text }),
     status,
     list: z.object({ transactions: z.array(status), next: text.optional() }),

@@ -46,10 +46,13 @@ export function transactionRoutes(service: TransactionService): Hono {
   });
   for (const path of ["/begin", "/join", "/leave"]) routes.get(path, (context) => context.notFound());
   routes.post("/begin", async (context) => {
-    const request = { ...readBegin(await textOf(context), BODY), since: 0, key: keyOf(context, ""), client: "" };
-    const { transaction, protocol, idleTimeoutMs, used, tickets } = await service.begin(callerOf(context), request);
+    const request = { since: 0, ...readBegin(await textOf(context), BODY), key: keyOf(context, ""), client: "" };
+    const { transaction, protocol, idleTimeoutMs, began, used, tickets } = await service.begin(
+      callerOf(context),
+      request,
+    );
     if (used !== null) return told(context, used);
-    const begun = { transaction, protocol, idleTimeoutMs, ...(request.tickets && { tickets: tickets ?? [] }) };
+    const begun = { transaction, protocol, idleTimeoutMs, began, ...(request.tickets && { tickets: tickets ?? [] }) };
     return context.json(begun, 201, { Location: placeOf(transaction) });
   });
   routes.post("/join", async (context) => {

@@ -78,6 +78,14 @@ test.each([
   if (!("key" in more)) expect((await ask("/v1/transactions/begin", {}, headers)).status).toBe(400);
 });
 
+test("a retry keeps the start time of its first attempt", async () => {
+  const first = await ask("/v1/transactions/begin", {});
+  const again = await ask("/v1/transactions/begin", { since: first.json["began"] });
+  for (const { headers } of [first, again]) await ask(`${headers.get("location")}/abort`, {});
+  expect(first.json["began"]).toBeGreaterThan(0);
+  expect(again.json["began"]).toBe(first.json["began"]);
+});
+
 test("the branches of an answer are in the order of the request, whoever answers first", async () => {
   const read = (participant: string) => ({ participant, operations: [{ sql: "SELECT balance FROM account" }] });
   const client = cluster.client();
