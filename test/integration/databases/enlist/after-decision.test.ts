@@ -14,11 +14,11 @@ import { silentLog } from "../../../../runtime/logs/index.ts";
 import { patchingHttp, stateOf, turns, watchWarnings } from "../../../orm/globals.ts";
 import { refuse, saying } from "../../../orm/recording.ts";
 import { shared } from "../../../orm/shared.ts";
-import { isMissing } from "../../../support/database-servers.ts";
+import { isMissing, startServer } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 import { until } from "../cluster.ts";
 import { runExample } from "./examples.ts";
-import { lent, sharedCoordinator, sharedServer } from "./servers.ts";
+import { lent, sharedCoordinator } from "./servers.ts";
 import { enlistedShop, sharedShops } from "./shop.ts";
 
 type WithLock = <T>(key: string, job: () => Promise<T>) => Promise<T>;
@@ -161,6 +161,24 @@ describe.skipIf(isMissing("postgres"))("afterDecision", () => {
     expect(told).toEqual(["aborted", "committed"]);
   });
 
+  test("a lock that two calls have taken lasts until the database has applied both", async () => {
+    const decisions: (() => Promise<void>)[] = [];
+    let id = "first";
+    const service = {
+      ...open("own").service,
+      transactionId: () => id,
+      afterDecision: (work: never) => decisions.push(work),
+    };
+    const withLock = await lockOf(service as never);
+    for (const job of [turns, turns]) await withLock("last", job);
+    id = "next";
+    const next = withLock("last", async () => "taken");
+    await decisions[0]!();
+    expect(await stateOf(next)).toBe("pending");
+    await decisions[1]!();
+    expect(await next).toBe("taken");
+  });
+
   test("a lock is released though the requests that wait for it fill the pool", async () => {
     const on = open("own", 1);
     const withLock = await lockOf(on.service);
@@ -172,7 +190,8 @@ describe.skipIf(isMissing("postgres"))("afterDecision", () => {
 });
 
 describe.skipIf(isMissing("postgres"))("with a cluster of its own", () => {
-  const server = sharedServer("postgres");
+  // These tests restart their server, so they share it with no other file.
+  const server = shared("restarted-postgres", () => startServer("postgres"));
 
   function closingWithTest(client: Client): Client {
     onTestFinished(() => client.close());
