@@ -1,11 +1,27 @@
-/** A part has one isolation level and, above read committed, one snapshot. This refuses the code that needs another. */
+/** A part has one isolation level and, above read committed, one snapshot. This finds the code that needs another. */
 
 import { isStronger, type IsolationName, type StatementFacts } from "../../runtime/sql/index.ts";
 import type { EnlistOptions } from "./options.ts";
 import type { PartRoute } from "./ports.ts";
 
+export interface StatementContext {
+  /** The level that the statement's local transaction names; null: none. */
+  readonly asked: IsolationName | null;
+  /** Whether another loan has a local transaction open. */
+  readonly isBeside: boolean;
+  /** Whether the request may hold a lock outside the database. */
+  readonly hasOutsideLock: boolean;
+}
+
+/** `certain`: the statement reads after a lock. `possible`: a function or an inserted row may serve as that lock. */
+export type StaleRead = "none" | "possible" | "certain";
+
 export function tooWeak(wanted: IsolationName, level: IsolationName): string {
   return `The code asks for ${wanted}, and the request has joined with ${level}. Give enlist the option isolation: "${wanted}".`;
+}
+
+export function oldSnapshot(level: IsolationName): string {
+  return `The request may read after a lock, but ${level} keeps a snapshot from before the lock. Use read committed in the code, the pool and the participant, or accept this with the option isolation: "${level}".`;
 }
 
 export class SnapshotWatch {
@@ -15,34 +31,33 @@ export class SnapshotWatch {
   private hasEarlyLock = false;
   private hasLock = false;
   private readonly lockedTables = new Set<string>();
+  private readonly insertedInto = new Set<string>();
 
   constructor(route: PartRoute, { isolation }: EnlistOptions) {
     this.route = route;
     this.chosen = isolation;
   }
 
-  /**
-   * Code that takes a lock expects its next read to see what the last holder wrote.
-   *
-   * @param asked the level that the statement's local transaction names
-   * @returns why the statement must not run; null: it may
-   */
-  note(facts: StatementFacts, asked: IsolationName | null): string | null {
+  /** Code that takes a lock expects its next read to see what the last holder wrote. */
+  note(facts: StatementFacts, { asked, isBeside, hasOutsideLock }: StatementContext): StaleRead {
     const { isolation, poolIsolation } = this.route;
-    if (poolIsolation === undefined || !hasSnapshot(isolation) || hasSnapshot(this.chosen)) return null;
-    const expectsNewer = this.hasEarlyLock || (this.hasLock && !hasSnapshot(asked ?? poolIsolation));
+    if (poolIsolation === undefined || !hasSnapshot(isolation) || hasSnapshot(this.chosen)) return "none";
+    const expectsLatest = !hasSnapshot(asked ?? poolIsolation);
+    const followsLock = this.hasEarlyLock || hasOutsideLock || (this.hasLock && (expectsLatest || isBeside));
     // PostgreSQL itself reports a conflict for a locked row that is newer than the snapshot.
     const searched = [...facts.locks, ...(facts.mayInsert ? [] : facts.writes)];
-    const table = facts.reads[0] ?? searched.find((each) => !this.lockedTables.has(each));
-    if (expectsNewer && table !== undefined)
-      return `The request reads ${table} after a lock, but its isolation, ${isolation}, keeps a snapshot from before the lock. Use read committed throughout, or accept this with the option isolation: "${isolation}".`;
+    const reads = facts.reads.length > 0 || searched.some((table) => !this.lockedTables.has(table));
+    const followsInsert = this.insertedInto.size > 0 && facts.reads.some((table) => !this.insertedInto.has(table));
+    const runsFunction = facts.verb === "CALL" || facts.verb === "DO" || (facts.isQuery && facts.calls.length > 0);
     this.hasEarlyLock ||= facts.verbs.includes("LOCK") || facts.advisory.some(({ isOfSession }) => isOfSession);
     this.hasLock ||= facts.hasLockingClause || facts.advisory.length > 0;
-    for (const each of facts.locks) this.lockedTables.add(each);
-    return null;
+    for (const table of facts.locks) this.lockedTables.add(table);
+    if (facts.mayInsert) for (const table of facts.writes) this.insertedInto.add(table);
+    if (followsLock && reads) return "certain";
+    return expectsLatest && (followsInsert || runsFunction) ? "possible" : "none";
   }
 }
 
-function hasSnapshot(level: IsolationName | undefined): boolean {
+export function hasSnapshot(level: IsolationName | undefined): boolean {
   return level !== undefined && isStronger(level, "read committed");
 }

@@ -7,7 +7,7 @@
 import { isStronger, type IsolationName } from "../../runtime/sql/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { outside } from "./context.ts";
-import { SnapshotWatch, tooWeak } from "./isolation.ts";
+import { hasSnapshot, oldSnapshot, SnapshotWatch, tooWeak, type StaleRead } from "./isolation.ts";
 import { invalid, type EnlistOptions } from "./options.ts";
 import type { Characteristics, Loan, DriverStatement, PartRoute } from "./ports.ts";
 import type { TransactionScope } from "./scope-ports.ts";
@@ -34,6 +34,8 @@ export class PoolPart {
   private readonly scope: TransactionScope;
   private readonly stuckMs: number;
   private readonly snapshot: SnapshotWatch;
+  /** Whether a local transaction has raised the level, and the part has not tried to return from that. */
+  private isRaised = false;
   private loans = 0;
   private local: LocalTransaction | null = null;
   private localEnded = Promise.withResolvers<void>();
@@ -106,8 +108,14 @@ export class PoolPart {
       case "read":
         break;
     }
-    const staleRead = this.snapshot.note(facts, own?.isolation ?? null);
-    if (staleRead !== null) throw this.refuse(staleRead);
+    const asked = own?.isolation ?? null;
+    if (this.isRaised && this.expectsLatest) await this.lowerIsolation();
+    const staleRead = this.snapshot.note(facts, {
+      asked,
+      isBeside: own !== this.local,
+      hasOutsideLock: scope.isAwaited,
+    });
+    if (staleRead !== "none") await this.avoidStaleRead(staleRead);
     if (own === null) return this.autocommit(statement, loan);
     for (const table of facts.writes) own.written.add(table);
     return this.step(() => route.within(statement, loan));
@@ -170,8 +178,28 @@ export class PoolPart {
   private async reachIsolation({ isolation }: Characteristics): Promise<void> {
     const { route } = this;
     if (isolation === null || !isStronger(isolation, route.isolation)) return;
-    await this.step(async () => route.raiseIsolation?.(isolation));
+    this.isRaised = route.poolIsolation !== undefined;
+    await this.step(async () => route.changeIsolation?.(isolation));
     if (isStronger(isolation, route.isolation)) throw this.refuse(tooWeak(isolation, route.isolation));
+  }
+
+  /** Whether neither the pool nor the open local transaction needs a snapshot. */
+  private get expectsLatest(): boolean {
+    return !hasSnapshot(this.route.poolIsolation) && !hasSnapshot(this.local?.isolation ?? undefined);
+  }
+
+  private async lowerIsolation(): Promise<void> {
+    this.isRaised = false;
+    await this.step(async () => this.route.changeIsolation?.("read committed"));
+  }
+
+  /** Most code that calls a function, or reads after an INSERT, is right on any snapshot. So that only gives a warning. */
+  private async avoidStaleRead(staleRead: StaleRead): Promise<void> {
+    const { route } = this;
+    if (this.expectsLatest) await this.lowerIsolation();
+    if (!hasSnapshot(route.isolation)) return;
+    if (staleRead === "certain") throw this.refuse(oldSnapshot(route.isolation));
+    warnOnce("NEMCON_OLD_SNAPSHOT", oldSnapshot(route.isolation));
   }
 
   /** A scope that has closed can no longer roll back. */

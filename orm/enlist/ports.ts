@@ -70,8 +70,8 @@ export interface PartRoute {
   readonly isolation: IsolationName;
   /** The level of a request without a ticket. Absent: the part reads the latest rows at any level. */
   readonly poolIsolation?: IsolationName | undefined;
-  /** Tries to continue at a stronger level; `isolation` then shows whether it does. Absent: the level is fixed. */
-  raiseIsolation?(level: IsolationName): Promise<void>;
+  /** Tries to continue at another level; `isolation` then shows whether it does. Absent: the level is fixed. */
+  changeIsolation?(level: IsolationName): Promise<void>;
   readonly connection: object | null;
   /** Runs a statement outside a local transaction. If it fails, nothing of it stays. */
   alone(statement: DriverStatement, loan: Loan): Promise<unknown>;

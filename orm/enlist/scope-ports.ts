@@ -25,6 +25,8 @@ export interface TransactionScope {
   readonly rollbackMark: Error | null;
   /** The `timeoutMs` that `transact` was given, if any. */
   readonly timeout: Pick<CallOptions, "timeoutMs">;
+  /** Whether work waits for its decision, as the release of a lock outside the database does. */
+  readonly isAwaited: boolean;
   /** Whether it takes no more work. */
   readonly isClosed: boolean;
   /** Whether other parts of the transaction may have been begun from here. */

@@ -73,6 +73,10 @@ export class RunningScope implements TransactionScope {
     return "ticket" in origin || origin.timeoutMs === undefined ? {} : { timeoutMs: origin.timeoutMs };
   }
 
+  get isAwaited(): boolean {
+    return this.decision !== null;
+  }
+
   get mayHaveInvited(): boolean {
     return this.ticket === null || this.joined !== null;
   }

@@ -28,7 +28,7 @@ export function hasWaitingWork(pool: EnlistedPool): boolean {
 
 export async function drain(pool: EnlistedPool): Promise<void> {
   while (hasWaitingWork(pool)) {
-    await Promise.allSettled([...(waiting.get(pool) ?? [])]);
+    await Promise.allSettled(waiting.get(pool) ?? new Set<Promise<unknown>>());
     // A turn of the event loop lets the work send its next statement.
     await nextTurn();
   }

@@ -3,6 +3,10 @@
 import { isSymbol, isWord, listAt, nameOf, type Token } from "./tokens.ts";
 
 const CLAUSES = ["FROM", "WHERE", "RETURNING", "ORDER", "LIMIT"];
+const VERSION_COLUMN = /(version|revision|^rev|^__v)$/;
+const OPERATORS = new Set(["+", "-", "*", "/", "%", "|", "||", "&", "#", "^"]);
+/** Before a parenthesis, these words only choose or convert a value. */
+const CHOOSING = "COALESCE IFNULL NULLIF IF CAST WHEN THEN ELSE IN AND OR VALUES VALUE".split(" ");
 
 /** @param from the index of the token after SET @returns the assignments, and the index of the token after them */
 export function assignmentsAt(tokens: readonly Token[], from: number): ReturnType<typeof listAt> {
@@ -31,11 +35,19 @@ export function isOverwrite(assignments: readonly (readonly Token[])[], proposed
         .flatMap((token, at) => (isSymbol(assignment[at + 1], ".") ? [] : (nameOf(token) ?? []))),
     );
     const value = assignment.slice(sign + 1);
-    const isRelative = value.some((token, at) => columns.has(nameOf(token) ?? "") && isOldValue(value, at, proposed));
-    if (isRelative && !columns.values().every((column) => column.endsWith("version"))) return false;
-    storesData ||= !isRelative && value.some((token) => isData(token, proposed));
+    const isRelative =
+      computes(value) && value.some((token, at) => columns.has(nameOf(token) ?? "") && isOldValue(value, at, proposed));
+    if (isRelative && !columns.values().every((column) => VERSION_COLUMN.test(column))) return false;
+    storesData ||= !isRelative && value.some(isData);
   }
   return storesData;
+}
+
+/** `note = coalesce($1, note)` and `free = given.free` name their column too, and compute nothing from it. */
+function computes(value: readonly Token[]): boolean {
+  return value.some((token, at) =>
+    token.kind === "symbol" ? OPERATORS.has(token.value) : isSymbol(value[at + 1], "(") && !isWord(token, ...CHOOSING),
+  );
 }
 
 function isOldValue(value: readonly Token[], at: number, proposed: string): boolean {
@@ -51,8 +63,9 @@ function isOldValue(value: readonly Token[], at: number, proposed: string): bool
   return !isProposed && !isOtherName && !isUnchanged;
 }
 
-function isData(token: Token, proposed: string): boolean {
+function isData(token: Token): boolean {
   const name = nameOf(token);
-  if (name === null) return token.kind !== "symbol";
-  return name === proposed || isWord(token, "TRUE", "FALSE", "NULL", "VALUES", "VALUE");
+  // A qualified name may stand for a list of values that the statement joins.
+  if (name === null) return token.kind !== "symbol" || token.value === ".";
+  return isWord(token, "TRUE", "FALSE", "NULL", "VALUES", "VALUE");
 }

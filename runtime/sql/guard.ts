@@ -16,6 +16,10 @@ export const WITHOUT_WAITING = {
 export class UnlockedReads {
   private readonly tables = new Set<string>();
 
+  has(table: string): boolean {
+    return this.tables.has(table);
+  }
+
   /** Takes each statement before it runs. @returns a table that it overwrites after an unlocked read; null: none */
   note({ reads, overwrites }: StatementFacts): string | null {
     const table = overwrites.find((each) => this.tables.has(each)) ?? null;

@@ -6,8 +6,8 @@
 import { ISOLATIONS, type IsolationName } from "./control.ts";
 
 export interface LevelRequest {
-  /** `join`: a part begins. `raise`: the code of that part asks for a stronger level. */
-  readonly kind: "join" | "raise";
+  /** `join`: a part begins. `change`: the code of that part needs another level. */
+  readonly kind: "join" | "change";
   readonly isolation: IsolationName;
   readonly hasGuard: boolean;
 }
@@ -17,7 +17,7 @@ export function levelComment({ kind, isolation, hasGuard }: LevelRequest): strin
 }
 
 export function levelRequestIn(sql: string): LevelRequest | null {
-  const [, kind, level, guard] = /^\/\* nemcon (join|raise): ([a-z ]+), guard (on|off) \*\/ /.exec(sql) ?? [];
+  const [, kind, level, guard] = /^\/\* nemcon (join|change): ([a-z ]+), guard (on|off) \*\/ /.exec(sql) ?? [];
   const isolation = ISOLATIONS.find((each) => each === level);
   return isolation === undefined ? null : { kind: kind as LevelRequest["kind"], isolation, hasGuard: guard === "on" };
 }

@@ -46,7 +46,7 @@ export type ContractCase = z.infer<typeof contractCase>;
 const folder = new URL("cases/", import.meta.url);
 export const rules = readdirSync(folder)
   .toSorted()
-  .map((file) => rule.parse(parse(readFileSync(new URL(file, folder), "utf8"), { merge: true })));
+  .map((file) => rule.parse(parse(readFileSync(new URL(file, folder), "utf8"))));
 
 export function caseNamed(name: string): ContractCase {
   return rules.flatMap(({ cases }) => cases).find((each) => each.case === name)!;

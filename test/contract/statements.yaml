@@ -35,6 +35,10 @@
 - { sql: "WITH s AS (UPDATE stock SET free = 1 RETURNING id) SELECT 1", writes: [stock], overwrites: [stock] }
 - { sql: "UPDATE stock SET free = free - 1, changed = 'today'", writes: [stock] }
 - { sql: 'UPDATE "stock" SET "free" = (coalesce("stock"."free", 0) - $1)', writes: [stock] }
+- { sql: "UPDATE stock SET free = $1, note = coalesce($2, note)", writes: [stock], overwrites: [stock] }
+- { sql: "UPDATE stock SET free = v.free FROM (VALUES (1, 9)) v (id, free)", writes: [stock], overwrites: [stock] }
+- { sql: "UPDATE stock SET free = 1, revision = revision + 1", writes: [stock], overwrites: [stock] }
+- { sql: "UPDATE stock SET free = greatest(free, 5)", writes: [stock] }
 - { sql: "UPDATE stock SET changed = now()", writes: [stock] }
 - { sql: "INSERT INTO stock VALUES (1, 9) ON CONFLICT DO NOTHING", writes: [stock] }
 - {

@@ -65,7 +65,13 @@ export function sharedStages(kind: ServerKind) {
           tables[table] = (await judge.rows(`SELECT * FROM ${table}`)).map(String).toSorted();
         return { played, tables, holds: (await number(`SELECT ${given.holds ?? "true"}`)) === 1 };
       };
-      return { run, client, participant, close: () => Promise.all([puppet.close(), judge.end(), served.close()]) };
+      return {
+        run,
+        client,
+        participant,
+        puppet,
+        close: () => Promise.all([puppet.close(), judge.end(), served.close()]),
+      };
     });
 }
 

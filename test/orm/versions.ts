@@ -23,7 +23,7 @@ try {
   const pinned = JSON.parse(readFileSync(manifest, "utf8")) as { readonly dependencies: object };
   const versions = Object.entries(TESTED_VERSIONS).map(([name, { oldest }]) => {
     const version = which === "oldest" ? oldest : execFileSync("npm", ["view", name, "version"]).toString().trim();
-    console.log(`${name} ${version}`);
+    process.stdout.write(`${name} ${version}\n`);
     return [name, version] as const;
   });
   const dependencies = { ...pinned.dependencies, ...Object.fromEntries(versions) };

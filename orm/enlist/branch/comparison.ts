@@ -61,18 +61,18 @@ export class ComparedPool implements BranchPool {
   private async agreeOnLevel(sample: PoolSample, session: BranchSession): Promise<BranchLevel> {
     const { isolation: own, ...ours } = sample.settings;
     const { isolation: wanted = own as IsolationName, guard: hasGuard = true } = this.options;
-    const ask = (kind: "join" | "raise", isolation: IsolationName): Promise<SessionSettings> =>
+    const ask = (kind: "join" | "change", isolation: IsolationName): Promise<SessionSettings> =>
       sample.readAt(session, levelComment({ kind, isolation, hasGuard }));
     const theirs = await ask("join", wanted);
     this.compare(ours, theirs);
     const level = theirs["isolation"] as IsolationName;
     if (isStronger(wanted, level))
       throw invalid(
-        `The service asks for ${wanted}, and its branch has ${level}: other work has begun it, or the participant is older than 0.14.0. Raise the participant's setting isolation, and give all its services the same level.`,
+        `The service asks for ${wanted}, and its participant's isolation is ${level}. Upgrade the participant to 0.14.0 or later, or raise its setting isolation.`,
       );
-    const raise = async (to: IsolationName): Promise<IsolationName> =>
-      (await ask("raise", to))["isolation"] as IsolationName;
-    return { isolation: level, poolIsolation: wanted, raise };
+    const change = async (to: IsolationName): Promise<IsolationName> =>
+      (await ask("change", to))["isolation"] as IsolationName;
+    return { isolation: level, poolIsolation: wanted, change };
   }
 
   private compare(ours: SessionSettings, theirs: SessionSettings): void {

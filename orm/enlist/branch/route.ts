@@ -6,8 +6,8 @@ import type { Loan, DriverStatement, PartRoute } from "../ports.ts";
 import type { BranchSession } from "./session.ts";
 
 export interface BranchLevel extends Pick<PartRoute, "isolation" | "poolIsolation"> {
-  /** Asks the participant for a stronger level. @returns the level that the branch has then */
-  readonly raise?: (level: IsolationName) => Promise<IsolationName>;
+  /** Asks the participant for another level. @returns the level that the branch has then */
+  readonly change?: (level: IsolationName) => Promise<IsolationName>;
 }
 
 export interface BranchRouteOptions extends BranchLevel, Pick<PartRoute, "connection"> {
@@ -23,7 +23,7 @@ export class BranchRoute implements PartRoute {
   readonly poolIsolation: IsolationName | undefined;
   readonly connection: object | null;
   protected readonly session: BranchSession;
-  private readonly raise: BranchLevel["raise"];
+  private readonly change: BranchLevel["change"];
   private readonly target: object;
   private readonly lasting: ReadonlySet<string>;
   private isReadOnly = false;
@@ -35,7 +35,7 @@ export class BranchRoute implements PartRoute {
   constructor({
     isolation,
     poolIsolation,
-    raise,
+    change,
     connection,
     session,
     target,
@@ -43,7 +43,7 @@ export class BranchRoute implements PartRoute {
   }: BranchRouteOptions) {
     this.isolation = isolation;
     this.poolIsolation = poolIsolation;
-    this.raise = raise;
+    this.change = change;
     this.connection = connection;
     this.session = session;
     this.target = target;
@@ -52,8 +52,8 @@ export class BranchRoute implements PartRoute {
 
   readonly hasCommitted = (): Promise<boolean> => this.session.hasCommitted();
 
-  async raiseIsolation(level: IsolationName): Promise<void> {
-    this.isolation = (await this.raise?.(level)) ?? this.isolation;
+  async changeIsolation(level: IsolationName): Promise<void> {
+    this.isolation = (await this.change?.(level)) ?? this.isolation;
   }
 
   alone(statement: DriverStatement, loan: Loan): Promise<unknown> {

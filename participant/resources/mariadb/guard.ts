@@ -1,6 +1,6 @@
 /**
- * The guard in a branch on MariaDB or MySQL (runtime/sql/guard.ts). MySQL's UPDATE can't be kept from waiting, so a
- * query with the same tables and condition locks its rows first.
+ * The guard in a branch on MariaDB or MySQL (runtime/sql/guard.ts). A query with an UPDATE's tables and condition finds
+ * its rows: MySQL can't keep an UPDATE from waiting, and neither server need count a row that gets the value it has.
  */
 
 import { assignmentsAt, isSymbol, isWord, type Dialect } from "../../../runtime/sql/index.ts";
@@ -11,17 +11,26 @@ import type { CallerStatement, ServerGuard } from "../sql-common/server.ts";
 /** The errors of NOWAIT, in MariaDB and in MySQL. */
 const LOCKED = new Set([1205, 3572]);
 
-/** @returns null: the statement has no condition that finds its rows, as an upsert has none */
-export function guardOf(write: CallerStatement, dialect: Dialect, conflict: () => Refusal): ServerGuard | null {
-  if (write.verb !== "UPDATE") return null;
-  const query = lockingQueryFor(write.text, dialect);
+/** @returns null: it is an upsert on MySQL, which has no condition that finds its rows */
+export function guardOf(
+  write: CallerStatement,
+  dialect: Dialect,
+  isMysql: boolean,
+  conflict: () => Refusal,
+): ServerGuard | null {
+  const queries = write.verb === "UPDATE" ? [{ ...write, text: lockingQueryFor(write.text, dialect) }] : [];
+  if (isMysql && queries.length === 0) return null;
+  const atOnce = isMysql
+    ? [...queries.map((query) => ({ ...query, text: `${query.text} NOWAIT` })), write]
+    : [{ ...write, text: `SET STATEMENT innodb_lock_wait_timeout = 0 FOR ${write.text}` }];
   return {
-    atOnce: { statements: [{ ...write, text: `${query} NOWAIT` }, write], results: (all) => all.slice(1) },
+    atOnce: { statements: atOnce, results: (all) => all.slice(-1) },
     wouldWait: ({ errorNumber = 0, statement }) => statement !== write && LOCKED.has(errorNumber),
     waiting: {
-      statements: [{ ...write, text: query }, write],
+      statements: [...queries, write],
       results: ([found, ...rest]) => {
-        if (found && nativeReplyIn(found)?.rows.some(([kind]) => kind === "row")) throw conflict();
+        const hasRow = found !== undefined && nativeReplyIn(found)?.rows.some(([kind]) => kind === "row") === true;
+        if (hasRow || queries.length === 0) throw conflict();
         return rest;
       },
     },

@@ -83,7 +83,7 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
       return mysql(callers.sqlMode);
     },
     levelFor,
-    guard: (write, conflict) => guardOf(write, mysql(callers.sqlMode), conflict),
+    guard: (write, conflict) => guardOf(write, mysql(callers.sqlMode), latest.isMysql, conflict),
     translate: (operation, purpose, level = usualLevel) =>
       callers.translate(operation, purpose === "branches" && level === "read committed"),
     inspect: async (run) => {

@@ -3,7 +3,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { assert, type Decision, type ResourceResult, type TransactionId } from "../../../protocols/index.ts";
 import type { LockHolder } from "../../../runtime/engine/index.ts";
-import type { IsolationName } from "../../../runtime/sql/index.ts";
 import { LOCAL_TRANSACTION, packResults, type OperationResult } from "../../../runtime/values/index.ts";
 import type { DefinedStatement } from "../../tables/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
@@ -70,7 +69,7 @@ export class SqlBranch implements LockHolder {
 
   constructor(setting: SqlBranchSetting, { transaction, began }: DatabaseCall, name: string) {
     this.setting = setting;
-    this.enlisted = new EnlistedBranch(setting.server);
+    this.enlisted = new EnlistedBranch(setting.server, transaction, began);
     this.transaction = transaction;
     this.began = began;
     this.name = name;
@@ -107,8 +106,7 @@ export class SqlBranch implements LockHolder {
   private async runUntilTaken(call: DatabaseCall): Promise<OperationResult[]> {
     const { lockWaitMs } = this.setting;
     const operations = call.operations.filter((operation) => operation.kind === "sql");
-    const level = this.enlisted.note(operations);
-    if (level !== null) await this.beginAgainAt(level);
+    await this.enlisted.note(operations, () => this.rollBackReads());
     let statements = operations.map((operation) => this.enlisted.translate(operation));
     const acts = statements.flatMap(({ savepoint }) => savepoint ?? []);
     const savepoints = savepointsAfter(this.callersSavepoints, acts, call.ownChanges ?? { before: 0, after: 0 });
@@ -129,15 +127,15 @@ export class SqlBranch implements LockHolder {
       }
   }
 
-  /** No server changes the level of a transaction that has read. A branch that has written keeps its level. */
-  private async beginAgainAt(level: IsolationName): Promise<void> {
+  /** No server changes the level of a transaction that has read. @returns false: the branch has written, and stays open */
+  private async rollBackReads(): Promise<boolean> {
     const { hasWritten } = this.setting.server;
     if (this.state === "open") {
-      if (hasWritten !== undefined && (await this.connection?.run(hasWritten))?.rows.length !== 0) return;
+      if (hasWritten !== undefined && (await this.connection?.run(hasWritten))?.rows.length !== 0) return false;
       await this.rollBack();
     }
     if (this.state !== "none") throw new Refusal("RESOURCE_FAILED", "The connection to the database was lost.");
-    this.enlisted.level = level;
+    return true;
   }
 
   private async runGuarded(
@@ -147,8 +145,8 @@ export class SqlBranch implements LockHolder {
   ): Promise<OperationResult[]> {
     const run = (work: ServerWork): Promise<OperationResult[]> => this.run(call, operations, statements, work);
     if (call.convoy !== undefined) return run(convoyWork(this.setting.server, statements, call.convoy));
-    const guard = call.request.act === "work" ? this.enlisted.guardOf(statements) : null;
-    if (guard === null) return run(plainWork(statements));
+    const guard = this.enlisted.guardOf(statements);
+    if (guard === null || call.request.act !== "work") return run(plainWork(statements));
     try {
       return await run(guard.atOnce);
     } catch (error) {

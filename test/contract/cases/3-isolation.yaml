@@ -93,7 +93,7 @@ cases:
       ]
     holds: NOT EXISTS (SELECT n FROM seen WHERE n > 0)
     aborts: &stronger
-      request: asks for stronger isolation than its pool has; on the branch route only after other work than its own plain reads
+      request: asks for stronger isolation than its pool has
       remedy: set the option `isolation`, or the pool's level
       cause: isolation
       in: [own, sqlalchemy, django, spring]
@@ -161,9 +161,8 @@ cases:
   - case: a stronger level after a write does not lose that write
     steps:
       [a INSERT INTO seen VALUES (1), a BEGIN ISOLATION LEVEL SERIALIZABLE, a INSERT INTO seen VALUES (2), a COMMIT]
-    aborts:
-      <<: *stronger
-      in: [own, branch, mysql, sqlalchemy, django, spring]
+    retried: [branch]
+    aborts: *stronger
   - case: a lock is not followed by a read of an older snapshot
     database: postgres
     steps:

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { caseNamed, caseOf, rules } from "../../../contract/cases.ts";
+import { callPuppet } from "../../../contract/puppet.ts";
 import { mysqlPuppet } from "../../../contract/puppets/node.ts";
 import { expectCase, sharedStages } from "../../../contract/suite.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -34,6 +35,9 @@ for (const kind of ["mariadb", "mysql"] as const)
     test.for([
       "UPDATE LOW_PRIORITY IGNORE stock s JOIN room r ON r.id = 7 SET s.free = {read} - 1 WHERE s.id = 1;",
       "UPDATE stock SET free = {read} - 1, version = DEFAULT ORDER BY id LIMIT 1 -- the first",
+      ...(kind === "mysql"
+        ? []
+        : ["INSERT INTO stock VALUES (1, {read} - 1, 0) ON DUPLICATE KEY UPDATE free = VALUES(free)"]),
     ])("the guard holds for %s", async (update) => {
       const steps = [
         "1a UPDATE stock SET free = 9 WHERE id = 1",
@@ -42,6 +46,19 @@ for (const kind of ["mariadb", "mysql"] as const)
       ];
       const { played, tables } = await text().run(caseOf({ case: "", steps }), [1, 2]);
       expect([played[1]?.runs, tables["stock"]]).toEqual([2, ["1,8,0", "2,20,0"]]);
+    });
+
+    test("the caller's own read runs at the participant's level, also after a service", async () => {
+      const { client, participant, puppet } = text();
+      const outcome = await client.transact(async (tx) => {
+        await callPuppet(
+          puppet,
+          (url, init) => tx.on(participant).fetch(url, init),
+          async () => 200,
+        );
+        return tx.on(participant).sql(`${LEVEL}, count(*) >= 0 FROM booking FOR UPDATE`);
+      });
+      expect(outcome).toMatchObject({ value: { rows: [["SERIALIZABLE", 1]] } });
     });
 
     test("a guarded statement that fails gets the server's own error", async () => {
@@ -63,10 +80,10 @@ for (const kind of ["mariadb", "mysql"] as const)
     });
 
     test.for(["INSERT INTO seen VALUES (1)", "SELECT id FROM room FOR UPDATE", "SELECT @kept := 1"])(
-      "the level can't be raised after %s",
+      "a stronger level after %s takes a second run",
       async (sql) => {
-        const { outcome } = await playAlone(text, `a ${sql}`, "a BEGIN ISOLATION LEVEL SERIALIZABLE", "a COMMIT");
-        expect(outcome).toContain("asks for serializable");
+        const { outcome, runs } = await playAlone(text, `a ${sql}`, "a BEGIN ISOLATION LEVEL SERIALIZABLE", "a COMMIT");
+        expect([outcome, runs]).toEqual(["committed", 2]);
       },
     );
   });

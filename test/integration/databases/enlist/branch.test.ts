@@ -23,6 +23,8 @@ const ONLY_OWN: Record<string, string | null> = {
 };
 /** The refusals of the own connection that have another cause here. */
 const OTHER_CAUSES: Record<string, string> = {
+  'isolation: "serializable"': "needs the isolation serializable",
+  'isolation: "repeatable read"': "needs the isolation repeatable read",
   default_transaction_isolation: "SET for the session",
   "set search_path differently": "SET for the session",
   "set timezone differently": "SET for the session",

@@ -1,8 +1,9 @@
 /** Levels and the guard on PostgreSQL, beside options, second pools and the caller's own statements. */
 
-import type { PoolConfig } from "pg";
+import type { PoolClient, PoolConfig } from "pg";
 import { describe, expect, test } from "vitest";
 import type { EnlistOptions } from "../../../../orm/index.ts";
+import { watchWarnings } from "../../../orm/globals.ts";
 import { refuse, saying } from "../../../orm/recording.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { until } from "../cluster.ts";
@@ -116,7 +117,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   test("a branch does not begin again over a hidden write, a lock or another call", async () => {
     const on = open({ route: "branch" });
     const raising = sending(on, [], "BEGIN ISOLATION LEVEL SERIALIZABLE");
-    const refused = saying("asks for serializable");
+    const refused = saying("needs the isolation serializable");
     for (const sql of ["TABLE adding", "SELECT pg_advisory_xact_lock(1)"])
       expect(await on.joined("commit", () => on.value(sql).then(raising))).toEqual(["aborted", refused]);
     expect(await on.joined("commit", () => on.value("SELECT 1"), raising)).toEqual(["aborted", 1, refused]);
@@ -133,8 +134,77 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
           .then(() => value(LEVEL)),
       );
     expect(await after(open({ route: "branch" }))).toMatchObject({ value: "repeatable read" });
-    const ended = await after(open({ route: "branch", isolation: "serializable" })).then(JSON.stringify, String);
-    expect(ended).toContain("other work has begun it");
+    expect(await after(open({ route: "branch", isolation: "serializable" }))).toMatchObject({ value: "serializable" });
+  });
+
+  const CHANGE = "caller UPDATE account SET balance = 100";
+  const SNAPSHOT = "BEGIN ISOLATION LEVEL REPEATABLE READ";
+  /** @returns the outcome, how often the steps have run, and the branch's last level */
+  async function mixed(steps: readonly string[], shop = usual()) {
+    const { service, pool, asCaller } = open({ route: "branch" }, {}, shop);
+    let runs = 0;
+    let level: unknown;
+    const { kind } = await service.transact(async (tx) => {
+      runs += 1;
+      const own = tx.on(asCaller.participant);
+      let db: PoolClient | undefined;
+      try {
+        for (const step of steps) {
+          if (step === "outside lock") service.afterDecision(String);
+          else if (step.startsWith("caller ")) await own.sql(step.slice("caller ".length));
+          else await (db ??= await pool.connect()).query(step);
+        }
+      } finally {
+        db?.release();
+      }
+      level = (await own.sql(LEVEL)).rows[0]?.[0];
+    });
+    return [kind, runs, level];
+  }
+
+  test.for([
+    [
+      1,
+      "read committed",
+      "TABLE item",
+      "caller INSERT INTO item VALUES ('a')",
+      "caller SELECT id FROM account",
+      CHANGE,
+    ],
+    [2, "repeatable read", "TABLE account", CHANGE],
+    [1, "read committed", "SELECT 1", "caller WITH own AS (TABLE account) TABLE own"],
+    [2, "repeatable read", "SELECT 1", "caller SELECT pg_advisory_xact_lock(1)", SNAPSHOT, "COMMIT"],
+    [2, "repeatable read", "TABLE item", "caller INSERT INTO item VALUES ('a') ON CONFLICT (id) DO UPDATE SET n = 1"],
+    [2, "repeatable read", "SELECT 1", "caller SELECT sum(balance) FROM account", CHANGE],
+    [2, "repeatable read", "SELECT 1", "caller SELECT (SELECT 1 FROM account LIMIT 1) FROM item", CHANGE],
+    [1, "repeatable read", CHANGE, "TABLE account", "INSERT INTO item (id) VALUES ('a')", "TABLE item"],
+    [2, "read committed", CHANGE, "SELECT FROM account FOR UPDATE", "TABLE item"],
+    [2, "read committed", CHANGE, "SELECT add_item('a')"],
+    [2, "read committed", CHANGE, "DO $$ BEGIN END $$"],
+    [2, "read committed", CHANGE, "INSERT INTO item VALUES ('a')", "TABLE account"],
+    [2, "read committed", CHANGE, "outside lock", "TABLE item"],
+    [3, "repeatable read", "caller SELECT sum(balance) FROM account", "SELECT add_item('a')", CHANGE],
+    [1, "read committed", SNAPSHOT, "TABLE item", "COMMIT", "SELECT FROM account FOR UPDATE", "TABLE item"],
+    [1, "repeatable read", SNAPSHOT, "DELETE FROM item", "COMMIT", "TABLE item"],
+    [2, "repeatable read", "DELETE FROM item", SNAPSHOT, "TABLE item", "COMMIT"],
+  ] as const)("a branch runs %i times and ends at %s: %s, %s", async ([runs, level, ...steps]) => {
+    expect(await mixed(steps)).toEqual(["committed", runs, level]);
+  });
+
+  test("a function on a snapshot that has to stay gives a warning", async () => {
+    const warnings = watchWarnings();
+    expect(await mixed([CHANGE, "SELECT add_item('a')"], chosen())).toEqual(["committed", 1, "serializable"]);
+    expect(JSON.stringify(warnings())).toContain("a snapshot from before the lock");
+  });
+
+  test("at repeatable read, a lock outside the database or on another connection is followed by no read", async () => {
+    const { joined, service, value, local } = open({}, REPEATABLE);
+    const outside = async () => {
+      service.afterDecision(String);
+      await value("TABLE item");
+    };
+    const beside = () => local((db) => db.query("SELECT pg_advisory_xact_lock(1)").then(() => value("TABLE item")));
+    for (const work of [outside, beside]) expect(await joined("commit", work)).toEqual(OLD_SNAPSHOT);
   });
 
   test("the caller's own reads lock their rows in a branch that a service has begun at read committed", async () => {
