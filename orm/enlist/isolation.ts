@@ -7,6 +7,8 @@ import type { PartRoute } from "./ports.ts";
 export interface StatementContext {
   /** The level that the statement's local transaction names; null: none. */
   readonly asked: IsolationName | null;
+  /** Its local transaction, or the statement itself outside of one. */
+  readonly transaction: object;
   /** Whether another loan has a local transaction open. */
   readonly isBeside: boolean;
   /** Whether the request may hold a lock outside the database. */
@@ -17,11 +19,14 @@ export interface StatementContext {
 export type StaleRead = "none" | "possible" | "certain";
 
 export function tooWeak(wanted: IsolationName, level: IsolationName): string {
-  return `The code asks for ${wanted}, and the request has joined with ${level}. Give enlist the option isolation: "${wanted}".`;
+  return `The code asks for ${wanted}, and the request has joined with ${level}. Give enlist the option isolation: "${wanted}", which applies to all joined requests.`;
 }
 
-export function oldSnapshot(level: IsolationName): string {
-  return `The request may read after a lock, but ${level} keeps a snapshot from before the lock. Use read committed in the code, the pool and the participant, or accept this with the option isolation: "${level}".`;
+export function oldSnapshot(level: IsolationName, hasOutsideLock: boolean): string {
+  const otherwise = hasOutsideLock
+    ? "If its afterDecision releases no lock, call that after the last read instead."
+    : `If no read depends on a lock, give it isolation: "${level}" instead.`;
+  return `The request may read after a lock, but ${level} keeps a snapshot from before the lock. Give enlist isolation: "read committed", and ask for no stronger level elsewhere. ${otherwise}`;
 }
 
 export class SnapshotWatch {
@@ -32,6 +37,7 @@ export class SnapshotWatch {
   private hasLock = false;
   private readonly lockedTables = new Set<string>();
   private readonly insertedInto = new Set<string>();
+  private firstInserter: object | null = null;
 
   constructor(route: PartRoute, { isolation }: EnlistOptions) {
     this.route = route;
@@ -39,9 +45,11 @@ export class SnapshotWatch {
   }
 
   /** Code that takes a lock expects its next read to see what the last holder wrote. */
-  note(facts: StatementFacts, { asked, isBeside, hasOutsideLock }: StatementContext): StaleRead {
+  note(facts: StatementFacts, { asked, transaction, isBeside, hasOutsideLock }: StatementContext): StaleRead {
     const { isolation, poolIsolation } = this.route;
-    if (poolIsolation === undefined || !hasSnapshot(isolation) || hasSnapshot(this.chosen)) return "none";
+    if (poolIsolation === undefined || !hasSnapshot(isolation)) return "none";
+    // An outside lock protects no read of a snapshot, so the option can't accept that.
+    if (hasSnapshot(this.chosen)) return hasOutsideLock && facts.reads.length > 0 ? "certain" : "none";
     const expectsLatest = !hasSnapshot(asked ?? poolIsolation);
     const followsLock = this.hasEarlyLock || hasOutsideLock || (this.hasLock && (expectsLatest || isBeside));
     // PostgreSQL itself reports a conflict for a locked row that is newer than the snapshot.
@@ -53,7 +61,9 @@ export class SnapshotWatch {
     this.hasLock ||= facts.hasLockingClause || facts.advisory.length > 0;
     for (const table of facts.locks) this.lockedTables.add(table);
     if (facts.mayInsert) for (const table of facts.writes) this.insertedInto.add(table);
+    if (facts.mayInsert) this.firstInserter ??= transaction;
     if (followsLock && reads) return "certain";
+    if (followsInsert && this.firstInserter !== transaction) return "possible";
     return expectsLatest && (followsInsert || runsFunction) ? "possible" : "none";
   }
 }

@@ -112,6 +112,7 @@ export class PoolPart {
     if (this.isRaised && this.expectsLatest) await this.lowerIsolation();
     const staleRead = this.snapshot.note(facts, {
       asked,
+      transaction: own ?? statement,
       isBeside: own !== this.local,
       hasOutsideLock: scope.isAwaited,
     });
@@ -198,8 +199,9 @@ export class PoolPart {
     const { route } = this;
     if (this.expectsLatest) await this.lowerIsolation();
     if (!hasSnapshot(route.isolation)) return;
-    if (staleRead === "certain") throw this.refuse(oldSnapshot(route.isolation));
-    warnOnce("NEMCON_OLD_SNAPSHOT", oldSnapshot(route.isolation));
+    const why = oldSnapshot(route.isolation, this.scope.isAwaited);
+    if (staleRead === "certain") throw this.refuse(why);
+    warnOnce("NEMCON_OLD_SNAPSHOT", why);
   }
 
   /** A scope that has closed can no longer roll back. */

@@ -137,6 +137,6 @@ function cannotPrepare({ message }: Error): NemconError {
 function exhausted(waitMs: number): NemconError {
   return new NemconError(
     "OVERLOADED",
-    `The service's pool has had no free connection for ${waitMs} ms. A joined request keeps one until it answers, also while it calls other services: enlarge the pool, or raise the option waitMs.`,
+    `The service's pool has had no free connection for ${waitMs} ms. A joined request keeps one until it answers, also while it calls other services or waits for a lock: enlarge the pool, or raise the option waitMs.`,
   );
 }

@@ -73,7 +73,7 @@ elsewhere:
     remedy: "end the transaction, and release the connection, before the response"
     in: [own, branch, mysql, sqlalchemy, django]
     test: test/integration/databases/enlist/handlers.ts
-  - request: "calls a database function that changes a setting which functions set both locally and for the session"
+  - request: "calls a function that changes a setting, where one function of the database has `set_config(name, value, true)` and another has `false`"
     remedy: "make all functions set it in the same way, with a constant `is_local`"
     in: [sqlalchemy, django]
     test: python/tests/test_session.py

@@ -162,7 +162,7 @@ cases:
     holds: (SELECT min(free) = 14 AND max(free) = 16 FROM stock)
     retried: true
 elsewhere:
-  - request: "meets a serialization failure, a deadlock or [the guard](#the-guard)"
+  - request: "meets a serialization failure, a deadlock or [the guard](#the-guard), or holds a row that an older transaction waits for"
     remedy: "nothing: the reason is `CONFLICT`, and the caller's `transact` retries"
     test: test/integration/databases/enlist/isolation.test.ts
   - request: "does not get a lock, also with `NOWAIT`"
@@ -170,6 +170,6 @@ elsewhere:
     in: [branch, mysql]
     test: test/integration/databases/enlist/branch.test.ts
   - request: "has a statement cancelled, or a lock wait time out"
-    remedy: "shorten the statement, or the transaction that holds the lock"
+    remedy: "nothing if the participant has cancelled a lock wait, since `transact` retries; otherwise shorten the statement"
     in: [own]
     test: test/integration/databases/enlist/statements.test.ts

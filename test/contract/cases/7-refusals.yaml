@@ -5,7 +5,7 @@ cases:
     steps: [a INSERT INTO seen VALUES (1), a NOTIFY jobs]
     aborts:
       request: uses `NOTIFY` or a temporary table in a transaction that has to be prepared
-      remedy: send a [message](../use/messaging.md), or run it in `outside`
+      remedy: send a [message](../use/messaging.md), or notify in `afterDecision`
       cause: NOTIFY
       in: [own, branch, sqlalchemy, django, spring]
   - case: a statement that runs only outside of transactions
@@ -20,7 +20,7 @@ cases:
     steps: [a INSERT INTO seen VALUES (1), a TRUNCATE booking]
     aborts: *alone
 elsewhere:
-  - request: "gets no connection: in Node for 3 seconds while no joined request gets one, and in Python within the pool's timeout"
+  - request: "waits for a connection while Node's pool gives none to any joined request for 3 seconds, or until the timeout of Python's pool"
     remedy: "enlarge the pool: a request keeps its connection while it calls other services"
     in: [own, sqlalchemy, django]
     test: test/integration/databases/enlist/statements.test.ts

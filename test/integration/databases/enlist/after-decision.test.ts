@@ -120,10 +120,14 @@ describe.skipIf(isMissing("postgres"))("afterDecision", () => {
       const tx = await undecided(on, () => (late = on.service.bind(() => on.put("a").then(() => on.put("b")))));
       const steps: string[] = [];
       void late().then(() => steps.push("written"));
-      const closing = runExample("drain", { service: on.service, client: { close: () => steps.push("closed") } });
+      const closing = runExample("drain", {
+        service: on.service,
+        pool: { end: () => steps.push("ended") },
+        client: { close: () => steps.push("closed") },
+      });
       await tx.commit();
       await closing;
-      expect([steps, await on.items()]).toEqual([["written", "closed"], "a,b"]);
+      expect([steps, await on.items()]).toEqual([["written", "ended", "closed"], "a,b"]);
     });
 
     test("the work of client.transact is warned of if it uses the pool", async () => {

@@ -207,6 +207,28 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     for (const work of [outside, beside]) expect(await joined("commit", work)).toEqual(OLD_SNAPSHOT);
   });
 
+  test("the option accepts no read after afterDecision, and a read before it commits", async () => {
+    const { joined, service, value, put } = open({ isolation: "serializable" });
+    const register = async () => service.afterDecision(String);
+    expect(await joined("commit", () => register().then(() => value("TABLE item")))).toEqual(OLD_SNAPSHOT);
+    expect(
+      await joined("commit", () =>
+        value("TABLE item")
+          .then(register)
+          .then(() => put("a")),
+      ),
+    ).toEqual(["committed", undefined]);
+  });
+
+  test("at repeatable read, a read after another transaction's INSERT gives a warning", async () => {
+    const on = open({}, REPEATABLE);
+    const warnings = watchWarnings();
+    await on.joined("commit", sending(on, ["INSERT INTO item VALUES ('a')", "TABLE account"]));
+    expect(warnings()).toEqual([]);
+    await on.joined("commit", () => on.put("b").then(() => on.value("TABLE account")));
+    expect(warnings()).toEqual([saying("NEMCON_OLD_SNAPSHOT")]);
+  });
+
   test("the caller's own reads lock their rows in a branch that a service has begun at read committed", async () => {
     const { service, value, sql } = open({ route: "branch" });
     const free = async () => (await sql("SELECT FROM account FOR UPDATE SKIP LOCKED")).length;
