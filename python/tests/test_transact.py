@@ -1,5 +1,6 @@
 """A caller's keys, retries and aborts."""
 
+import json
 import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -131,3 +132,24 @@ def test_values_keep_their_digits() -> None:
 def test_a_function_that_has_not_run_commits_nothing() -> None:
     with pytest.raises(TypeError, match="async or a generator"):
         transact(lambda tx: (tx.on("stock").sql(sell(id)) for id in "a"))
+
+
+@pytest.mark.parametrize("is_old_server", [False, True])
+def test_a_retry_names_its_first_attempt(is_old_server: bool) -> None:
+    sent, answered = [], []
+
+    def proxy(request: dict[str, Any], start: Any) -> list[bytes]:
+        body = request["wsgi.input"].read(int(request["CONTENT_LENGTH"]))
+        url = environ["NEMCON_URL"] + request["PATH_INFO"]
+        answer = json.load(urlopen(Request(url, body, {"Content-Type": "application/json"})))
+        if url.endswith("begin"):
+            sent.append(json.loads(body).get("since"))
+            answered.append(answer.pop("began") if is_old_server else answer["began"])
+        start("200 OK", [])
+        return [json.dumps(answer).encode()]
+
+    def conflict(_: str) -> None:
+        raise nemcon.NemconError("CONFLICT", "A row was taken.")
+
+    transact(lambda tx: tx.on("stock").invite(conflict) if len(sent) < 3 else None, url=serve_wsgi(proxy))
+    assert sent == ([None] * 3 if is_old_server else [None, answered[0], answered[0]])

@@ -264,14 +264,18 @@ def transact(
         raise NemconError("INVALID_REQUEST", "Without a sidecar, key_at must name the participant that holds the key.")
     headers, home = ({}, {}) if key is None else ({"Idempotency-Key": json.dumps(key)}, {"keyAt": key_at})
     failures = 0
+    # A retry names its first attempt. Servers that don't answer with `began` refuse `since`.
+    retry: dict[str, int] = {}
     while True:
         transaction = None
         try:
-            begun = api.post("begin", {"openTimeoutMs": api.left_ms(), **home}, headers)
+            begun = api.post("begin", {"openTimeoutMs": api.left_ms(), **home, **retry}, headers)
             if begun.get("outcome") == "committed":
                 return cast(T, begun.get("value"))
             if "outcome" in begun:
                 raise OutcomeUnknown("KEY_IN_PROGRESS", "The outcome of the key's first use is not known.")
+            if "began" in begun:
+                retry.setdefault("since", begun["began"])
             transaction = Transaction(api, begun["transaction"])
             return _run_once(transaction, work, is_keyed=key is not None)
         except Exception as error:
