@@ -2,22 +2,23 @@
 
 import asyncio
 import gzip
+import io
 import itertools
 import json
 import logging
 import queue
 import threading
-import time
 from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
 from functools import partial
 from typing import Any
 
+import psycopg
 import pytest
 from django import db
 from sqlalchemy import NullPool, event, text
 from sqlalchemy.ext.asyncio import create_async_engine
-from stacks import NEVER_S, Alchemy, Django, Regret, Stack, admin, alias, sell, sold, url_for
+from stacks import DATABASE, NEVER_S, Alchemy, Django, Regret, Stack, admin, alias, sell, sold, url_for
 
 import nemcon
 from nemcon._response import response_of
@@ -154,20 +155,101 @@ def test_after_decision_runs_once_with_the_outcome(stack: Stack, caplog: pytest.
     assert "NEMCON_AFTER_DECISION" in caplog.text
 
 
-def test_work_that_waits_for_a_decision_holds_no_connection(site: Django, monkeypatch: pytest.MonkeyPatch) -> None:
-    ran = threading.Event()
+def test_an_iterator_of_any_class_joins(sync_api: Alchemy) -> None:
+    class Sales(Iterator[Any]):
+        count = 0
 
-    def use_pool() -> None:
-        while db.connection.pool.get_stats()["requests_num"] < 2:
-            time.sleep(0.001)
-        assert site.call(lambda: site.auto("SELECT 1")) == (200, "[1]")
+        def __next__(self) -> Any:
+            if self.count == 2:
+                raise StopIteration
+            self.count += 1
+            return sync_api.auto(sell(f"{id(self)} {self.count}"))
 
+    class AsyncSales(AsyncIterator[Any]):
+        sales = Sales()
+
+        async def __anext__(self) -> Any:
+            for each in self.sales:
+                return each
+            raise StopAsyncIteration
+
+    async def consume(ticket: str) -> list[Any]:
+        return [
+            each async for each in await sync_api.service.join_async(ticket, lambda: asyncio.sleep(0, AsyncSales()))
+        ]
+
+    def query() -> Any:
+        with sync_api.engine.connect() as connection:
+            return connection.scalars(text("SELECT 1"))
+
+    def work(tx: nemcon.Transaction) -> None:
+        ticket = partial(tx.on("stock").invite, str)
+        sales = sync_api.service.join(ticket(), Sales)
+        assert (list(sales), sales.count) == ([[], []], 2)
+        assert asyncio.run(consume(ticket())) == [[], []]
+        assert sync_api.service.join(ticket(), lambda: io.StringIO("a")).read() == "a"
+        assert sync_api.service.join(ticket(), query).all() == [1]
+        raise Regret
+
+    with pytest.raises(Regret):
+        nemcon.transact(work)
+    assert sold() == []
+
+
+def decide_while_a_waiter_fills_the_pool(stack: Stack) -> None:
+    is_full = threading.Event()
+    is_released = threading.Event()
+    waiters = []
+
+    def wait_for_release() -> None:
+        with stack.transaction():
+            is_full.set()
+            stack.wait(is_released)
+
+    def fill_pool() -> None:
+        waiters.append(Stack().start(lambda: stack.call(wait_for_release)))
+        stack.wait(is_full)
+
+    stack.order(lambda: nemcon.after_decision(lambda _: is_released.set()), then=fill_pool)
+    assert waiters[0]() == (200, "null")
+
+
+@pytest.mark.parametrize("driver", ["psycopg", "psycopg2", "asyncpg", "psycopg_async"])
+def test_a_decision_needs_no_connection_of_the_engine(driver: str) -> None:
+    decide_while_a_waiter_fills_the_pool(Alchemy(driver, pool_size=1, max_overflow=0))
+
+
+def test_a_decision_needs_no_connection_of_djangos_pool(site: Django, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(alias, "OPTIONS", {"pool": {"min_size": 1, "max_size": 1}})
     try:
-        site.order(lambda: db.transaction.on_commit(ran.set), then=use_pool)
-        site.wait(ran)
+        decide_while_a_waiter_fills_the_pool(site)
     finally:
         db.connection.close_pool()
+
+
+def test_waiting_works_share_one_connection_replace_it_and_close_it() -> None:
+    stack = Alchemy("psycopg")
+    outcomes: queue.Queue[str] = queue.Queue()
+    opened: queue.Queue[Any] = queue.Queue()
+    extras = []
+
+    def break_connection() -> None:
+        extras.append(opened.get(timeout=NEVER_S))
+        admin.execute(f"SELECT pg_terminate_backend({extras[0].info.backend_pid})")
+        extras.append(opened.get(timeout=NEVER_S))
+
+    stack.auto("SELECT 1")
+    event.listen(stack.engine, "connect", lambda connection, _: opened.put(connection))
+    stack.order(*[lambda: nemcon.after_decision(outcomes.put)] * 3, then=break_connection)
+    assert [outcomes.get(timeout=NEVER_S) for _ in range(3)] == ["committed"] * 3
+    assert ([each.closed for each in extras], opened.empty()) == ([True, True], True)
+
+
+def test_the_pool_is_asked_if_no_other_connection_opens(stack: Stack, monkeypatch: pytest.MonkeyPatch) -> None:
+    ran = threading.Event()
+    monkeypatch.setattr(stack.source, "connect_extra", lambda: psycopg.connect(DATABASE, dbname="missing"))
+    stack.order(lambda: nemcon.after_commit(ran.set))
+    stack.wait(ran)
 
 
 def test_work_outlasts_an_outage_of_hours(monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:

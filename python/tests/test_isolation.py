@@ -10,7 +10,8 @@ from typing import Any
 import psycopg
 import pytest
 from django import db
-from sqlalchemy import create_engine, text
+from sqlalchemy import NullPool, create_engine, text
+from sqlalchemy.ext.asyncio import create_async_engine
 from stacks import DATABASE, Alchemy, Django, Stack, admin, run_on, sell, sold, url_for
 
 import nemcon
@@ -207,3 +208,60 @@ def test_an_earlier_call_is_not_taken_for_a_nested_one(sync_api: Alchemy) -> Non
 
     nemcon.transact(work)
     assert sold() == ["a"]
+
+
+def test_a_read_beside_a_lock_or_after_an_outside_lock_needs_a_new_snapshot() -> None:
+    stack = Alchemy("psycopg", isolation_level="REPEATABLE READ")
+
+    def beside(sql: str) -> None:
+        with stack.transaction() as run:
+            run(sql)
+            stack.auto("TABLE line")
+
+    def after(register: Any) -> None:
+        register(str)
+        stack.auto(COUNT)
+
+    stack.aborts(partial(beside, "TABLE account FOR UPDATE"), 'isolation="read committed"')
+    stack.aborts(partial(after, nemcon.after_decision), 'isolation="read committed"')
+    stack.keeps_meaning(partial(beside, sell("a")), ["a"])
+    stack.keeps_meaning(partial(after, nemcon.after_commit), [])
+
+
+def test_another_engine_is_judged_by_its_database_and_its_views(alchemy: Alchemy) -> None:
+    def read(url: Any, table: str) -> Any:
+        create: Any = create_async_engine if alchemy.is_async else create_engine
+        other = create(url, poolclass=NullPool)
+        alchemy.auto(sell("a"))
+        with getattr(other, "sync_engine", other).connect() as connection:
+            return run_on(connection, f"SELECT count(*) FROM {table}")
+
+    admin.execute("CREATE OR REPLACE VIEW sale_view AS TABLE sale")
+    with psycopg.connect(DATABASE, dbname="postgres") as unrelated:
+        unrelated.execute("CREATE TABLE IF NOT EXISTS sale ()")
+    alchemy.aborts(partial(read, alchemy.engine.url, "sale_view"), "has written sale_view")
+    alchemy.keeps_meaning(partial(read, alchemy.engine.url.set(database="postgres"), "sale"), ["a"])
+
+
+def test_a_part_and_a_call_within_it_may_both_insert(stack: Stack) -> None:
+    caller = Alchemy("psycopg", pool_size=1)
+
+    def work(outer: str, inner: str, tx: nemcon.Transaction) -> None:
+        def own() -> None:
+            caller.auto(sell("a"))
+            tx.on("stock").fetch(stack.request(lambda: stack.auto(sell("b")) + stack.auto(inner)))
+            caller.auto(outer)
+
+        tx.on("stock").invite(lambda ticket: caller.service.join(ticket, own))
+
+    # With its cached plan, this DELETE locks no index.
+    caller.auto("PREPARE clear AS DELETE FROM sale")
+    caller.auto("EXECUTE clear")
+    reads = ["TABLE sale LIMIT 0", "DELETE FROM sale", "UPDATE sale SET level = '' WHERE id = 'a'"]
+    for statements in [("EXECUTE clear", sell("c")), *((sell("c"), read) for read in reads)]:
+        with pytest.raises(nemcon.TransactionAborted) as aborted:
+            nemcon.transact(partial(work, *statements))
+        assert ("a call within it" in str(aborted.value.__cause__), sold()) == (True, [])
+    caller.auto(COUNT)
+    nemcon.transact(partial(work, sell("c"), sell("d")))
+    assert sold() == [*"abcd"]

@@ -5,10 +5,12 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from ._context import Outcome, outside, run_after_decision
+from ._extra_connection import extra_connection_of
 from ._source import Source
 from ._warnings import log, warn
 
 DELAYED_S = 60.0
+DELAYED = "Work has waited over a minute for a decision, and goes on waiting."
 
 
 class Decision:
@@ -47,17 +49,19 @@ class Decision:
                 self._source.run_later(self.wait, lambda outcome: _run(outcome, works, hooks))
 
     def wait(self) -> Outcome:
-        """Outlasts any outage, since the prepared transaction does. It holds no connection between its queries."""
+        """Outlasts any outage, since the prepared transaction does. It holds no connection of the pool."""
         if self._prepared is None:
             return "aborted"
         attempts = self._source.attempts(first_pause_s=0.005, longest_pause_s=0.25)
-        while self._outcome is None:
-            if next(attempts) > DELAYED_S:
-                warn("NEMCON_DECISION_DELAYED", "Work has waited over a minute for a decision, and goes on waiting.")
-            with suppress(Exception), outside():
-                status = self._source.scalar(f"SELECT txid_status({self._prepared})")
-                if status in ("committed", "aborted"):
-                    self._outcome = status
+        connection = extra_connection_of(self._source)
+        with outside(), connection.kept_open():
+            while self._outcome is None:
+                if next(attempts) > DELAYED_S:
+                    warn("NEMCON_DECISION_DELAYED", DELAYED)
+                with suppress(Exception):
+                    status = connection.scalar(f"SELECT txid_status({self._prepared})")
+                    if status in ("committed", "aborted"):
+                        self._outcome = status
         return self._outcome
 
 

@@ -13,7 +13,7 @@ from django.http import StreamingHttpResponse
 from ._patch import require_members
 
 TESTED = "5.2.x"
-METHODS = ("connect", "_close", "chunked_cursor", "on_commit")
+METHODS = ("connect", "_close", "chunked_cursor", "on_commit", "get_connection_params", "get_new_connection")
 STATE = ("autocommit", "in_atomic_block", "needs_rollback", "closed_in_transaction", "execute_wrappers")
 
 
@@ -46,6 +46,13 @@ def around_asgi_requests(context: Callable[[Any], Any]) -> None:
 def execute_wrappers(connection: Any) -> list[Any]:
     wrappers: list[Any] = connection.execute_wrappers
     return wrappers
+
+
+def connect_without_pool(connection: Any) -> Any:
+    """Returns a connection of the driver, which unlike Django's may pass from thread to thread."""
+    options = {name: value for name, value in connection.settings_dict["OPTIONS"].items() if name != "pool"}
+    unpooled = connection.__class__({**connection.settings_dict, "OPTIONS": options}, connection.alias)
+    return unpooled.get_new_connection(unpooled.get_connection_params())
 
 
 def is_in_atomic_block(connection: Any) -> bool:

@@ -16,9 +16,11 @@ def finished(value: T) -> T:
 
 
 def evaluated(value: Any) -> Any:
-    """Runs a generator, `map` or the like to its end. Files and other iterators have methods that callers need."""
-    if isinstance(value, Iterator) and type(value).__module__ in ("builtins", "itertools"):
+    """Runs an iterator to its end, and returns one that gives the same items."""
+    if inspect.isgenerator(value):
         return (item for item in list(value))
+    if isinstance(value, Iterator) and not _is_file_or_result(value):
+        return _Replay(value, list(value))
     return value
 
 
@@ -28,7 +30,38 @@ async def evaluated_async(value: Any) -> Any:
         return _returning(await evaluated_async(await value))
     if inspect.isasyncgen(value):
         return replayed([item async for item in value])
+    if isinstance(value, AsyncIterator) and not _is_file_or_result(value):
+        return _AsyncReplay(value, [item async for item in value])
     return evaluated(value)
+
+
+def _is_file_or_result(iterator: object) -> bool:
+    """Their callers use methods that would find nothing after an iteration."""
+    return hasattr(iterator, "read") or hasattr(iterator, "fetchall")
+
+
+class _Exhausted:
+    """Keeps the items of an iterator, and passes on its attributes."""
+
+    def __init__(self, iterator: object, items: list[Any]) -> None:
+        self._iterator = iterator
+        self._items = iter(items)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._iterator, name)
+
+
+class _Replay(_Exhausted, Iterator[Any]):
+    def __next__(self) -> Any:
+        return next(self._items)
+
+
+class _AsyncReplay(_Exhausted, AsyncIterator[Any]):
+    async def __anext__(self) -> Any:
+        try:
+            return next(self._items)
+        except StopIteration:
+            raise StopAsyncIteration from None
 
 
 async def replayed(items: list[T]) -> AsyncIterator[T]:

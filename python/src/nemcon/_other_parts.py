@@ -9,11 +9,27 @@ from ._errors import NemconError
 from ._source import Borrowed
 from ._sql import literal
 
-THEIR_USE = """WITH held AS (SELECT * FROM pg_locks WHERE pid IS NULL)
-SELECT gid, c.oid::text, bool_or(held.mode IN ('RowExclusiveLock', 'AccessExclusiveLock'))
+# A part marks each table into which it has only inserted, by a shared advisory lock on this number and the table's oid.
+# PostgreSQL's own locks do not tell: a DELETE with a cached plan may leave the same ones as an INSERT.
+INSERT_MARK = 1852140899
+
+# A session's counts of scans may include its earlier transactions, so a part notes them when it joins.
+SCANS = """SELECT coalesce(jsonb_object_agg(oid, pg_stat_get_xact_numscans(oid))::text, 'null') FROM pg_class
+  WHERE oid >= 16384 AND pg_stat_get_xact_numscans(oid) > 0"""
+
+MARK_INSERTS = f"""SELECT relation::text, pg_try_advisory_xact_lock_shared({INSERT_MARK}, relation::int) FROM pg_locks
+WHERE pid = pg_backend_pid() AND pg_stat_get_xact_tuples_inserted(relation) > 0 GROUP BY relation
+HAVING every(mode = 'RowExclusiveLock') AND current_setting('track_counts')::boolean AND NOT EXISTS (
+  SELECT FROM (SELECT relation UNION ALL SELECT indexrelid FROM pg_index WHERE indrelid = relation) scanned (id)
+  WHERE pg_stat_get_xact_numscans(id) <> coalesce(({{}}::jsonb ->> id::text)::bigint, 0))"""
+
+THEIR_USE = f"""WITH held AS (SELECT * FROM pg_locks WHERE pid IS NULL)
+SELECT gid, c.oid::text, bool_or(held.mode IN ('RowExclusiveLock', 'AccessExclusiveLock')),
+  bool_or((own.virtualtransaction, c.oid) IN (
+    SELECT virtualtransaction, objid FROM held WHERE locktype = 'advisory' AND classid = {INSERT_MARK}))
 FROM pg_prepared_xacts p JOIN held own ON own.transactionid = p.transaction
   JOIN held ON held.virtualtransaction = own.virtualtransaction JOIN pg_class c ON c.oid = held.relation
-WHERE starts_with(gid, {}) AND relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace GROUP BY 1, 2"""
+WHERE starts_with(gid, {{}}) AND relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace GROUP BY 1, 2"""
 
 # A rollback to a savepoint releases locks, and leaves the counts of scans. An INSERT alone scans nothing.
 OWN_USE = """SELECT t::text, t::regclass::text, count(mode) > 0, bool_or(mode = 'RowExclusiveLock'),
@@ -21,6 +37,18 @@ OWN_USE = """SELECT t::text, t::regclass::text, count(mode) > 0, bool_or(mode = 
   pg_stat_get_xact_numscans(t)
     + (SELECT coalesce(sum(pg_stat_get_xact_numscans(indexrelid)), 0) FROM pg_index WHERE indrelid = t)
 FROM unnest(ARRAY[{}]::oid[]) t LEFT JOIN pg_locks ON relation = t AND pid = pg_backend_pid() GROUP BY t"""
+
+
+def mark_inserts(database: Borrowed, scans_at_join: str) -> set[str]:
+    """Marks and returns the tables into which this part has only inserted."""
+    return {table for table, _ in database.rows(MARK_INSERTS.format(literal(scans_at_join)))}
+
+
+class _TheirUse(NamedTuple):
+    part: str
+    id: str
+    is_written: bool
+    is_only_inserted: bool
 
 
 class _OwnUse(NamedTuple):
@@ -36,10 +64,10 @@ class OtherParts:
     def __init__(self, database: Borrowed, prefix: str) -> None:
         """The names of a transaction's parts differ in a number after `prefix`, which says nothing of their order."""
         self._database = database
-        self._their_use = THEIR_USE.format(literal(prefix))
-        theirs = database.rows(self._their_use)
-        self._earlier = {part for part, _, _ in theirs}
-        written = {table for _, table, is_written in theirs if is_written}
+        self._prefix = prefix
+        theirs = self._their_use()
+        self._earlier = {use.part for use in theirs}
+        written = {use.id for use in theirs if use.is_written}
         self._scans_before = {use.id: use.scans for use in self._own_use(written)}
 
     def check_earlier(self) -> None:
@@ -47,13 +75,17 @@ class OtherParts:
             if use.is_read or use.scans != self._scans_before[use.id]:
                 raise _unseen(use.name, "can't see the rows that an earlier call of the transaction wrote")
 
-    def check_nested(self) -> None:
-        """Checks the parts that have run within this one."""
-        theirs = [row for row in self._database.rows(self._their_use) if row[0] not in self._earlier]
-        written = {table for _, table, is_written in theirs if is_written}
-        for use in self._own_use({table for _, table, _ in theirs}):
+    def check_nested(self, only_inserted: set[str]) -> None:
+        """Checks the parts that have run within this one. Two parts that only insert need not see each other's rows."""
+        nested = [use for use in self._their_use() if use.part not in self._earlier]
+        theirs = [use for use in nested if not (use.is_only_inserted and use.id in only_inserted)]
+        written = {use.id for use in theirs if use.is_written}
+        for use in self._own_use({use.id for use in theirs}):
             if use.is_locked if use.id in written else use.is_written:
                 raise _unseen(use.name, "so does a call within it, but one can't see what the other has changed")
+
+    def _their_use(self) -> list[_TheirUse]:
+        return [_TheirUse(*row) for row in self._database.rows(THEIR_USE.format(literal(self._prefix)))]
 
     def _own_use(self, tables: set[str]) -> list[_OwnUse]:
         return [_OwnUse(*row) for row in self._database.rows(OWN_USE.format(", ".join(tables)))] if tables else []

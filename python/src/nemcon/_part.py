@@ -44,6 +44,8 @@ class Part:
         self.progress_at = time.monotonic()
         self.written: set[str] = set()
         self.read_unlocked: set[str] = set()
+        # Work for after the decision is how code releases a lock outside the database.
+        self.may_hold_outside_lock = False
         self._options = options
         self._has_one_snapshot = route.isolation in LEVELS[2:]
         self._locked: set[str] = set()
@@ -88,22 +90,23 @@ class Part:
                     "run that read in the transaction, or before it.",
                 )
 
-    def check_level(self, facts: Facts, wanted: str | None) -> None:
-        """`wanted` is the isolation level that the statement's own transaction asks for."""
+    def check_level(self, facts: Facts, wanted: str | None, is_beside: bool) -> None:
+        """`wanted` is the level of the statement's own transaction. `is_beside` says that another one has the turn."""
         joined = self.route.isolation
         if wanted and LEVELS.index(wanted) > max(1, LEVELS.index(joined)):
             raise NemconError(
                 "INVALID_REQUEST", f'The request joined at {joined}. Set the option isolation="{wanted}".'
             )
-        expects_newer = self._has_locked_before_snapshot or (self._has_locked and wanted in LEVELS[:2])
+        has_early_lock = self._has_locked_before_snapshot or self.may_hold_outside_lock
+        expects_newer = has_early_lock or (self._has_locked and (wanted in LEVELS[:2] or is_beside))
         searched = facts.tables.locks | (set() if facts.may_insert else facts.tables.writes)
         # PostgreSQL itself reports a conflict for a locked row that is newer than the snapshot.
         reads = facts.tables.reads or searched - self._locked
         if reads and expects_newer and self._has_one_snapshot and self._options.isolation is None:
             raise NemconError(
                 "INVALID_REQUEST",
-                f"The code reads after a lock, but the request joined at {joined}, so its snapshot is older than the "
-                'lock. Set the option isolation="read committed".',
+                f"The code reads after a lock or after_decision, but the request joined at {joined}, so its snapshot "
+                'is older than the lock. Set the option isolation="read committed".',
             )
 
     def needs_guard(self, facts: Facts) -> bool:

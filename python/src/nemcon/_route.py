@@ -3,12 +3,13 @@
 import re
 
 from ._errors import NemconError, UnknownTicket, database_failure, sql_state
-from ._other_parts import OtherParts
+from ._other_parts import SCANS, OtherParts, mark_inserts
+from ._replica import IDENTITY
 from ._session import Session
 from ._source import Borrowed, Source
 
 # Objects with an oid below 16384 are PostgreSQL's own. A function with BEGIN ATOMIC has no prosrc.
-JOIN = """SELECT nemcon.join({}), txid_current(), current_setting('transaction_isolation'),
+JOIN = f"""SELECT nemcon.join({{}}), txid_current(), current_setting('transaction_isolation'), ({IDENTITY}), ({SCANS}),
   (SELECT string_agg(DISTINCT connamespace::regnamespace || '.' || quote_ident(conname), ', ') FROM pg_constraint
     WHERE condeferrable AND NOT condeferred AND has_schema_privilege(connamespace, 'USAGE')
       AND NOT pg_is_other_temp_schema(connamespace)),
@@ -43,7 +44,7 @@ class Route:
             if source.options.isolation:
                 database.run(f"SET TRANSACTION ISOLATION LEVEL {source.options.isolation}")
             joined = database.row(JOIN.format(source.placeholder), ticket)
-            self._last, self.number, self.isolation, immediate, functions = joined
+            self._last, self.number, self.isolation, self.identity, self._scans, immediate, functions = joined
             name = re.search(r"PREPARE TRANSACTION '(.*/)\d+'", self._last)
             if name and not source.options.independent_calls:
                 self._others = OtherParts(database, name[1])
@@ -89,8 +90,9 @@ class Route:
 
     def prepare(self, may_have_invited: bool) -> None:
         self.check_earlier_parts()
+        only_inserted = mark_inserts(self.database, self._scans)
         if may_have_invited and self._others is not None:
-            self._others.check_nested()
+            self._others.check_nested(only_inserted)
         try:
             self.database.run(*self.session.before_prepare, *self._last.split("; "))
         except Exception as error:

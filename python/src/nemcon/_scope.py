@@ -85,13 +85,10 @@ class Scope(JoinedRequest):
         """Guards the connection, and the state of all loans."""
         if os.getpid() != self._process:
             raise NemconError("INVALID_REQUEST", "A forked process can't use its request's connection.")
-        if self.source.is_async:
-            next(_ for _ in self.source.attempts() if self._lock.acquire(blocking=False))
-        elif self._locked_by == threading.get_ident():
+        if not self.source.is_async and self._locked_by == threading.get_ident():
             # The garbage collector can close a forgotten session at any point.
             raise self.refuse("A connection was used or collected during a statement. Close each session.")
-        else:
-            self._lock.acquire()
+        self.source.acquire(self._lock)
         self._locked_by = threading.get_ident()
         try:
             yield
@@ -157,6 +154,7 @@ class Scope(JoinedRequest):
         self._decision.after_commit(hook)
 
     def after_decision(self, work: Callable[[Outcome], object]) -> None:
+        self.part.may_hold_outside_lock = True
         self._decision.after_decision(work)
 
     def await_commit(self) -> None:

@@ -5,7 +5,7 @@ import threading
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import dataclass
 from typing import Any, Literal
 
@@ -87,6 +87,14 @@ class Source(ABC):
     @abstractmethod
     def scalar(self, query: str) -> Any:
         """Runs a query on an ordinary connection."""
+
+    @abstractmethod
+    def connect_extra(self) -> AbstractContextManager[Any]:
+        """Opens a DBAPI connection with the pool's settings, which does not count towards the pool's size."""
+
+    def acquire(self, lock: threading.Lock) -> None:
+        """An async source polls, since the lock's holder may need the event loop."""
+        next(_ for _ in self.attempts() if lock.acquire(blocking=not self.is_async))
 
     def sleep(self, seconds: float) -> None:
         time.sleep(seconds)

@@ -1,5 +1,6 @@
 """Finds the tables in a statement's tokens. Views, functions and triggers are not looked into."""
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Literal
@@ -7,6 +8,10 @@ from typing import Literal
 BEFORE_NAME = {"only", "lateral", "table"}
 AFTER_TABLES = {"where", "group", "having", "window", "order", "limit", "offset", "fetch", "returning"}
 OTHER_QUERY = {"union", "except", "intersect", "values", "with"}
+VERSION_COLUMN = re.compile(r".*version|.*revision|rev|__v")
+OPERATORS = {"+", "-", "*", "/", "%", "%%", "|", "&", "#", "^"}
+# Before a parenthesis, these words only choose or convert a value.
+CHOOSING = {"coalesce", "nullif", "cast", "when", "then", "else", "in", "and", "or", "values"}
 
 
 @dataclass
@@ -127,9 +132,10 @@ def _is_overwrite(after_set: list[str]) -> bool:
         sign = assignment.index("=") if "=" in assignment else 0
         columns = {name for name in map(_name, assignment[:sign]) if name}
         value = assignment[sign + 1 :]
-        if not any(_name(word) in columns and _is_old_value(value, at) for at, word in enumerate(value)):
+        has_old_value = any(_name(word) in columns and _is_old_value(value, at) for at, word in enumerate(value))
+        if not (has_old_value and _computes(value)):
             stores_data |= any(map(_is_data, value))
-        elif not all(column.endswith("version") for column in columns):
+        elif not all(map(VERSION_COLUMN.fullmatch, columns)):
             return False
     return stores_data
 
@@ -151,6 +157,12 @@ def _assignments(words: list[str]) -> Iterator[list[str]]:
     yield assignment
 
 
+def _computes(value: list[str]) -> bool:
+    """`note = coalesce($1, note)` and `free = given.free` name their column too, and compute nothing from it."""
+    called = {word for at, word in enumerate(value) if _name(word) and _word(value, at + 1) == "("}
+    return bool(called - CHOOSING or OPERATORS.intersection(value))
+
+
 def _is_old_value(value: list[str], at: int) -> bool:
     is_qualified = _word(value, at - 1) == "."
     before = _word(value, at - (3 if is_qualified else 1))
@@ -166,7 +178,8 @@ def _is_old_value(value: list[str], at: int) -> bool:
 def _is_data(word: str) -> bool:
     is_placeholder = word.startswith(("$", "%("))
     is_literal = word[0].isdigit() or word.endswith("'") or word in ("true", "false", "null")
-    return is_placeholder or is_literal or _name(word) == "excluded"
+    # A qualified name may stand for the row of an upsert, or for a list of values that the statement joins.
+    return is_placeholder or is_literal or word == "."
 
 
 def _word(words: list[str], at: int) -> str:

@@ -4,6 +4,7 @@ from typing import Any
 
 from ._context import ClientAttempt, place
 from ._errors import NemconError
+from ._replica import stale_table
 from ._scope import Scope, current_scope
 from ._source import Source
 from ._sql import Facts, facts_of, text_of
@@ -15,8 +16,11 @@ CLIENT_TRANSACT = (
 )
 
 
-def check_unjoined(source: Source | None, query: Any, connection: Any, is_postgres: bool) -> None:
-    """`source` is None if the statement's database is not enlisted."""
+def check_unjoined(source: Source | None, query: Any, connection: Any, postgres: Any) -> None:
+    """
+    `source` is None if the statement's database is not enlisted.
+    `postgres` makes cursors on the statement's connection, and is None for other kinds of database.
+    """
     scope = current_scope()
     if scope is None:
         if source is not None:
@@ -24,7 +28,7 @@ def check_unjoined(source: Source | None, query: Any, connection: Any, is_postgr
     elif scope.source is source:
         refuse_foreign_connection(scope)
     else:
-        _check_other_database(scope, facts_of(text_of(query, connection)), is_postgres)
+        _check_other_database(scope, facts_of(text_of(query, connection)), postgres)
 
 
 def refuse_foreign_connection(scope: Scope) -> None:
@@ -43,16 +47,16 @@ def _check_without_scope(source: Source, query: Any, connection: Any) -> None:
         raise NemconError("INVALID_REQUEST", "strict: this write is in no request. Use nemcon.bind or outside.")
 
 
-def _check_other_database(scope: Scope, facts: Facts, may_be_replica: bool) -> None:
+def _check_other_database(scope: Scope, facts: Facts, postgres: Any) -> None:
     if facts.writes:
         _only_after_commit(
             scope, "The ticket does not cover a write through another engine or alias. See nemcon.outside."
         )
-    elif may_be_replica:
-        if stale := facts.tables.reads & scope.part.written:
+    elif postgres is not None:
+        if stale := stale_table(postgres, scope.part.route.identity, scope.part.written, facts.tables.reads):
             _only_after_commit(
                 scope,
-                f"The request has written {min(stale)}, and reads it through another engine or alias, such as a "
+                f"The request has written {stale}, and reads it through another engine or alias, such as a "
                 "replica's, which can't see that write. Read it where it was written, or in nemcon.outside().",
             )
         scope.part.read_unlocked |= facts.tables.reads

@@ -2,7 +2,7 @@
 
 import functools
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from contextvars import ContextVar
 from typing import Any, TypeVar
 
@@ -237,6 +237,9 @@ class _AliasSource(Source):
             if was_closed:
                 own.close()
 
+    def connect_extra(self) -> AbstractContextManager[Any]:
+        return closing(private.connect_without_pool(connections[self.alias]))
+
     def run_later(self, wait: Callable[[], Outcome], job: Callable[[Outcome], None]) -> None:
         def run(outcome: Outcome) -> None:
             try:
@@ -307,5 +310,5 @@ def _check(execute: Any, sql: Any, parameters: Any, many: bool, context: Any) ->
     source, connection = _enlisted(), context["connection"]
     if not isinstance(connection.connection, StandIn):
         enlisted = source if connection.alias == source.alias else None
-        check_unjoined(enlisted, sql, connection.connection, connection.vendor == "postgresql")
+        check_unjoined(enlisted, sql, connection.connection, connection if connection.vendor == "postgresql" else None)
     return execute(sql, parameters, many, context)

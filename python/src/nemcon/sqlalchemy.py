@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import functools
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager, closing, contextmanager, suppress
 from contextvars import copy_context
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -144,7 +144,10 @@ def _watch_all_engines() -> None:
     def check(cursor: Any, statement: str, *rest: Any) -> None:
         if not isinstance(cursor, Cursor):
             dialect = getattr(rest[-1], "dialect", None)
-            check_unjoined(_source_of(dialect), statement, None, getattr(dialect, "name", None) == "postgresql")
+            is_postgres = getattr(dialect, "name", None) == "postgresql"
+            check_unjoined(
+                _source_of(dialect), statement, None, rest[-1].root_connection.connection if is_postgres else None
+            )
 
     for name in ("do_execute", "do_executemany", "do_execute_no_params"):
         event.listen(Engine, name, check)
@@ -251,6 +254,15 @@ class _EngineSource(Source):
     def scalar(self, query: str) -> Any:
         with self._engine.connect() as connection:
             return connection.exec_driver_sql(query).scalar()
+
+    @contextmanager
+    def connect_extra(self) -> Iterator[Any]:
+        pool = self._engine.pool.recreate()
+        try:
+            with closing(pool.connect()) as connection:
+                yield connection
+        finally:
+            pool.dispose()
 
     def sleep(self, seconds: float) -> None:
         if self.is_async:

@@ -17,7 +17,15 @@ import { pageOf } from "../../system/manual/page.ts";
 import { expectRules, stockOn } from "./stock.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-const PROGRAMS = ["with_sqlalchemy.py", "with_django.py", "gorm.go", "caller.go", "Spring.java", "Boot.java"];
+const PROGRAMS = [
+  "with_sqlalchemy.py",
+  "with_django.py",
+  "gorm.go",
+  "caller.go",
+  "Spring.java",
+  "Boot.java",
+  "Overwrites.java",
+];
 
 /** A folder with all programs. The test fails if they leave out an example of the page. */
 function project(): string {
@@ -25,6 +33,20 @@ function project(): string {
   for (const file of PROGRAMS) writeFileSync(join(folder, file), programOf(file, take));
   return folder;
 }
+
+test.runIf(inSoak)("Spring's guard tells an overwrite from a relative update", async () => {
+  const folder = project();
+  const java = await javaOrms(folder, ["-d", ".", "Boot.java", "Overwrites.java"]);
+  const cases = Object.entries({
+    "free = ?, note = coalesce(?, note)": true,
+    "free = v.free FROM (VALUES (1, 9)) v (id, free)": true,
+    "free = 1, revision = revision + 1, rev = rev + 1, __v = __v + 1": true,
+    "free = greatest(free, 5)": false,
+    "free = coalesce(free, 0) - ?, note = ?": false,
+    "prev = prev + 1": false,
+  }).flatMap(([assignments, overwrites]) => [String(overwrites), `UPDATE stock SET ${assignments}`]);
+  await expect(runIn(folder, [...java, "stock.Overwrites", ...cases])).resolves.toBeUndefined();
+});
 
 describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   let server: DatabaseServer;

@@ -1,7 +1,7 @@
 """The examples of docs/use/python.md. pytest runs them beside the package's own tests."""
 import os
 import threading
-import fastapi, flask, sentry_sdk, sqlalchemy
+import fastapi, flask, pytest, sentry_sdk, sqlalchemy
 import nemcon
 import stacks
 from django.conf import settings
@@ -69,6 +69,18 @@ def test_a_lock_outside_the_database_lasts_until_the_decision():
         for commits, rows in ((True, "0123"), (False, "01")):
             assert stack.order(buy, commits=commits, then=start_plain_buyer)[0] == 200
             assert (buyers.pop()()[0], stacks.sold(), lamp.locked()) == (200, [*rows], False)
+
+    with lamp, pytest.raises(TimeoutError), locked("lamp", timeout_s=0.001):
+        pass
+
+    def count_once():
+        with locked("lamp"):
+            stack.auto("SELECT count(*) FROM sale")
+
+    stack = stacks.Alchemy("psycopg", isolation_level="REPEATABLE READ")
+    stack.aborts(count_once, 'isolation="read committed"')
+    stack.configure(isolation="read committed")
+    stack.keeps_meaning(buy, ["0", "1"])
 
 def test_sentry_exports_no_ticket():
     events = []

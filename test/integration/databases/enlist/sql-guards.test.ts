@@ -57,6 +57,17 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     expect(await parts.sharedTable(true)).toBe(table);
   });
 
+  test("a later DELETE is not taken for an INSERT, although its cached plan locks no index", async () => {
+    const { db, query } = await session();
+    const later = (await session()).db;
+    await later.query("SET enable_seqscan = on; PREPARE clear AS DELETE FROM item; EXECUTE clear; COMMIT");
+    await later.query("BEGIN; EXECUTE clear; PREPARE TRANSACTION 'nc1:a:t/3'");
+    onTestFinished(async () => void (await server().endByHand("postgres", "nc1:a:t/3", "ROLLBACK")));
+    await db.query(INSERT);
+    expect((await db.query("SELECT FROM pg_locks WHERE relation = 'item_pkey'::regclass")).rowCount).toBe(0);
+    expect(await new OtherParts(query, "'nc1:a:t/2'").sharedTable(true)).toBe("item");
+  });
+
   test("reads, sequences, nemcon's tables and others' writes do not count as a part's writes", async () => {
     const { db, query } = await session();
     await prepare("u/1", INSERT);
