@@ -218,6 +218,10 @@ def test_a_read_beside_a_lock_or_after_an_outside_lock_needs_a_new_snapshot() ->
             run(sql)
             stack.auto("TABLE line")
 
+    def as_advised() -> None:
+        stack.auto(COUNT)
+        nemcon.after_decision(str)
+
     def after(register: Any) -> None:
         register(str)
         stack.auto(COUNT)
@@ -226,6 +230,32 @@ def test_a_read_beside_a_lock_or_after_an_outside_lock_needs_a_new_snapshot() ->
     stack.aborts(partial(after, nemcon.after_decision), 'isolation="read committed"')
     stack.keeps_meaning(partial(beside, sell("a")), ["a"])
     stack.keeps_meaning(partial(after, nemcon.after_commit), [])
+    stack.configure(isolation="repeatable read")
+    stack.aborts(partial(after, nemcon.after_decision), "call it after the last read")
+    stack.keeps_meaning(as_advised, [])
+
+
+def test_a_row_that_may_serve_as_a_lock_is_warned_of(caplog: pytest.LogCaptureFixture) -> None:
+    stack = Alchemy("psycopg", isolation_level="REPEATABLE READ")
+
+    def warns(read: str) -> bool:
+        def handler() -> None:
+            with stack.transaction() as run:
+                run(sell("a"))
+                run("TABLE account")
+            with stack.transaction() as run:
+                run("INSERT INTO line VALUES ('a')")
+                run(read)
+
+        assert (stack.order(handler)[0], sold()) == (200, ["a"])
+        return "NEMCON_OLD_SNAPSHOT" in caplog.text
+
+    for level in ("read committed", "repeatable read"):
+        stack.configure(isolation=level)
+        assert not warns("TABLE account")
+    stack.configure()
+    assert not warns(COUNT)
+    assert warns("TABLE account")
 
 
 def test_another_engine_is_judged_by_its_database_and_its_views(alchemy: Alchemy) -> None:

@@ -192,7 +192,7 @@ class Loan:
     def _send_checked(self, statement: Statement) -> None:
         facts = statement.facts
         with self._vital():
-            self._part.check_level(facts, self._local.isolation or self.isolation, is_beside=not self._has_turn())
+            self._part.check_level(facts, self._local, wanted=self._local.isolation or self.isolation)
             # A connection may need several statements to make its own settings.
             if facts.writes or not (facts.session_settings or facts.local_settings):
                 self._session.check_settings(self.share, overridden=self._local.new_settings | self._local.restores)

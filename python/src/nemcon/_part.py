@@ -14,6 +14,10 @@ SCHEMA_CHANGE = (
     "A joined request changes the schema, and an abort undoes that. Code that creates its tables once, at its first "
     "use, would not create them again: run it before the first request."
 )
+ROW_AS_LOCK = (
+    "A request reads after an INSERT that may serve as a lock, but keeps the snapshot of its join. "
+    'Set the option isolation="read committed", or to the present level if no read depends on a lock.'
+)
 
 
 @dataclass(eq=False)
@@ -49,6 +53,8 @@ class Part:
         self._options = options
         self._has_one_snapshot = route.isolation in LEVELS[2:]
         self._locked: set[str] = set()
+        self._first_inserter: LocalTransaction | None = None
+        self._inserted_into: set[str] = set()
         self._has_locked = False
         self._has_locked_before_snapshot = False
 
@@ -90,24 +96,44 @@ class Part:
                     "run that read in the transaction, or before it.",
                 )
 
-    def check_level(self, facts: Facts, wanted: str | None, is_beside: bool) -> None:
-        """`wanted` is the level of the statement's own transaction. `is_beside` says that another one has the turn."""
+    def check_level(self, facts: Facts, local: LocalTransaction, wanted: str | None) -> None:
+        """`local` is the statement's own transaction, and `wanted` the isolation level that it asks for."""
         joined = self.route.isolation
         if wanted and LEVELS.index(wanted) > max(1, LEVELS.index(joined)):
             raise NemconError(
                 "INVALID_REQUEST", f'The request joined at {joined}. Set the option isolation="{wanted}".'
             )
+        if not self._has_one_snapshot:
+            return
+        # An outside lock protects no read of a snapshot, so the option can't accept that.
+        if self.may_hold_outside_lock and facts.tables.reads:
+            raise self._old_snapshot()
+        if self._options.isolation is None:
+            self._check_snapshot(facts, local, wanted)
+
+    def _check_snapshot(self, facts: Facts, local: LocalTransaction, wanted: str | None) -> None:
+        is_beside = local is not self.holder
         has_early_lock = self._has_locked_before_snapshot or self.may_hold_outside_lock
         expects_newer = has_early_lock or (self._has_locked and (wanted in LEVELS[:2] or is_beside))
         searched = facts.tables.locks | (set() if facts.may_insert else facts.tables.writes)
         # PostgreSQL itself reports a conflict for a locked row that is newer than the snapshot.
         reads = facts.tables.reads or searched - self._locked
-        if reads and expects_newer and self._has_one_snapshot and self._options.isolation is None:
-            raise NemconError(
-                "INVALID_REQUEST",
-                f"The code reads after a lock or after_decision, but the request joined at {joined}, so its snapshot "
-                'is older than the lock. Set the option isolation="read committed".',
-            )
+        if reads and expects_newer:
+            raise self._old_snapshot()
+        if self._first_inserter not in (None, local) and facts.tables.reads - self._inserted_into:
+            warn("NEMCON_OLD_SNAPSHOT", ROW_AS_LOCK)
+        if facts.may_insert:
+            self._first_inserter = self._first_inserter or local
+            self._inserted_into |= facts.tables.writes
+
+    def _old_snapshot(self) -> NemconError:
+        detail = (
+            f"The code may read after a lock, but the request joined at {self.route.isolation}, so its snapshot is "
+            'older than the lock. Set the option isolation="read committed".'
+        )
+        if self.may_hold_outside_lock:
+            detail += " If after_decision releases no lock, call it after the last read instead."
+        return NemconError("INVALID_REQUEST", detail)
 
     def needs_guard(self, facts: Facts) -> bool:
         """On one snapshot the database itself refuses to overwrite a newer row."""
