@@ -1,0 +1,125 @@
+"""Which failures a caller survives, repeats or reports."""
+
+import json
+import uuid
+from contextlib import suppress
+from os import environ
+from typing import Any
+from urllib.request import Request
+
+import pytest
+from stacks import NEVER_S, Alchemy, Regret, sell, serve_wsgi, sold, urlopen
+
+from nemcon import NemconError, Transaction, TransactionAborted, transact
+from nemcon._client import _Api
+
+REFUSED = {"reason": "INVALID_REQUEST"}
+OVERLOADED = {"reason": "OVERLOADED", "retryable": True}
+INTERNAL = {"reason": "INTERNAL"}
+UNKNOWN = {"outcome": "unknown"}
+
+
+def failing(ending: str, *failures: Any) -> str:
+    """A proxy that gives these answers to the first requests whose path has this ending. None lets a request pass."""
+    left = iter(failures)
+
+    def app(request: dict[str, Any], start: Any) -> list[bytes]:
+        body = request["wsgi.input"].read(int(request["CONTENT_LENGTH"]))
+        url = environ["NEMCON_URL"] + request["PATH_INFO"]
+        if url.endswith(ending) and (failure := next(left, None)):
+            start("500 Failed" if "reason" in failure else "200 OK", [])
+            return [json.dumps(failure).encode()]
+        start("200 OK", [])
+        return [urlopen(Request(url, body, {"Content-Type": "application/json"})).read()]
+
+    return serve_wsgi(app)
+
+
+@pytest.mark.parametrize(
+    ("ending", "failures", "result", "rows"),
+    [
+        ("begin", [REFUSED], "INVALID_REQUEST", []),
+        ("begin", [OVERLOADED, UNKNOWN], 1, ["a", "b"]),
+        ("stock", [REFUSED], 1, ["b"]),
+        ("stock", [OVERLOADED], 2, ["a", "b"]),
+        ("stock", [UNKNOWN], 2, ["a", "b"]),
+        ("stock", [INTERNAL], "INTERNAL", []),
+        ("commit", [REFUSED], "INVALID_REQUEST", []),
+        ("commit", [OVERLOADED], 1, ["a", "b"]),
+        ("commit", [INTERNAL, REFUSED], 1, ["a", "b"]),
+    ],
+)
+def test_a_failure_at_each_step(ending: str, failures: list[Any], result: object, rows: list[str]) -> None:
+    runs = []
+
+    def work(tx: Transaction) -> object:
+        runs.append(tx)
+        for id in "ab":
+            with suppress(NemconError):
+                tx.on("stock").sql(sell(id))
+        return len(runs)
+
+    try:
+        ended = transact(work, url=failing(ending, *failures), timeout_s=NEVER_S)
+    except NemconError as error:
+        ended = error.reason
+    assert (ended, sold()) == (result, rows)
+
+
+def test_no_pause_or_request_outlasts_the_deadline(monkeypatch: pytest.MonkeyPatch) -> None:
+    class Clock:
+        now = 100.0
+
+        def monotonic(self) -> float:
+            return self.now
+
+        def sleep(self, seconds: float) -> None:
+            self.now += seconds
+
+    clock = Clock()
+    monkeypatch.setattr("nemcon._client.time", clock)
+    api = _Api(None, 0.25)
+    assert (api.left_ms(), api.pause(10), clock.now) == (251, False, 100)
+    assert api.pause(1)
+    assert 100.004 < clock.now < 100.011
+    clock.now = 100.25
+    with pytest.raises(NemconError, match="DEADLINE_EXCEEDED"):
+        api.post("begin", {}, {})
+
+
+def test_named_parameters_and_expected_rows() -> None:
+    assert transact(lambda tx: tx.on("stock").sql("SELECT CAST(:a AS float8)", {"a": 0.1}).rows) == [(0.1,)]
+    with pytest.raises(NemconError, match="2 were expected"):
+        transact(lambda tx: tx.on("stock").sql(sell("a"), expect_rows=2))
+    assert sold() == []
+
+
+@pytest.mark.parametrize("report", [None, INTERNAL])
+@pytest.mark.parametrize(("error", "reason"), [(Regret(), "NOT_JOINED"), (NemconError("CONFLICT", ""), "CONFLICT")])
+def test_a_failed_call_aborts_with_its_reason(report: Any, error: Exception, reason: str) -> None:
+    def call(_: str) -> None:
+        raise error
+
+    def work(tx: Transaction) -> None:
+        with pytest.raises(TransactionAborted) as aborted:
+            tx.on("stock").invite(call)
+        raise SystemExit((aborted.value.reason, aborted.value.retryable))
+
+    with pytest.raises(SystemExit) as ended:
+        transact(work, url=failing("stock", None, report))
+    assert ended.value.args == ((reason, reason == "CONFLICT"),)
+
+
+def test_a_redirect_is_a_failed_call(sync_api: Alchemy) -> None:
+    with pytest.raises(TransactionAborted, match=r"answered 300\."):
+        transact(lambda tx: tx.on("stock").fetch(sync_api.request(lambda: 300)))
+
+
+def test_a_key_needs_printable_ascii_and_a_participant(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("NEMCON_PARTICIPANT")
+    for key, cause in {"ä": "consists of", "\n": "consists of", "a": "key_at must"}.items():
+        with pytest.raises(NemconError, match=cause):
+            transact(str, key=key)
+    key = str(uuid.uuid4())
+    assert transact(str, key=key, key_at="stock") == transact(lambda _: "again", key=key, key_at="stock")
+    assert isinstance(transact(lambda tx: tx), Transaction)

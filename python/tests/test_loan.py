@@ -1,0 +1,113 @@
+"""The modes and states of one local transaction: in its turn, beside another one, and after its request."""
+
+from functools import partial
+from typing import Any
+
+import pytest
+from stacks import Alchemy, Run, run_on, sell, sold
+
+READ_ONLY = "SET TRANSACTION READ ONLY"
+
+
+def outcomes(run: Run, statements: list[str]) -> list[Any]:
+    """The rows of each statement, or the first line of its error."""
+    found: list[Any] = []
+    for sql in statements:
+        try:
+            found.append(run(sql))
+        except Exception as error:
+            found.append(str(error).splitlines()[0])
+    return found
+
+
+@pytest.mark.parametrize(
+    ("statements", "rows"),
+    [
+        (["BEGIN", sell("a"), "ROLLBACK", sell("b")], ["b"]),
+        (["BEGIN READ ONLY", sell("a"), "COMMIT"], []),
+        (["BEGIN READ ONLY", "SELECT 1", "SAVEPOINT s", "COMMIT", sell("a")], ["a"]),
+        ([READ_ONLY, sell("a")], ["a"]),
+        (["BEGIN", "SELECT 1", READ_ONLY, sell("a"), "COMMIT"], []),
+        (["BEGIN", "SELECT 1", "SET TRANSACTION READ WRITE", sell("a"), "COMMIT"], ["a"]),
+        (["BEGIN", "SAVEPOINT s", "SELECT 1 / 0", "SET LOCAL a.b = 1", "ROLLBACK TO s", sell("a"), "COMMIT"], ["a"]),
+        (
+            [
+                "BEGIN",
+                "SET LOCAL a.b = 1",
+                "SET a.b = 2",
+                "COMMIT",
+                "SET a.c = 3",
+                "SHOW a.b",
+                "RESET a.b",
+                "RESET a.c",
+            ],
+            [],
+        ),
+    ],
+)
+def test_transactions_in_text_keep_their_meaning(sync_api: Alchemy, statements: list[str], rows: list[str]) -> None:
+    def handler() -> Any:
+        with sync_api.engine.execution_options(isolation_level="AUTOCOMMIT").connect() as connection:
+            return outcomes(partial(run_on, connection), statements)
+
+    sync_api.keeps_meaning(handler, rows)
+
+
+@pytest.mark.parametrize(
+    ("early", "status", "late", "expected"),
+    [
+        (["SELECT 1 / 0"], 200, ["SELECT 1"], "was rolled back"),
+        ([sell("a")], 500, ["SELECT 1"], "was rolled back"),
+        ([sell("a")], 500, ["COMMIT"], "was rolled back"),
+        (["SAVEPOINT s"], 500, ["SELECT 1"], "was rolled back"),
+        (["SELECT 1"], 500, ["SELECT 7"], "[7]"),
+        (["DELETE FROM sale"], 200, ["SELECT 7"], "[7]"),
+        ([], 200, [READ_ONLY, sell("a")], "read-only"),
+        ([], 200, ["SELECT 1", READ_ONLY, sell("a")], "read-only"),
+        ([], 200, ["SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "SHOW transaction_isolation"], "serializable"),
+    ],
+)
+def test_a_connection_that_outlives_its_request(
+    sync_api: Alchemy, early: list[str], status: int, late: list[str], expected: str
+) -> None:
+    connections = []
+
+    def handler() -> int:
+        connections.append(sync_api.engine.connect())
+        outcomes(partial(run_on, connections[0]), early)
+        return status
+
+    assert sync_api.order(handler)[0] == status
+    with connections[0] as connection:
+        assert expected in str(outcomes(partial(run_on, connection), late)[-1])
+    assert sold() == []
+
+
+def test_a_read_that_fails_beside_a_writer_fails_only_its_own_transaction(sync_api: Alchemy) -> None:
+    def handler() -> Any:
+        with sync_api.transaction() as reader:
+            with sync_api.transaction() as writer:
+                writer(sell("a"))
+                seen = outcomes(reader, ["SELECT 1 / 0"])
+            return seen + outcomes(reader, [sell("b")])
+
+    sync_api.keeps_meaning(handler, ["a"])
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        (["SAVEPOINT s", "SELECT 1"], [sell("b")]),
+        (["SAVEPOINT s", "SELECT 1 / 0"], ["SELECT 1"]),
+        ([sell("a")], ["SELECT pg_advisory_xact_lock(30)"]),
+        ([sell("a")], ["SELECT 1 / 0", "SELECT 1"]),
+    ],
+)
+def test_what_may_not_pass_an_open_transaction(sync_api: Alchemy, first: list[str], second: list[str]) -> None:
+    def handler() -> None:
+        with sync_api.transaction() as holder, sync_api.transaction() as other:
+            outcomes(holder, first)
+            outcomes(other, second)
+
+    sync_api.configure(wait_s=0.01)
+    sync_api.aborts(handler, "waited for another local transaction")

@@ -1,0 +1,90 @@
+"""Which responses prepare, and what the middleware passes on."""
+
+import asyncio
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Any
+
+import pytest
+from sqlalchemy import event
+from stacks import Alchemy, Stack, sell, serve_wsgi, sold
+
+import nemcon
+
+START = {"type": "http.response.start", "status": 200}
+CHUNK = {"type": "http.response.body", "body": b"a", "more_body": True}
+END = {"type": "http.response.body"}
+
+
+@pytest.mark.parametrize(
+    ("messages", "rows"),
+    [
+        ([], []),
+        ([START], []),
+        ([START, CHUNK], []),
+        ([START, CHUNK, END], ["a"]),
+        ([{**START, "status": 499}, END], ["a"]),
+        ([{**START, "status": 500}, END], []),
+    ],
+)
+def test_only_a_whole_response_below_500_prepares(sync_api: Alchemy, messages: list[Any], rows: list[str]) -> None:
+    sent = []
+
+    async def app(_: Any, __: Any, send: Any) -> None:
+        sync_api.auto(sell("a"))
+        for message in messages:
+            await send(message)
+
+    async def record(message: Any) -> None:
+        sent.append(message)
+
+    async def call(ticket: str) -> None:
+        request = {"type": "http", "headers": [(b"nemcon-ticket", ticket.encode())]}
+        await sync_api.service.asgi(app)(request, None, record)
+
+    with suppress(nemcon.TransactionAborted):
+        nemcon.transact(lambda tx: tx.on("stock").invite(lambda ticket: asyncio.run(call(ticket))))
+    assert (sent, sold()) == (messages, rows)
+
+
+def test_the_body_of_a_bare_wsgi_application_belongs_to_its_request(sync_api: Alchemy) -> None:
+    def app(request: Any, start: Any) -> Iterator[bytes]:
+        with suppress(Exception):
+            sync_api.auto("NOTIFY sales" if request["QUERY_STRING"] else sell("a"))
+        start(f"{request['PATH_INFO'][1:]} Status", [])
+        yield b"own"
+
+    stack = Stack()
+    stack.url = serve_wsgi(sync_api.service.wsgi(app))
+    sync_api.configure(strict=True)
+    stack.keeps_meaning("/200", ["a"])
+    assert (stack.order("/500"), sold()) == ((500, "own"), [])
+    assert stack.order("/200?refused")[1].startswith("INVALID_REQUEST NOTIFY")
+
+
+def test_the_first_cause_is_reported_and_logged(sync_api: Alchemy, caplog: pytest.LogCaptureFixture) -> None:
+    def handler() -> None:
+        for sql in ["NOTIFY sales", "RESET ALL"]:
+            with suppress(Exception):
+                sync_api.auto(sql)
+
+    sync_api.aborts(handler, "NOTIFY")
+    assert "NEMCON_ROLLED_BACK" in caplog.text
+
+
+def test_a_thread_may_wait_for_the_decision_before_the_response_is_sent() -> None:
+    stack = Alchemy("psycopg")
+    jobs = []
+
+    def handler() -> None:
+        late = nemcon.bind(lambda: stack.auto(sell("a")))
+
+        def start_late_work(*_: Any) -> None:
+            jobs.append(stack.start(late))
+            while not stack.source.pending:
+                time.sleep(0.001)
+
+        event.listen(stack.engine, "checkin", start_late_work, once=True)
+
+    assert (stack.order(handler)[0], jobs[0](), sold()) == (200, [], ["a"])
