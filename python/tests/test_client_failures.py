@@ -3,6 +3,7 @@
 import json
 import uuid
 from contextlib import suppress
+from datetime import datetime, timedelta, timezone
 from os import environ
 from typing import Any
 from urllib.request import Request
@@ -12,6 +13,7 @@ from stacks import NEVER_S, Alchemy, Regret, sell, serve_wsgi, sold, urlopen
 
 from nemcon import NemconError, Transaction, TransactionAborted, transact
 from nemcon._client import _Api
+from nemcon._values import to_json
 
 REFUSED = {"reason": "INVALID_REQUEST"}
 OVERLOADED = {"reason": "OVERLOADED", "retryable": True}
@@ -123,3 +125,25 @@ def test_a_key_needs_printable_ascii_and_a_participant(monkeypatch: pytest.Monke
     key = str(uuid.uuid4())
     assert transact(str, key=key, key_at="stock") == transact(lambda _: "again", key=key, key_at="stock")
     assert isinstance(transact(lambda tx: tx), Transaction)
+
+
+@pytest.mark.parametrize("ending", ["stock", "commit"])
+def test_a_key_that_another_transaction_has_used_meanwhile_gives_its_value(ending: str) -> None:
+    def work(tx: Transaction) -> str:
+        try:
+            if ending == "stock":
+                tx.on("stock").sql(sell("a"))
+        except Exception as error:
+            raise Regret from error
+        return "second"
+
+    url = failing(ending, {"outcome": "committed", "transaction": "other", "value": "first"})
+    assert transact(work, url=url) == "first"
+
+
+def test_a_time_keeps_its_zone_or_its_lack_of_one() -> None:
+    noon = datetime(2020, 1, 1, 12)
+    assert to_json([noon, noon.replace(tzinfo=timezone(timedelta(hours=1)))]) == [
+        "2020-01-01 12:00:00",
+        {"timestamp": "2020-01-01T11:00:00Z"},
+    ]

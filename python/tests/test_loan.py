@@ -4,7 +4,9 @@ from functools import partial
 from typing import Any
 
 import pytest
-from stacks import Alchemy, Run, run_on, sell, sold
+from stacks import NEVER_S, Alchemy, Run, run_on, sell, sold
+
+from nemcon._scope import current_scope
 
 READ_ONLY = "SET TRANSACTION READ ONLY"
 
@@ -111,3 +113,36 @@ def test_what_may_not_pass_an_open_transaction(sync_api: Alchemy, first: list[st
 
     sync_api.configure(wait_s=0.01)
     sync_api.aborts(handler, "waited for another local transaction")
+
+
+def test_a_holder_that_makes_progress_is_waited_for(sync_api: Alchemy) -> None:
+    def handler() -> Any:
+        scope = current_scope()
+        assert scope is not None
+        with sync_api.transaction() as run:
+            run(sell("a"))
+            return [scope.part.is_overdue(waited_s=2 * NEVER_S)]
+
+    assert sync_api.order(handler) == (200, "[false]")
+
+
+@pytest.mark.parametrize(("unlock", "status"), [("unlock(31)", 200), ("unlock_all()", 200), ("unlock(32)", 500)])
+def test_another_connection_gets_a_lock_after_its_unlock(sync_api: Alchemy, unlock: str, status: int) -> None:
+    def handler() -> None:
+        with sync_api.engine.connect() as connection:
+            run_on(connection, "SELECT pg_advisory_lock(31), pg_advisory_lock(32)")
+            run_on(connection, f"SELECT pg_advisory_{unlock}")
+            connection.commit()
+            sync_api.auto("SELECT pg_try_advisory_lock(31)")
+
+    assert sync_api.order(handler)[0] == status
+
+
+def test_the_role_is_restored_before_a_setting_that_needs_its_rights(sync_api: Alchemy) -> None:
+    def handler() -> Any:
+        with sync_api.transaction() as run:
+            run("SET LOCAL deadlock_timeout = '7s'")
+            run("SET LOCAL ROLE pg_monitor")
+        return sync_api.auto("SHOW deadlock_timeout")
+
+    sync_api.keeps_meaning(handler, [])

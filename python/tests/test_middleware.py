@@ -88,3 +88,25 @@ def test_a_thread_may_wait_for_the_decision_before_the_response_is_sent() -> Non
         event.listen(stack.engine, "checkin", start_late_work, once=True)
 
     assert (stack.order(handler)[0], jobs[0](), sold()) == (200, [], ["a"])
+
+
+@pytest.mark.parametrize("are_independent", [False, True])
+def test_independent_calls_covers_a_call_within_a_part(sync_api: Alchemy, are_independent: bool) -> None:
+    def work(tx: nemcon.Transaction) -> None:
+        def own() -> None:
+            sync_api.auto(sell("a"))
+            tx.on("stock").fetch(sync_api.request(lambda: sync_api.auto("TABLE sale")))
+
+        tx.on("stock").invite(lambda ticket: sync_api.service.join(ticket, own))
+
+    sync_api.configure(independent_calls=are_independent)
+    with suppress(nemcon.TransactionAborted):
+        nemcon.transact(work)
+    assert sold() == (["a"] if are_independent else [])
+
+
+def test_a_ticket_that_is_in_use_is_named(sync_api: Alchemy) -> None:
+    def twice(ticket: str) -> list[str]:
+        return [sync_api.call(lambda: None, ticket)[1] for _ in range(2)]
+
+    assert nemcon.transact(lambda tx: tx.on("stock").invite(twice))[1].startswith("TICKET_REFUSED This ticket is in")
