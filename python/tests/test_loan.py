@@ -146,3 +146,8 @@ def test_the_role_is_restored_before_a_setting_that_needs_its_rights(sync_api: A
         return sync_api.auto("SHOW deadlock_timeout")
 
     sync_api.keeps_meaning(handler, [])
+
+
+@pytest.mark.parametrize("sql", ["SET SESSION AUTHORIZATION pg_monitor", "SET LOCAL SESSION AUTHORIZATION pg_monitor"])
+def test_another_session_user_is_refused_by_name(sync_api: Alchemy, sql: str) -> None:
+    sync_api.aborts(lambda: sync_api.auto(sql), "SET SESSION AUTHORIZATION")

@@ -12,7 +12,7 @@ from typing import Any
 from urllib.request import Request
 
 import pytest
-from stacks import NEVER_S, Alchemy, Regret, sell, serve_wsgi, sold, urlopen
+from stacks import NEVER_S, Alchemy, Regret, admin, sell, serve_wsgi, sold, urlopen
 
 import nemcon
 from nemcon import Transaction, transact
@@ -41,6 +41,27 @@ def test_an_exception_aborts_and_frees_the_key() -> None:
         transact(work, key=key)
     assert b'"state":"abort' in urlopen(f"{environ['NEMCON_URL']}/v1/transactions/{ids[0]}").read()
     assert (transact(lambda tx: tx.on("stock").sql(sell("b")).rows_affected, key=key), sold()) == (1, ["b"])
+
+
+def test_a_read_locks_its_rows_only_if_it_asks() -> None:
+    def free_rows_after(**options: Any) -> int:
+        def work(tx: Transaction) -> int:
+            tx.on("stock").sql("SELECT id FROM sale", **options)
+            return len(admin.execute("SELECT id FROM sale FOR UPDATE SKIP LOCKED").fetchall())
+
+        return transact(work)
+
+    admin.execute("INSERT INTO sale (id) VALUES ('a')")
+    assert (free_rows_after(), free_rows_after(for_update=True), sold()) == (1, 0, ["a"])
+
+
+def test_all_calls_of_a_transaction_know_its_id(sync_api: Alchemy) -> None:
+    def work(tx: Transaction) -> None:
+        for _ in range(2):
+            assert tx.on("stock").invite(lambda ticket: sync_api.service.join(ticket, nemcon.transaction_id)) == tx.id
+
+    transact(work)
+    assert sync_api.service.join(None, nemcon.transaction_id) is None
 
 
 def test_a_deadlock_runs_again() -> None:

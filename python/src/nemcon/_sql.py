@@ -101,6 +101,8 @@ def facts_of(text: str, parameters: Any = None) -> Facts:
             _read_block(found, code)
         if verb in ("notify", "listen", "unlisten") or "pg_notify" in words:
             found.refuse("NOTIFY or LISTEN, which PostgreSQL can't prepare,")
+    if "session_authorization" in (*found.local_settings, *found.session_settings):
+        found.refuse("SET SESSION AUTHORIZATION, unlike SET LOCAL ROLE,")
     if found.control is not None and len(statements) > 1:
         found.refuse("A text that has BEGIN, COMMIT, ROLLBACK or SET TRANSACTION among other statements")
     return found
