@@ -34,6 +34,10 @@ export interface EnlistedService {
   ) => (...given: Given) => Promise<T>;
   /** Runs `work`, and the timers that it starts, outside any transaction: its statements commit by themselves. */
   readonly outside: <T>(work: () => T | PromiseLike<T>) => Promise<T>;
+}
+
+/** What `enlist` returns. Programs may implement `EnlistedService` themselves, so further members belong here. */
+export interface FullService extends EnlistedService {
   /**
    * Runs `work` once, outside the running transaction, when this service's database has applied the decision. It also
    * runs after an abort, and at once if there is no transaction. Its error becomes a warning.
@@ -47,7 +51,7 @@ export interface EnlistedService {
   readonly drain: () => Promise<void>;
 }
 
-export function serviceOf(pool: EnlistedPool): EnlistedService {
+export function serviceOf(pool: EnlistedPool): FullService {
   watchClientTransact();
   return {
     middleware: middlewareOf(pool),

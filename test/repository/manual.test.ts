@@ -16,7 +16,7 @@ test("a test reads each page that has examples", () => {
 });
 
 test("the tests of enlist run each example of the page that they share", () => {
-  const tests = globSync("test/integration/databases/enlist/*.test.ts", { cwd: root }).map(read).join("\n");
+  const tests = globSync("test/integration/databases/enlist/**/*.test.ts", { cwd: root }).map(read).join("\n");
   const taken = [...tests.matchAll(/(?:runExample|exampleWith)\("([^"]+)"/g)].map(([, words = ""]) => words);
   const examples = examplesOf("docs/use/beside-enlist.md");
   expect(new Set(taken.map((words) => examples.find((each) => each.includes(words))))).toEqual(new Set(examples));
