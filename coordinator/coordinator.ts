@@ -136,7 +136,7 @@ export class Coordinator {
     const isUp = (peer: NodeId): boolean => options.network.isUp(peer);
     const { limits, rateOf } = options;
     this.admission = new Admission({ nowMs: () => clock.nowMs(), limit: limits.queue, ...(rateOf && { rateOf }) });
-    this.downNodes = new DownNodes(scheduler, (participant) => this.lost(participant));
+    this.downNodes = new DownNodes(scheduler, (node) => this.lost(node, () => !this.up.has(node)));
     this.engine = new Engine({
       env: {
         self: node,
@@ -436,11 +436,15 @@ export class Coordinator {
     return this.downNodes.isDown(participant);
   }
 
-  /** A participant is down: transactions that wait for its work or vote abort now, not at their timeout. */
-  private lost(participant: NodeId): void {
+  /**
+   * A participant is down: transactions that wait for its work or vote abort now, not at their timeout.
+   *
+   * @param isStillLost its link may return before the engine's turn. The abort would then be a TIMEOUT, which no client retries
+   */
+  private lost(participant: NodeId, isStillLost?: () => boolean): void {
     this.sessions.lost(participant);
     for (const id of this.admission.waitingFor(participant))
-      this.engine.endVoting(id, this.protocolSelector.forLookup(id));
+      this.engine.endVoting(id, this.protocolSelector.forLookup(id), isStillLost);
   }
 
   /**

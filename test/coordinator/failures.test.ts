@@ -1,7 +1,7 @@
 /** What ends a wait is an event: a link that goes down, or comes up. By the clock of a simulated cluster, so that milliseconds count. */
 
 import { describe, expect, test } from "vitest";
-import type { Answer, ProtocolName } from "../../protocols/index.ts";
+import { protocols, type Answer, type ProtocolName } from "../../protocols/index.ts";
 import { C, type SimulatedWork } from "../../lab/simulate/setting.ts";
 import { bytes } from "../../lab/simulate/world/work.ts";
 import { World } from "../../lab/simulate/world/world.ts";
@@ -65,6 +65,23 @@ describe.each(["2pc", "2pc-presumed-nothing", "3pc", "paxos-commit"] satisfies P
     const later = submit(world);
     await world.run(SOON_MS);
     expect(later).toMatchObject([{ outcome: "committed" }]);
+  });
+
+  test("a participant that is back in the very turn in which it counts as down causes no TIMEOUT", async () => {
+    const world = await open(protocol);
+    const { coordinator } = world.coordinator;
+    const endVoting = coordinator.engine.endVoting.bind(coordinator.engine);
+    coordinator.engine.endVoting = (...given) => {
+      endVoting(...given);
+      coordinator.onUp("P2");
+    };
+    world.host("P2").crash("lost");
+    const answers = submit(world);
+    await world.run(DOWN_AFTER_MS + SOON_MS);
+    world.host("P2").start();
+    await world.run(2 * DOWN_AFTER_MS);
+    // The other protocols still wait for the work, which ends at once.
+    expect(answers).toMatchObject([protocols[protocol].oneShot ? { outcome: "committed" } : unreachable]);
   });
 
   test("a branch that its participant gave up, cut off for seconds, makes the client run it all again", async () => {

@@ -16,6 +16,8 @@ export interface InboxJob {
   readonly fresh: boolean;
   /** When the transaction began (runtime/engine/locks/start-order.ts); 0: unknown from this input. */
   readonly began: number;
+  /** Whether the input still applies when its turn comes. Absent: it always does. */
+  readonly applies?: () => boolean;
 }
 
 /** The values of a `SequenceMap` are objects. */
@@ -83,6 +85,7 @@ export class Inbox {
 
   /** Postpones a taken job if its id is reserved; a fresh start ends the reservation. @returns whether it runs now */
   admit(job: InboxJob): boolean {
+    if (job.applies?.() === false) return false;
     if (!this.reserved.has(job.id)) return true;
     if (job.fresh) this.endReservation(job.id);
     else this.postpone(job);
