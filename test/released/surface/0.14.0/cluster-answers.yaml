@@ -1,4 +1,4 @@
-# Written from release 0.13.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.14.0 by tools/snapshot-release.ts. Never edit it.
 members:
   GET /v1/cluster:
     status: number = 200
@@ -329,6 +329,7 @@ members:
       transaction: string
       protocol: string
       idleTimeoutMs: number
+      began: number
   POST /v1/transactions/join:
     status: number = 200
     body:

@@ -1,4 +1,4 @@
-# Written from release 0.13.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.14.0 by tools/snapshot-release.ts. Never edit it.
 members:
   nemcon:
     AbortReason:
@@ -193,6 +193,8 @@ members:
       (type): "@EnlistOptions"
     EnlistedService:
       (type): "@EnlistedService"
+    FullService:
+      (type): "@FullService"
     NemconError:
       (value):
         (new):
@@ -246,12 +248,17 @@ members:
         (takes):
           parameter 1: object
           parameter 2?: "@EnlistOptions"
-        (result): "@EnlistedService"
+        (result): "@FullService"
     enlistSqlite:
       (value):
         (takes):
           parameter 1: "@BranchOptions"
         (result): "@SqliteService"
+    hasGraphqlErrors:
+      (value):
+        (takes):
+          parameter 1: "@JoinedResponse"
+        (result): boolean
     joinDrizzle:
       (value):
         (takes):
@@ -517,7 +524,7 @@ members:
     OperationFunction:
       (type): "@OperationFunction"
     Participant:
-      (type): "@Participant"
+      (type): "@OfferedParticipant"
     Restored:
       (type): "@Restored"
     RunningParticipant:
@@ -779,7 +786,7 @@ members:
           (Promise): "@SimulatedCluster"
   nemcon/coordinator:
     Coordinator:
-      (type): "@EmbeddedCoordinator"
+      (type): "@OfferedCoordinator"
     RunningCoordinator:
       (type): "@RunningCoordinator"
     ServeCoordinator:
@@ -1018,6 +1025,10 @@ definitions:
         parameter 1: "@PrismaQuery"
       (result):
         (Promise): number
+  AfterDecision:
+    (takes):
+      parameter 1: "'aborted' | 'committed'"
+    (result): unknown
   AlreadyCommitted:
     name: "'AlreadyCommitted'"
     outcome: "@Committed"
@@ -1134,6 +1145,11 @@ definitions:
       (any key): string
     route?: "'branch' | 'own'"
     isolation?: "'read committed' | 'read uncommitted' | 'repeatable read' | 'serializable'"
+    guard?: boolean
+    rollbackIf?:
+      (takes):
+        parameter 1: "@JoinedResponse"
+      (result): boolean
     required?: boolean
     strict?: boolean
     independentCalls?: boolean
@@ -1548,117 +1564,6 @@ definitions:
       (takes): {}
       (result):
         (Promise): unknown
-  EmbeddedCoordinator:
-    submit:
-      (takes):
-        parameter 1: "@SubmitCall"
-        parameter 2: "@OnOutcome"
-      (result): string
-    begin:
-      (takes):
-        parameter 1: string
-        parameter 2?: number
-        parameter 3?: string
-      (result):
-        id: string
-        protocol: "@ProtocolName"
-        idleMs: number
-        began: number
-    execute:
-      (takes):
-        parameter 1: string
-        parameter 2: string
-        parameter 3: Uint8Array
-        parameter 4: number
-        parameter 5?: boolean
-      (result):
-        (Promise): "@ExecutedWork"
-    commit:
-      (takes):
-        parameter 1: string
-        parameter 2: number
-        parameter 3: "@OnOutcome"
-      (result): unknown
-    abort:
-      (takes):
-        parameter 1: string
-        parameter 2: "@OnOutcome"
-      (result): unknown
-    status:
-      (takes):
-        parameter 1: string
-      (result):
-        (Promise): "@TimedStatus"
-    list:
-      (takes):
-        parameter 1: string
-        parameter 2: number
-        parameter 3: string
-      (result):
-        next: string
-        transactions:
-          (item): "@TimedStatus"
-    missing:
-      (takes):
-        parameter 1: string
-      (result): string
-    openNow:
-      (takes): {}
-      (result):
-        (item): "@TimedStatus"
-    watch:
-      (takes):
-        parameter 1:
-          (takes):
-            parameter 1: "@TimedStatus"
-          (result): unknown
-      (result):
-        (takes): {}
-        (result): unknown
-    recent: object
-    downNodes: object
-    notices: object
-    promises: object
-    reconfigure:
-      (takes):
-        parameter 1:
-          (item): "@AcceptorAddress"
-        parameter 2: string
-      (result): boolean
-    keptGroups:
-      (takes): {}
-      (result):
-        (item): "@KeptGroup"
-    checkReconfigurable:
-      (takes): {}
-      (result): unknown
-    linkedParticipants:
-      (takes): {}
-      (result):
-        (item): string
-    isDown:
-      (takes):
-        parameter 1: string
-      (result): boolean
-    retireParticipant:
-      (takes):
-        parameter 1: string
-        parameter 2: string
-      (result): unknown
-    metrics:
-      (takes): {}
-      (result):
-        (item): "@Metric"
-    refusals:
-      (takes): {}
-      (result): "@Refusals | null"
-    drain:
-      (takes): {}
-      (result):
-        (Promise): unknown
-    close:
-      (takes): {}
-      (result): unknown
   EmbeddedParticipant:
     probes?: string
     links?:
@@ -1743,6 +1648,11 @@ definitions:
       (any key): string
     route?: "'branch' | 'own'"
     isolation?: "'read committed' | 'read uncommitted' | 'repeatable read' | 'serializable'"
+    guard?: boolean
+    rollbackIf?:
+      (takes):
+        parameter 1: "@JoinedResponse"
+      (result): boolean
     required?: boolean
     strict?: boolean
     independentCalls?: boolean
@@ -1887,6 +1797,67 @@ definitions:
   Forgotten:
     kind: "'forgotten'"
     transaction: string
+  FullService:
+    afterDecision:
+      (takes):
+        parameter 1: "@AfterDecision"
+      (result): unknown
+    transactionId:
+      (takes): {}
+      (result): null | string
+    setRollbackOnly:
+      (takes): {}
+      (result): unknown
+    drain:
+      (takes): {}
+      (result):
+        (Promise): unknown
+    middleware: "@ServiceMiddleware"
+    join:
+      (takes):
+        parameter 1: "@TicketHeader"
+        parameter 2:
+          (takes): {}
+          (result): PromiseLike | generic
+      (result):
+        (Promise): generic
+    transact:
+      (takes):
+        parameter 1:
+          (takes):
+            parameter 1: "@Transaction"
+          (result): PromiseLike | generic
+        parameter 2?: "@TransactOptions"
+      (result):
+        (Promise):
+          - "@Aborted | @Forgotten | @Unknown"
+          - kind: "'committed'"
+            transaction: string
+            results:
+              (any key):
+                (item): "@Result"
+            heuristic: boolean
+            detail?: string
+            returned?: string
+            value: generic
+    bind:
+      (takes):
+        parameter 1:
+          (takes):
+            parameter 1?: generic
+          (result): PromiseLike | generic
+      (result):
+        (takes):
+          parameter 1?: generic
+        (result):
+          (Promise): generic
+    outside:
+      (takes):
+        parameter 1:
+          (takes): {}
+          (result): PromiseLike | generic
+      (result):
+        (Promise): generic
   HandlerBatch:
     lane: number
     lanes: number
@@ -1924,6 +1895,9 @@ definitions:
     did: "@Decision"
     isDecided: boolean
     redo: string
+  JoinedResponse:
+    status: number
+    body: string
   JoinedTransaction:
     id: string
     participant: string
@@ -2179,6 +2153,131 @@ definitions:
     code: "@Code"
     exitCode: "@ExitCode"
     retryable: boolean
+  OfferedCoordinator:
+    recent: object
+    downNodes: object
+    notices: object
+    promises: object
+    reconfigure:
+      (takes):
+        parameter 1:
+          (item): "@AcceptorAddress"
+        parameter 2: string
+      (result): boolean
+    keptGroups:
+      (takes): {}
+      (result):
+        (item): "@KeptGroup"
+    checkReconfigurable:
+      (takes): {}
+      (result): unknown
+    linkedParticipants:
+      (takes): {}
+      (result):
+        (item): string
+    isDown:
+      (takes):
+        parameter 1: string
+      (result): boolean
+    retireParticipant:
+      (takes):
+        parameter 1: string
+        parameter 2: string
+      (result): unknown
+    metrics:
+      (takes): {}
+      (result):
+        (item): "@Metric"
+    refusals:
+      (takes): {}
+      (result): "@Refusals | null"
+    drain:
+      (takes): {}
+      (result):
+        (Promise): unknown
+    close:
+      (takes): {}
+      (result): unknown
+    submit:
+      (takes):
+        parameter 1: "@SubmitCall"
+        parameter 2: "@OnOutcome"
+      (result): string
+    begin:
+      (takes):
+        parameter 1: string
+        parameter 2?: number
+        parameter 3?: string
+      (result):
+        id: string
+        protocol: "@ProtocolName"
+        idleMs: number
+        began: number
+    execute:
+      (takes):
+        parameter 1: string
+        parameter 2: string
+        parameter 3: Uint8Array
+        parameter 4: number
+        parameter 5?: boolean
+      (result):
+        (Promise): "@ExecutedWork"
+    commit:
+      (takes):
+        parameter 1: string
+        parameter 2: number
+        parameter 3: "@OnOutcome"
+      (result): unknown
+    abort:
+      (takes):
+        parameter 1: string
+        parameter 2: "@OnOutcome"
+      (result): unknown
+    status:
+      (takes):
+        parameter 1: string
+      (result):
+        (Promise): "@TimedStatus"
+    list:
+      (takes):
+        parameter 1: string
+        parameter 2: number
+        parameter 3: string
+      (result):
+        next: string
+        transactions:
+          (item): "@TimedStatus"
+    missing:
+      (takes):
+        parameter 1: string
+      (result): string
+    openNow:
+      (takes): {}
+      (result):
+        (item): "@TimedStatus"
+    watch:
+      (takes):
+        parameter 1:
+          (takes):
+            parameter 1: "@TimedStatus"
+          (result): unknown
+      (result):
+        (takes): {}
+        (result): unknown
+  OfferedParticipant:
+    votes: object | undefined
+    drain:
+      (takes): {}
+      (result):
+        (Promise): unknown
+    prepared: number
+    close:
+      (takes): {}
+      (result): unknown
+    branches:
+      (takes): {}
+      (result):
+        (item): "@BranchStatus"
   OnOutcome:
     (takes):
       parameter 1: "@Answer"
@@ -2293,20 +2392,6 @@ definitions:
   ParkedPlace:
     position: number
     consumer: string
-  Participant:
-    votes: object | undefined
-    drain:
-      (takes): {}
-      (result):
-        (Promise): unknown
-    prepared: number
-    close:
-      (takes): {}
-      (result): unknown
-    branches:
-      (takes): {}
-      (result):
-        (item): "@BranchStatus"
   ParticipantConfig:
     probes: string
     links:
@@ -2472,7 +2557,7 @@ definitions:
         (result):
           (item): generic
   RunningCoordinator:
-    coordinator: "@EmbeddedCoordinator"
+    coordinator: "@OfferedCoordinator"
     address: string
     localAddress: null | string
     ready:
@@ -2484,7 +2569,7 @@ definitions:
     node: string
     incarnation: number
   RunningParticipant:
-    participant: "@Participant"
+    participant: "@OfferedParticipant"
     address: string
     localAddress: null | string
     ready:
@@ -2516,10 +2601,6 @@ definitions:
         parameter 2: string
       (result): unknown
   ServeParticipantOptions:
-    onFatal?:
-      (takes):
-        parameter 1: "@NemconError"
-      (result): never
     onNotReady?:
       (takes):
         parameter 1: "@Misconfiguration"
@@ -2540,6 +2621,10 @@ definitions:
                 (any key): "@PlainParameter"
     log?: "@Log"
     software?: string
+    onFatal?:
+      (takes):
+        parameter 1: "@NemconError"
+      (result): never
     isBesideApplication?: boolean = false
     localListen?: string
     address?: string
@@ -2846,6 +2931,20 @@ definitions:
           (result): PromiseLike | generic
       (result):
         (Promise): generic
+    afterDecision:
+      (takes):
+        parameter 1: "@AfterDecision"
+      (result): unknown
+    transactionId:
+      (takes): {}
+      (result): null | string
+    setRollbackOnly:
+      (takes): {}
+      (result): unknown
+    drain:
+      (takes): {}
+      (result):
+        (Promise): unknown
   StoredMessage:
     position: number
     key: string

@@ -1,4 +1,4 @@
-# Written from release 0.13.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.14.0 by tools/snapshot-release.ts. Never edit it.
 members:
   GET /livez:
     (takes): {}
@@ -262,6 +262,7 @@ definitions:
     protocol?: string
     timeoutMs?: number 0..4294967295
     openTimeoutMs?: number 0..4294967295
+    since?: number 0..9007199254740991
     initiator?: string
     keyAt?: string
     tickets?:
@@ -323,6 +324,7 @@ definitions:
     transaction: string
     protocol: string
     idleTimeoutMs: number 0..
+    began: number 0..
     tickets?:
       (item): string
   joined:
