@@ -173,7 +173,7 @@ describe.skipIf(isMissing("postgres"))("afterDecision", () => {
       transactionId: () => id,
       afterDecision: (work: never) => decisions.push(work),
     };
-    const withLock = await lockOf(service as never);
+    const withLock = await lockOf(service);
     for (const job of [turns, turns]) await withLock("last", job);
     id = "next";
     const next = withLock("last", async () => "taken");
