@@ -37,7 +37,7 @@ const fromCiOn = [
 const fromSoakOn = [
   "test/system/{protocols/kill-at-random,load/million,recovery/old-copies,messaging/pipeline}.test.ts",
   "test/system/kill-at-write/{2pc-*,3pc,paxos-commit-*}.test.ts",
-  "test/system/lab/bench-replicas.test.ts",
+  "test/system/lab/bench-{replicas,shop}.test.ts",
 ];
 
 /**

@@ -23,6 +23,8 @@ interface Options {
   readonly only?: string;
   readonly databases: "sqlite" | "postgres";
   readonly replicas?: true;
+  readonly shop?: true;
+  readonly overloadSeconds?: number;
   readonly openSnapshot?: true;
   readonly keys?: number;
   readonly transactions?: number;
@@ -37,6 +39,11 @@ const WARM_UP_PART = 0.5;
 const LONGEST_SECONDS = 600;
 /** How many keys and transactions `--replicas` takes. The most keys fit into a participant's default `keys.maxBytes`. */
 const SIZE = { quick: 2_000, usual: 1_000_000, most: 10_000_000 } as const;
+/** The defaults that `--shop` replaces. Its transactions wait for each other, so its measurements are longer. */
+const SHOP_DEFAULTS = { rounds: 3, seconds: 3, rows: 10_000 } as const;
+const OVERLOAD_SECONDS = { quick: 1, usual: 8 } as const;
+/** The situation `transfers` needs so many. */
+const FEWEST_SHOP_ROWS = 10;
 
 export function define(command: Command, shell: Shell): void {
   command
@@ -57,6 +64,18 @@ export function define(command: Command, shell: Shell): void {
         "--replicas",
         "start two PostgreSQL servers, and measure journals that are kept there: the parts rate, coordinators and takeover; the part log runs with --only, --transactions or --quick",
       ).conflicts(["databases", "plant"]),
+    )
+    .addOption(
+      new Option(
+        "--shop",
+        "start two PostgreSQL servers, and measure enlisted services with pools of 10: the parts random, hot, slow, transfers, mutual, burst, overload and gateway; " +
+          `by default ${SHOP_DEFAULTS.rounds} rounds of ${SHOP_DEFAULTS.seconds} s on ${SHOP_DEFAULTS.rows} rows`,
+      ).conflicts(["databases", "replicas", "keys", "transactions", "openSnapshot", "plant"]),
+    )
+    .option(
+      "--overload-seconds <number>",
+      `with --shop: length of each overload in the parts overload and gateway (default: ${OVERLOAD_SECONDS.usual})`,
+      seconds,
     )
     .option(
       "--keys <number>",
@@ -89,7 +108,7 @@ export function define(command: Command, shell: Shell): void {
     )
     .option(
       "--profile",
-      "at the end, run one more measurement under V8's profiler and show where the time goes: of streamed; with --replicas of rate; with --databases postgres of tickets, or of the last way in an --only without it",
+      "at the end, run one more measurement under V8's profiler and show where the time goes: of streamed; with --replicas of rate; with --shop of the first part; with --databases postgres of tickets, or of the last way in an --only without it",
     )
     .addOption(
       new Option(
@@ -98,7 +117,7 @@ export function define(command: Command, shell: Shell): void {
       ).conflicts(["rounds", "seconds"]),
     )
     .addOption(new Option("--plant <what>").choices(["slow-baseline", "lost-write"]).hideHelp())
-    .action(() => run(command.opts<Options>(), shell));
+    .action(() => run(optionsOf(command), shell));
   withExamples(command, [
     ["nemcon bench", "five rounds, then the tables; ten to twenty minutes"],
     ["nemcon bench --quick", "see that it works on this machine"],
@@ -109,10 +128,20 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --replicas", "what journals in PostgreSQL cost, and how fast a standby takes over; ten minutes"],
     ["nemcon bench --replicas --only log", "the log's size over a million transactions; ten minutes"],
     ["nemcon bench --replicas --only takeover --keys 100000", "a takeover with a tenth of the keys"],
+    ["nemcon bench --shop", "enlisted services under hot rows, deadlocks and overload; about six minutes"],
+    ["nemcon bench --shop --only hot --rounds 1 --profile", "where the time goes on one hot row"],
+    ["nemcon bench --shop --only overload --rounds 1 --overload-seconds 300", "memory over ten minutes of overload"],
     ["nemcon bench --json --directory /data > bench.json", "on another disk, as JSON"],
     ["nemcon bench --only streamed --rounds 1 --profile", "where the time goes"],
     ["nemcon bench --profile --write report.md", "all tables, also in a file"],
   ]);
+}
+
+function optionsOf(command: Command): Options {
+  const options = command.opts<Options>();
+  if (options.shop !== true) return options;
+  const defaults = Object.entries(SHOP_DEFAULTS).filter(([name]) => command.getOptionValueSource(name) === "default");
+  return { ...options, ...Object.fromEntries(defaults) };
 }
 
 function seconds(text: string): number {
@@ -125,22 +154,26 @@ async function run(options: Options, shell: Shell): Promise<void> {
   const { output, signal } = shell;
   const { rounds, rows, seed, directory = null, quick = false, profile = false, write, plant = null } = options;
   checkOptions(options);
+  checkShopOptions(options);
   // Loaded here, so that --help and usage errors don't wait for it.
   const lab = await import("../../lab/bench/index.ts");
   const { reportText } = await import("../bench/text.ts");
   const size = quick ? SIZE.quick : SIZE.usual;
   const { keys = size, transactions = size, openSnapshot = false } = options;
+  const { shop = false, overloadSeconds = quick ? OVERLOAD_SECONDS.quick : OVERLOAD_SECONDS.usual } = options;
   const measure = async <Results>(benchmark: Benchmark<Results>): Promise<void> => {
+    const only = partsOf(options, benchmark.parts);
+    if (shop) output.note("With all parts and the default lengths, this takes about six minutes on two cores.");
     const report = await lab.runBenchmark(benchmark, {
       directory,
       rounds: quick ? 1 : rounds,
       seconds: quick ? QUICK_SECONDS : options.seconds,
       warmUpSeconds: quick ? 0 : options.seconds * WARM_UP_PART,
       workload: { seed, records: rows, valueBytes: VALUE_BYTES },
-      only: partsOf(options, benchmark.parts),
+      only,
       profile,
       signal,
-      progress: (what) => output.status(what),
+      progress: (what) => (shop ? output.note(what) : output.status(what)),
     });
     output.status("");
     const contents = lab.contentsOf(benchmark, report);
@@ -150,7 +183,8 @@ async function run(options: Options, shell: Shell): Promise<void> {
     shell.exitCode = report.verdict === "valid" ? exit.done : exit.failed;
   };
   try {
-    if (options.replicas === true) await measure(lab.replicasBenchmark({ keys, transactions }));
+    if (shop) await measure(lab.shopBenchmark(overloadSeconds));
+    else if (options.replicas === true) await measure(lab.replicasBenchmark({ keys, transactions }));
     else if (options.databases === "postgres") await measure(lab.postgresBenchmark({ openSnapshot }));
     else await measure(lab.sqliteBenchmark(plant));
   } catch (thrown) {
@@ -168,6 +202,17 @@ function checkOptions({ databases, replicas, keys, transactions, openSnapshot, w
   else if (openSnapshot === true) throw usage("--open-snapshot needs --databases postgres.");
   if (replicas === true) checkDriver("--replicas");
   else if (keys !== undefined || transactions !== undefined) throw usage("--keys and --transactions need --replicas.");
+}
+
+/** @throws NemconError USAGE */
+function checkShopOptions({ shop, overloadSeconds, only, rows }: Options): void {
+  const hasOverload =
+    shop === true && (only?.split(",").some((part) => part === "overload" || part === "gateway") ?? true);
+  if (overloadSeconds !== undefined && !hasOverload)
+    throw usage("--overload-seconds needs --shop with the part overload or gateway.");
+  if (shop !== true) return;
+  if (rows < FEWEST_SHOP_ROWS) throw usage(`With --shop, --rows must be at least ${FEWEST_SHOP_ROWS}.`);
+  checkDriver("--shop");
 }
 
 /** @throws NemconError USAGE */
@@ -214,6 +259,8 @@ function checkWritable(file: string): void {
 function commandLine({
   databases,
   replicas,
+  shop,
+  overloadSeconds,
   openSnapshot,
   keys,
   transactions,
@@ -230,6 +277,8 @@ function commandLine({
   const flags = [
     ...(databases === "sqlite" ? [] : [`--databases ${databases}`]),
     ...(replicas === true ? ["--replicas"] : []),
+    ...(shop === true ? ["--shop"] : []),
+    ...(overloadSeconds === undefined ? [] : [`--overload-seconds ${overloadSeconds}`]),
     ...(openSnapshot === true ? ["--open-snapshot"] : []),
     ...(keys === undefined ? [] : [`--keys ${keys}`]),
     ...(transactions === undefined ? [] : [`--transactions ${transactions}`]),

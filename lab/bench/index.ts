@@ -1,8 +1,9 @@
-/** Public API of the benchmarks. `sqlite/`, `postgres/` and `replicas/` each define one, and share the other folders. */
+/** Public API of the benchmarks. `sqlite/`, `postgres/`, `replicas/` and `shop/` each define one, and share the other folders. */
 
 export { runBenchmark, type Benchmark } from "./harness/run.ts";
 export { postgresBenchmark } from "./postgres/benchmark.ts";
 export { replicasBenchmark } from "./replicas/benchmark.ts";
 export { pageOf } from "./report/page.ts";
 export { contentsOf, type BenchReport, type ReportContents } from "./report/report.ts";
+export { shopBenchmark } from "./shop/benchmark.ts";
 export { sqliteBenchmark } from "./sqlite/benchmark.ts";

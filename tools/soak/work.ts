@@ -24,7 +24,7 @@ export interface Kind {
 /** The kind of a test file is the first one whose pattern it matches. */
 const patterns = {
   kills: /kill-at-|system\/\w+\/(databases|old-copies|pipeline)\./,
-  load: /system\/\w+\/(bench|bench-replicas|flood|million|overload|sidecar|streams)\.|participant\/retention/,
+  load: /system\/\w+\/(bench|bench-\w+|flood|million|overload|sidecar|streams)\.|participant\/retention/,
   processes: /^test\/(system|released|cli|integration)\//,
   models: /explore\/|ballots|tools\/spec/,
   statements: /^test\/participant\//,

@@ -20,14 +20,17 @@ export interface ReachRequest {
   readonly participants: readonly string[];
 }
 
+export function reach({ address, options, participants }: ReachRequest): Promise<void> {
+  return untilCommitted(connect(address, options), participants);
+}
+
 /** The methods of a client process. */
 export function loadMethods(begin: (request: never) => TurnTaker<unknown> | Promise<TurnTaker<unknown>>): Methods {
   const open = new Map<number, TurnTaker<unknown>>();
   const takerOf = (id: number): TurnTaker<unknown> => open.get(id) ?? assert.fail(`no measurement ${id}`);
   let lastId = 0;
   return {
-    reach: ({ address, options, participants }: ReachRequest) =>
-      untilCommitted(connect(address, options), participants),
+    reach,
     begin: async (request) => {
       const taker = await begin(request);
       open.set((lastId += 1), taker);

@@ -5,9 +5,9 @@ import type { Pool } from "pg";
 import { connect } from "../../../client/index.ts";
 import { enlist } from "../../../orm/index.ts";
 import type { OneShot } from "../../index.ts";
+import type { ServiceCall } from "../databases/service.ts";
 import type { Way, WayAnswer } from "../ways/way.ts";
 import { wayBy } from "./client-ways.ts";
-import type { ServiceCall } from "./service.ts";
 
 interface Call {
   readonly participant: string;

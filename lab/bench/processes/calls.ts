@@ -18,6 +18,8 @@ export type WorkerRole =
   | "postgres"
   | "replicas"
   | "service"
+  | "shop"
+  | "shop-service"
   | "fan-out"
   | "storage"
   | "echo"

@@ -95,6 +95,6 @@ export function ranged(values: readonly number[], unit = "", digits = 0): string
 }
 
 export function median<T>(all: readonly T[], digits: number, of: (each: T) => number | undefined): string {
-  const spread = spreadOf(all.map(of).filter((value) => value !== undefined));
+  const spread = spreadOf(all.map((each) => of(each) ?? Number.NaN).filter(Number.isFinite));
   return spread === null ? NONE : spread.median.toFixed(digits);
 }

@@ -1,0 +1,51 @@
+/** The README's way: the pool is enlisted, and `transact` runs around the service's ordinary code. */
+
+import type { Pool } from "pg";
+import { connect, NemconError } from "../../../client/index.ts";
+import { enlist } from "../../../orm/index.ts";
+import { inTransaction } from "../databases/service.ts";
+import {
+  postPart,
+  runPart,
+  type OrderOutcome,
+  type OrderPart,
+  type ShopApplication,
+  type ShopOrder,
+  type ShopOrigins,
+} from "./order.ts";
+import { SHOP_SERVICES, type ShopCaller } from "./situations.ts";
+
+export function enlistedApplication(
+  pool: Pool,
+  origins: ShopOrigins,
+  name: ShopCaller,
+  coordinator: string,
+): ShopApplication {
+  const callees = SHOP_SERVICES.filter((service) => service !== name);
+  const enlisted = enlist(pool, {
+    client: connect(coordinator),
+    participant: name === "gateway" ? "orders" : name,
+    services: Object.fromEntries(callees.map((service) => [origins[service], service])),
+  });
+
+  const handle = (part: OrderPart): Promise<void> =>
+    inTransaction(pool, async (session) => {
+      await runPart(session, part);
+      await session.query("COMMIT");
+    });
+
+  async function place({ parts, timeoutMs, onRun }: ShopOrder): Promise<OrderOutcome> {
+    const work = async (): Promise<void> => {
+      onRun();
+      for (const part of parts) await (part.service === name ? handle(part) : postPart(origins, "/book", part));
+    };
+    try {
+      const outcome = await enlisted.transact(work, { tickets: parts.map(({ service }) => service), timeoutMs });
+      return outcome.kind === "committed" || outcome.kind === "aborted" ? outcome : { kind: "unknown" };
+    } catch (thrown) {
+      return { kind: "aborted", reason: thrown instanceof NemconError ? thrown.reason : "handler failed" };
+    }
+  }
+
+  return { enlisted, place, routes: { "/book": handle } };
+}

@@ -1,0 +1,57 @@
+/** A service of `nemcon bench --shop`: it answers calls, and begins the transactions of its own buyers. */
+
+import assert from "node:assert/strict";
+import type { IncomingMessage } from "node:http";
+import { json } from "node:stream/consumers";
+import pg, { type Pool } from "pg";
+import { listen, READ } from "../databases/service.ts";
+import type { WorkloadOptions } from "../report/report.ts";
+import { ShopBuyers, type ShopDemand } from "./buyers.ts";
+import { enlistedApplication } from "./enlisted.ts";
+import { manualApplication } from "./manual.ts";
+import type { OrderPart, ShopApplication, ShopOrigins } from "./order.ts";
+import type { ShopCaller } from "./situations.ts";
+
+export interface ShopServicePlan {
+  readonly name: ShopCaller;
+  /** Of its database. */
+  readonly url: string;
+  readonly origins: ShopOrigins;
+  /** null: the service commits manually. */
+  readonly coordinator: string | null;
+  /** 0: there is none. */
+  readonly lockTimeoutMs: number;
+  readonly workload: WorkloadOptions;
+}
+
+/** The default of `pg`. */
+const POOL_SIZE = 10;
+
+let pool: Pool;
+let application: ShopApplication;
+let buyers: ShopBuyers;
+
+async function handle(request: IncomingMessage): Promise<unknown> {
+  const { url = "" } = request;
+  if (url === "/plain") return pool.query(READ, [0]);
+  const route = application.routes[url] ?? assert.fail(`no route ${url}`);
+  return route((await json(request)) as OrderPart);
+}
+
+export const methods = {
+  /** Comes before `open`, which needs the origins of both services. */
+  listen: () => listen(handle, () => application.enlisted),
+
+  open: ({ name, url, origins, coordinator, lockTimeoutMs, workload }: ShopServicePlan): void => {
+    const options = { connectionString: url, max: POOL_SIZE, idleTimeoutMillis: 0, lock_timeout: lockTimeoutMs };
+    // The pool replaces an idle connection that was lost.
+    pool = new pg.Pool(options).on("error", () => undefined);
+    application =
+      coordinator === null
+        ? manualApplication(pool, origins, new pg.Pool(options))
+        : enlistedApplication(pool, origins, name, coordinator);
+    buyers = new ShopBuyers(name, application.place, workload.records, workload.seed);
+  },
+
+  buy: (demand: ShopDemand) => buyers.run(demand),
+};
