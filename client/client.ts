@@ -2,6 +2,7 @@
 
 import { checkArray, checkFunction, checkName, checkTime, NemconError } from "../runtime/errors/index.ts";
 import {
+  admissionIn,
   parseJsonForProgram,
   toNativeOperation,
   toSqlOperation,
@@ -241,6 +242,8 @@ export class ConnectedClient {
     checkFunction(work, "The transaction's callback");
     warnOfUnknown.transact(options);
     const deadline = this.deadline(options, traceContext);
+    const admission = admissionIn(options);
+    if (admission !== undefined) await admission.enter(deadline);
     const run = async (earlier: Earlier) => {
       const { transaction, began } = await this.beginWithin(deadline, options, deadline, earlier);
       const { used } = transaction;

@@ -3,6 +3,8 @@
 import { checkFunction, checkName, NemconError, type Reason } from "../runtime/errors/index.ts";
 import {
   announced,
+  CALL_HEADER,
+  callHeader,
   FailedCall,
   failureOf,
   limits,
@@ -97,6 +99,8 @@ export class ClientTransaction {
   private readonly running = new Set<Promise<unknown>>();
   private waitsSinceMs = 0;
   private waitedMs = 0;
+  /** The step of its latest `fetch`, as the header Nemcon-Call names it. */
+  private step: number;
   /** The last call at each participant; the next one waits for it. */
   private readonly tails = new Map<string, Promise<unknown>>();
   /** The calls with a ticket that are under way, oldest first. */
@@ -111,6 +115,7 @@ export class ClientTransaction {
     this.id = id;
     this.context = context;
     this.over = used;
+    this.step = context.ticket === undefined ? 0 : 1;
     this.unusedTickets = [...(context.tickets ?? [])];
     if (used === null && context.ticket === undefined) context.coordinator.endpoint.open.add(id);
     // An operation in flight ends at the deadline by itself, and can say more.
@@ -181,6 +186,8 @@ export class ClientTransaction {
       fetch: async (url, init = {}, options = {}) => {
         const request = checkedRequest(url, init);
         const deadline = this.deadline(options.timeoutMs, options.signal);
+        this.step += 1;
+        request.request.headers.set(CALL_HEADER, callHeader({ step: this.step, leftMs: deadline.leftMs }));
         const cancel = new AbortController();
         const call = (ticket: string) =>
           fetchWith(ticket, request, deadline, cancel).finally(() => this.limitResponse(participant, cancel));

@@ -30,11 +30,16 @@ export const BAD_TICKET = responseOf(
 
 export function failureResponse(failure: unknown): FailureResponse {
   const [reason, detail] = causeOf(failure);
-  if (reason !== "CONFLICT" && reason !== "TICKET_REFUSED")
+  if (reason !== "CONFLICT" && reason !== "TICKET_REFUSED" && !isCancelled(failure))
     warnOnce("NEMCON_ROLLED_BACK", `A joined request was rolled back: ${String(failure)}`, reason);
   if (!isUnverified(failure)) return responseOf(500, reason, detail);
   if (OF_UNKNOWN_TICKET.has(reason)) return BAD_TICKET;
   return responseOf(500, reason, "The service could not check the ticket. Its log has the error.");
+}
+
+/** The participant cancels the lock wait of an aborted transaction. A statement_timeout differs only in its text. */
+function isCancelled(failure: unknown): boolean {
+  return propertyOf(failure, "code") === "57014" && String(failure).endsWith("due to user request");
 }
 
 function responseOf(status: number, reason: string, detail: string): FailureResponse {

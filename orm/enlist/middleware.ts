@@ -40,6 +40,7 @@ export interface ServiceMiddleware {
 }
 
 const HEADER = "nemcon-ticket";
+const CALL = "nemcon-call";
 /** The scope of each request, for a second middleware on its way. */
 const scopes = new WeakMap<object, RunningScope>();
 
@@ -69,9 +70,9 @@ function rawOf(wrapper: object): unknown {
 }
 
 /** @returns null: the header is missing or malformed */
-function scopeFor(pool: EnlistedPool, header: TicketHeader): RunningScope | null {
+function scopeFor(pool: EnlistedPool, header: TicketHeader, call: unknown): RunningScope | null {
   try {
-    return new RunningScope(pool, { ticket: ticketIn(header, true) as string });
+    return new RunningScope(pool, { ticket: ticketIn(header, true) as string, call });
   } catch {
     return null;
   }
@@ -100,7 +101,7 @@ function serveNode(pool: EnlistedPool, request: IncomingMessage, response: Serve
   const { required = false, strict = false } = pool.options;
   if (header === undefined && !required) return void within(strict ? plainRequest(request, response) : undefined, next);
   if (scopes.has(request)) return void within(scopes.get(request), next);
-  const scope = scopeFor(pool, header);
+  const scope = scopeFor(pool, header, request.headers[CALL]);
   if (scope === null) return void response.writeHead(BAD_TICKET.status, BAD_TICKET.headers).end(BAD_TICKET.body);
   scopes.set(request, scope);
   holdUntilClosed(scope, response);
@@ -168,7 +169,7 @@ async function serveFetch(pool: EnlistedPool, context: FetchContext, next: () =>
   if (header !== null && outer?.ticket === header && !outer.isClosed) return next();
   // Hono would merge the headers of the response that it has.
   const answer = (response: Response): void => void ((context.res = undefined), (context.res = response));
-  const scope = scopeFor(pool, header);
+  const scope = scopeFor(pool, header, request.headers.get(CALL));
   if (scope === null) return answer(new Response(BAD_TICKET.body, BAD_TICKET));
   let ownFailure: Error | null = null;
   try {

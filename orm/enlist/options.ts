@@ -34,6 +34,8 @@ export interface EnlistOptions {
   readonly strict?: boolean | undefined;
   /** true: calls of one transaction use different rows, so one may read a table that another has changed. */
   readonly independentCalls?: boolean | undefined;
+  /** How many connections transactions may hold at a time. Default: one fewer than the pool has (docs/use/load.md). */
+  readonly connections?: number | undefined;
   /** How long a joined request waits while nothing moves, in milliseconds. Default: 2 to 5 seconds, by what it waits for. */
   readonly waitMs?: number | undefined;
 }
@@ -55,6 +57,7 @@ const CHECKS: Readonly<Record<keyof EnlistOptions, Check>> = {
   required: oneOf(true, false),
   strict: oneOf(true, false),
   independentCalls: oneOf(true, false),
+  connections: ["a whole number above 0", (value) => Number.isInteger(value) && Number(value) > 0],
   waitMs: ["a number of milliseconds above 0", (value) => typeof value === "number" && value > 0 && value < 2 ** 31],
 };
 

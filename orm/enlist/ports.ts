@@ -58,6 +58,8 @@ export interface PoolDriver {
 
 /** A service's pool, without nemcon. */
 export interface Lender {
+  /** The most connections that it opens; Infinity: there is no limit. */
+  size(): number;
   take(): Promise<object>;
   give(connection: object, isBroken: boolean): void;
 }

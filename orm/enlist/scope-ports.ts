@@ -1,12 +1,15 @@
 /** How routes and outgoing calls see a scope, and how a scope sees its pools. */
 
 import type { CallOptions, Client, JoinedTransaction } from "../../client/index.ts";
+import type { CallProgress } from "../../runtime/values/index.ts";
+import type { Gate } from "./gate/gate.ts";
 import type { EnlistOptions } from "./options.ts";
 import type { Loan, PartRoute } from "./ports.ts";
 
 /** A pool that was given to `enlist`. */
 export interface EnlistedPool {
   readonly options: EnlistOptions;
+  readonly gate: Gate;
   openRoute(scope: TransactionScope): Promise<PartRoute>;
 }
 
@@ -51,6 +54,10 @@ export interface TransactionScope {
   waitFor(awaited: Promise<unknown>, idleMs: number): Promise<boolean>;
   /** @returns null: the transaction has committed, so the work runs on a plain connection @throws the failure */
   borrow(pool: EnlistedPool): Promise<Loan | null>;
+  /** Counts an outgoing call. @returns what its callee is told */
+  nextCall(): CallProgress;
+  /** A callee has refused a call for its load. */
+  noteOverload(): void;
   /** The transaction at its coordinator, which a request joins at the first call. */
   transaction(client?: Client): Promise<ScopeTransaction>;
   /** The request's own ticket for its first pool, and a new one for any other. @returns null: the pool can't get one */

@@ -6,9 +6,11 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { NemconError } from "../../runtime/errors/index.ts";
-import { checkTicket, FailedCall } from "../../runtime/values/index.ts";
+import { checkTicket, FailedCall, progressIn, type CallProgress } from "../../runtime/values/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { awaitedWithin, outside } from "./context.ts";
+import type { TransactAdmission } from "./gate/admission.ts";
+import { ScopePlaces } from "./gate/scope-places.ts";
 import { checkResult } from "./lazy-results.ts";
 import { invalid } from "./options.ts";
 import { PoolPart } from "./part.ts";
@@ -22,9 +24,11 @@ interface Attempt {
   readonly transaction: ScopeTransaction;
   readonly timeoutMs: number | undefined;
   readonly hasCommitted: () => Promise<boolean>;
+  readonly admission: TransactAdmission;
 }
 
-export type ScopeOrigin = { readonly ticket: string } | Attempt;
+/** `call` is the request's header Nemcon-Call. */
+export type ScopeOrigin = { readonly ticket: string; readonly call?: unknown } | Attempt;
 
 /** How long a borrowed connection may stay unused after the response, in milliseconds. */
 const DRAIN_MS = 5_000;
@@ -44,6 +48,7 @@ export class RunningScope implements TransactionScope {
   prismaOperations = 0;
   finished = 0;
   private readonly origin: ScopeOrigin;
+  private readonly places: ScopePlaces;
   private readonly parts = new Map<EnlistedPool, Promise<PoolPart>>();
   private readonly failureListeners = new Set<(failure: Error) => void>();
   /** End the calls of `client.join` and `invite` that last as long as the scope. */
@@ -62,6 +67,7 @@ export class RunningScope implements TransactionScope {
     this.home = home;
     this.origin = origin;
     this.ticket = "ticket" in origin ? origin.ticket : null;
+    this.places = new ScopePlaces(this, "ticket" in origin ? progressIn(origin.call) : origin.admission);
   }
 
   get transactionId(): string {
@@ -164,6 +170,14 @@ export class RunningScope implements TransactionScope {
     return (await this.track(this.partOf(pool))).borrow();
   }
 
+  nextCall(): CallProgress {
+    return this.places.nextCall();
+  }
+
+  noteOverload(): void {
+    if ("admission" in this.origin) this.origin.admission.hasMetOverload = true;
+  }
+
   async transaction(client = this.home.options.client): Promise<ScopeTransaction> {
     const { origin } = this;
     if ("transaction" in origin) return origin.transaction;
@@ -210,7 +224,7 @@ export class RunningScope implements TransactionScope {
   private partOf(pool: EnlistedPool): Promise<PoolPart> {
     let part = this.parts.get(pool);
     if (part === undefined) {
-      part = outside(() => pool.openRoute(this)).then(
+      part = outside(() => this.places.enter(pool).then(() => pool.openRoute(this))).then(
         (route) => new PoolPart(this, route, pool.options),
         (thrown: unknown) => Promise.reject(this.fail(thrown)),
       );
@@ -254,6 +268,7 @@ export class RunningScope implements TransactionScope {
       warnOnce("NEMCON_WROTE_NOTHING", UNUSED);
     // The first part comes last, so that the ticket is not served unless all others are prepared.
     for (const part of [...this.parts.values()].toReversed()) await part.then((each) => each.end()).catch(fail);
+    this.places.free();
     for (const end of this.endings.toReversed()) await end();
     this.failureListeners.clear();
     this.prepared.resolve(this.failure === null);

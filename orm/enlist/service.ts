@@ -5,12 +5,12 @@ import { checkFunction } from "../../runtime/errors/index.ts";
 import { ticketIn, type TicketHeader } from "../join.ts";
 import { afterDecision, type AfterDecision } from "./after-decision.ts";
 import { watchClientTransact } from "./client-transact.ts";
-import { awaitedWithin, currentContext, currentScope, outside, unjoined } from "./context.ts";
-import { decisionAtCoordinator } from "./decision.ts";
+import { awaitedWithin, currentContext, currentScope, unjoined } from "./context.ts";
+import { gateMetrics } from "./gate/metrics.ts";
 import { middlewareOf, type ServiceMiddleware } from "./middleware.ts";
-import { invalid } from "./options.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
 import { RunningScope } from "./scope.ts";
+import { transact } from "./transact.ts";
 import { drain } from "./waiting-work.ts";
 
 export interface EnlistedService {
@@ -23,7 +23,11 @@ export interface EnlistedService {
    * @throws what `work` throws; NemconError TICKET_REFUSED; the cause if a statement can't join
    */
   readonly join: <T>(ticket: TicketHeader, work: () => T | PromiseLike<T>) => Promise<T>;
-  /** As `client.transact`, with the pool's statements and the calls to `services` in the transaction. */
+  /**
+   * As `client.transact`, with the pool's statements and the calls to `services` in the transaction.
+   *
+   * @throws NemconError OVERLOADED if the pool has no room for it in time
+   */
   readonly transact: <T>(
     work: (transaction: Transaction) => T | PromiseLike<T>,
     options?: TransactOptions,
@@ -36,7 +40,6 @@ export interface EnlistedService {
   readonly outside: <T>(work: () => T | PromiseLike<T>) => Promise<T>;
 }
 
-/** What `enlist` returns. Programs may implement `EnlistedService` themselves, so further members belong here. */
 export interface FullService extends EnlistedService {
   /**
    * Runs `work` once, outside the running transaction, when this service's database has applied the decision. It also
@@ -51,7 +54,13 @@ export interface FullService extends EnlistedService {
   readonly drain: () => Promise<void>;
 }
 
-export function serviceOf(pool: EnlistedPool): FullService {
+/** What `enlist` returns. Programs may implement the two types above, so those gain no members. */
+export interface MeteredService extends FullService {
+  /** The service's queue, waits and reruns, in Prometheus's text format (docs/use/load.md#metrics). */
+  readonly metrics: () => string;
+}
+
+export function serviceOf(pool: EnlistedPool): MeteredService {
   watchClientTransact();
   return {
     middleware: middlewareOf(pool),
@@ -66,6 +75,7 @@ export function serviceOf(pool: EnlistedPool): FullService {
     transactionId: () => currentScope()?.transactionId ?? null,
     setRollbackOnly: () => currentScope()?.setRollbackOnly(),
     drain: () => drain(pool),
+    metrics: () => gateMetrics(pool.gate),
   };
 }
 
@@ -79,43 +89,4 @@ async function join<T>(pool: EnlistedPool, header: TicketHeader, work: () => T |
   const outer = currentScope();
   if (outer?.ticket !== ticket || outer.isClosed) return new RunningScope(pool, { ticket }).run(work);
   return awaitedWithin(outer, work).catch((thrown: unknown) => Promise.reject(outer.fail(thrown)));
-}
-
-async function transact<T>(
-  pool: EnlistedPool,
-  work: (transaction: Transaction) => T | PromiseLike<T>,
-  options: TransactOptions | undefined,
-): Promise<Transacted<T>> {
-  checkFunction(work, "The transaction's callback");
-  const { client, participant } = pool.options;
-  if (client === undefined || participant === undefined)
-    throw invalid('transact needs two options: enlist(pool, { client: connect(), participant: "name" }).');
-  const outer = currentScope();
-  if (outer?.isClosed === false)
-    throw outer.refuse(
-      "transact is refused within a transaction, since it would commit alone. Call its work directly.",
-    );
-  await outer?.afterCommit();
-  // An attempt must learn of its abort when the next one begins, which may need a lock that the former still holds.
-  let latest = Promise.withResolvers<"retried" | Transacted<T> | null>();
-  const attempt = (transaction: Transaction): Promise<T> => {
-    latest.resolve("retried");
-    latest = Promise.withResolvers();
-    const { promise: ending } = latest;
-    const hasCommitted = async (): Promise<boolean> => {
-      const ended = await ending;
-      if (ended === "retried") return false;
-      if (ended === null || ended.kind === "unknown") return decisionAtCoordinator(client, transaction.id);
-      return ended.kind === "committed" && ended.transaction === transaction.id;
-    };
-    const scope = new RunningScope(pool, { transaction, timeoutMs: options?.timeoutMs, hasCommitted });
-    return scope.run(() => work(transaction));
-  };
-  let outcome: Transacted<T> | null = null;
-  try {
-    outcome = await outside(() => client.transact(attempt, options));
-    return outcome;
-  } finally {
-    latest.resolve(outcome);
-  }
 }

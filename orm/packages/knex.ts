@@ -45,3 +45,12 @@ export function hasOwnPool(client: KnexClient): boolean {
 export function markDisposed(connection: object): object {
   return Object.assign(connection, { __knex__disposed: "it has failed" });
 }
+
+/** The size of tarn's pool, or of the driver's pool that Knex was given. */
+export function knexLimitOf(client: KnexClient): unknown {
+  return (
+    memberAt(client, "pool.max") ??
+    memberAt(client, "config.connectionPool.options.max") ??
+    memberAt(client, "config.connectionPool.config.connectionLimit")
+  );
+}

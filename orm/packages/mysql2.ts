@@ -63,3 +63,7 @@ export function checkMysqlConnection(connection: object): void {
 export function connectionLike<Connection extends object>(sample: Connection, config: unknown): Connection {
   return Reflect.construct(sample.constructor, "_pool" in sample ? [null, { config }] : [{ config }]) as Connection;
 }
+
+export function mysqlLimitOf(pool: MysqlPool): unknown {
+  return memberAt(pool, "config.connectionLimit");
+}

@@ -9,7 +9,7 @@ import { checkMembers } from "./members.ts";
 
 export interface PgPool extends EventEmitter {
   readonly ending: boolean;
-  readonly options: object;
+  readonly options: { readonly max: number | string };
   readonly Client: new (options: object) => { connect(): Promise<unknown> };
   connect(borrower?: (error: unknown, connection?: object, release?: unknown) => void): Promise<object> | undefined;
   end(): unknown;

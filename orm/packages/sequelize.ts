@@ -65,3 +65,7 @@ export function isFinished(transaction: unknown): boolean {
 export function parentOf(transaction: unknown): unknown {
   return memberAt(transaction, "parent");
 }
+
+export function sequelizeLimitOf(manager: SequelizeManager): unknown {
+  return memberAt(manager, "config.pool.max");
+}

@@ -21,12 +21,16 @@ export class FailedCall extends Error {
   }
 
   override readonly name = "FailedCall";
+  /** Whether the callee has refused the call for its load. */
+  isOverloaded = false;
 
   /** @param header the response's Nemcon-Failure */
   static answered(call: string, status: number, header: unknown, cause?: unknown): FailedCall {
     const said = typeof header === "string" ? header.slice(0, HEADER_LENGTH).replaceAll(/[^ -~]/g, "?") : "";
     const text = `${call} answered ${status}${said === "" ? "." : `: ${said}`}`;
-    return new FailedCall(reportsConflict(said) ? `CONFLICT ${text}` : text, { cause });
+    const failure = new FailedCall(reportsConflict(said) ? `CONFLICT ${text}` : text, { cause });
+    failure.isOverloaded = said.startsWith("OVERLOADED ");
+    return failure;
   }
 
   static unanswered(call: string, cause: unknown): FailedCall {

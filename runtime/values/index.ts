@@ -32,4 +32,5 @@ export {
   writeValue,
 } from "./packed.ts";
 export { isOfPool, POOL } from "./pool.ts";
-export { announced, transactChannel, type TransactRun } from "./transact-channel.ts";
+export * from "./transact-channel.ts";
+export * from "./call-header.ts";

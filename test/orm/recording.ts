@@ -1,6 +1,7 @@
 /** A pool whose route notes what it is asked to do, for the rules that hold on every route. */
 
 import { expect } from "vitest";
+import { Gate } from "../../orm/enlist/gate/gate.ts";
 import type { EnlistOptions } from "../../orm/enlist/options.ts";
 import type { DriverStatement, Loan, PartRoute } from "../../orm/enlist/ports.ts";
 import type { EnlistedPool } from "../../orm/enlist/scope-ports.ts";
@@ -27,6 +28,7 @@ export function recordingPool(options: EnlistOptions = {}, own: Partial<PartRout
     (how: string) =>
     async ({ text }: DriverStatement) => (await note(`${how} ${text}`), text);
   const pool: EnlistedPool = {
+    gate: new Gate(options),
     options,
     openRoute: async (scope) => ({
       isolation: "repeatable read",

@@ -2,6 +2,7 @@
 
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { isStronger, levelComment, type IsolationName } from "../../../runtime/sql/index.ts";
+import { Gate } from "../gate/gate.ts";
 import { invalid } from "../options.ts";
 import type { Lender, PartRoute } from "../ports.ts";
 import type { TransactionScope } from "../scope-ports.ts";
@@ -19,13 +20,22 @@ export interface PoolSample {
   routeOver(session: BranchSession, level: BranchLevel): Promise<PartRoute>;
 }
 
+/** The default of a participant's setting `connections`. */
+const PARTICIPANT_CONNECTIONS = 16;
+
 export class ComparedPool implements BranchPool {
   readonly options: BranchOptions;
+  readonly gate: Gate;
   private readonly lender: Lender;
   private readonly sampleOf: (connection: object) => Promise<PoolSample>;
   private sample: Promise<PoolSample> | null = null;
 
   constructor(lender: Lender, options: BranchOptions, sampleOf: (connection: object) => Promise<PoolSample>) {
+    // The connections are the participant's, and all parts of a transaction share one.
+    this.gate = new Gate(options, () => ({
+      connections: Number.POSITIVE_INFINITY,
+      places: Math.max(lender.size(), PARTICIPANT_CONNECTIONS) - 1,
+    }));
     this.lender = lender;
     this.options = options;
     this.sampleOf = sampleOf;

@@ -1,7 +1,7 @@
 /** Tickets for calls by the global `fetch`. It follows a service's redirects itself, since a ticket serves one request. */
 
 import { subscribe } from "node:diagnostics_channel";
-import { describeCall, FailedCall, FAILURE_HEADER, TICKET_HEADER } from "../../../runtime/values/index.ts";
+import { CALL_HEADER, describeCall, FailedCall, FAILURE_HEADER, TICKET_HEADER } from "../../../runtime/values/index.ts";
 import { outside } from "../context.ts";
 import { warnOfBatch } from "./batches.ts";
 import { isFailedCall, type Callee, type Callees, type CurrentCallees } from "./ports.ts";
@@ -76,9 +76,10 @@ async function sendWithTicket(
   answer.promise.catch(() => undefined);
   let hasResponse = false;
   await callee
-    .call(async (ticket) => {
+    .call(async (ticket, progress) => {
       if (ticket === null) request.headers.delete(TICKET_HEADER);
       else request.headers.set(TICKET_HEADER, ticket);
+      if (progress !== undefined) request.headers.set(CALL_HEADER, progress);
       const response = await send().catch((error: unknown) => {
         answer.reject(error);
         throw FailedCall.unanswered(call, error);

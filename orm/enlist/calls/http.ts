@@ -5,7 +5,7 @@
 
 import { subscribe } from "node:diagnostics_channel";
 import { Agent, type ClientRequest, type RequestOptions } from "node:http";
-import { describeCall, TICKET_HEADER } from "../../../runtime/values/index.ts";
+import { CALL_HEADER, describeCall, TICKET_HEADER } from "../../../runtime/values/index.ts";
 import { warnOfBatch } from "./batches.ts";
 import { HttpAnswer } from "./http-answer.ts";
 import type { Callee, CurrentCallees } from "./ports.ts";
@@ -46,9 +46,10 @@ function carryTicket(request: ClientRequest, url: URL, callee: Callee): void {
   const start = (release: () => void, firstChunk: unknown): void => {
     if (request.destroyed || callee.isInvited(request.getHeader(TICKET_HEADER))) return release();
     warnOfBatch(url, firstChunk);
-    const send = (ticket: string | null): Promise<void> => {
+    const send = (ticket: string | null, progress?: string): Promise<void> => {
       if (ticket === null) request.removeHeader(TICKET_HEADER);
       else request.setHeader(TICKET_HEADER, ticket);
+      if (progress !== undefined) request.setHeader(CALL_HEADER, progress);
       release();
       return answer.succeeded;
     };

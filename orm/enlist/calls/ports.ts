@@ -8,9 +8,10 @@ export interface Callee {
    * Runs `send` with a new ticket, or with none if the transaction has committed already. If `send` throws, the
    * transaction aborts.
    *
+   * @param send also gets the value of the header Nemcon-Call
    * @throws if `send` throws or outlasts the deadline, or if there is no ticket for it
    */
-  call(send: (ticket: string | null) => Promise<void>): Promise<void>;
+  call(send: (ticket: string | null, progress?: string) => Promise<void>): Promise<void>;
   /** Fails the scope, unless it has closed, since a call can't carry a ticket. @returns the error */
   refuse(why: string): Error;
 }

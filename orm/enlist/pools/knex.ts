@@ -1,9 +1,9 @@
 /** Knex. Stand-ins are lent by its pool, below the client's methods, so that a framework's wrappers of those still run. */
 
-import { hasOwnPool, markDisposed, type KnexClient, type KnexPool } from "../../packages/knex.ts";
+import { knexLimitOf, hasOwnPool, markDisposed, type KnexClient, type KnexPool } from "../../packages/knex.ts";
 import { currentScope, unjoined } from "../context.ts";
 import type { Lending } from "./lending.ts";
-import type { FoundPool } from "./ports.ts";
+import { sizeOf, type FoundPool } from "./ports.ts";
 
 export function ofKnex(client: KnexClient): FoundPool {
   const acquire = client.acquireConnection.bind(client);
@@ -11,6 +11,7 @@ export function ofKnex(client: KnexClient): FoundPool {
   return {
     owner: client,
     dialect: client.driverName,
+    size: () => sizeOf(knexLimitOf(client)),
     take: () => unjoined(acquire),
     give: (connection, isBroken) => void release(isBroken ? markDisposed(connection) : connection),
     isEnded: () => client.pool === undefined,

@@ -1,9 +1,9 @@
 /** The pool of mysql2. */
 
-import { isMysql2, type MysqlBorrower, type MysqlPool } from "../../packages/mysql2.ts";
+import { mysqlLimitOf, isMysql2, type MysqlBorrower, type MysqlPool } from "../../packages/mysql2.ts";
 import { announcing, inThisContext, refuseWrapped, type LentConnection } from "./driver-pools.ts";
 import type { Lending } from "./lending.ts";
-import type { FoundPool } from "./ports.ts";
+import { sizeOf, type FoundPool } from "./ports.ts";
 
 interface Pooled extends LentConnection {
   destroy(): void;
@@ -22,6 +22,7 @@ export function ofMysql(pool: MysqlPool): FoundPool {
   return {
     owner: pool,
     dialect: isMysql2(pool) ? "mysql2" : "mysql",
+    size: () => sizeOf(mysqlLimitOf(pool)),
     take,
     give: (connection, isBroken) => (connection as Pooled)[isBroken ? "destroy" : "release"](),
     intercept: (lending) => {

@@ -2,7 +2,7 @@
 
 import type { PgPool } from "../../packages/pg.ts";
 import { announcing, beforeRelease, inThisContext, refuseWrapped, type LentConnection } from "./driver-pools.ts";
-import type { FoundPool } from "./ports.ts";
+import { sizeOf, type FoundPool } from "./ports.ts";
 
 export function ofPg(pool: PgPool): FoundPool {
   const connect = pool.connect.bind(pool);
@@ -10,6 +10,7 @@ export function ofPg(pool: PgPool): FoundPool {
   return {
     owner: pool,
     dialect: "pg",
+    size: () => sizeOf(pool.options.max),
     take,
     give: (connection, isBroken) => (connection as LentConnection).release(isBroken),
     isEnded: () => pool.ending,

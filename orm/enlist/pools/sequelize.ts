@@ -6,6 +6,7 @@
 import { factsOf, postgres } from "../../../runtime/sql/index.ts";
 import { insertInSavepoints } from "../../find-or-create.ts";
 import {
+  sequelizeLimitOf,
   prependsSearchPath,
   WITHOUT_SEARCH_PATH,
   type SequelizeManager,
@@ -13,7 +14,7 @@ import {
 } from "../../packages/sequelize.ts";
 import { currentScope, unjoined } from "../context.ts";
 import type { Lending } from "./lending.ts";
-import type { FoundPool } from "./ports.ts";
+import { sizeOf, type FoundPool } from "./ports.ts";
 
 interface Queryable {
   query(sql: unknown, options?: object): unknown;
@@ -31,6 +32,7 @@ export function ofSequelize(sequelize: object, manager: SequelizeManager): Found
   return {
     owner: manager,
     dialect: DRIVERS[dialectName] ?? dialectName,
+    size: () => sizeOf(sequelizeLimitOf(manager)),
     take: () => unjoined(() => acquire({ type: "write" })),
     give: (connection, isBroken) =>
       void Promise.resolve((isBroken ? destroy : release)(connection)).catch(() => undefined),

@@ -9,7 +9,7 @@ interface ExtraConnection extends PgConnection {
   end(): Promise<void>;
 }
 
-export interface DecisionLender extends Lender {
+export interface DecisionLender extends Pick<Lender, "take" | "give"> {
   /** Whether the service has closed the pool. */
   isEnded?(): boolean;
   /** Opens a connection with the pool's settings, which does not count towards the pool's size. */

@@ -3,6 +3,7 @@
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { propertyOf } from "../../endings.ts";
 import { JOINED, OtherParts, unseenChanges, type TextQuery } from "../../other-parts.ts";
+import { EXHAUSTED_MS, Gate } from "../gate/gate.ts";
 import { invalid, type EnlistOptions, type IsolationName } from "../options.ts";
 import type { Lender, PartRoute } from "../ports.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
@@ -14,17 +15,19 @@ import { pipelined, type PipelinedStatement } from "./pipeline.ts";
 import { failureOfJoin } from "./refused-ticket.ts";
 
 const LEVEL = "current_setting('transaction_isolation')";
-/** How long a request waits for a connection while no joined request gets one, in milliseconds. */
-const EXHAUSTED_MS = 3_000;
 
 export class OwnConnections implements EnlistedPool {
   readonly options: EnlistOptions;
+  readonly gate: Gate;
   private readonly lender: Lender;
   private readonly catalog = new EndOfTransactionCache();
   private readonly decisions: PgDecisions;
   private taken = 0;
 
   constructor(lender: Lender, options: EnlistOptions) {
+    if ((options.connections ?? 0) > lender.size())
+      throw invalid(`The option connections is ${options.connections}, and the pool has only ${lender.size()}.`);
+    this.gate = new Gate(options, () => ({ connections: lender.size(), places: lender.size() - 1 }));
     this.lender = lender;
     this.options = options;
     this.decisions = new PgDecisions(lender);
@@ -74,7 +77,7 @@ export class OwnConnections implements EnlistedPool {
     }
   }
 
-  /** A scope keeps its connection during its calls, so requests that call their own service can use up the pool. */
+  /** A place at the gate is no connection yet: requests without a ticket may hold all of them. */
   private async take(scope: TransactionScope): Promise<PgConnection> {
     const { waitMs = EXHAUSTED_MS } = this.options;
     const [taking, givenUp] = [this.lender.take(), Promise.withResolvers<never>()];

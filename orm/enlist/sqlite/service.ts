@@ -9,14 +9,15 @@ import { currentContext } from "../context.ts";
 import { checkOptions, invalid } from "../options.ts";
 import type { PartRoute } from "../ports.ts";
 import type { TransactionScope } from "../scope-ports.ts";
-import { serviceOf, type EnlistedService, type FullService } from "../service.ts";
+import { Gate } from "../gate/gate.ts";
+import { serviceOf, type EnlistedService, type MeteredService } from "../service.ts";
 import { refusesWrites } from "../strict.ts";
 import { holdShutdown } from "../waiting-work.ts";
 import { sqliteStatement, type SqliteResult } from "./statement.ts";
 import { UnjoinedWork } from "./unjoined.ts";
 import { rowsOf, withIntegers } from "./values.ts";
 
-export interface SqliteService extends FullService {
+export interface SqliteService extends MeteredService {
   /** For a service without an ORM: runs one statement in the transaction of the running request. @returns its rows */
   readonly query: (sql: string, parameters?: readonly Parameter[]) => Promise<Record<string, Value>[]>;
 }
@@ -40,7 +41,7 @@ const LENDER = Symbol.for("nemcon.sqlite");
 export function enlistSqlite(given: BranchOptions): SqliteService {
   checkOptions({ ...given });
   const options = branchOptions({ ...given });
-  const pool: BranchPool = { options, openRoute: (scope) => openRoute(scope, pool) };
+  const pool: BranchPool = { options, gate: new Gate(options), openRoute: (scope) => openRoute(scope, pool) };
   carryOnTo(options);
   const unjoined = new UnjoinedWork(options);
   const lender: SqliteLender = async () => {

@@ -78,6 +78,9 @@ const LOOK = `
     ${OBJECTS.map(({ found }) => `EXISTS (${found})`).join()}
   FROM (SELECT) one LEFT JOIN pg_catalog.pg_namespace space ON nspname = 'nemcon'`;
 
+/** A pool's own setting can't be seen from here, so this is advice and no warning. */
+const LOCK_TIMEOUT = "Give their pools a lock_timeout, since rows stay locked in an outage (docs/use/load.md)";
+
 export interface TicketSchema {
   readonly finding: Finding;
   /** The statements that create what is missing, if the role may run them. */
@@ -121,5 +124,5 @@ export async function ticketSchemaOf(run: RunStatements): Promise<TicketSchema> 
       ? `services join by nemcon.join, as the role ${role}`
       : `the participant creates ${absent.length === OBJECTS.length ? "nemcon.join" : names} at its start; services join as the role ${role}`;
   const missing = absent.flatMap(({ create }) => create);
-  return { finding: { name: "tickets", verdict: "ok", detail }, missing, isOutdated };
+  return { finding: { name: "tickets", verdict: "ok", detail: `${detail}. ${LOCK_TIMEOUT}` }, missing, isOutdated };
 }

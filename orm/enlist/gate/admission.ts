@@ -1,0 +1,61 @@
+/** One call of `service.transact` at its gate: it waits there before it begins, without a ticket or a lock. */
+
+import type { Transacted } from "../../../client/index.ts";
+import { NemconError } from "../../../runtime/errors/index.ts";
+import type { TransactDeadline } from "../../../runtime/values/index.ts";
+import type { Gate, Place } from "./gate.ts";
+
+/** A transaction that fails with less than this share of its time left has failed for lack of time. */
+const LATE_SHARE = 0.1;
+
+export class TransactAdmission {
+  /** Whether a callee has refused a call as OVERLOADED. */
+  hasMetOverload = false;
+  private readonly gate: Gate;
+  /** null: it has not been admitted. */
+  private deadline: TransactDeadline | null = null;
+  private place: Place | null = null;
+  private runs = 0;
+
+  constructor(gate: Gate) {
+    this.gate = gate;
+  }
+
+  get leftMs(): number {
+    return this.deadline?.leftMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** @throws NemconError OVERLOADED; the reason of the deadline's signal */
+  async enter(deadline: TransactDeadline): Promise<void> {
+    const { signal, leftMs } = deadline;
+    const onCancel = (listener: (reason: unknown) => void): (() => void) => {
+      const cancel = (): void => listener(signal?.reason);
+      signal?.addEventListener("abort", cancel);
+      return () => signal?.removeEventListener("abort", cancel);
+    };
+    this.place = await this.gate.enter({ kind: "begin", step: 0, leftMs, transaction: null, onCancel });
+    this.deadline = deadline;
+  }
+
+  /** Work that begins with anything but a statement may not need a connection for a long time, so its place is freed. */
+  noteRun(): void {
+    this.runs += 1;
+    if (this.runs > 1) this.gate.counts.reruns += 1;
+    else setImmediate(() => this.takePlace()?.free());
+  }
+
+  /** @returns the place with which it was admitted; null: that is taken or free */
+  takePlace(): Place | null {
+    const { place } = this;
+    this.place = null;
+    return place;
+  }
+
+  noteEnd(kind: Transacted<unknown>["kind"] | "threw", thrown?: unknown): void {
+    if (this.deadline === null) return;
+    this.takePlace()?.free();
+    this.gate.counts.outcomes[kind === "forgotten" ? "unknown" : kind] += 1;
+    const isLate = this.leftMs < this.deadline.timeoutMs * LATE_SHARE;
+    this.gate.noteEnd(kind !== "committed" && (isLate || this.hasMetOverload || NemconError.is(thrown, "OVERLOADED")));
+  }
+}

@@ -1,0 +1,203 @@
+/**
+ * Shares a pool among transactions (docs/use/load.md). A part keeps its connection while it calls other services and
+ * waits for locks, so work needs a place here before it may take one:
+ *
+ * - There is one place fewer than the pool has connections, which leaves one to requests without a ticket.
+ * - A free place goes to the step that has the fewest. Later steps can't starve then, and earlier ones wait for them.
+ * - Work for which all holders may be waiting gets the last connection too.
+ */
+
+import { NemconError } from "../../../runtime/errors/index.ts";
+import type { CallProgress } from "../../../runtime/values/index.ts";
+import type { EnlistOptions } from "../options.ts";
+import { GateCounts } from "./metrics.ts";
+import { GateQueue, type Queued } from "./queue.ts";
+import { RunningLimit } from "./running-limit.ts";
+
+export interface Applicant extends CallProgress {
+  /** begin: `transact` has not begun it. own: the work of `transact` needs its connection now. call: a joined request. */
+  readonly kind: "begin" | "own" | "call";
+  /** null: it has not begun. */
+  readonly transaction: string | null;
+  /** Calls the listener if the work is given up. @returns what removes the listener */
+  readonly onCancel: (listener: (reason: unknown) => void) => () => void;
+}
+
+export interface Place {
+  /** May be called again. */
+  free(): void;
+}
+
+interface Waiter extends Queued {
+  readonly applicant: Applicant;
+  admit(): void;
+}
+
+export interface GateSize {
+  /** The connections that exist. */
+  readonly connections: number;
+  /** How many of them transactions may hold, unless the option `connections` says otherwise. */
+  readonly places: number;
+}
+
+/** How long begun work waits while nobody gets a place, in milliseconds. */
+export const EXHAUSTED_MS = 3_000;
+/** A call that has waited for so long behind the service's own transactions may have been in a deadlock with them. */
+const CROWDED_MS = 100;
+/** For so long after such a wait, half of the places are left to calls. */
+const HALVED_MS = 10_000;
+const REMEMBERED_TRANSACTIONS = 1_024;
+const UNLIMITED: GateSize = { connections: Number.POSITIVE_INFINITY, places: Number.POSITIVE_INFINITY };
+
+export class Gate {
+  readonly counts = new GateCounts();
+  readonly transactions = new RunningLimit();
+  /** How many places are taken. */
+  taken = 0;
+  private readonly options: Pick<EnlistOptions, "connections" | "waitMs">;
+  private readonly size: () => GateSize;
+  /** The taken places, by step. */
+  private readonly takenAt = new Map<number, number>();
+  private readonly queues = new Map<string, GateQueue<Waiter>>();
+  /** The latest transactions that have had a place. Their prepared parts may hold the locks for which others wait. */
+  private readonly served = new Set<string | null>();
+  private admitted = 0;
+  private halvedUntilMs = 0;
+  /** The usual share of its time that work spends in its place. */
+  private usedShare = 0;
+
+  constructor(options: Gate["options"], size: () => GateSize = () => UNLIMITED) {
+    this.options = options;
+    this.size = size;
+  }
+
+  get places(): number {
+    return Math.max(1, this.options.connections ?? this.size().places);
+  }
+
+  /** After a `begin`, the end of the transaction has to be reported by `noteEnd`. @throws NemconError OVERLOADED */
+  async enter(applicant: Applicant): Promise<Place> {
+    const { kind, step, leftMs, transaction } = applicant;
+    const name = `${kind} ${step} ${this.served.has(transaction)}`;
+    const queue = this.queues.get(name) ?? new GateQueue<Waiter>();
+    this.queues.set(name, queue);
+    if (queue.length === 0 && this.hasRoomFor(applicant)) return this.place(applicant, 0);
+    const neededShare = Math.min(7 / 8, Math.max(1 / 4, this.usedShare * 1.25));
+    const queued = { sinceMs: performance.now(), patienceMs: leftMs * (1 - neededShare) };
+    if (queue.isTooLongFor(queued)) throw this.refusal(applicant, "More work waits than it can finish in time.");
+    return this.wait(applicant, queue, queued);
+  }
+
+  noteEnd(hasFailedForLoad: boolean): void {
+    this.transactions.noteEnd(performance.now(), hasFailedForLoad);
+    this.admitWaiters();
+  }
+
+  private wait(applicant: Applicant, queue: GateQueue<Waiter>, queued: Queued): Promise<Place> {
+    const { promise, resolve, reject } = Promise.withResolvers<Place>();
+    const { kind } = applicant;
+    const stops: (() => void)[] = [];
+    const leave = (isAdmitted: boolean): number => {
+      for (const stop of stops) stop();
+      queue.remove(waiter, isAdmitted);
+      this.counts.waiting[kind] -= 1;
+      const waitedMs = performance.now() - queued.sinceMs;
+      if (kind === "call" && waitedMs > CROWDED_MS && this.isHalfOwn)
+        this.halvedUntilMs = performance.now() + HALVED_MS;
+      return waitedMs;
+    };
+    const giveUp = (reason: unknown): void => {
+      leave(false);
+      reject(reason);
+      this.admitWaiters();
+    };
+    const waiter: Waiter = { ...queued, applicant, admit: () => resolve(this.place(applicant, leave(true))) };
+    queue.add(waiter);
+    this.counts.waiting[kind] += 1;
+    stops.push(this.limitWait(waiter, (why) => giveUp(this.refusal(applicant, why))));
+    stops.push(applicant.onCancel(giveUp));
+    return promise;
+  }
+
+  /** @returns what stops the timers */
+  private limitWait({ applicant, patienceMs }: Waiter, refuse: (why: string) => void): () => void {
+    const { waitMs = applicant.kind === "begin" ? null : EXHAUSTED_MS } = this.options;
+    const onLate = (): void => refuse(`After a wait of ${Math.round(patienceMs)} ms, too little time is left.`);
+    const late = Number.isFinite(patienceMs) ? setTimeout(onLate, patienceMs) : undefined;
+    let seen = this.admitted;
+    const checkProgress = (): void => {
+      if (seen === this.admitted) refuse(`Its pool has had no free connection for ${waitMs} ms (option waitMs).`);
+      seen = this.admitted;
+    };
+    const stuck = waitMs === null ? undefined : setInterval(checkProgress, waitMs);
+    return () => {
+      clearTimeout(late);
+      clearInterval(stuck);
+    };
+  }
+
+  private get isHalfOwn(): boolean {
+    return (this.takenAt.get(0) ?? 0) >= Math.max(1, Math.floor(this.places / 2));
+  }
+
+  private hasRoomFor({ kind, step, transaction }: Applicant): boolean {
+    if (kind === "begin" && (this.counts.waiting.own > 0 || !this.transactions.hasRoom)) return false;
+    if (step === 0 && this.isHalfOwn && performance.now() < this.halvedUntilMs) return false;
+    if (this.taken < this.places) return true;
+    if (this.taken >= this.size().connections) return false;
+    return this.served.has(transaction) || this.takenAt.keys().every((other) => other < step);
+  }
+
+  private admitWaiters(): void {
+    const stepOf = ({ applicant }: Waiter): number => applicant.step;
+    const shareOf = (waiter: Waiter): number => this.takenAt.get(stepOf(waiter)) ?? 0;
+    for (;;) {
+      const nowMs = performance.now();
+      const [next] = [...this.queues.values()]
+        .flatMap((queue) => queue.next(nowMs) ?? [])
+        .filter(({ applicant }) => this.hasRoomFor(applicant))
+        .toSorted((a, b) => shareOf(a) - shareOf(b) || a.sinceMs - b.sinceMs);
+      if (next === undefined) return;
+      next.admit();
+    }
+  }
+
+  private place({ kind, step, leftMs, transaction }: Applicant, waitedMs: number): Place {
+    const sinceMs = performance.now();
+    this.admitted += 1;
+    this.counts.waits[kind].add(waitedMs);
+    this.count(step, 1);
+    if (kind === "begin") this.transactions.noteBegin(sinceMs);
+    if (transaction !== null) this.remember(transaction);
+    let isFree = false;
+    const free = (): void => {
+      if (isFree) return;
+      isFree = true;
+      this.usedShare += (Math.min(1, (performance.now() - sinceMs) / (leftMs + 1)) - this.usedShare) / 16;
+      this.count(step, -1);
+      this.admitWaiters();
+    };
+    return { free };
+  }
+
+  private count(step: number, change: 1 | -1): void {
+    const taken = (this.takenAt.get(step) ?? 0) + change;
+    if (taken === 0) this.takenAt.delete(step);
+    else this.takenAt.set(step, taken);
+    this.taken += change;
+  }
+
+  private remember(transaction: string): void {
+    const [oldest = null] = this.served.add(transaction);
+    if (this.served.size > REMEMBERED_TRANSACTIONS) this.served.delete(oldest);
+  }
+
+  private refusal({ kind }: Applicant, why: string): NemconError {
+    this.counts.refused[kind] += 1;
+    const state = kind === "begin" ? "Nothing was begun" : "A joined request keeps its connection until it answers";
+    return new NemconError(
+      "OVERLOADED",
+      `The service is overloaded. ${why} ${state}. Try again later, or enlarge the pool (docs/use/load.md).`,
+    );
+  }
+}

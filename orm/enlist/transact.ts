@@ -1,0 +1,56 @@
+/** `service.transact`: waits at the gate, and runs each attempt in a scope of its own. */
+
+import type { Transacted, Transaction, TransactOptions } from "../../client/index.ts";
+import { checkFunction } from "../../runtime/errors/index.ts";
+import { withAdmission } from "../../runtime/values/index.ts";
+import { currentScope, outside } from "./context.ts";
+import { decisionAtCoordinator } from "./decision.ts";
+import { TransactAdmission } from "./gate/admission.ts";
+import { invalid } from "./options.ts";
+import type { EnlistedPool } from "./scope-ports.ts";
+import { RunningScope } from "./scope.ts";
+
+export async function transact<T>(
+  pool: EnlistedPool,
+  work: (transaction: Transaction) => T | PromiseLike<T>,
+  options: TransactOptions | undefined,
+): Promise<Transacted<T>> {
+  checkFunction(work, "The transaction's callback");
+  const { client, participant } = pool.options;
+  if (client === undefined || participant === undefined)
+    throw invalid('transact needs two options: enlist(pool, { client: connect(), participant: "name" }).');
+  const outer = currentScope();
+  if (outer?.isClosed === false)
+    throw outer.refuse(
+      "transact is refused within a transaction, since it would commit alone. Call its work directly.",
+    );
+  await outer?.afterCommit();
+  const admission = new TransactAdmission(pool.gate);
+  // An attempt must learn of its abort when the next one begins, which may need a lock that the former still holds.
+  let latest = Promise.withResolvers<"retried" | Transacted<T> | null>();
+  const attempt = (transaction: Transaction): Promise<T> => {
+    admission.noteRun();
+    latest.resolve("retried");
+    latest = Promise.withResolvers();
+    const { promise: ending } = latest;
+    const hasCommitted = async (): Promise<boolean> => {
+      const ended = await ending;
+      if (ended === "retried") return false;
+      if (ended === null || ended.kind === "unknown") return decisionAtCoordinator(client, transaction.id);
+      return ended.kind === "committed" && ended.transaction === transaction.id;
+    };
+    const scope = new RunningScope(pool, { transaction, timeoutMs: options?.timeoutMs, hasCommitted, admission });
+    return scope.run(() => work(transaction));
+  };
+  let outcome: Transacted<T> | null = null;
+  try {
+    outcome = await outside(() => client.transact(attempt, withAdmission(options, admission)));
+    admission.noteEnd(outcome.kind);
+    return outcome;
+  } catch (thrown) {
+    admission.noteEnd("threw", thrown);
+    throw thrown;
+  } finally {
+    latest.resolve(outcome);
+  }
+}

@@ -1,0 +1,26 @@
+/** The header beside a ticket, by which a busy callee orders its queue (docs/use/load.md). No outcome relies on it. */
+
+export const CALL_HEADER = "Nemcon-Call";
+
+export interface CallProgress {
+  /** How far the transaction has got: 1 for its first call, and one more for each later or nested call. */
+  readonly step: number;
+  /** The time after which the caller gives up; Infinity: it is not known. */
+  readonly leftMs: number;
+}
+
+/** Each step gets a share of a callee's pool, so their number is limited. */
+const LAST_STEP = 16;
+const LONGEST_MS = 999_999_999;
+
+export function callHeader({ step, leftMs }: CallProgress): string {
+  return leftMs > LONGEST_MS ? `step=${step}` : `step=${step}, left-ms=${Math.ceil(leftMs)}`;
+}
+
+/** A missing or malformed field has its default, and unknown fields are left to later releases. */
+export function progressIn(header: unknown): CallProgress {
+  const text = typeof header === "string" ? header : "";
+  const step = /(?:^|, *)step=([1-9]\d{0,8})(?:,|$)/.exec(text)?.[1] ?? 1;
+  const leftMs = /(?:^|, *)left-ms=(\d{1,9})(?:,|$)/.exec(text)?.[1] ?? Number.POSITIVE_INFINITY;
+  return { step: Math.min(Number(step), LAST_STEP), leftMs: Number(leftMs) };
+}
