@@ -50,6 +50,7 @@ import { Queries } from "./transactions/queries.ts";
 import { RecentTransactions } from "./transactions/recent.ts";
 import { ClientPresence } from "./transactions/client-presence.ts";
 import { InteractiveTransactions } from "./transactions/interactive.ts";
+import { Deadlocks } from "./transactions/deadlocks.ts";
 import { InteractiveCalls } from "./transactions/interactive-calls.ts";
 import { Submits } from "./transactions/submits.ts";
 import type { KeyedSubmits } from "./transactions/keyed.ts";
@@ -99,11 +100,20 @@ const RESEND_WORK_MS = 500;
 /** Reasons for a no after the branch has waited for another transaction, perhaps one whose coordinator is down. */
 const afterWaiting: ReadonlySet<AbortReason> = new Set<AbortReason>(["KEY_IN_PROGRESS", "CONFLICT"]);
 
-const ownMessages = new Set<MessageKind>(["worked", "work-failed", "applied", "convoy-noted", "convoy-promise"]);
+const ownMessages = new Set<MessageKind>([
+  "worked",
+  "work-failed",
+  "applied",
+  "convoy-noted",
+  "convoy-promise",
+  "conflict",
+  "lock-report",
+]);
 
 export class Coordinator {
   readonly engine: Engine;
   readonly sessions: Sessions;
+  readonly deadlocks: Deadlocks;
   readonly groups: Groups;
   readonly protocolSelector: ProtocolSelector;
   readonly queries: Queries;
@@ -211,6 +221,14 @@ export class Coordinator {
       { idleMs: times.idleMs, resendMs: RESEND_WORK_MS },
     );
     const { engine, ids, groups, sessions, protocolSelector } = this;
+    this.deadlocks = new Deadlocks({
+      node,
+      sessions,
+      nowMs: () => clock.nowMs(),
+      reporters: this.resources.lockReporters,
+      hidesWaits: (peer) => this.resources.isExternal(peer) && network.takes?.(peer, "lock-report") === false,
+      abandon: (session, cause) => this.runner.abandon(session, cause),
+    });
     const mostBranches = options.limits.participants;
     const { isInStore = () => false } = options;
     this.checks = new RequestChecks({ node, incarnation, mostBranches, isInStore, engine, ids, groups, sessions });
@@ -364,6 +382,7 @@ export class Coordinator {
   private onOwnMessage(from: NodeId, envelope: Envelope): void {
     const { transaction, body } = envelope;
     if (body.kind === "worked" || body.kind === "work-failed") this.sessions.answer(from, transaction, body);
+    else if (body.kind === "conflict" || body.kind === "lock-report") this.deadlocks.take(from, transaction, body);
     else if (body.kind === "applied") this.applied.noteApplied(transaction, from);
     else if (body.kind === "convoy-noted") this.notices.noted(from, transaction);
     else if (body.kind === "convoy-promise" && this.engine.cluster.peer(from)?.role === "acceptor")

@@ -16,7 +16,22 @@ export interface VoteDetail {
   readonly detail: string;
 }
 
+/** The waits of a branch at one look of its participant. It replaces the branch's earlier report (§A.22). */
+export interface LockReport {
+  readonly kind: "lock-report";
+  /** The transactions at the far ends of its waits that have not voted. */
+  readonly waitsFor: readonly TransactionId[];
+  /** It waits for a branch whose prepare brought its work, and whose transaction may be waiting elsewhere. */
+  readonly waitsForSubmit: boolean;
+  /** An older transaction that waits for a service's work in this branch; null: none does. */
+  readonly blocks: TransactionId | null;
+}
+
+/** From a participant to the coordinator, before the commit. `conflict`: the branch has lost one, and would vote no. */
+export type ConflictMessage = LockReport | { readonly kind: "conflict"; readonly detail: string };
+
 export type Message =
+  | ConflictMessage
   // From the coordinator to a participant: work of an interactive transaction (§0.3).
   | {
       readonly kind: "work";

@@ -3,6 +3,8 @@
 import type { NodeId } from "../../protocols/index.ts";
 
 export class ResourceKinds {
+  /** The participants that have reported who waits for whom in their database. */
+  readonly lockReporters = new Set<NodeId>();
   /** By participant with an external database: whether it takes convoys. */
   private readonly external = new Map<NodeId, boolean>();
   private readonly linked = new Set<NodeId>();

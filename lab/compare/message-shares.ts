@@ -12,6 +12,8 @@ const shares: Readonly<Record<MessageKind, Share>> = {
   decision: "counted",
   ack: "beside",
   applied: "beside",
+  conflict: "beside",
+  "lock-report": "beside",
   inquire: "beside",
   pending: "beside",
   "not-mine": "beside",

@@ -45,6 +45,8 @@ export interface PlantedInPorts {
   readonly tickets?: typeof SimulatedTickets;
   /** Changes the tickets of each coordinator that starts. */
   readonly changeTickets?: (tickets: Coordinator["interactive"]["tickets"]) => void;
+  /** Changes how each coordinator that starts handles reports of conflicts. */
+  readonly changeDeadlocks?: (deadlocks: Coordinator["deadlocks"]) => void;
   /** Changes how each coordinator that starts handles the keys of interactive transactions. */
   readonly changeKeys?: (keys: Coordinator["interactiveCalls"]["keys"]) => void;
   /** Changes each coordinator that starts, in the workload "convoys". */

@@ -1,6 +1,7 @@
 /** The interfaces that the engine needs from outside: only the methods that it calls. */
 
 import type {
+  ConflictMessage,
   Alarm,
   IgnoredMessage,
   LogRecord,
@@ -171,8 +172,16 @@ export interface Later {
 
 export type ResourceAnswer = ResourceResult | Blocked | Later;
 
+/** The way from a resource to the coordinators of its branches (protocols §A.22). */
+export interface ConflictReports {
+  /** false: the coordinator has no link, or is of an earlier release, and `send` does nothing. */
+  reaches(transaction: TransactionId): boolean;
+  send(transaction: TransactionId, message: ConflictMessage): void;
+}
+
 /** What a resource that answers later can use of its engine. */
 export interface ResourceHost {
+  readonly conflicts?: ConflictReports;
   /** The call of this branch that was answered with `Later` has a result now. */
   ready(transaction: TransactionId): void;
   /**

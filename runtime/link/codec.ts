@@ -48,15 +48,22 @@ import type { CallMethod, ControlMessage } from "./items.ts";
 
 /**
  * The layouts that this version reads and writes, best first. 2 adds the reason NOT_JOINED, 3 the call "operator" and
- * `tracestate`, 4 the messages below.
+ * `tracestate`, 4 and 5 the messages below.
  */
-export const frameVersions: readonly number[] = [4, 3, 2, 1];
+export const frameVersions: readonly number[] = [5, 4, 3, 2, 1];
 
-const ofVersion4: ReadonlySet<MessageKind> = new Set(["applied", "convoy-notice", "convoy-noted", "convoy-promise"]);
+const firstVersions: Readonly<Partial<Record<MessageKind, number>>> = {
+  applied: 4,
+  "convoy-notice": 4,
+  "convoy-noted": 4,
+  "convoy-promise": 4,
+  conflict: 5,
+  "lock-report": 5,
+};
 
 /** Whether frames of this version have such messages. Others are left out, as if they were lost. */
 export function hasKind(version: number, kind: MessageKind): boolean {
-  return version >= 4 || !ofVersion4.has(kind);
+  return version >= 5 || version >= (firstVersions[kind] ?? 0);
 }
 
 /** Limits of a frame: when one is reached, the next item starts a new frame, so that the receiver accepts each one. */
@@ -110,6 +117,8 @@ const tags = {
   "convoy-notice": 47,
   "convoy-noted": 48,
   "convoy-promise": 49,
+  conflict: 50,
+  "lock-report": 51,
   watermark: 64,
   call: 65,
   return: 66,
@@ -315,6 +324,15 @@ function writeBody(body: Message): void {
       writeElection(body.attempt);
       out.flag(body.restarted);
       return;
+    case "conflict":
+      out.text(body.detail);
+      return;
+    case "lock-report":
+      out.list(body.waitsFor, (id) => out.id(id));
+      out.flag(body.waitsForSubmit);
+      out.flag(body.blocks !== null);
+      if (body.blocks !== null) out.id(body.blocks);
+      return;
     case "convoy-notice":
       out.id(body.convoy);
       return;
@@ -466,6 +484,15 @@ function readBody(from: MessageReader, tag: number): Message {
     }
     case tags.applied:
       return { kind: "applied" };
+    case tags.conflict:
+      return { kind: "conflict", detail: from.text() };
+    case tags["lock-report"]:
+      return {
+        kind: "lock-report",
+        waitsFor: from.list(() => from.id()),
+        waitsForSubmit: from.flag(),
+        blocks: from.flag() ? from.id() : null,
+      };
     case tags["convoy-notice"]:
       return { kind: "convoy-notice", convoy: from.id() };
     case tags["convoy-noted"]:

@@ -37,6 +37,8 @@ const mayDrop: Readonly<Record<MessageKind, boolean>> = {
   decision: false,
   ack: false,
   applied: true,
+  conflict: true,
+  "lock-report": true,
   inquire: false,
   pending: false,
   "not-mine": false,

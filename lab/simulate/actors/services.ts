@@ -156,6 +156,7 @@ export class Services {
       return Promise.resolve(DONE);
     });
     if (!hasJoined) return false;
+    this.world.participant(participant).database?.lockWaits.enlist(dialogue.id);
     const [first, second] = statementsOf(invitation);
     if (await run(first)) {
       if (!(await halfWay())) return false;

@@ -351,6 +351,12 @@ export class Judges implements Probe {
         if (body.state === "committed" || body.state === "aborted")
           this.decides(facts, `${from} to ${to}`, body.state === "committed" ? "commit" : "abort");
         return;
+      case "conflict":
+        facts.excused = true;
+        return;
+      case "lock-report":
+        if (body.blocks !== null) facts.excused = true;
+        return;
       case "work-failed":
         if (!body.usable) facts.excused = true;
         return;

@@ -9,6 +9,7 @@ import type { TicketStore, WithTickets, WithTicketsOptions } from "../../../part
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
 import type { Random, ResourceCall, Scheduler } from "../../../runtime/engine/index.ts";
 import { packResults, ticketAnswer } from "../../../runtime/values/index.ts";
+import { SimulatedLockWaits } from "./lock-waits.ts";
 import type { FakeResource } from "./resource.ts";
 import type { SimulatedTickets } from "./tickets.ts";
 import { databaseOperations } from "./work.ts";
@@ -27,11 +28,10 @@ export interface DatabaseSetting {
 /** The longest time that a request or an answer takes, in milliseconds. */
 const LATENCY_MS = 6;
 const LOCK_RETRY_MS = 10;
-/** How long the participant takes to see that a statement waits for a part, in milliseconds. */
-const LOOK_MS = 5;
 const CANNOT_PREPARE: ResourceResult = { kind: "prepared", vote: "no", reason: "CANNOT_PREPARE", detail: "" };
 
 export class SimulatedDatabase {
+  readonly lockWaits: SimulatedLockWaits;
   private readonly setting: DatabaseSetting;
   /** Branches that end with their connection. */
   private readonly open = new Set<TransactionId>();
@@ -42,6 +42,7 @@ export class SimulatedDatabase {
 
   constructor(setting: DatabaseSetting) {
     this.setting = setting;
+    this.lockWaits = new SimulatedLockWaits(setting.store);
   }
 
   get tickets(): SimulatedTickets {
@@ -82,20 +83,23 @@ export class SimulatedDatabase {
   }
 
   /** As `connect`, for `WithTickets`. An SQL server's vote has no redo, and tickets put theirs in its place. */
-  connectWithTickets(scheduler: Pick<Scheduler, "after">): WithTicketsOptions {
+  connectWithTickets(scheduler: Pick<Scheduler, "after">, nowMs: () => number): WithTicketsOptions {
     const database = this.connect(scheduler);
     const execute = async (call: ResourceCall): Promise<ResourceResult> => {
       const result = await database.execute(call);
       return result.kind === "prepared" && result.vote === "yes" ? { ...result, redo: new Uint8Array(0) } : result;
     };
-    return { database: { ...database, execute }, store: this.ticketStore(scheduler), scheduler };
+    const { lockWaitMs } = this.setting;
+    const watch = this.lockWaits.connect({ scheduler, nowMs, lockWaitMs, parts: () => this.tickets.watched() });
+    const attach: ExternalDatabase["attach"] = ({ conflicts }) => void (watch.coordinators = conflicts);
+    return { database: { ...database, execute, attach }, store: this.ticketStore(scheduler), scheduler };
   }
 
   private ticketStore(scheduler: Pick<Scheduler, "after">): TicketStore {
     const { tickets } = this;
     const ask = <Answer>(run: () => Answer): Promise<Answer> => this.request(scheduler, "", (answer) => answer(run()));
     tickets.watched = () => [];
-    tickets.onWait = (waiter, holders) => void scheduler.after(LOOK_MS, () => tickets.giveWay(waiter, holders));
+    tickets.onAnswer = (id, answer) => this.lockWaits.noteAnswer(id, answer);
     return {
       give: (id, hash) => ask(() => tickets.give(id, hash)),
       release: (id) => ask(() => tickets.release(id)),
@@ -135,8 +139,8 @@ export class SimulatedDatabase {
     if (this.prepared.has(transaction)) throw new Error(`${transaction} is prepared, and gets more work`);
     this.open.add(transaction);
     const [result] = store.execute([{ ...call, mayWait: waitedMs < lockWaitMs && !this.cancelled.has(transaction) }]);
+    this.lockWaits.noteBranch(call, result ?? null);
     if (result?.kind !== "worked" && result?.kind !== "prepared") {
-      if (result?.kind === "blocked") this.tickets.onWait(call, result.by);
       scheduler.after(LOCK_RETRY_MS, () => this.execute(scheduler, call, waitedMs + LOCK_RETRY_MS, answer));
       return;
     }
@@ -153,6 +157,7 @@ export class SimulatedDatabase {
   private end(transaction: TransactionId, decision: Decision): BranchEnding {
     const { store } = this.setting;
     this.cancelled.delete(transaction);
+    this.lockWaits.noteEnd(transaction);
     if (this.open.delete(transaction) || this.prepared.delete(transaction)) {
       store.apply([{ transaction, request: { act: decision }, began: 0, mayWait: false }]);
       store.applied();
@@ -182,6 +187,7 @@ export function withOperations(database: WithTickets, joinsInSql: boolean): Exte
         result: packResults([ticketAnswer(false)]),
       });
     },
+    attach: (host) => database.attach(host),
     adopt: (transaction, redo) => database.adopt(transaction, redo),
     cancel: (transaction) => database.cancel(transaction),
     end: (transaction, decision) => database.end(transaction, decision),

@@ -81,6 +81,7 @@ export class CoordinatorHost extends Host {
         acceptorsChanged: () => undefined,
       },
     });
+    world.planted.changeDeadlocks?.(this.running.deadlocks);
     world.planted.changeTickets?.(this.running.interactive.tickets);
     world.planted.changeKeys?.(this.running.interactiveCalls.keys);
     this.running.open(this.rows);
@@ -293,7 +294,8 @@ export class ParticipantHost extends FollowerHost<Participant> {
       canPrepare,
     });
     const scheduler = this.schedulerWith(new Set());
-    if (options.hasTickets === true) this.withTickets = new WithTickets(this.database.connectWithTickets(scheduler));
+    if (options.hasTickets === true)
+      this.withTickets = new WithTickets(this.database.connectWithTickets(scheduler, () => this.world.timeline.nowMs));
     this.external = new ExternalResource({
       database:
         this.withTickets === null

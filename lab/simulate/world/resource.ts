@@ -93,6 +93,8 @@ export class FakeResource implements Resource {
   readonly sharesLog = true;
   /** Branches whose commit fails, as if someone had changed their rows from outside. */
   readonly damaged = new Set<TransactionId>();
+  /** false: younger holders keep their locks, as on a database server, until somebody calls `giveWay`. */
+  overtakes = true;
   protected readonly disk: Disk;
   private readonly hooks: ResourceHooks;
   protected readonly branches = new Map<TransactionId, Branch>();
@@ -418,7 +420,7 @@ export class FakeResource implements Resource {
       caller.isAtOnce,
       by.map((holder) => this.holder(holder)),
     );
-    if (encounter === "holders-give-way") {
+    if (encounter === "holders-give-way" && this.overtakes) {
       for (const holder of by) this.giveWay(holder);
       return null;
     }
@@ -431,7 +433,7 @@ export class FakeResource implements Resource {
     return { transaction, began, phase: !prepared ? "working" : votedAtOnce ? "voted-at-once" : "voted" };
   }
 
-  private giveWay(id: TransactionId): void {
+  giveWay(id: TransactionId): void {
     this.forget(id);
     this.branch(id).overtaken = true;
   }

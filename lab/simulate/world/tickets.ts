@@ -4,16 +4,18 @@
  */
 
 import { transactionOf } from "../../../participant/resources/external/parts.ts";
-import { overtakenBy, type BranchFailure } from "../../../participant/resources/external/resource.ts";
+import type { BranchFailure } from "../../../participant/resources/external/resource.ts";
 import type { PartState, WatchedPart } from "../../../participant/resources/external/tickets.ts";
 import type { Decision, ResourceRequest, TransactionId } from "../../../protocols/index.ts";
-import { decideLockConflict, type BeginRecord, type ResourceAnswer } from "../../../runtime/engine/index.ts";
+import type { ResourceAnswer } from "../../../runtime/engine/index.ts";
 import type { FakeResource } from "./resource.ts";
 import { bytes } from "./work.ts";
 
 export interface TicketRow {
   readonly hash: string;
   state: "unused" | "working" | "prepared" | "rolled-back";
+  /** The participant cancels the waits of its part. */
+  isWithdrawn?: true;
 }
 
 /** The start time of a part that its participant has forgotten: it is younger than any other. */
@@ -24,8 +26,8 @@ export class SimulatedTickets {
   readonly rows = new Map<string, TicketRow>();
   /** The parts that the participant's process knows. */
   watched: () => Iterable<WatchedPart> = () => [];
-  /** Called when a statement waits for the locks of these holders. */
-  onWait: (waiter: BeginRecord, holders: readonly string[]) => void = () => undefined;
+  /** Called with each answer to a statement of a part. */
+  onAnswer: (id: string, answer: ResourceAnswer | null) => void = () => undefined;
   private readonly store: FakeResource;
   private readonly canPrepare: boolean;
 
@@ -44,7 +46,11 @@ export class SimulatedTickets {
 
   /** Runs a statement of a service. */
   work(id: string, statement: string, mayWait: boolean): "done" | "waits" | "failed" {
-    const result = this.execute(id, { act: "work", item: 0, work: bytes(statement) }, mayWait);
+    const result = this.execute(
+      id,
+      { act: "work", item: 0, work: bytes(statement) },
+      mayWait && !this.row(id).isWithdrawn,
+    );
     if (result?.kind === "blocked") return "waits";
     return result?.kind === "worked" && result.ok ? "done" : "failed";
   }
@@ -98,6 +104,7 @@ export class SimulatedTickets {
   delete(id: string): "withdrawn" | "held" | "gone" {
     const row = this.rows.get(id);
     if (row === undefined) return "gone";
+    row.isWithdrawn = true;
     if (isHeld(row)) return "held";
     this.rows.delete(id);
     return "withdrawn";
@@ -107,19 +114,10 @@ export class SimulatedTickets {
     for (const id of this.rows.keys()) if (!needed.has(transactionOf(id))) this.delete(id);
   }
 
-  /** Stands for the participant's lock watch: the parts of a younger branch give way, unless that has voted. */
-  giveWay({ transaction: id, began }: BeginRecord, holders: readonly string[]): void {
-    const transaction = transactionOf(id);
-    for (const part of this.watched())
-      if (holders.includes(part.id) && part.transaction !== transaction)
-        if (decideLockConflict({ transaction, began }, false, [part]) === "holders-give-way")
-          part.stop(overtakenBy(transaction));
-  }
-
   private execute(id: string, request: ResourceRequest, mayWait: boolean): ResourceAnswer | null {
     const began = [...this.watched()].find((part) => part.id === id)?.began ?? YOUNGEST;
     const [result = null] = this.store.execute([{ transaction: id, request, began, mayWait }]);
-    if (result?.kind === "blocked") this.onWait({ transaction: id, began }, result.by);
+    this.onAnswer(id, result);
     return result;
   }
 

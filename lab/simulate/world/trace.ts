@@ -237,6 +237,10 @@ function messageText(body: Message): string {
       return "NOTED";
     case "convoy-promise":
       return `1B(${ballotText(body.ballot)}: in ${body.convoy})`;
+    case "conflict":
+      return "CONFLICT";
+    case "lock-report":
+      return `LOCKS(waits for ${body.waitsFor.join() || "none"}, blocks ${body.blocks ?? "none"})`;
     case "applied":
       return "APPLIED";
     case "phase-1b": {

@@ -36,6 +36,7 @@ export type BranchEnding =
 
 /** A promise is rejected if the database gave no answer. The request may have had its effect then. */
 export interface ExternalDatabase<Call extends ResourceCall = ResourceCall> {
+  attach?(host: Pick<ResourceHost, "conflicts">): void;
   /** Runs `work` or `prepare`. `end` follows every result except a read-only vote. */
   execute(call: Call): Promise<ResourceResult>;
   /** Called after a restart for each prepared branch, with the redo of its vote. */
@@ -136,6 +137,7 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
 
   attach(host: ResourceHost): void {
     this.host = host;
+    this.options.database.attach?.(host);
   }
 
   execute(calls: readonly Call[]): (ResourceResult | Later | null)[] {

@@ -5,7 +5,7 @@
  */
 
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
-import type { LockHolder, Scheduler } from "../../../runtime/engine/index.ts";
+import type { LockHolder, ResourceHost, Scheduler } from "../../../runtime/engine/index.ts";
 import { Reader, Writer } from "../../../runtime/packing/index.ts";
 import { packResults, ticketAnswer, type TicketOperation } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
@@ -115,6 +115,10 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
 
   constructor(options: WithTicketsOptions) {
     this.options = options;
+  }
+
+  attach(host: Pick<ResourceHost, "conflicts">): void {
+    this.options.database.attach?.(host);
   }
 
   execute(call: DatabaseCall): Promise<ResourceResult> {

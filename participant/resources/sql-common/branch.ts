@@ -75,6 +75,10 @@ export class SqlBranch implements LockHolder {
     this.name = name;
   }
 
+  get isEnlisted(): boolean {
+    return this.enlisted.hasPart;
+  }
+
   async execute(call: DatabaseCall): Promise<ResourceResult> {
     const { request } = call;
     this.isExecuting = true;

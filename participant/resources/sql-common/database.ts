@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
+import type { ResourceHost } from "../../../runtime/engine/index.ts";
 import type { OperationResult, SqlOperation } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { DatabaseCall } from "../external/branch.ts";
@@ -85,6 +86,10 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
       lookMs: server.lockLookMs,
       lockWaitMs: options.lockWaitMs,
     });
+  }
+
+  attach({ conflicts }: Pick<ResourceHost, "conflicts">): void {
+    this.lockWatch.coordinators = conflicts;
   }
 
   get takesConvoys(): boolean {

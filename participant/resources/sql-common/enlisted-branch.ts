@@ -25,13 +25,13 @@ const retryLevels = new WeakMap<SqlServer, Map<string, IsolationName>>();
 export class EnlistedBranch {
   /** undefined: the branch has the participant's level. */
   level: IsolationName | undefined;
+  hasPart = false;
   private readonly server: SqlServer;
   /** What all attempts of the transaction share: their start time, which is unique only at one coordinator. */
   private readonly attempts: string;
   /** What an earlier attempt has needed. The branch never goes below it, so the attempts come to an end. */
   private readonly leastLevel: IsolationName | undefined;
   private readonly reads = new UnlockedReads();
-  private hasPart = false;
   private hasGuard = false;
   /** Whether the branch could begin again without a loss: at most one part has used it, and has only read. */
   private isRestartable = true;

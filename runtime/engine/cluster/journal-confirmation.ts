@@ -82,6 +82,8 @@ export const reliesOnMissingRecords: Readonly<Record<MessageKind, boolean>> = {
   decision: true,
   ack: false,
   applied: false,
+  conflict: false,
+  "lock-report": false,
   inquire: false,
   pending: false,
   "not-mine": false,

@@ -164,6 +164,13 @@ const bodies: { readonly [K in MessageKind]: fc.Arbitrary<Extract<Message, { kin
   "outcome-request": fc.record({ kind: fc.constant("outcome-request"), membership: fc.option(membership) }),
   close: fc.record({ kind: fc.constant("close"), decision }),
   forgotten: fc.record({ kind: fc.constant("forgotten"), decision: fc.option(decision) }),
+  conflict: fc.record({ kind: fc.constant("conflict"), detail: fc.string() }),
+  "lock-report": fc.record({
+    kind: fc.constant("lock-report"),
+    waitsFor: fc.array(anyId, { maxLength: 3 }),
+    waitsForSubmit: fc.boolean(),
+    blocks: fc.option(anyId),
+  }),
   "convoy-notice": fc.record({ kind: fc.constant("convoy-notice"), convoy: anyId }),
   "convoy-noted": fc.constant({ kind: "convoy-noted" }),
   "convoy-promise": fc.record({ kind: fc.constant("convoy-promise"), ballot, convoy: anyId }),

@@ -202,6 +202,16 @@ test.each<Envelope["body"]>([
   expect(decodeAll(encodeEnvelopes(all, 4))).toEqual(all);
 });
 
+test.each<Envelope["body"]>([
+  { kind: "conflict", detail: "" },
+  { kind: "lock-report", waitsFor: [], waitsForSubmit: false, blocks: null },
+])("peers before frame version 5 get no $kind, and all messages around it", (body) => {
+  const old = { transaction: "c.0001.00000001", protocol: "2pc", body: { kind: "applied" } } as const;
+  const all = [old, { ...old, body }, old];
+  expect(decodeAll(encodeEnvelopes(all, 4))).toEqual([old, old]);
+  expect(decodeAll(encodeEnvelopes(all, 5))).toEqual(all);
+});
+
 test("peers before frame version 3 get the bytes of a trace context without its tracestate", () => {
   const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
   const body = { kind: "decision", decision: "commit" } as const;

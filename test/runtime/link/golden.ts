@@ -57,6 +57,16 @@ const bodies: { readonly [K in MessageKind]: readonly Extract<Message, { kind: K
     answer,
   })),
   forget: [{ kind: "forget" }],
+  conflict: [{ kind: "conflict", detail: "row 7" }],
+  "lock-report": [
+    { kind: "lock-report", waitsFor: [], waitsForSubmit: true, blocks: null },
+    {
+      kind: "lock-report",
+      waitsFor: ["c1.0002.0000001x", "c2.0001.00000003"],
+      waitsForSubmit: false,
+      blocks: "c1.0002.0000001y",
+    },
+  ],
   applied: [{ kind: "applied" }],
   inquire: [{ kind: "inquire" }],
   pending: [{ kind: "pending" }],

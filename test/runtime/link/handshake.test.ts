@@ -45,9 +45,9 @@ const start = (incarnation: number, sequence: number): proto.Hello__Output["star
 });
 
 test("a hello is read with all that it says", () => {
-  expect(checkHello(self, ["participant"], { ...hello, versions: [5, 4, 3, 2, 1] })).toEqual({
+  expect(checkHello(self, ["participant"], { ...hello, versions: [6, 5, 4, 3, 2, 1] })).toEqual({
     ok: true,
-    version: 4,
+    version: 5,
     peer: {
       cluster: "test",
       node: "p1",
@@ -65,8 +65,8 @@ test("a hello is read with all that it says", () => {
 });
 
 test.each<[what: string, changed: Partial<proto.Hello__Output>, reason: string]>([
-  ["no version in common", { versions: [5, 6] }, "VERSION_MISMATCH"],
-  ["a newer version with a role that is none yet", { versions: [5], role: "king" }, "VERSION_MISMATCH"],
+  ["no version in common", { versions: [6, 7] }, "VERSION_MISMATCH"],
+  ["a newer version with a role that is none yet", { versions: [6], role: "king" }, "VERSION_MISMATCH"],
   ["no version at all", { versions: [] }, "VERSION_MISMATCH"],
   ["another cluster", { cluster: "" }, "CLUSTER_MISMATCH"],
   ["our own name", { node: "c1" }, "NODE_NAME_TAKEN"],

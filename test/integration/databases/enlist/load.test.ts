@@ -1,0 +1,182 @@
+/** Enlisted services with more work than connections, and with hot rows (docs/use/load.md). */
+
+import { Pool } from "pg";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { enlist, type EnlistOptions } from "../../../../orm/index.ts";
+import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
+import { isMissing } from "../../../support/database-servers.ts";
+import { serveHttp } from "../../../support/http-server.ts";
+import { until } from "../cluster.ts";
+import { sharedOrms } from "./servers.ts";
+import { sharedShops } from "./shop.ts";
+
+const TAKE = "UPDATE account SET balance = balance - 1 WHERE id = 1";
+const several = <T>(length: number, start: (at: number) => Promise<T>) =>
+  Promise.all(Array.from({ length }, (_, at) => start(at)));
+const kindsOf = (outcomes: readonly { kind: string }[]) => [...new Set(outcomes.map(({ kind }) => kind))];
+
+describe.skipIf(isMissing("postgres"))("under load", () => {
+  const shops = sharedShops();
+  const [orders, stock] = [shops("orders"), shops("stock")];
+  const need = sharedOrms("knex", "sequelize", "mysql2");
+
+  /** A service that runs the statement in each request's query. */
+  async function serving(shop: typeof orders, options: EnlistOptions = {}, max = 10) {
+    const own = shop();
+    const url = await serveHttp((request, response) =>
+      enlisted.service.middleware(request, response, () =>
+        enlisted.pool.query(decodeURIComponent(request.url?.slice(2) ?? "")).then(
+          () => response.end(),
+          () => response.writeHead(500).end(),
+        ),
+      ),
+    );
+    const services = { [url]: own.asCaller.participant };
+    const enlisted = own.enlisted({ ...own.asCaller, services, ...options }, { max });
+    const call = (sql: string, headers = {}) => fetch(`${url}/?${encodeURIComponent(sql)}`, { headers });
+    const metric = (name: string) =>
+      Number(enlisted.service.metrics().split(`\nnemcon_service_${name} `)[1]?.split("\n")[0]);
+    const waits = () =>
+      until("a statement has waited for several looks", async () => {
+        const slow = "wait_event_type = 'Lock' AND query_start < now() - interval '200 ms'";
+        return (
+          (await own.sql(`SELECT FROM pg_stat_activity WHERE ${slow} AND datname = current_database()`)).length > 0
+        );
+      });
+    return { ...own, ...enlisted, call, metric, waits };
+  }
+
+  async function two(options: EnlistOptions = {}, max = 10) {
+    patchingHttp(String);
+    return [await serving(orders, options, max), await serving(stock, options, max)] as const;
+  }
+
+  describe.each(["own", "branch"] as const)("on the route %s", (route) => {
+    test("two services that call each other commit everything", async () => {
+      const both = await two({ route }, 3);
+      const outcomes = await several(40, (at) => {
+        const [own, other] = at % 2 === 0 ? both : [both[1], both[0]];
+        return own.service.transact(() => own.put(`${at}`).then(() => other.call("SELECT 1")));
+      });
+      expect(kindsOf(outcomes)).toEqual(["committed"]);
+      expect(both.map(({ metric }) => [metric("reruns_total"), metric("connections")]).flat()).toEqual([0, 0, 0, 0]);
+    });
+
+    test("a burst on one row needs no rerun, though its holder calls again while the waiters fill the pool", async () => {
+      const [caller, callee] = await two({ route }, 3);
+      const buy = () => callee.call(TAKE).then(() => callee.call("SELECT 1"));
+      expect(kindsOf(await several(24, () => caller.service.transact(buy)))).toEqual(["committed"]);
+      expect([caller.metric("reruns_total"), caller.metric('transactions_total{outcome="committed"}')]).toEqual([
+        0, 24,
+      ]);
+    });
+
+    test("in a deadlock over two databases only the younger transaction runs again, without a warning", async () => {
+      const [first, second] = await two({ route });
+      const warnings = watchWarnings();
+      const [older, younger] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      const transfer = (own: typeof first, other: typeof first, holds: () => void) =>
+        own.service.transact(async () => {
+          await own.pool.query(TAKE).then(holds);
+          await younger.promise;
+          await other.call(TAKE);
+        });
+      const outcomes = [
+        transfer(first, second, older.resolve),
+        older.promise.then(() => transfer(second, first, younger.resolve)),
+      ];
+      expect(kindsOf(await Promise.all(outcomes))).toEqual(["committed"]);
+      expect([first.metric("reruns_total"), second.metric("reruns_total") > 0, warnings()]).toEqual([0, true, []]);
+    });
+
+    test("an older transaction waits for an answered call, also while that one's transaction waits elsewhere", async () => {
+      const [caller, callee] = await two({ route });
+      const [begun, answered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      const third = await caller.client.begin();
+      await third.on("orders").sql(TAKE);
+      const older = caller.service.transact(async () => {
+        begun.resolve();
+        await answered.promise;
+        await callee.call(TAKE);
+      });
+      await begun.promise;
+      const younger = caller.service.transact(async () => {
+        await callee.call(TAKE).then(() => answered.resolve());
+        await caller.pool.query(TAKE);
+      });
+      await Promise.all([caller.waits(), callee.waits()]);
+      expect(kindsOf([await third.commit(), await older, await younger])).toEqual(["committed"]);
+      expect(caller.metric("reruns_total")).toBe(0);
+    });
+  });
+
+  test("behind slow transactions a plain query is served, and the excess is refused before it begins", async () => {
+    const [{ service, put, value, metric }] = await two({}, 3);
+    const slow = Promise.withResolvers<void>();
+    const running = several(3, (at) => service.transact(() => put(`${at}`).then(() => slow.promise)));
+    await until("one waits", () => metric('waiting{kind="begin"}') === 1);
+    expect(await value("SELECT 1")).toBe(1);
+    const never = () => expect.unreachable();
+    await expect(service.transact(never, { timeoutMs: 40 })).rejects.toMatchObject({ reason: "OVERLOADED" });
+    await expect(service.transact(never, { signal: AbortSignal.timeout(20) })).rejects.toHaveProperty(
+      "name",
+      "TimeoutError",
+    );
+    slow.resolve();
+    expect([kindsOf(await running), metric('refused_total{kind="begin"}')]).toEqual([["committed"], 1]);
+  });
+
+  test("transactions that have sent no statement do not count towards the pool", async () => {
+    const [{ service, put }] = await two({}, 2);
+    let running = 0;
+    const work = async (at: number) => {
+      running += 1;
+      await until("all run", () => running === 6);
+      await put(`${at}`);
+    };
+    expect(kindsOf(await several(6, (at) => service.transact(() => work(at))))).toEqual(["committed"]);
+  });
+
+  test("a callee drops work whose caller has no time left, in its queue and under way", async () => {
+    const [, { client, call, metric, service }] = await two({}, 2);
+    const invite = async <T>(send: (ticket: string) => Promise<T>) => {
+      const tx = await client.begin();
+      return tx
+        .on("stock")
+        .invite(send)
+        .finally(() => tx.abort());
+    };
+    const hurried = async (sql: string) => {
+      const response = await invite((ticket) => call(sql, { "nemcon-ticket": ticket, "nemcon-call": "left-ms=20" }));
+      return response.headers.get("nemcon-failure");
+    };
+    const queued = await invite((ticket) => service.join(ticket, () => service.outside(() => hurried("SELECT 1"))));
+    expect(queued).toMatch(/^OVERLOADED /);
+    expect(await hurried("SELECT pg_sleep(0.6)")).toMatch(/^NOT_ACTIVE The caller's deadline has passed/);
+    expect(metric("connections")).toBe(0);
+  });
+
+  test("the size of each kind of pool is found", () => {
+    const { url, asCaller } = orders();
+    const limitOf = (pool: object) =>
+      /^nemcon_service_connections_limit (\d+)/m.exec(enlist(pool, asCaller).metrics())?.[1];
+    const { Sequelize } = need("sequelize");
+    const knex = (more: object) => {
+      const made = need("knex")({ client: "pg", ...more });
+      onTestFinished(() => made.destroy());
+      return made;
+    };
+    const pools = [
+      new Pool({ max: "7" as never }),
+      knex({ connection: url }),
+      knex({ connectionPool: new Pool({ max: 4 }) }),
+      new Sequelize(url),
+      new Sequelize(url, { pool: { max: 20 } }),
+      need("mysql2").createPool({}),
+      need("mysql2").createPool({ connectionLimit: 40 }).promise(),
+      need("mysql2").createPool({ connectionLimit: 0 }),
+    ];
+    expect(pools.map(limitOf)).toEqual(["6", "9", "3", "4", "19", "15", "39", undefined]);
+    expect(() => enlist(new Pool(), { connections: 11 })).toThrow("the pool has only 10");
+  });
+});
