@@ -63,8 +63,8 @@ export default defineConfig({
     sequence: { sequencer: ProcessesFirst },
     reporters: ["default", "./tools/tally-reporter.ts"],
     globalSetup: "./tools/bundle-for-tests.ts",
-    // One more than there are processors, since tests of processes also wait for timeouts.
-    maxWorkers: availableParallelism() + (tier === "quick" ? 0 : 1),
+    // Two more than there are processors, since tests of processes also wait for timeouts.
+    maxWorkers: availableParallelism() + (tier === "quick" ? 0 : 2),
     projects: [
       {
         test: {
