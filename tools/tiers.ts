@@ -33,10 +33,11 @@ const fromCiOn = [
   "test/tools/{soak,spec,tiers}.test.ts",
 ];
 
-/** Files that CI leaves to the soak: bounds on memory, power cuts, kills at random, and under protocols that are no default. */
+/** Files that CI leaves to the soak: bounds on memory, power cuts, long series of faults, and benchmarks. */
 const fromSoakOn = [
   "test/system/{protocols/kill-at-random,load/million,recovery/old-copies,messaging/pipeline}.test.ts",
-  "test/system/kill-at-write/{2pc-*,3pc,paxos-commit-*}.test.ts",
+  "test/system/kill-at-write/{2pc-*,3pc,paxos-commit*}.test.ts",
+  "test/system/{replicas/faults,replicas/handovers,messaging/messages-everywhere,messaging/lock-holders}.test.ts",
   "test/system/lab/bench-{replicas,shop}.test.ts",
 ];
 

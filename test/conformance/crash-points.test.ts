@@ -129,7 +129,8 @@ describe.each(kinds.map((kind) => [titleOf(kind), kind] as const))("%s", (_title
   test.each(possible)("$name: a crash at every write", async ({ begin }) => {
     let crashes = 0;
     for (const node of mortal)
-      for (let skip = 0; skip < WRITES; skip += 1)
+      for (let skip = 0; skip < WRITES; skip += 1) {
+        const earlier = crashes;
         for (const when of ["before", "torn", "after"] satisfies CrashPoint["when"][])
           for (const tail of tails) {
             const { faults, crashed } = await outcome(kind, begin, (world) => {
@@ -139,6 +140,9 @@ describe.each(kinds.map((kind) => [titleOf(kind), kind] as const))("%s", (_title
             if (crashed) crashes += 1;
             expect(faults, `${node} dies ${when} write ${skip + 1}, tail ${tail}`).toEqual([]);
           }
+        // The node has no such write, so every later point would repeat this run without a crash.
+        if (crashes === earlier) break;
+      }
     expect(crashes).toBeGreaterThan(0);
   });
 

@@ -13,7 +13,7 @@ import { Follower } from "../../../runtime/shared-journal/follower.ts";
 import { LogHolder, type HolderOptions, type Loss } from "../../../runtime/shared-journal/holder.ts";
 import { NO_ROW, type LogStore } from "../../../runtime/shared-journal/log.ts";
 import { PostgresStore } from "../../../runtime/shared-journal/postgres.ts";
-import { firstSeed } from "../../support/counts.ts";
+import { firstSeed, inSoak } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { isPgbouncerMissing, pgbouncer } from "../../support/pgbouncer.ts";
 import { until } from "./cluster.ts";
@@ -34,7 +34,7 @@ const contentOf = (database: Database.Database) =>
 
 let databases = 0;
 
-for (const kind of ["postgres", "newest-postgres"] as const)
+for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["postgres"] as const))
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
     let server: DatabaseServer;
     beforeAll(async () => {

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import type { Transaction } from "../../../client/index.ts";
 import { joinPg } from "../../../orm/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
+import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { callee } from "./callee.ts";
 import { add, ADD, ExternalCluster, until } from "./cluster.ts";
@@ -16,7 +17,7 @@ import { setStandbys } from "./standbys.ts";
 const ticketAt = async (tx: Transaction, name = "a") => String((await tx.on(name).run({ ticket: {} })).rows[0]?.[0]);
 const notJoined = (text: string) => ({ kind: "aborted", reason: "NOT_JOINED", detail: expect.stringContaining(text) });
 
-for (const kind of ["postgres", "newest-postgres"] as const)
+for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["postgres"] as const))
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
     let server: DatabaseServer;
     beforeAll(async () => void (server = await startServer(kind)));

@@ -146,7 +146,7 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
     });
 
     const points = [0, 3].flatMap((acceptors) => ["before", "after"].map((when) => [when, acceptors] as const));
-    test.each(inSoak ? points : points.slice(0, 1))(
+    test.runIf(inSoak).each(points)(
       "killed %s each forced write in turn, with %i acceptors, it applies what clients are told, once",
       { timeout: 600_000 },
       async (when, acceptors) => {
@@ -162,7 +162,7 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
           return outcome;
         };
         let kills = 0;
-        for (let write = 1, isKilled = true; isKilled; write += inSoak ? 1 : 3) {
+        for (let write = 1, isKilled = true; isKilled; write += 1) {
           await victim.start([`--fault-kill-${when}-write`, String(write)]);
           // New ids, since votes on those from before a start are forced.
           cluster.renewClient();

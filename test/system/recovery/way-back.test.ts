@@ -13,7 +13,7 @@ import { nemcon } from "../../cli/nemcon.ts";
 import { Cluster, eventually, type ClusterOptions, type Server } from "../processes.ts";
 import { backUp, follow, lose, refusal, SUFFIXES } from "./restores.ts";
 import { settingFor } from "../settings.ts";
-import { inCi, inSoak } from "../../support/counts.ts";
+import { inSoak } from "../../support/counts.ts";
 
 let cluster: Cluster;
 afterEach(() => cluster.close());
@@ -214,7 +214,7 @@ async function diesUndecided(bank: Server): Promise<void> {
   await bank.ended;
 }
 
-test.runIf(inCi)("a branch that the copy holds prepared becomes what was decided since", async () => {
+test.runIf(inSoak)("a branch that the copy holds prepared becomes what was decided since", async () => {
   const { bank, file } = await open();
   await diesUndecided(bank);
   const copy = join(cluster.directory, "copy.db");
@@ -306,7 +306,7 @@ test("a coordinator without any copy comes back from its new directory, and bran
   expect(stdout).toContain(`c (replaced by ${restored.node}, linked)`);
 });
 
-test.runIf(inCi)("the newest files, after a copy of them had been served by mistake", async () => {
+test.runIf(inSoak)("the newest files, after a copy of them had been served by mistake", async () => {
   const { bank, file } = await open();
   await commit();
   await cluster.settled();

@@ -32,7 +32,7 @@ const SCHEMA = [
   "CREATE TABLE item AS SELECT id, 0 AS sold FROM generate_series(0, 4) id",
 ];
 
-const KINDS = ["explicit", "enlisted"] as const;
+const KINDS = inSoak ? (["explicit", "enlisted"] as const) : (["enlisted"] as const);
 type ServiceKind = (typeof KINDS)[number];
 
 /** @returns the commands of A, B and C */
@@ -78,9 +78,9 @@ async function startAll(kind: ServiceKind, count: (what: string) => void) {
     }),
   );
   await Promise.all(services.map(({ start }) => start()));
-  // The sample for enlisted services has only the processes to which B is connected.
-  const others = inSoak || kind === "explicit" ? [...servers, ...cluster.participants] : [servers[1]!];
-  const acceptors = inSoak || kind === "explicit" ? [cluster.acceptors[0]!] : [];
+  // The sample has only B's database server and participant.
+  const others = inSoak ? [...servers, ...cluster.participants] : [servers[1]!, cluster.participants[1]!];
+  const acceptors = inSoak ? [cluster.acceptors[0]!] : [];
   const victims = [...services, ...others, ...cluster.coordinators, ...acceptors];
   return { cluster, servers, victims, url: `http://127.0.0.1:${ports[0]}` };
 }
