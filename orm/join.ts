@@ -71,7 +71,7 @@ export async function joinThrough<Db, Options, T>(
     if (independentCalls !== true) await others.noteEarlier();
     const value = await runGuarded(orm, db, work, guard);
     if (!guard.hasWritten) await warnIfUnwritten(query, work);
-    reportShared(await others.sharedTable(false), independentCalls);
+    reportShared(await others.sharedWithEarlier(), independentCalls);
     await orm.execute(db, last);
     return value;
   };

@@ -15,33 +15,32 @@ export const JOINED = `ending || CASE WHEN EXISTS (
   SELECT FROM pg_prepared_xact() WHERE gid LIKE 'nc1:%/%' AND strpos(ending, rtrim(gid, '0123456789')) > 0
 ) THEN '' ELSE '${FIRST_PART}' END AS last FROM nemcon.join($1) ending`;
 
-const OTHERS = "SELECT gid FROM pg_prepared_xacts WHERE starts_with(gid, $1)";
+const OTHERS = "SELECT gid FROM pg_prepared_xact() WHERE starts_with(gid, $1)";
 
 /** The tables that the prepared transactions named in $1 have used. */
 const THEIR_USE = `
 WITH locks AS (SELECT * FROM pg_locks)
-SELECT c.oid::text AS id, bool_or(held.mode IN ('RowExclusiveLock', 'AccessExclusiveLock')) AS "isWritten"
+SELECT c.oid::text AS id, c.oid::regclass::text AS name, bool_or(held.mode IN ('RowExclusiveLock', 'AccessExclusiveLock')) AS "isWritten"
 FROM pg_prepared_xacts p
   JOIN locks own ON own.transactionid = p.transaction AND own.pid IS NULL
   JOIN locks held ON held.virtualtransaction = own.virtualtransaction AND held.pid IS NULL
   JOIN pg_class c ON c.oid = held.relation
-WHERE gid = ANY (string_to_array($1, ' ')) AND relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace GROUP BY 1`;
+WHERE gid = ANY (string_to_array($1, ' ')) AND relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace GROUP BY c.oid`;
 
 /** A rollback to a savepoint releases locks, and leaves the counts of scans. An INSERT alone scans nothing. */
 const OWN_USE = `
-SELECT t::text AS id, t::regclass::text AS name, count(mode) > 0 AS "isLocked", bool_or(mode = 'RowExclusiveLock') AS "isWritten",
+SELECT t::text AS id, t::regclass::text AS name,
   count(mode) FILTER (WHERE mode <> 'RowExclusiveLock' OR NOT current_setting('track_counts')::boolean) > 0 AS "isRead",
   pg_stat_get_xact_numscans(t) + (SELECT coalesce(sum(pg_stat_get_xact_numscans(indexrelid)), 0) FROM pg_index WHERE indrelid = t) AS scans
 FROM unnest(string_to_array($1, ' ')::oid[]) t LEFT JOIN pg_locks ON relation = t AND pid = pg_backend_pid() GROUP BY t`;
 
 interface TableUse {
   readonly id: string;
+  readonly name: string;
   readonly isWritten: boolean | null;
 }
 
-interface OwnUse extends TableUse {
-  readonly name: string;
-  readonly isLocked: boolean;
+interface OwnUse extends Omit<TableUse, "isWritten"> {
   readonly isRead: boolean;
   readonly scans: number;
 }
@@ -52,6 +51,7 @@ export function unseenChanges(table: string): string {
 
 export class OtherParts {
   private readonly query: TextQuery;
+  private readonly name: string;
   /** The names of a transaction's parts differ in the number after this. */
   private readonly prefix: string;
   private readonly isFirst: boolean;
@@ -62,7 +62,8 @@ export class OtherParts {
   /** @param last what `JOINED` has returned */
   constructor(query: TextQuery, last: string) {
     this.query = query;
-    this.prefix = /'(nc1:.*\/)\d+'/.exec(last)?.[1] ?? "";
+    this.name = /'(nc1:[^']*\/\d+)'/.exec(last)?.[1] ?? "";
+    this.prefix = this.name.replace(/\d+$/, "");
     this.isFirst = last.endsWith(FIRST_PART);
   }
 
@@ -74,16 +75,26 @@ export class OtherParts {
     for (const { id, scans } of await this.rows<OwnUse>(OWN_USE, written)) this.scansBefore.set(id, scans);
   }
 
-  /** @param mayHaveInvited whether other parts may have run within this one @returns such a table; null: none */
-  async sharedTable(mayHaveInvited: boolean): Promise<string | null> {
-    const ofEarlier = await this.rows<OwnUse>(OWN_USE, [...this.scansBefore.keys()]);
-    const stale = ofEarlier.find(({ id, isRead, scans }) => isRead || scans !== this.scansBefore.get(id));
-    if (stale !== undefined || !mayHaveInvited) return stale?.name ?? null;
-    const later = (await this.prepared()).filter((name) => !this.earlier.includes(name));
+  /** To be called before the part is prepared. @returns a table that it has read after an earlier part's change */
+  async sharedWithEarlier(): Promise<string | null> {
+    const own = await this.rows<OwnUse>(OWN_USE, [...this.scansBefore.keys()]);
+    return own.find(({ id, isRead, scans }) => isRead || scans !== this.scansBefore.get(id))?.name ?? null;
+  }
+
+  /** Has a row for each prepared part. It travels behind the PREPARE, so the usual part needs no further round trip. */
+  get listing(): string {
+    return `SELECT 1 FROM pg_prepared_xact() WHERE starts_with(gid, '${this.prefix}')`;
+  }
+
+  /** @param listed the rows of `listing` @returns a table that the prepared part shares with one that ran within it */
+  async sharedWithLater(listed: number | undefined): Promise<string | null> {
+    if (listed === this.earlier.length + 1) return null;
+    const later = (await this.prepared()).filter((name) => name !== this.name && !this.earlier.includes(name));
     const theirs = await this.rows<TableUse>(THEIR_USE, later);
-    const [used, written] = [theirs.map(({ id }) => id), writtenOf(theirs)];
-    const own = await this.rows<OwnUse>(OWN_USE, used);
-    return own.find(({ id, isLocked, isWritten }) => (written.includes(id) ? isLocked : isWritten))?.name ?? null;
+    const own = await this.rows<TableUse>(THEIR_USE, [this.name]);
+    const isShared = ({ id, isWritten }: TableUse): boolean =>
+      theirs.some((other) => other.id === id && (isWritten === true || other.isWritten === true));
+    return own.find(isShared)?.name ?? null;
   }
 
   private async prepared(): Promise<string[]> {

@@ -24,6 +24,19 @@ export interface PgWire {
   sync(): void;
 }
 
+/** A client's connection, which emits each message of the server under its name. */
+export interface IdleWire extends Pick<PgWire, "stream"> {
+  query(text: string): void;
+  emit: (name: string, ...values: unknown[]) => boolean;
+}
+
+/** @returns null: the client still waits for an answer, or is pg-native, or has the driver's own pipeline */
+export function idleWireOf(client: object): IdleWire | null {
+  const wire = propertyOf(client, "connection");
+  const isIdle = propertyOf(client, "readyForQuery") === true && propertyOf(client, "pipeline") !== true;
+  return isIdle && typeof propertyOf(wire, "query") === "function" ? (wire as IdleWire) : null;
+}
+
 export interface PgQuery {
   readonly text?: string;
   readonly binary?: boolean;

@@ -40,7 +40,10 @@ async function follow(
   input: Parameters<typeof fetch>[0],
   init: RequestInit,
 ): Promise<Response> {
-  let request = new Request(input, init);
+  // A request would turn a text into a stream, which `fetch` then copies. That takes longer than the call itself.
+  const takesBody = !(input instanceof Request) && !/^(GET|HEAD)$/i.test(init.method ?? "GET");
+  let text = takesBody && typeof init.body === "string" ? init.body : null;
+  let request = new Request(input, text === null ? init : { ...init, body: null });
   const { redirect } = request;
   const { body: _, headers: __, method: ___, ...options } = init;
   const cancel = new AbortController();
@@ -49,7 +52,15 @@ async function follow(
   const signal = given ? AbortSignal.any([given, cancel.signal]) : cancel.signal;
   const body = bodyForRedirect(request, init);
   // Connections outlive the scope, so they are opened outside it.
-  const send = (): Promise<Response> => outside(() => plain(request, { ...options, signal, redirect: "manual" }));
+  const send = (): Promise<Response> =>
+    outside(() =>
+      plain(request, {
+        ...options,
+        ...(text !== null && { method: request.method, body: text }),
+        signal,
+        redirect: "manual",
+      }),
+    );
   for (let redirects = 0; redirects <= MOST_REDIRECTS; redirects += 1) {
     signal.throwIfAborted();
     const callee = callees(new URL(request.url));
@@ -59,7 +70,8 @@ async function follow(
       return redirects === 0 ? response : Object.defineProperty(response, "redirected", { value: true });
     await response.body?.cancel().catch(() => undefined);
     if (redirect === "error") throw fetchFailed("unexpected redirect");
-    request = await redirected(request, response, body);
+    request = await redirected(text === null ? request : new Request(input, init), response, body);
+    text = null;
   }
   throw fetchFailed("redirect count exceeded");
 }

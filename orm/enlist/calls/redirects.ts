@@ -1,6 +1,6 @@
 /** The Fetch standard's rules for the request that follows a redirect. */
 
-import { TICKET_HEADER } from "../../../runtime/values/index.ts";
+import { CALL_HEADER, TICKET_HEADER } from "../../../runtime/values/index.ts";
 
 export const MOST_REDIRECTS = 20;
 
@@ -33,6 +33,7 @@ export async function redirected(request: Request, response: Response, spare: Sp
   const becomesGet = status === 303 ? request.method !== "HEAD" : status < 303 && request.method === "POST";
   const headers = new Headers(request.headers);
   headers.delete(TICKET_HEADER);
+  headers.delete(CALL_HEADER);
   if (becomesGet) for (const name of BODY_HEADERS) headers.delete(name);
   if (url.origin !== new URL(request.url).origin) for (const name of ORIGIN_HEADERS) headers.delete(name);
   const body = becomesGet || request.body === null || spare === null ? null : await spare();

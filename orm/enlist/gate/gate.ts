@@ -46,6 +46,8 @@ export const EXHAUSTED_MS = 3_000;
 const CROWDED_MS = 100;
 /** For so long after such a wait, half of the places are left to calls. */
 const HALVED_MS = 10_000;
+/** A refusal takes this long, or a caller that tries again in a loop would keep the event loop from all other work. */
+const REFUSAL_MS = 10;
 const REMEMBERED_TRANSACTIONS = 1_024;
 const UNLIMITED: GateSize = { connections: Number.POSITIVE_INFINITY, places: Number.POSITIVE_INFINITY };
 
@@ -54,6 +56,8 @@ export class Gate {
   readonly transactions = new RunningLimit();
   /** How many places are taken. */
   taken = 0;
+  /** Rises whenever work gets its place, or its connection. */
+  progress = 0;
   private readonly options: Pick<EnlistOptions, "connections" | "waitMs">;
   private readonly size: () => GateSize;
   /** The taken places, by step. */
@@ -61,7 +65,6 @@ export class Gate {
   private readonly queues = new Map<string, GateQueue<Waiter>>();
   /** The latest transactions that have had a place. Their prepared parts may hold the locks for which others wait. */
   private readonly served = new Set<string | null>();
-  private admitted = 0;
   private halvedUntilMs = 0;
   /** The usual share of its time that work spends in its place. */
   private usedShare = 0;
@@ -84,8 +87,9 @@ export class Gate {
     if (queue.length === 0 && this.hasRoomFor(applicant)) return this.place(applicant, 0);
     const neededShare = Math.min(7 / 8, Math.max(1 / 4, this.usedShare * 1.25));
     const queued = { sinceMs: performance.now(), patienceMs: leftMs * (1 - neededShare) };
-    if (queue.isTooLongFor(queued)) throw this.refusal(applicant, "More work waits than it can finish in time.");
-    return this.wait(applicant, queue, queued);
+    if (!queue.isTooLongFor(queued)) return this.wait(applicant, queue, queued);
+    await new Promise((resolve) => setTimeout(resolve, REFUSAL_MS));
+    throw this.refusal(applicant, "More work waits than it can finish in time.");
   }
 
   noteEnd(hasFailedForLoad: boolean): void {
@@ -124,10 +128,10 @@ export class Gate {
     const { waitMs = applicant.kind === "begin" ? null : EXHAUSTED_MS } = this.options;
     const onLate = (): void => refuse(`After a wait of ${Math.round(patienceMs)} ms, too little time is left.`);
     const late = Number.isFinite(patienceMs) ? setTimeout(onLate, patienceMs) : undefined;
-    let seen = this.admitted;
+    let seen = this.progress;
     const checkProgress = (): void => {
-      if (seen === this.admitted) refuse(`Its pool has had no free connection for ${waitMs} ms (option waitMs).`);
-      seen = this.admitted;
+      if (seen === this.progress) refuse(`Its pool has had no free connection for ${waitMs} ms (option waitMs).`);
+      seen = this.progress;
     };
     const stuck = waitMs === null ? undefined : setInterval(checkProgress, waitMs);
     return () => {
@@ -164,7 +168,7 @@ export class Gate {
 
   private place({ kind, step, leftMs, transaction }: Applicant, waitedMs: number): Place {
     const sinceMs = performance.now();
-    this.admitted += 1;
+    this.progress += 1;
     this.counts.waits[kind].add(waitedMs);
     this.count(step, 1);
     if (kind === "begin") this.transactions.noteBegin(sinceMs);

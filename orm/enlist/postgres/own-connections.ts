@@ -53,8 +53,7 @@ export class OwnConnections implements EnlistedPool {
       const end = async (owed: readonly string[], isDiscarded: boolean): Promise<void> => {
         if (scope.failure !== null) return rollBack();
         try {
-          refuseSharedTable((await others?.sharedTable(scope.mayHaveInvited)) ?? null);
-          await connection.query([...owed, last, "COMMIT"].join("; "));
+          await prepare(connection, [...owed, last, "COMMIT"], others, scope.mayHaveInvited);
           give(isDiscarded);
         } catch (thrown) {
           await rollBack();
@@ -90,6 +89,7 @@ export class OwnConnections implements EnlistedPool {
     try {
       const connection = await Promise.race([taking, givenUp.promise]);
       this.taken += 1;
+      this.gate.progress += 1;
       return connection as PgConnection;
     } catch (thrown) {
       taking.then((late) => this.lender.give(late, false)).catch(() => undefined);
@@ -124,6 +124,19 @@ async function join(
   } catch (thrown) {
     throw await failureOfJoin(connection, ticket, thrown);
   }
+}
+
+/** A scope that may have invited others ends at the coordinator, so its failure still aborts after the PREPARE. */
+async function prepare(
+  connection: PgConnection,
+  statements: readonly string[],
+  others: OtherParts | null,
+  mayHaveInvited: boolean,
+): Promise<void> {
+  refuseSharedTable((await others?.sharedWithEarlier()) ?? null);
+  if (others === null || !mayHaveInvited) return void (await connection.query(statements.join("; ")));
+  const results = [await connection.query([...statements, others.listing].join("; "))].flat();
+  refuseSharedTable(await others.sharedWithLater(results.at(-1)?.rows.length));
 }
 
 function refuseSharedTable(table: string | null): void {

@@ -2,10 +2,12 @@
 
 import { isStronger, lostUpdateIn, WITHOUT_WAITING } from "../../../runtime/sql/index.ts";
 import { propertyOf } from "../../endings.ts";
+import { idleWireOf } from "../../packages/pg.ts";
 import type { Loan, DriverStatement, PartRoute } from "../ports.ts";
 import type { TransactionScope } from "../scope-ports.ts";
 import type { EndOfTransaction } from "./catalog.ts";
 import { pgDriver, textRows, type PgConnection } from "./driver.ts";
+import { sendAhead } from "./pipeline.ts";
 import { holdThroughRollback, KEEP_LOCKS } from "./session-locks.ts";
 import { SessionState } from "./session-state.ts";
 import { UsedTables } from "./used-tables.ts";
@@ -109,7 +111,7 @@ export class OwnRoute implements PartRoute {
     const outlasts = calls.some((name) => name.includes("advisory") || name === "pg_notify");
     if (this.isBroken || outlasts || settings.length > 0) return null;
     await this.note(statement, loan);
-    await this.control(`SAVEPOINT ${BESIDE}`, ...this.session.undoing, READ_ONLY);
+    this.owed.push(`SAVEPOINT ${BESIDE}`, ...this.session.undoing, READ_ONLY);
     try {
       return { result: await this.send(statement) };
     } catch (thrown) {
@@ -174,9 +176,19 @@ export class OwnRoute implements PartRoute {
     return hasGuard && !isStronger(this.isolation, "read committed") ? overwritten : null;
   }
 
-  private async send(statement: DriverStatement): Promise<unknown> {
-    await this.control();
-    return statement.runOn(this.connection).catch((thrown: unknown) => {
+  /** Sends what is owed and the statement, in one round trip where the driver allows that. */
+  private async runAfterOwed(statement: DriverStatement): Promise<unknown> {
+    const { scope } = this.options;
+    const run = (): Promise<unknown> => statement.runOn(this.connection);
+    if (this.owed.length === 0) return run();
+    const wire = idleWireOf(this.connection);
+    if (wire === null) return this.control().then(run);
+    const result = sendAhead(wire, this.owed.splice(0).join("; "), (error) => void scope.fail(error), run);
+    return result.catch((thrown: unknown) => Promise.reject(scope.failure ?? (thrown as Error)));
+  }
+
+  private send(statement: DriverStatement): Promise<unknown> {
+    return this.runAfterOwed(statement).catch((thrown: unknown) => {
       this.failIfLost(thrown, statement);
       throw thrown;
     });
@@ -185,9 +197,9 @@ export class OwnRoute implements PartRoute {
   /** A statement that would wait runs again and does wait, so that the caller's retry comes after the holder's decision. */
   private async sendGuarded(statement: DriverStatement, table: string): Promise<unknown> {
     const undo = [`ROLLBACK TO ${GUARD}`, `RELEASE ${GUARD}`];
-    await this.control(`SAVEPOINT ${GUARD}`, WITHOUT_WAITING.before);
+    this.owed.push(`SAVEPOINT ${GUARD}`, WITHOUT_WAITING.before);
     try {
-      const result = await statement.runOn(this.connection);
+      const result = await this.runAfterOwed(statement);
       this.owed.push(WITHOUT_WAITING.after, `RELEASE ${GUARD}`);
       return result;
     } catch (thrown) {

@@ -1,7 +1,7 @@
 /** Sends several statements in one round trip. Unlike one text they can have parameters, which keep a ticket out of logs. */
 
 import { propertyOf } from "../../endings.ts";
-import type { PgWire } from "../../packages/pg.ts";
+import type { IdleWire, PgWire } from "../../packages/pg.ts";
 import { invalid } from "../options.ts";
 import { textRows, type PgConnection } from "./driver.ts";
 
@@ -49,4 +49,33 @@ function write(wire: PgWire, statements: readonly PipelinedStatement[]): void {
   }
   wire.sync();
   wire.stream.uncork?.();
+}
+
+const ANSWERS: ReadonlySet<string> = new Set([
+  "rowDescription",
+  "dataRow",
+  "commandComplete",
+  "errorMessage",
+  "readyForQuery",
+]);
+
+/**
+ * Sends a text in the same packet as the driver's next query, and hides its answer from the driver. So that query keeps
+ * all its options. An error of the text aborts the open transaction, and the server then refuses the query too.
+ */
+export function sendAhead<T>(wire: IdleWire, text: string, onError: (error: unknown) => void, query: () => T): T {
+  const { emit, stream } = wire;
+  wire.emit = (name, ...values) => {
+    if (!ANSWERS.has(name)) return emit.call(wire, name, ...values);
+    if (name === "errorMessage") onError(values[0]);
+    if (name === "readyForQuery") wire.emit = emit;
+    return true;
+  };
+  stream.cork?.();
+  try {
+    wire.query(text);
+    return query();
+  } finally {
+    stream.uncork?.();
+  }
 }

@@ -1,7 +1,7 @@
 /** Enlisted services with more work than connections, and with hot rows (docs/use/load.md). */
 
 import { Pool } from "pg";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { enlist, type EnlistOptions } from "../../../../orm/index.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -154,6 +154,35 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
     expect(queued).toMatch(/^OVERLOADED /);
     expect(await hurried("SELECT pg_sleep(0.6)")).toMatch(/^NOT_ACTIVE The caller's deadline has passed/);
     expect(metric("connections")).toBe(0);
+  });
+
+  test("each statement takes one round trip with its savepoint and its guard, and so does the prepare", async () => {
+    const [{ service, pool, put, items }] = await two({}, 1);
+    const db = await pool.connect();
+    const query = vi.spyOn(db, "query");
+    db.release();
+    await service.transact(async () => {
+      await put("a");
+      query.mockClear();
+      await pool.query("SELECT n FROM item");
+      await pool.query({ name: "set", text: "UPDATE item SET n = $1", values: [5] });
+      await put("b");
+    });
+    expect([query.mock.calls.length, await items()]).toEqual([4, "a=5,b"]);
+  });
+
+  test("a statement does not run if the savepoint in front of it fails", async () => {
+    const [{ service, pool, put, items }] = await two({}, 1);
+    const db = await pool.connect();
+    db.release();
+    const work = async () => {
+      await put("a");
+      await db.query("RELEASE nemcon_local");
+      await expect(put("b")).rejects.toHaveProperty("code", "3B001");
+    };
+    await expect(service.transact(work)).rejects.toHaveProperty("code", "3B001");
+    await put("plain");
+    expect(await items()).toBe("plain");
   });
 
   test("the size of each kind of pool is found", () => {

@@ -34,6 +34,13 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     onTestFinished(async () => void (await server().endByHand("postgres", `nc1:a:${name}`, "ROLLBACK")));
   }
 
+  async function sharedTable(parts: OtherParts, db: Client) {
+    const table = await parts.sharedWithEarlier();
+    await db.query("PREPARE TRANSACTION 'nc1:a:t/2'");
+    onTestFinished(async () => void (await server().endByHand("postgres", "nc1:a:t/2", "ROLLBACK")));
+    return table ?? parts.sharedWithLater((await db.query(parts.listing)).rows.length);
+  }
+
   test.each<[string, { earlier?: string; later?: string; foreign?: string; own: string }, string | null]>([
     ["reads an earlier write", { earlier: INSERT, own: `${READ} LIMIT 0` }, "item"],
     ["undoes a scan of it", { earlier: INSERT, own: undone(`SELECT ctid FROM item`) }, "item"],
@@ -54,7 +61,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     await parts.noteEarlier();
     await db.query(own);
     if (later) await prepare("t/3", later);
-    expect(await parts.sharedTable(true)).toBe(table);
+    expect(await sharedTable(parts, db)).toBe(table);
   });
 
   test("a later DELETE is not taken for an INSERT, although its cached plan locks no index", async () => {
@@ -65,7 +72,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     onTestFinished(async () => void (await server().endByHand("postgres", "nc1:a:t/3", "ROLLBACK")));
     await db.query(INSERT);
     expect((await db.query("SELECT FROM pg_locks WHERE relation = 'item_pkey'::regclass")).rowCount).toBe(0);
-    expect(await new OtherParts(query, "'nc1:a:t/2'").sharedTable(true)).toBe("item");
+    expect(await sharedTable(new OtherParts(query, "'nc1:a:t/2'"), db)).toBe("item");
   });
 
   test("reads, sequences, nemcon's tables and others' writes do not count as a part's writes", async () => {
