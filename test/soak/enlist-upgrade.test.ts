@@ -3,7 +3,7 @@
 import { pathToFileURL } from "node:url";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type * as Orm from "../../orm/index.ts";
+import * as Orm from "../../orm/index.ts";
 import { sharedOrms, sharedServer, type Untyped } from "../integration/databases/enlist/servers.ts";
 import { ReleaseCluster } from "../released/data/cluster.ts";
 import { releaseOf } from "../released/data/release.ts";
@@ -72,4 +72,42 @@ describe.skipIf(isMissing("postgres") || isMissing("mariadb"))("on every route",
       await Promise.all(cluster.servers.map((server) => server.kill()));
     }
   });
+
+  test.each(["c", "left", "right"])(
+    "deadlocks end without a timeout while %s is of the earlier release",
+    async (old) => {
+      const [released, today] = [await releaseOf("b8111e54"), await releaseOf(null)];
+      const databases = { left: postgres().urlOf(`left_${old}`), right: postgres().urlOf(`right_${old}`) };
+      for (const name of Object.keys(databases)) await postgres().create(`${name}_${old}`, ...SCHEMA);
+      const cluster = await ReleaseCluster.open({ directory: temporaryDirectory(), coordinators: ["c"], databases });
+      onTestFinished(() => cluster.kill());
+      for (const server of cluster.servers)
+        await cluster.start([server], (server.name === old ? released : today).command);
+      const client = today.connect(cluster.addresses, { defaultTimeoutMs: 60_000 });
+      onTestFinished(() => client.close());
+      const callees = Object.entries(databases).map(([participant, connectionString]) => {
+        const pool = new Pool({ connectionString });
+        onTestFinished(() => pool.end());
+        const { join } = Orm.enlist(pool);
+        return {
+          participant,
+          call: (ticket: string) => join(ticket, () => pool.query("UPDATE stock SET sold = sold + 1")),
+        };
+      });
+      for (const name of Object.keys(databases))
+        await cluster.until(`${name} answers`, () => client.query(name, "SELECT 1").then(Boolean, () => false));
+      const [older, younger] = [await client.begin(), await client.begin()];
+      const call = (tx: typeof older, at: number) => tx.on(callees[at]!.participant).invite(callees[at]!.call);
+      await Promise.all([call(older, 0), call(younger, 1)]);
+      const losing = call(younger, 0).then(
+        () => younger.commit(),
+        () => younger.abort(),
+      );
+      await call(older, 1);
+      expect([await older.commit(), await losing]).toMatchObject([
+        { kind: "committed" },
+        { reason: "CONFLICT", detail: expect.stringContaining("which began earlier") },
+      ]);
+    },
+  );
 });

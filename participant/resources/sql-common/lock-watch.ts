@@ -42,6 +42,12 @@ interface PartWait {
   readonly heads: readonly Locker[];
 }
 
+/**
+ * Nobody sees when a part sends a statement, so a busy service would keep the server answering. After so many looks
+ * without a wait that lasts, only one in `CALM_EVERY` asks on account of parts.
+ */
+const CALM_LOOKS = 60;
+const CALM_EVERY = 4;
 const systemTime: WatchTime = { nowMs: () => performance.now(), after: (ms, run) => setTimeout(run, ms).unref() };
 
 export class LockWatch {
@@ -52,6 +58,7 @@ export class LockWatch {
   private isWatching = false;
   /** The parts that waited at the last look, by name. */
   private partWaits = new Map<string, PartWait>();
+  private calmLooks = 0;
   private reported: readonly TransactionId[] = [];
 
   constructor(options: LockWatchOptions) {
@@ -79,6 +86,9 @@ export class LockWatch {
     // Taken before the server is asked: a connection may serve another branch by the time of the answer.
     const all = [...branches()].map((user) => ({ user, session: user.connection?.id, running: user.running }));
     const slow = all.filter(({ running }) => running !== null && this.time.nowMs() - running.sinceMs >= lookMs);
+    this.calmLooks += 1;
+    const maySkip = this.calmLooks > CALM_LOOKS && this.calmLooks % CALM_EVERY !== 0;
+    if (maySkip && slow.length > 0 && slow.every(({ user }) => user.isPart === true)) return;
     const before = this.partWaits;
     this.partWaits = new Map();
     const waits = slow.length === 0 ? [] : await lockWaits();
@@ -113,6 +123,7 @@ export class LockWatch {
     const heads = graph.headsOf(name);
     const hasMoved = heads.length > 0 && !heads.some((head) => before?.heads.includes(head));
     const sinceMs = before === undefined || hasMoved ? this.time.nowMs() : before.sinceMs;
+    if (sinceMs === before?.sinceMs) this.calmLooks = 0;
     this.partWaits.set(name, { sinceMs, heads });
     return sinceMs;
   }

@@ -15,7 +15,16 @@ test("an older interactive branch waits briefly behind a prepared submit, and th
   vi.useFakeTimers().advanceTimersByTime(5_000);
   const stop = vi.fn<SqlBranch["stop"]>();
   const running = { sinceMs: performance.now(), isAtOnce: false };
-  const waiter = { transaction: "a", began: 1, phase: "working", connection: { id: 1 }, running, stopped: null, stop };
+  const waiter = {
+    name: "a",
+    transaction: "a",
+    began: 1,
+    phase: "working",
+    connection: { id: 1 },
+    running,
+    stopped: null,
+    stop,
+  };
   const holder = { transaction: "b", began: 2, phase: "voted-at-once", connection: null, running: null, name: "gid" };
   const branches = () => [waiter, holder] as unknown as SqlBranch[];
   new LockWatch({
@@ -106,4 +115,103 @@ test("the server is asked only about slow statements, and the watch ends with th
   for (const user of users) Object.assign(user, { phase: "voted", running: { sinceMs: performance.now() + 1 } });
   await stopsAfter(10);
   expect([lockWaits.mock.calls.length, vi.getTimerCount()]).toEqual([0, 0]);
+});
+
+/**
+ * Parts that are named by a letter, in the order of their start times, and "A" is a second part of "a". A wait such as
+ * "a>b" may also name a digit, which is a session that nemcon does not know.
+ */
+function withParts(waits: string, changes: Record<string, Partial<LockUser>> = {}, reaches = true) {
+  vi.useFakeTimers();
+  const [events, server] = [[] as string[], { waits, looks: 0 }];
+  const users = ["a", "A", "b", "c", "d"].map((name) => {
+    const transaction = name.toLowerCase();
+    const user: Mutable<LockUser> = {
+      name,
+      transaction,
+      began: transaction.charCodeAt(0),
+      phase: "working",
+      isPart: true,
+      connection: null,
+      running: { sinceMs: -10, isAtOnce: false },
+      stopped: null,
+      stop: (why) => {
+        if (user.stopped === null) events.push(`${name} stops`);
+        user.stopped = why;
+      },
+      ...changes[name],
+    };
+    return user;
+  });
+  const lockWaits = async () => {
+    server.looks += 1;
+    return [...server.waits.matchAll(/(.)>(.)/g)].map(([, waiter = "", holder = ""]) => ({ waiter, holder }));
+  };
+  const watch = new LockWatch({ branches: () => users, lockWaits, lookMs: 10, lockWaitMs: 100 });
+  watch.coordinators = {
+    reaches: () => reaches,
+    send: (id, said) => {
+      if (said.kind === "conflict") return void events.push(`${id} has lost`);
+      const waitsFor = [...said.waitsFor, ...(said.waitsForSubmit ? ["submit"] : [])].map((each) => `>${each}`);
+      events.push(`${id}${waitsFor.join("")}${said.blocks === null ? "" : ` blocks ${said.blocks}`}`);
+    },
+  };
+  watch.begin();
+  return { server, after: (ms: number) => vi.advanceTimersByTimeAsync(ms).then(() => events.splice(0).join(", ")) };
+}
+
+const BRANCH = { isPart: false };
+
+test.each<[string, string, Record<string, Partial<LockUser>>, string]>([
+  ["a younger part is reported, and keeps its locks", "a>b", {}, "a>b, b blocks a"],
+  ["so does a service's branch", "a>b", { b: { ...BRANCH, isEnlisted: true } }, "a>b, b blocks a"],
+  ["an older holder blocks nobody", "b>a b>c", {}, "b>a>c, c blocks b"],
+  ["only the head of a queue counts, also behind a stranger", "b>1 1>c c>a", {}, "b>a, c>a"],
+  ["a holder that has voted is in no cycle", "a>b", { b: { phase: "voted" } }, ""],
+  ["a submit may be in one", "a>b", { b: { phase: "voted-at-once" } }, "a>submit"],
+  ["another branch gives way once, and its coordinator is told", "a>c b>c", { c: BRANCH }, "c has lost, c stops"],
+  ["it also does at the head of a queue of parts", "a>c c>b", { b: BRANCH }, "b has lost, b stops"],
+  ["it does not behind a stranger", "a>1 1>b", { b: BRANCH }, "a>b"],
+  ["the youngest of a cycle is stopped, and no other holder", "a>c c>b b>a a>d", {}, "c has lost, c stops"],
+  ["so it is in a cycle through a prepared part", "A>b b>a", {}, "b has lost, b stops"],
+  ["a part in a cycle with a stranger is stopped", "a>1 1>a", {}, "a has lost, a stops"],
+  ["a wait for the own part is no conflict", "A>b A>a", {}, "A stops"],
+  [
+    "a waiter that has lost overtakes nobody",
+    "a>b a>c",
+    { a: { running: { sinceMs: -10, isAtOnce: true } }, b: { phase: "voted-at-once" }, c: BRANCH },
+    "a has lost, a stops",
+  ],
+])("%s: %s", async (_, waits, changes, events) => {
+  expect(await withParts(waits, changes).after(10)).toBe(events);
+});
+
+test("a part gives way at once if its coordinator gets no reports", async () => {
+  expect(await withParts("a>b", {}, false).after(10)).toContain("b stops");
+});
+
+test("a report is repeated while it holds, and withdrawn once", async () => {
+  const { server, after } = withParts("b>a");
+  expect(await after(20)).toBe("b>a, b>a");
+  server.waits = "";
+  expect(await after(20)).toBe("b");
+});
+
+test("a part's wait counts anew for each holder, unless one of its holders stays", async () => {
+  const { server, after } = withParts("");
+  for (server.waits of ["d>1", "d>2", "d>3"]) expect(await after(100)).toBe("");
+  server.waits = "d>3 d>4";
+  expect(await after(10)).toBe("d has lost, d stops");
+});
+
+test("the server is asked less often about parts while no wait lasts, but not about a slow statement", async () => {
+  const looksIn = async ({ server, after }: ReturnType<typeof withParts>, fromMs: number, forMs: number) => {
+    await after(fromMs);
+    server.looks = 0;
+    return after(forMs).then(() => server.looks);
+  };
+  const parts = withParts("");
+  expect([await looksIn(parts, 0, 600), await looksIn(parts, 0, 400)]).toEqual([60, 10]);
+  parts.server.waits = "b>a";
+  expect([await looksIn(parts, 80, 400), await looksIn(withParts("", { a: BRANCH }), 600, 400)]).toEqual([40, 40]);
 });
