@@ -4,7 +4,9 @@ from functools import partial
 from typing import Any
 
 import pytest
-from stacks import NEVER_S, Alchemy, Run, run_on, sell, sold
+from sqlalchemy import text
+from sqlalchemy.exc import StatementError
+from stacks import NEVER_S, Alchemy, Run, admin, run_on, sell, sold
 
 from nemcon._scope import current_scope
 
@@ -151,3 +153,72 @@ def test_the_role_is_restored_before_a_setting_that_needs_its_rights(sync_api: A
 @pytest.mark.parametrize("sql", ["SET SESSION AUTHORIZATION pg_monitor", "SET LOCAL SESSION AUTHORIZATION pg_monitor"])
 def test_another_session_user_is_refused_by_name(sync_api: Alchemy, sql: str) -> None:
     sync_api.aborts(lambda: sync_api.auto(sql), "SET SESSION AUTHORIZATION")
+
+
+def test_a_transaction_that_has_become_read_only_keeps_its_turn(sync_api: Alchemy) -> None:
+    def handler() -> None:
+        with sync_api.transaction() as holder:
+            outcomes(holder, ["SELECT 1", READ_ONLY])
+            sync_api.auto(sell("a"))
+
+    sync_api.configure(wait_s=0.01)
+    sync_api.aborts(handler, "waited for another local transaction")
+
+
+def test_an_error_of_the_driver_leaves_the_transaction_intact(alchemy: Alchemy) -> None:
+    def handler() -> None:
+        with alchemy.engine.begin() as connection:
+            run_on(connection, sell("a"))
+            with pytest.raises(StatementError):
+                connection.execute(text("SELECT CAST(:number AS int)"), {"number": object()})
+
+    alchemy.keeps_meaning(handler, ["a"])
+
+
+def test_a_failed_transaction_rolls_back_to_its_savepoint_beside_a_function_that_sets(sync_api: Alchemy) -> None:
+    def handler() -> Any:
+        with sync_api.transaction() as run:
+            return outcomes(run, ["SAVEPOINT s", "SELECT 1 / 0", "ROLLBACK TO s", sell("a")])
+
+    admin.execute("CREATE FUNCTION act() RETURNS text LANGUAGE sql AS $$SELECT set_config('a.b', '1', true)$$")
+    try:
+        sync_api.keeps_meaning(handler, ["a"])
+    finally:
+        admin.execute("DROP FUNCTION act")
+
+
+def test_a_query_that_writes_is_tried_only_once_beside_a_writer(sync_api: Alchemy) -> None:
+    notices: list[object] = []
+
+    def handler() -> None:
+        scope = current_scope()
+        assert scope is not None
+        scope.part.route.database.connection.add_notice_handler(notices.append)
+        with sync_api.transaction() as run:
+            run(
+                "CREATE FUNCTION act() RETURNS text LANGUAGE plpgsql AS $$BEGIN RAISE INFO 'a'; RETURN sell('a'); END$$"
+            )
+            sync_api.auto("SELECT act()")
+
+    sync_api.configure(wait_s=0.05)
+    sync_api.aborts(handler, "waited for another local transaction")
+    assert len(notices) == 1
+
+
+def test_a_batch_that_fails_with_autocommit_leaves_what_its_driver_would(alchemy: Alchemy) -> None:
+    def handler() -> Any:
+        with alchemy.engine.execution_options(isolation_level="AUTOCOMMIT").connect() as connection:
+            insert = partial(connection.execute, text("INSERT INTO sale VALUES (:id)"))
+            count = insert([{"id": "a"}, {"id": "b"}]).rowcount
+            with pytest.raises(StatementError):
+                insert([{"id": "c"}, {"id": "a"}])
+            return [count]
+
+    alchemy.keeps_meaning(handler, [*"abc"] if alchemy.engine.driver == "psycopg2" else [*"ab"])
+
+
+def test_a_conflict_with_autocommit_raises_the_error_of_the_driver(sync_api: Alchemy) -> None:
+    seen: list[str] = []
+    conflict = "DO $$BEGIN RAISE serialization_failure; END$$"
+    sync_api.aborts(lambda: seen.extend(outcomes(sync_api.auto, [conflict])), "CONFLICT")
+    assert "SerializationFailure" in seen[0]

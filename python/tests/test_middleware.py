@@ -110,3 +110,25 @@ def test_a_ticket_that_is_in_use_is_named(sync_api: Alchemy) -> None:
         return [sync_api.call(lambda: None, ticket)[1] for _ in range(2)]
 
     assert nemcon.transact(lambda tx: tx.on("stock").invite(twice))[1].startswith("TICKET_REFUSED This ticket is in")
+
+
+def test_a_plain_wsgi_body_is_passed_on_as_it_is(sync_api: Alchemy) -> None:
+    """A server looks at the body's type and length, as for sendfile."""
+    body = [b"a"]
+    assert sync_api.service.wsgi(lambda *_: body)({}, None) is body
+
+
+@pytest.mark.parametrize(("dies", "checkouts"), [(False, 1), (True, 2)])
+def test_a_join_is_repeated_only_once_and_only_on_a_lost_connection(dies: bool, checkouts: int) -> None:
+    stack = Alchemy("psycopg")
+    taken = []
+
+    def on_checkout(connection: Any, *_: Any) -> None:
+        taken.append(connection)
+        if dies and len(taken) < 4:
+            connection.close()
+
+    event.listen(stack.engine, "checkout", on_checkout)
+    with pytest.raises(nemcon.NemconError):
+        stack.service.join(f"a~{'a' * 22}", lambda: None)
+    assert len(taken) == checkouts

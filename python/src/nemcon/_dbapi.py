@@ -92,6 +92,7 @@ class Cursor:
                 cursor.execute(*args, **kwargs)
                 return cursor.fetchall()
 
+        vars(self).pop("rowcount", None)
         self._loan.execute(Statement(facts, send, fetch))
         return self
 
@@ -102,7 +103,15 @@ class Cursor:
 
     def executemany(self, query: Any, rows: Any, **kwargs: Any) -> Cursor:
         # A generator may run queries of its own.
-        return self._call("executemany", facts_of(text_of(query, self._loan.connection())), query, list(rows), **kwargs)
+        rows = list(rows)
+        facts = facts_of(text_of(query, self._loan.connection()))
+        is_psycopg2 = hasattr(self._loan.connection(), "set_session")
+        if not (is_psycopg2 and self._loan.autocommit):
+            return self._call("executemany", facts, query, rows, **kwargs)
+        # Unlike the other drivers, psycopg2 commits each row by itself, so an error leaves the earlier ones.
+        counts = [self._call("executemany", facts, query, [row], **kwargs).rowcount for row in rows]
+        vars(self)["rowcount"] = -1 if -1 in counts else sum(counts)
+        return self
 
     def close(self) -> None:
         if self._real is not None:

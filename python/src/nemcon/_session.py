@@ -92,8 +92,8 @@ class Session:
 
 
 def assignments(values: dict[str, str], is_local: bool) -> list[str]:
-    """The user and the role come first, since the current ones may lack the right to set the others."""
-    names = sorted(values, key=lambda name: (name != "session_authorization", name != "role"))
+    """The role comes first, since the current one may lack the right to set the others."""
+    names = sorted(values, key=lambda name: name != "role")
     return [f"SELECT set_config({literal(name)}, {literal(values[name])}, {is_local})" for name in names]
 
 
