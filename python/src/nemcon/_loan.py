@@ -115,9 +115,7 @@ class Loan:
         facts = statement.facts
         if not self._has_turn():
             with self._vital():
-                self._database.run(
-                    *self._session.keeping_locks, SAVEPOINT, *([READ_ONLY] if self._is_read_only() else [])
-                )
+                self._route.begin_turn(self._is_read_only())
                 if self._local.has_failed:
                     # The failed transaction has yielded its turn. The server has to refuse its statements again.
                     with suppress(Exception):
@@ -240,8 +238,9 @@ class Loan:
                 self._part.roll_back(self._local)
             return
         # The check fires nemcon's own trigger too, which writes.
+        may_check = self._route.may_defer_constraints and not self._is_read_only()
         with self._vital():
-            checks = not self._is_read_only() and (self._local.may_have_written or self._route.savepoint_has_written())
+            checks = may_check and (self._local.may_have_written or self._route.savepoint_has_written())
         try:
             if checks:
                 self._database.run(*self._route.constraint_check)
@@ -252,7 +251,7 @@ class Loan:
             raise
         restores = assignments(self._local.restores, is_local=True)
         with self._vital():
-            self._route.release(*restores, *(self._route.constraint_modes if checks else []))
+            self._route.end_turn(*restores, *(self._route.constraint_modes if checks else []))
         self.share.settings |= self._local.new_settings
         self._session.in_force |= self._local.new_settings
 

@@ -17,6 +17,10 @@ INSERT_MARK = 1852140899
 SCANS = """SELECT coalesce(jsonb_object_agg(oid, pg_stat_get_xact_numscans(oid))::text, 'null') FROM pg_class
   WHERE oid >= 16384 AND pg_stat_get_xact_numscans(oid) > 0"""
 
+# Whether the transaction has a prepared part already. `ending` is the statement that will prepare this part.
+HAS_EARLIER = """SELECT EXISTS (SELECT FROM pg_prepared_xact()
+  WHERE gid ~ '^nc1:.*/' AND strpos(ending, rtrim(gid, '0123456789')) > 0)"""
+
 MARK_INSERTS = f"""SELECT relation::text, pg_try_advisory_xact_lock_shared({INSERT_MARK}, relation::int) FROM pg_locks
 WHERE pid = pg_backend_pid() AND pg_stat_get_xact_tuples_inserted(relation) > 0 GROUP BY relation
 HAVING every(mode = 'RowExclusiveLock') AND current_setting('track_counts')::boolean AND NOT EXISTS (
@@ -39,9 +43,9 @@ OWN_USE = """SELECT t::text, t::regclass::text, count(mode) > 0, bool_or(mode = 
 FROM unnest(ARRAY[{}]::oid[]) t LEFT JOIN pg_locks ON relation = t AND pid = pg_backend_pid() GROUP BY t"""
 
 
-def mark_inserts(database: Borrowed, scans_at_join: str) -> set[str]:
-    """Marks and returns the tables into which this part has only inserted."""
-    return {table for table, _ in database.rows(MARK_INSERTS.format(literal(scans_at_join)))}
+def marking_inserts(scans_at_join: str) -> str:
+    """The query that marks and selects the tables into which this part has only inserted."""
+    return MARK_INSERTS.format(literal(scans_at_join))
 
 
 class _TheirUse(NamedTuple):
@@ -61,11 +65,11 @@ class _OwnUse(NamedTuple):
 
 
 class OtherParts:
-    def __init__(self, database: Borrowed, prefix: str) -> None:
+    def __init__(self, database: Borrowed, prefix: str, has_earlier: bool) -> None:
         """The names of a transaction's parts differ in a number after `prefix`, which says nothing of their order."""
         self._database = database
         self._prefix = prefix
-        theirs = self._their_use()
+        theirs = self._their_use() if has_earlier else []
         self._earlier = {use.part for use in theirs}
         written = {use.id for use in theirs if use.is_written}
         self._scans_before = {use.id: use.scans for use in self._own_use(written)}
@@ -75,9 +79,12 @@ class OtherParts:
             if use.is_read or use.scans != self._scans_before[use.id]:
                 raise _unseen(use.name, "can't see the rows that an earlier call of the transaction wrote")
 
-    def check_nested(self, only_inserted: set[str]) -> None:
+    def check_nested(self, scans_at_join: str) -> None:
         """Checks the parts that have run within this one. Two parts that only insert need not see each other's rows."""
         nested = [use for use in self._their_use() if use.part not in self._earlier]
+        if not nested:
+            return
+        only_inserted = {table for table, _ in self._database.rows(marking_inserts(scans_at_join))}
         theirs = [use for use in nested if not (use.is_only_inserted and use.id in only_inserted)]
         written = {use.id for use in theirs if use.is_written}
         for use in self._own_use({use.id for use in theirs}):

@@ -75,7 +75,7 @@ class Part:
         if holder.has_failed:
             self.roll_back(holder)
         else:
-            self.route.release()
+            self.route.end_turn()
             holder.seen.clear()
         self.holder = None
         return True
@@ -148,5 +148,6 @@ class Part:
         self._has_locked |= facts.takes_lock
         self._has_locked_before_snapshot |= facts.locks_before_snapshot
         if facts.changes_schema:
+            self.route.may_defer_constraints = True
             warn("NEMCON_SCHEMA_CHANGE", SCHEMA_CHANGE)
         self.route.check_earlier_parts()

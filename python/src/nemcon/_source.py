@@ -58,6 +58,11 @@ class Borrowed:
     # What the ORM keeps with the connection, and passes on to its stand-ins.
     info: dict[Any, Any]
 
+    @property
+    def notices_prepare(self) -> bool:
+        """Only psycopg 3 takes the state of its transaction from the server."""
+        return hasattr(getattr(self.connection, "driver_connection", self.connection), "pgconn")
+
     def run(self, *statements: str) -> None:
         with closing(self.connection.cursor()) as cursor:
             for text in ["; ".join(statements)] if self.takes_several_statements else statements:

@@ -1,0 +1,41 @@
+"""What a joined request sends to its database beyond its own statements."""
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from sqlalchemy.exc import IntegrityError
+from stacks import Alchemy, admin, sell, sold
+
+
+@pytest.fixture
+def nothing_deferrable() -> Iterator[None]:
+    admin.execute("ALTER TABLE line SET SCHEMA nemcon; CREATE TABLE line ()")
+    yield
+    admin.execute("DROP TABLE line; ALTER TABLE nemcon.line SET SCHEMA public")
+
+
+@pytest.mark.usefixtures("nothing_deferrable")
+def test_a_request_adds_three_round_trips_and_one_for_each_local_transaction(tmp_path: Path) -> None:
+    stack = Alchemy("psycopg")
+    with stack.engine.connect() as connection:
+        driver: Any = connection.connection.driver_connection
+    statements = [sell("a"), "SELECT 1", sell("b")]
+    trace = tmp_path / "trace"
+    with trace.open("w") as file:
+        driver.pgconn.trace(file.fileno())
+        stack.order(lambda: [stack.auto(sql) for sql in statements])
+        driver.pgconn.untrace()
+    assert (trace.read_text().count("ReadyForQuery"), sold()) == (3 + 2 * len(statements), ["a", "b"])
+
+
+@pytest.mark.usefixtures("nothing_deferrable")
+def test_a_deferred_constraint_that_the_request_creates_is_checked_at_its_commit(sync_api: Alchemy) -> None:
+    def handler() -> None:
+        sync_api.auto("CREATE TABLE seat (id int UNIQUE INITIALLY DEFERRED)")
+        with pytest.raises(IntegrityError):
+            sync_api.auto("INSERT INTO seat VALUES (1), (1)")
+        sync_api.auto("DROP TABLE seat")
+
+    sync_api.keeps_meaning(handler, [])
