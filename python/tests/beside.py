@@ -29,6 +29,7 @@ def with_gevent() -> None:
 
     import gevent.pool
     from stacks import Alchemy, Django, Stack, sell
+    from test_load import busy, metric
 
     def check(stack: Stack) -> None:
         def handler() -> None:
@@ -41,6 +42,9 @@ def with_gevent() -> None:
 
     check(Alchemy("psycopg2"))
     check(Django("wsgi"))
+    small = Alchemy("psycopg2", pool_size=2, max_overflow=0)
+    with busy(small, 3):
+        assert (metric(small, "waiting"), small.call(lambda: small.auto("SELECT 1"))) == (2, (200, "[1]"))
 
 
 if sys.argv[1] == "gevent":

@@ -19,6 +19,8 @@ from urllib.request import HTTPHandler, HTTPSHandler, OpenerDirector, Request, U
 
 from ._context import client_attempt, current_request
 from ._errors import FAILURE_HEADER, TICKET_HEADER, NemconError, OutcomeUnknown, TransactionAborted, checked_ticket
+from ._gate.admission import Admission, running
+from ._gate.progress import CALL_HEADER, Progress
 from ._lazy import finished
 from ._values import from_json, to_json
 
@@ -55,10 +57,10 @@ class _Api:
                 "ADDRESS_INVALID", "Run the program under nemcon sidecar, or give url='http://HOST:PORT'."
             )
         self.url = url.rstrip("/")
-        self._deadline = time.monotonic() + timeout_s
+        self.deadline = time.monotonic() + timeout_s
 
     def left_s(self) -> float:
-        left_s = self._deadline - time.monotonic()
+        left_s = self.deadline - time.monotonic()
         if left_s <= 0:
             raise NemconError("DEADLINE_EXCEEDED", "The transaction's time is over.")
         return left_s
@@ -69,7 +71,7 @@ class _Api:
     def pause(self, failures: int, longest_s: float = 1.0) -> bool:
         """Returns False if there is no time for another attempt."""
         pause_s = random.uniform(0.5, 1) * min(longest_s, 0.005 * 2 ** min(failures, 10))
-        if time.monotonic() + pause_s >= self._deadline:
+        if time.monotonic() + pause_s >= self.deadline:
             return False
         time.sleep(pause_s)
         return True
@@ -110,9 +112,17 @@ class Transaction:
         self._headers = {} if ticket is None else {TICKET_HEADER: ticket}
         # Once this is set nothing commits, even if the application has caught it.
         self._ending: Exception | None = None
+        self._progress = Progress(0 if ticket is None else 1, api.deadline)
+        request = current_request()
+        if request is not None and request.transaction_id == id:
+            self._progress = Progress(request.progress.step, min(request.progress.deadline, api.deadline))
 
     def on(self, participant: str) -> Branch:
         return Branch(self, participant)
+
+    def headers(self, ticket: str) -> dict[str, str]:
+        """The headers of one call: its ticket, and the step and time by which a busy service orders its queue."""
+        return {TICKET_HEADER: ticket, CALL_HEADER: self._progress.next_call()}
 
     def _check(self) -> None:
         if self._ending is not None:
@@ -120,6 +130,8 @@ class Transaction:
 
     def _execute(self, participant: str, operation: Mapping[str, Any]) -> Result:
         self._check()
+        if admission := running.get(self.id):
+            admission.note_operation()
         try:
             body = {"operations": [operation], "timeoutMs": self._api.left_ms()}
             answer = self._api.post(f"{self.id}/branches/{quote(participant, '')}", body, self._headers)
@@ -196,7 +208,10 @@ class Branch:
         try:
             return finished(call(ticket))
         except BaseException as error:
-            detail, is_conflict = _failure_of(error)
+            detail, reason = _failure_of(error)
+            is_conflict = reason == "CONFLICT"
+            if reason == "OVERLOADED" and (admission := running.get(self.transaction.id)):
+                admission.has_met_overload = True
             detail = detail.replace(ticket, "TICKET")
             path = f"{self.transaction.id}/branches/{quote(self.participant, '')}"
             ending = self.transaction._report(path, {"operations": [{"ticket": {"failed": detail}}]})
@@ -212,7 +227,8 @@ class Branch:
 
         def call(ticket: str) -> bytes:
             own = copy.copy(request)
-            own.unredirected_hdrs = {**request.unredirected_hdrs, TICKET_HEADER.capitalize(): ticket}
+            added = {name.capitalize(): value for name, value in self.transaction.headers(ticket).items()}
+            own.unredirected_hdrs = {**request.unredirected_hdrs, **added}
             response, body = self.transaction._api.exchange(own)
             if response.status >= 300:
                 raise HTTPError(request.full_url, response.status, response.reason, response.headers, BytesIO(body))
@@ -228,18 +244,18 @@ def _by_name(values: Mapping[str, object]) -> dict[str, object]:
     return {name: to_json(value) for name, value in values.items()}
 
 
-def _failure_of(error: BaseException) -> tuple[str, bool]:
-    """The abort's detail, and whether it is a conflict. Others can read it, so it has no message, body or query."""
+def _failure_of(error: BaseException) -> tuple[str, str]:
+    """The abort's detail, and the callee's reason. Others read the detail, so it has no message, body or query."""
     if isinstance(error, NemconError):
-        return f"it raised {error.reason}.", error.reason == "CONFLICT"
+        return f"it raised {error.reason}.", error.reason
     # The errors of requests and httpx have a response, and that of urllib is one.
     response: Any = getattr(error, "response", error)
     with suppress(AttributeError):
         status = getattr(response, "status_code", None) or response.status
         failure = response.headers.get(FAILURE_HEADER, "")[:300]
         answered = f"{urlsplit(str(response.url)).path} answered {status}"
-        return f"{answered}: {failure}" if failure else f"{answered}.", failure.split(" ")[0] == "CONFLICT"
-    return f"it raised {type(error).__name__}.", False
+        return f"{answered}: {failure}" if failure else f"{answered}.", failure.split(" ")[0]
+    return f"it raised {type(error).__name__}.", ""
 
 
 def transact(
@@ -255,6 +271,7 @@ def transact(
 
     With a used `key`, it returns the first run's value, which must be JSON. The participant `key_at` holds the key: by
     default the sidecar's. Raises TransactionAborted, OutcomeUnknown, NemconError, or what `work` raises.
+    It waits for room in an enlisted pool before it begins, and raises OVERLOADED if there is none in time.
     """
     api = _Api(url, timeout_s)
     if key is not None and not (key.isascii() and key.isprintable()):
@@ -262,6 +279,14 @@ def transact(
     key_at = key_at or os.environ.get("NEMCON_PARTICIPANT")
     if key is not None and not key_at:
         raise NemconError("INVALID_REQUEST", "Without a sidecar, key_at must name the participant that holds the key.")
+    admission = Admission(work, timeout_s)
+    with admission.entered():
+        return _run_until_decided(api, admission, work, key, key_at)
+
+
+def _run_until_decided(
+    api: _Api, admission: Admission, work: Callable[[Transaction], T], key: str | None, key_at: str | None
+) -> T:
     headers, home = ({}, {}) if key is None else ({"Idempotency-Key": json.dumps(key)}, {"keyAt": key_at})
     failures = 0
     # A retry names its first attempt. Servers that don't answer with `began` refuse `since`.
@@ -277,8 +302,10 @@ def transact(
             if "began" in begun:
                 retry.setdefault("since", begun["began"])
             transaction = Transaction(api, begun["transaction"])
-            return _run_once(transaction, work, is_keyed=key is not None)
+            with admission.run(transaction.id):
+                return _run_once(transaction, work, is_keyed=key is not None)
         except Exception as error:
+            admission.free_place()
             # The application may have wrapped the error that ended the transaction in one of its own.
             ending = error if transaction is None else transaction._ending
             if isinstance(ending, _AlreadyCommitted):

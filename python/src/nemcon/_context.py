@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from ._errors import NemconError
+from ._gate.progress import Progress
 from ._lazy import finished
 from ._warnings import warn
 
@@ -22,6 +23,7 @@ class JoinedRequest(ABC):
     """What the package's public functions need of a scope."""
 
     transaction_id: str
+    progress: Progress
     is_open = False
     is_rollback_only = False
     # Whether other parts of the transaction may have run within this one.

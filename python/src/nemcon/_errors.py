@@ -55,6 +55,20 @@ def sql_state(error: BaseException) -> str:
     return getattr(error, "sqlstate", None) or getattr(error, "pgcode", None) or ""
 
 
+def is_cancellation(error: BaseException | None) -> bool:
+    """
+    Whether a cancelled statement has caused the error. A participant cancels the lock waits of an aborted transaction.
+    Only the text tells a statement_timeout from that, so with another lc_messages the answer is no.
+    """
+    seen = set()
+    while error is not None and id(error) not in seen:
+        if sql_state(error) == "57014":
+            return "user request" in str(error)
+        seen.add(id(error))
+        error = error.__cause__
+    return False
+
+
 def database_failure(what: str, error: BaseException) -> NemconError:
     """Leaves out the server's message, which may quote rows."""
     if isinstance(error, NemconError):

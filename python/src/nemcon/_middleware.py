@@ -53,13 +53,17 @@ async def _draining(source: Source, receive: Any) -> Any:
     return message
 
 
+def _header(request: Any, wanted: bytes) -> str | None:
+    values = [value.decode("latin-1") for name, value in request["headers"] if name.lower() == wanted]
+    return ",".join(values) if values else None
+
+
 def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
     async def middleware(request: Any, receive: Any, send: Any) -> None:
         if request["type"] == "lifespan":
             await app(request, lambda: _draining(source, receive), send)
             return
-        tickets = [value.decode("latin-1") for name, value in request["headers"] if name.lower() == b"nemcon-ticket"]
-        ticket = ",".join(tickets) if tickets else None
+        ticket = _header(request, b"nemcon-ticket")
         if is_plain(source, ticket):
             with without_ticket():
                 await app(request, receive, send)
@@ -70,7 +74,7 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
             await send({"type": "websocket.close", "code": 1008, "reason": "A WebSocket can't join a transaction."})
 
     async def respond(ticket: str | None, request: Any, receive: Any) -> list[Any]:
-        scope = Scope(source)
+        scope = Scope(source, _header(request, b"nemcon-call") or "")
         held: list[Any] = []
 
         async def listen() -> Any:
@@ -124,7 +128,7 @@ def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
             with without_ticket():
                 body = app(environ, start_response)
             return _PlainBody(body) if source.options.strict else body
-        scope = Scope(source)
+        scope = Scope(source, environ.get("HTTP_NEMCON_CALL", ""))
         head: list[Any] = ["500 Internal Server Error", []]
         chunks: list[bytes] = []
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import threading
 from collections.abc import Callable, Iterator
@@ -10,7 +9,9 @@ from contextlib import contextmanager
 
 from ._context import JoinedRequest, Outcome, outside, place, within
 from ._decision import Decision
-from ._errors import NemconError, checked_ticket, database_failure
+from ._errors import NemconError, checked_ticket, database_failure, is_cancellation
+from ._gate.scope_place import ScopePlace
+from ._gate.waiting import is_on_event_loop
 from ._lazy import finished
 from ._part import Part
 from ._response import has_graphql_errors, response_of
@@ -28,8 +29,11 @@ RESPONSE_BYTES = 1 << 20
 class Scope(JoinedRequest):
     part: Part
 
-    def __init__(self, source: Source) -> None:
+    def __init__(self, source: Source, call: str | None = None) -> None:
+        """`call` is a request's header Nemcon-Call, which may be empty. It is None for a call of `join`."""
         self.source = source
+        self._call = call
+        self._place: ScopePlace | None = None
         self.is_answered = False
         self.failure: NemconError | None = None
         # Django keeps its connection objects here.
@@ -46,7 +50,7 @@ class Scope(JoinedRequest):
         if self.failure is None and not self.is_answered:
             self.failure = failure
             text = f"A request with a ticket is rolled back: {failure}"
-            if failure.reason == "CONFLICT":
+            if failure.reason == "CONFLICT" or is_cancellation(failure):
                 log.debug("%s", text, exc_info=failure.__cause__)
             else:
                 warn("NEMCON_ROLLED_BACK", text, failure.__cause__, cause=failure.reason)
@@ -59,7 +63,13 @@ class Scope(JoinedRequest):
         """Without a ticket the caller would have got the handler's status, so it needs to learn the cause."""
         self.fail(database_failure("Work after the handler, such as a stream or a background task,", error))
 
+    def _note_deadline(self) -> None:
+        """A WSGI server, or one behind a proxy, does not notice that the caller has given up."""
+        if self.is_open and self._place is not None and self._place.has_expired:
+            self.fail(NemconError("NOT_ACTIVE", "The caller's deadline has passed, so its request is rolled back."))
+
     def check(self) -> None:
+        self._note_deadline()
         if self.failure is not None:
             raise self.failure
 
@@ -96,16 +106,37 @@ class Scope(JoinedRequest):
             self._locked_by = None
             self._lock.release()
 
-    def open(self, ticket: str | None) -> None:
+    def _new_place(self, ticket: str | None) -> ScopePlace:
+        self.transaction_id = checked_ticket(ticket).partition("~")[0]
+        self._place = ScopePlace(self.source, self.transaction_id, self._call)
+        self.progress = self._place.progress
+        return self._place
+
+    async def await_place(self, ticket: str | None) -> None:
+        """A coroutine waits here, so that `open` holds no thread meanwhile. `open` then raises a refusal."""
         try:
-            ticket = checked_ticket(ticket)
-            self.transaction_id = ticket.partition("~")[0]
+            await self._new_place(ticket).enter_async()
+        except NemconError as refusal:
+            self.fail(refusal)
+
+    def free_place(self) -> None:
+        if self._place is not None:
+            self._place.free()
+
+    def open(self, ticket: str | None) -> None:
+        self.check()
+        try:
+            if self._place is None:
+                self._new_place(ticket).enter()
             with outside():
-                self.part = Part(self._join(ticket, may_retry=True), self.source.options)
+                self.part = Part(self._join(checked_ticket(ticket), may_retry=True), self.source.options)
+            self.is_open = True
         except Exception as error:
             self.fail(database_failure("Connecting to the database", error))
             self.check()
-        self.is_open = True
+        finally:
+            if not self.is_open:
+                self.free_place()
 
     def _join(self, ticket: str, may_retry: bool) -> Route:
         database = self.source.borrow()
@@ -123,15 +154,19 @@ class Scope(JoinedRequest):
         if not self.is_open:
             return
         with outside():
-            for waited_s in self.source.attempts():
-                with self.exclusive():
-                    if self._try_close(prepares, self.part.is_overdue(waited_s)):
-                        break
+            try:
+                for waited_s in self.source.attempts():
+                    with self.exclusive():
+                        if self._try_close(prepares, self.part.is_overdue(waited_s)):
+                            break
+            finally:
+                self.free_place()
             self._decision.start_work()
 
     def _try_close(self, prepares: bool, is_overdue: bool) -> bool:
         route = self.part.route
         prepared = None
+        self._note_deadline()
         try:
             if prepares and self.failure is None and not self.is_rollback_only:
                 if self.part.free_turn():
@@ -159,7 +194,7 @@ class Scope(JoinedRequest):
 
     def await_commit(self) -> None:
         """Work that outlives its request runs by itself, and only if the caller commits."""
-        if not self.is_answered and not self.source.is_async and _is_on_event_loop():
+        if not self.is_answered and not self.source.is_async and is_on_event_loop():
             raise self.refuse("A task outlived its request, and would block the event loop until the decision.")
         if not self._has_committed:
             with self.source.late_work():
@@ -196,11 +231,3 @@ class Scope(JoinedRequest):
 def current_scope() -> Scope | None:
     here = place.get()
     return here if isinstance(here, Scope) else None
-
-
-def _is_on_event_loop() -> bool:
-    try:
-        asyncio.get_running_loop()
-    except RuntimeError:
-        return False
-    return True

@@ -1,6 +1,8 @@
 """What a scope needs from SQLAlchemy or Django. All of it is blocking code, which async engines run in a greenlet."""
 
 import asyncio
+import math
+import os
 import threading
 import time
 from abc import ABC, abstractmethod
@@ -11,6 +13,8 @@ from typing import Any, Literal
 
 from ._context import Outcome
 from ._errors import NemconError
+from ._gate.admission import enlisted_pools
+from ._gate.gate import Gate, Limits
 from ._response import Response
 from ._sql import LEVELS, Facts
 
@@ -27,8 +31,14 @@ class Options:
     wait_s: float = 2.0
     guard: bool = True
     rollback_if: Callable[[Response], bool] | None = None
+    connections: int | None = None
+    waiting_threads: int | None = None
 
     def __post_init__(self) -> None:
+        for name in ("connections", "waiting_threads"):
+            count = getattr(self, name)
+            if count is not None and (type(count) is not int or count < 1):
+                raise NemconError("INVALID_REQUEST", f"{name} must be a whole number above 0, not {count!r}.")
         if self.isolation not in (None, *LEVELS[1:]):
             raise NemconError("INVALID_REQUEST", f"isolation must be one of {LEVELS[1:]}, not {self.isolation!r}.")
         if self.rollback_if is not None and not callable(self.rollback_if):
@@ -77,6 +87,13 @@ class Borrowed:
             return list(cursor.fetchall())
 
 
+@dataclass(frozen=True)
+class PoolSettings:
+    size: float = math.inf
+    # The pools of SQLAlchemy and psycopg have this default too.
+    timeout_s: float = 30.0
+
+
 class Source(ABC):
     is_async = False
     placeholder = "%s"
@@ -85,6 +102,29 @@ class Source(ABC):
         self.options = options
         # Each entry stands for work that waits for a decision, or runs after one.
         self.pending: set[object] = set()
+        self._gates: dict[int, Gate] = {}
+        size = self.pool_settings().size
+        if (options.connections or 0) > size:
+            detail = f"The option connections is {options.connections}, and the pool has only {size}."
+            raise NemconError("INVALID_REQUEST", detail)
+        enlisted_pools.add(self)
+
+    @property
+    def gate(self) -> Gate:
+        """A forked process has a gate of its own, since nothing there would free its parent's places."""
+        process = os.getpid()
+        return self._gates.get(process) or self._gates.setdefault(process, Gate(self._limits))
+
+    def _limits(self) -> Limits:
+        pool = self.pool_settings()
+        places = self.options.connections or max(1, pool.size - 1)
+        return Limits(pool.size, places, pool.timeout_s, self.options.waiting_threads or math.inf)
+
+    def is_held_by_thread(self) -> bool:
+        return False
+
+    @abstractmethod
+    def pool_settings(self) -> PoolSettings: ...
 
     @abstractmethod
     def borrow(self) -> Borrowed: ...

@@ -1,10 +1,11 @@
 """The members of SQLAlchemy that its manual does not promise. They are checked when an engine is enlisted."""
 
+import math
 from collections.abc import Awaitable, Callable
 from typing import Any, Literal, TypeVar
 
 import sqlalchemy
-from sqlalchemy import Engine, Pool, util
+from sqlalchemy import Engine, Pool, QueuePool, util
 
 from ._patch import method_of, require_members
 
@@ -17,9 +18,15 @@ MODES = ("isolation_level", "readonly", "deferrable")
 def check(engine: Engine) -> None:
     members: dict[str, object] = {"util.greenlet_spawn": util, "util.await_only": util}
     members |= {f"Pool.dispatch.{name}": engine.pool for name in ("connect", "checkout", "checkin", "reset")}
+    if isinstance(engine.pool, QueuePool):
+        members["QueuePool._max_overflow"] = engine.pool
     if engine.dialect.name == "postgresql":
         members |= {f"Dialect.set_{mode}": engine.dialect for mode in MODES}
     require_members(f"SQLAlchemy {sqlalchemy.__version__}", TESTED, members)
+
+
+def most_connections(pool: QueuePool) -> float:
+    return math.inf if pool._max_overflow < 0 else pool.size() + pool._max_overflow
 
 
 def listeners(pool: Pool, event: Literal["connect", "checkout", "checkin", "reset"]) -> Any:

@@ -25,13 +25,16 @@ from ._lazy import replayed
 from ._loan import Loan
 from ._patch import method_of
 from ._scope import Scope, current_scope
-from ._source import Borrowed, Options, Source
+from ._source import Borrowed, Options, PoolSettings, Source
 from ._threads import follow_threads
 from ._unjoined import check_unjoined
 
-__all__ = ["Middleware", "join"]
+__all__ = ["Middleware", "join", "metrics"]
 
 T = TypeVar("T")
+
+# The default of min_size in psycopg's pool.
+POOL_SIZE = 4
 
 # Whether the middleware sends request_finished for the current request, in Django's place.
 _sends_finished = ContextVar("nemcon_sends_finished", default=False)
@@ -50,6 +53,11 @@ def join(ticket: str | None, work: Callable[[], T]) -> T:
     return _middleware.join(_enlisted(), ticket, run)
 
 
+def metrics() -> str:
+    """This process's queue, waits and reruns, in Prometheus's text format."""
+    return _enlisted().gate.metrics()
+
+
 class Middleware:
     """It belongs first in MIDDLEWARE, so that the writes of other middleware join too."""
 
@@ -65,11 +73,11 @@ class Middleware:
 
     def __call__(self, request: Any) -> Any:
         ticket = request.META.get("HTTP_NEMCON_TICKET")
-        is_plain = _middleware.is_plain(self._source, ticket)
+        if not _middleware.is_plain(self._source, ticket):
+            scope = Scope(self._source, request.META.get("HTTP_NEMCON_CALL", ""))
+            return (self._joined_async if self._is_async else self._joined)(scope, request, ticket)
         if self._is_async:
-            return self._plain_async(request) if is_plain else sync_to_async(self._joined)(request, ticket)
-        if not is_plain:
-            return self._joined(request, ticket)
+            return self._plain_async(request)
         with without_ticket():
             return self._plain(self._get_response(request))
 
@@ -83,8 +91,16 @@ class Middleware:
             response.streaming_content = wrap(response.streaming_content)
         return response
 
-    def _joined(self, request: Any, ticket: str | None) -> Any:
-        scope = Scope(self._source)
+    async def _joined_async(self, scope: Scope, request: Any, ticket: str | None) -> Any:
+        await scope.await_place(ticket)
+        try:
+            return await sync_to_async(self._joined)(scope, request, ticket)
+        finally:
+            # After a cancellation the thread may never have opened the scope.
+            if not scope.is_open:
+                scope.free_place()
+
+    def _joined(self, scope: Scope, request: Any, ticket: str | None) -> Any:
         response: Any = None
         body = b""
         try:
@@ -186,8 +202,23 @@ def _read_stream(scope: Scope, response: Any) -> bytes:
 
 class _AliasSource(Source):
     def __init__(self, database: str = "default", **options: Any) -> None:
-        super().__init__(Options(**options))
         self.alias = database
+        super().__init__(Options(**options))
+
+    def _pool_option(self) -> Any:
+        return settings.DATABASES.get(self.alias, {}).get("OPTIONS", {}).get("pool")
+
+    def pool_settings(self) -> PoolSettings:
+        option = self._pool_option()
+        if not option:
+            return PoolSettings()
+        given = {} if option is True else option
+        size = given.get("max_size") or given.get("min_size", POOL_SIZE)
+        return PoolSettings(size, given.get("timeout", PoolSettings.timeout_s))
+
+    def is_held_by_thread(self) -> bool:
+        with outside():
+            return bool(self._pool_option()) and connections[self.alias].connection is not None
 
     def borrow(self) -> Borrowed:
         own = connections[self.alias]
@@ -195,6 +226,7 @@ class _AliasSource(Source):
             raise NemconError("TICKET_REFUSED", f"nemcon.django needs PostgreSQL, and the database is {own.vendor}.")
         if private.is_in_atomic_block(own):
             raise NemconError("TICKET_REFUSED", "A ticket can't join within atomic(). Put nemcon's middleware first.")
+        is_from_pool = bool(self._pool_option()) and own.connection is None
         try:
             was_autocommit = own.get_autocommit()
             own.set_autocommit(False)
@@ -212,6 +244,9 @@ class _AliasSource(Source):
             try:
                 own.rollback()
                 own.set_autocommit(was_autocommit)
+                if is_from_pool:
+                    # Django would keep the connection until its request ends, and the place's next holder needs it.
+                    own.close()
             except Exception:
                 with suppress(Exception):
                     own.close()

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import math
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, closing, contextmanager, suppress
 from contextvars import copy_context
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from sqlalchemy import Engine, NullPool, SingletonThreadPool, StaticPool, event, exc
+from sqlalchemy import Engine, NullPool, QueuePool, SingletonThreadPool, StaticPool, event, exc
 
 from . import _middleware
 from . import _sqlalchemy_private as private
@@ -23,7 +24,7 @@ from ._middleware import WsgiApp
 from ._patch import method_of
 from ._response import Response
 from ._scope import Scope, current_scope
-from ._source import Borrowed, Isolation, Options, Source
+from ._source import Borrowed, Isolation, Options, PoolSettings, Source
 from ._threads import follow_threads
 from ._unjoined import check_unjoined
 
@@ -48,9 +49,13 @@ def enlist(
     wait_s: float = Options.wait_s,
     guard: bool = True,
     rollback_if: Callable[[Response], bool] | None = None,
+    connections: int | None = None,
+    waiting_threads: int | None = None,
 ) -> Service:
     """Lets requests with a ticket run all their statements on this engine in their caller's transaction."""
-    options = Options(required, strict, isolation, independent_calls, wait_s, guard, rollback_if)
+    options = Options(
+        required, strict, isolation, independent_calls, wait_s, guard, rollback_if, connections, waiting_threads
+    )
     engine = engine if isinstance(engine, Engine) else engine.sync_engine
     private.check(engine)
     source = _source_of(engine.dialect) or _EngineSource(engine, options)
@@ -74,6 +79,10 @@ class Service:
     async def drain(self) -> None:
         """Waits for the work that follows decisions. The ASGI middleware does so when its server shuts down."""
         await self._source.drain()
+
+    def metrics(self) -> str:
+        """This process's queue, waits and reruns, in Prometheus's text format."""
+        return self._source.gate.metrics()
 
     def wsgi(self, app: WsgiApp) -> WsgiApp:
         self._require_sync("asgi")
@@ -102,6 +111,8 @@ class Service:
 @asynccontextmanager
 async def _entered(scope: Scope, ticket: str | None, prepares: Callable[[], bool]) -> AsyncIterator[None]:
     """`Scope.entered` for coroutines. A cancellation interrupts neither the join nor the connection's return."""
+    await scope.await_place(ticket)
+    scope.check()
     # In a shared executor, requests that wait for the pool would take the threads that its holders need to finish.
     thread = ThreadPoolExecutor(1, "nemcon")
 
@@ -155,8 +166,8 @@ def _watch_all_engines() -> None:
 
 class _EngineSource(Source):
     def __init__(self, engine: Engine, options: Options) -> None:
-        super().__init__(options)
         self._engine = engine
+        super().__init__(options)
         dialect: Any = engine.dialect
         dialect._nemcon_source = self
         self.is_async = dialect.is_async
@@ -211,6 +222,13 @@ class _EngineSource(Source):
             loan = stand_in.loan
             loan.share.info = dict(record.info)
             loan.scope.part.route.session.returned.append(loan.share)
+
+    def pool_settings(self) -> PoolSettings:
+        pool = self._engine.pool
+        if not isinstance(pool, QueuePool):
+            return PoolSettings()
+        timeout_s: float | None = pool.timeout()
+        return PoolSettings(private.most_connections(pool), math.inf if timeout_s is None else timeout_s)
 
     def borrow(self) -> Borrowed:
         dialect = self._engine.dialect
