@@ -350,3 +350,20 @@ def test_a_lock_wait_that_an_abort_cancels_gives_no_warning(
             transact(work)
         assert "due to user request" in str(callees[0]()) + caplog.text
     assert "NEMCON_ROLLED_BACK" not in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("long_wait_s", "clause", "answer"), [(0, "", "CONFLICT"), (0, "NOWAIT", "null"), (NEVER_S, "", "null")]
+)
+def test_only_a_long_wait_until_the_lock_timeout_is_a_conflict(
+    stack: Stack, long_wait_s: float, clause: str, answer: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def handler() -> None:
+        with pytest.raises(Exception, match="lock"), stack.transaction() as run:
+            run("SET LOCAL lock_timeout = 1")
+            run(f"LOCK account {clause}")
+
+    monkeypatch.setattr("nemcon._loan.LONG_WAIT_S", long_wait_s)
+    with admin.transaction():
+        admin.execute("LOCK account")
+        assert stack.order(handler)[1].split()[0] == answer

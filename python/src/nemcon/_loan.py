@@ -23,6 +23,8 @@ from ._unjoined import refuse_foreign_connection
 
 # How long a read of a table that the holder has changed waits for the holder's end, before it runs beside it.
 READ_WAITS_S = 0.1
+# A lock_timeout below this asks for a quick failure. A longer wait is a conflict, as when the participant ends it.
+LONG_WAIT_S = 1.0
 
 
 class Loan:
@@ -195,12 +197,16 @@ class Loan:
             if facts.writes or not (facts.session_settings or facts.local_settings):
                 self._session.check_settings(self.share, overridden=self._local.new_settings | self._local.restores)
             self._session.note_locks(self.share, facts)
+        sent_at = time.monotonic()
         try:
             if self._part.needs_guard(facts) and not self._local.has_failed:
                 send_guarded(self._route, statement, self._vital)
             else:
                 statement.send(self._database.connection)
         except BaseException as error:
+            if sql_state(error) == "55P03" and not facts.has_nowait and time.monotonic() - sent_at >= LONG_WAIT_S:
+                detail = "A statement has waited for a lock until the pool's lock_timeout."
+                self.scope.fail(NemconError("CONFLICT", detail))
             self._on_error(error)
             raise
         with self._vital():

@@ -48,6 +48,7 @@ class Facts:
     counts_changes: bool = False
     may_insert: bool = False
     changes_schema: bool = False
+    has_nowait: bool = False
     rolls_back_to_savepoint: bool = False
     # Whether it takes a row or advisory lock, and whether it takes a lock that can precede a transaction's snapshot.
     takes_lock: bool = False
@@ -95,6 +96,7 @@ def facts_of(text: str, parameters: Any = None) -> Facts:
         if found.pins:
             _read_locks(found, words, parameters)
         found.changes_schema |= verb in ("create", "alter")
+        found.has_nowait |= "nowait" in words
         found.rolls_back_to_savepoint |= verb == "rollback" and "to" in words
         _read_use(found, words)
         for code in _strings(words) if verb == "do" else []:
