@@ -68,7 +68,7 @@ const allowed: Readonly<Record<string, Row>> = {
       "tables/index.ts",
       "messaging/*",
       "resources/external/{resource,tickets,parts,branch,own-tables,journal-tables}.ts",
-      "resources/sql-common/{ownership,connections,server}.ts",
+      "resources/sql-common/{ownership,connections,server,lock-watch}.ts",
     ],
   },
   acceptor: { folders: server, packages: any, entries: ["acceptor.ts"] },

@@ -26,6 +26,8 @@ const BESIDE = "nemcon_beside";
 const GUARD = "nemcon_guard";
 /** A part's first savepoint is set in the round trip that joins. */
 export const BEGIN_LOCAL = `SAVEPOINT ${LOCAL}`;
+/** A lock_timeout below this asks for a quick failure. A longer wait is a conflict, as when the participant ends it. */
+const LONG_WAIT_MS = 1_000;
 const READ_ONLY = "SET LOCAL transaction_read_only = on";
 const SETTINGS = "SELECT coalesce(current_setting(name, true), '') FROM unnest($1::text[]) name";
 
@@ -188,7 +190,10 @@ export class OwnRoute implements PartRoute {
   }
 
   private send(statement: DriverStatement): Promise<unknown> {
+    const sinceMs = performance.now();
     return this.runAfterOwed(statement).catch((thrown: unknown) => {
+      if (isLockTimeout(thrown, statement) && performance.now() - sinceMs >= LONG_WAIT_MS)
+        throw this.options.scope.fail(conflict("A statement has waited for a lock until the pool's lock_timeout."));
       this.failIfLost(thrown, statement);
       throw thrown;
     });
@@ -214,7 +219,7 @@ export class OwnRoute implements PartRoute {
     const result = await this.send(statement);
     // The count of a WITH is not that of the UPDATE in it.
     if (propertyOf(result, "rowCount") === 0 && statement.facts.verb !== "WITH") return result;
-    throw this.options.scope.fail(Object.assign(new Error(lostUpdateIn(table)), { code: "40001" }));
+    throw this.options.scope.fail(conflict(lostUpdateIn(table)));
   }
 
   /**
@@ -225,8 +230,7 @@ export class OwnRoute implements PartRoute {
     if (propertyOf(error, "message") === "Query read timeout")
       this.options.scope.refuse("A statement has exceeded the pool's query_timeout, so its result is unknown.");
     const code = String(propertyOf(error, "code"));
-    if (/^(40|57)/.test(code) || (code === "55P03" && statement?.facts.names.has("nowait") !== true))
-      this.options.scope.fail(error);
+    if (/^(40|57)/.test(code) || isLockTimeout(error, statement)) this.options.scope.fail(error);
   }
 
   /** Sends what is owed, and then these statements. */
@@ -238,4 +242,13 @@ export class OwnRoute implements PartRoute {
   private orFail<T>(work: Promise<T>): Promise<T> {
     return work.catch((thrown: unknown) => Promise.reject(this.options.scope.fail(thrown)));
   }
+}
+
+function isLockTimeout(error: unknown, statement: DriverStatement | undefined): boolean {
+  return propertyOf(error, "code") === "55P03" && statement?.facts.names.has("nowait") !== true;
+}
+
+/** Callers retry this SQLSTATE. */
+function conflict(message: string): Error {
+  return Object.assign(new Error(message), { code: "40001" });
 }

@@ -3,6 +3,7 @@
 import type { ParameterValue, SqlValue } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { PartState } from "../external/tickets.ts";
+import { QUEUE_WAITS } from "../sql-common/lock-watch.ts";
 import { statement, type RunStatements, type ServerTickets, type SqlServerOptions } from "../sql-common/server.ts";
 import { BY_KEY, deleteMarks, listOf } from "./by-key.ts";
 import { hashBits, HERE, REFUSALS } from "./ticket-functions.ts";
@@ -37,8 +38,9 @@ const PROBE = `
 /** A participant's sessions are named after its owner, which has 22 characters. */
 const OTHER_ROLE = `SELECT min(usename::text) FROM pg_stat_activity
   WHERE datname = current_database() AND application_name ~ '^nemcon [0-9a-f]{22}$' HAVING NOT bool_or(usename = session_user)`;
-/** The lock watch ends a part's wait after lockWaitMs, and can say why. The server's limit is this much later. */
+/** The lock watch ends a part's wait, and can say why. The server's limit is this much later than the longest wait. */
 const BACKSTOP_MS = 1_000;
+const LONGEST_TIMEOUT_MS = 2 ** 31 - 1;
 /** A statement with a kept plan gives its values as text. */
 const TRUE = "t";
 const UNDEFINED_TABLE = "42P01";
@@ -87,7 +89,7 @@ export class PostgresTickets implements ServerTickets {
       GIVE,
       listOf(ids),
       listOf(hashes),
-      BigInt(this.options.lockWaitMs + BACKSTOP_MS),
+      BigInt(Math.min(this.options.lockWaitMs * QUEUE_WAITS + BACKSTOP_MS, LONGEST_TIMEOUT_MS)),
       BigInt(this.keepsOutdated),
     );
   }

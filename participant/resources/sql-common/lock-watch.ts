@@ -38,10 +38,14 @@ export interface LockWatchOptions {
 }
 
 interface PartWait {
+  readonly firstMs: number;
+  /** Since when it waits for one of these holders. */
   readonly sinceMs: number;
   readonly heads: readonly Locker[];
 }
 
+/** In a queue that moves, a part waits for at most this many times `lockWaitMs`. */
+export const QUEUE_WAITS = 10;
 /**
  * Nobody sees when a part sends a statement, so a busy service would keep the server answering. After so many looks
  * without a wait that lasts, only one in `CALM_EVERY` asks on account of parts.
@@ -124,13 +128,14 @@ export class LockWatch {
     const hasMoved = heads.length > 0 && !heads.some((head) => before?.heads.includes(head));
     const sinceMs = before === undefined || hasMoved ? this.time.nowMs() : before.sinceMs;
     if (sinceMs === before?.sinceMs) this.calmLooks = 0;
-    this.partWaits.set(name, { sinceMs, heads });
+    this.partWaits.set(name, { firstMs: before?.firstMs ?? sinceMs, sinceMs, heads });
     return sinceMs;
   }
 
   private limitWait(part: LockUser, waitedMs: number): void {
     const { lockWaitMs } = this.options;
-    if (waitedMs < lockWaitMs) return;
+    const wholeMs = this.time.nowMs() - (this.partWaits.get(part.name)?.firstMs ?? 0);
+    if (waitedMs < lockWaitMs && wholeMs < lockWaitMs * QUEUE_WAITS) return;
     const detail = `The service that joined with a ticket waited for a lock for longer than times.lockWaitMs, ${lockWaitMs} ms.`;
     this.stop(part, { reason: "CONFLICT", detail });
   }

@@ -75,7 +75,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
   });
 
   test.each([
-    ["0", "21s"],
+    ["0", "201s"],
     ["5s", "5s"],
   ])("a part whose lock_timeout is %s waits for %s", async (own, limit) => {
     const [{ a }, { db, join }] = [await participant(), await service()];

@@ -156,6 +156,21 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
     expect(metric("connections")).toBe(0);
   });
 
+  test("the manual's lock_timeout ends the wait of a plain query, and lets a transaction run again", async () => {
+    const { enlisted, asCaller, client } = orders();
+    const { service, pool } = enlisted(asCaller, { lock_timeout: 2000 });
+    const holder = await client.begin();
+    await holder.on("orders").sql(TAKE);
+    const plain = pool.query(TAKE).catch((error: { code: string }) => error.code);
+    let runs = 0;
+    const outcome = await service.transact(async () => {
+      runs += 1;
+      if (runs === 2) await plain.then(() => holder.abort());
+      await pool.query(TAKE);
+    });
+    expect([outcome.kind, await plain]).toEqual(["committed", "55P03"]);
+  });
+
   test("each statement takes one round trip with its savepoint and its guard, and so does the prepare", async () => {
     const [{ service, pool, put, items }] = await two({}, 1);
     const db = await pool.connect();

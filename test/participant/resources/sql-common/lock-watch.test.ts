@@ -204,6 +204,16 @@ test("a part's wait counts anew for each holder, unless one of its holders stays
   expect(await after(10)).toBe("d has lost, d stops");
 });
 
+test("a part leaves even a moving queue after ten times the limit", async () => {
+  const { server, after } = withParts("");
+  for (let holder = 0; holder < 10; holder += 1) {
+    server.waits = `d>${holder}`;
+    expect(await after(100)).toBe("");
+  }
+  server.waits = "d>0";
+  expect(await after(10)).toBe("d has lost, d stops");
+});
+
 test("the server is asked less often about parts while no wait lasts, but not about a slow statement", async () => {
   const looksIn = async ({ server, after }: ReturnType<typeof withParts>, fromMs: number, forMs: number) => {
     await after(fromMs);
