@@ -10,7 +10,7 @@ from django import db
 from django.core.signals import request_finished
 from sqlalchemy import create_engine, event
 from sqlalchemy.exc import DBAPIError
-from stacks import NEVER_S, Alchemy, Django, Stack, alias, sell, sold, url_for
+from stacks import NEVER_S, Alchemy, Django, Stack, admin, alias, sell, sold, url_for
 
 import nemcon
 import nemcon.django
@@ -135,3 +135,39 @@ def test_a_request_that_has_written_reads_an_alias_of_another_kind(
     sqlite = {**alias, "ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
     monkeypatch.setitem(db.connections.settings, "other", sqlite)
     assert (site.order(handler)[0], sold()) == (200, ["a"])
+
+
+def test_a_join_without_a_ticket_stays_in_the_request_around_it(sync_api: Alchemy) -> None:
+    sync_api.keeps_meaning(lambda: sync_api.service.join(None, lambda: sync_api.auto(sell("a"))), ["a"])
+
+
+def test_callproc_joins() -> None:
+    stack = Alchemy("psycopg2")
+
+    def handler() -> None:
+        with stack.engine.begin() as connection:
+            connection.connection.cursor().callproc("sell", ["a"])
+
+    stack.keeps_meaning(handler, ["a"])
+
+
+@pytest.mark.parametrize("state", ["alive", "lost", "prepares everything"])
+def test_django_joins_on_the_threads_connection_and_keeps_it_unless_it_is_lost(
+    state: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def work() -> None:
+        db.connection.cursor().execute(sell("a"))
+
+    binding = {"prepare_threshold": 0, "server_side_binding": True} if state == "prepares everything" else {}
+    db.connection.close()
+    monkeypatch.setitem(alias, "OPTIONS", {"pool": {"min_size": 1}, **binding})
+    try:
+        db.connection.ensure_connection()
+        if state == "lost":
+            pid = db.connection.connection.info.backend_pid
+            admin.execute(f"SELECT pg_terminate_backend({pid}, {int(NEVER_S * 1000)})")
+        nemcon.transact(lambda tx: tx.on("stock").invite(lambda ticket: nemcon.django.join(ticket, work)))
+        assert (db.connection.connection is None, sold()) == (state == "lost", ["a"])
+    finally:
+        db.connection.close()
+        db.connection.close_pool()

@@ -171,3 +171,18 @@ def test_a_number_in_the_key_of_a_lock_is_no_placeholder() -> None:
 def test_a_value_is_quoted_and_a_query_is_decoded() -> None:
     assert literal("a\\'") == "E'a\\\\'''"
     assert text_of(b"TABLE t", None) == text_of("TABLE t", None) == text_of(SQL("TABLE t"), None) == "TABLE t"
+
+
+def test_a_computed_value_is_relative_only_if_it_uses_the_old_one() -> None:
+    overwrites = {
+        "excluded.free + 1": True,
+        "CASE WHEN id = 1 THEN 2 + 3 ELSE free END": True,
+        "CASE WHEN id = 1 THEN 2 + 3 ELSE t.free END": True,
+        "1 + 2::free": True,
+        "free(1)": True,
+        "coalesce(free, 1)": True,
+        "coalesce((1), free)": True,
+        "t.free + 1": False,
+    }
+    upsert = "INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET free = "
+    assert {value: bool(facts_of(upsert + value).tables.overwrites) for value in overwrites} == overwrites
