@@ -1,21 +1,9 @@
-/** The reader of SQL on the statements that it shares with Python, and with any comments and data in them. */
+/** The reader of SQL on the statements that it shares with Python, with any comments and data in them. */
 
-import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { parse } from "yaml";
-import { factsOf, likelyDialectOf, mysql, postgres, sqlite, type Dialect } from "../../../runtime/sql/index.ts";
-
-const LISTS = ["reads", "locks", "writes", "overwrites"] as const;
-type Entry = { sql: string; dialect?: Dialect["name"] } & Partial<Record<(typeof LISTS)[number], string[]>>;
-
-const entries = parse(readFileSync(new URL("../../contract/statements.yaml", import.meta.url), "utf8")) as Entry[];
-const dialects = { postgres, sqlite, mysql: mysql() };
-
-test.for(entries)("the tables of $sql", (entry) => {
-  const facts = factsOf(entry.sql, dialects[entry.dialect ?? "postgres"]);
-  for (const list of LISTS) expect(facts[list].toSorted(), list).toEqual(entry[list] ?? []);
-});
+import { factsOf, mysql, postgres, sqlite } from "../../../runtime/sql/index.ts";
+import { dialects, entries } from "./entries.ts";
 
 const EVERYWHERE = [
   "BEGIN",
@@ -71,15 +59,4 @@ test("malformed text has facts too, however deep it is nested", () => {
 
 test("a value of many megabytes is one token", () => {
   expect(mysql().tokensOf(`SELECT '${"a\\'".repeat(4_000_000)}', 1`)).toHaveLength(4);
-});
-
-test.for([
-  [String.raw`SELECT '\', a # b -- it's`, "postgres"],
-  [String.raw`SELECT 'Anna\'s'`, "mysql"],
-  [String.raw`SELECT 'Anna\'s', 'Ben\'s'`, "mysql"],
-  ["# why\nSELECT 1", "mysql"],
-  ["SELECT `a`", "mysql"],
-  ["/* /* */ SELECT 1", "mysql"],
-] as const)("%j is read as %s where the database is not known", ([sql, name]) => {
-  expect(likelyDialectOf(sql).name).toBe(name);
 });
