@@ -14,6 +14,8 @@ const REPEATABLE = { options: String.raw`-c default_transaction_isolation=repeat
 const WAITING = "SELECT FROM pg_locks WHERE NOT granted AND waitstart < clock_timestamp() - interval '5 ms'";
 const OLD_SNAPSHOT = ["aborted", saying("a snapshot from before the lock")];
 const VIEWS = ["CREATE VIEW listed AS TABLE item", "CREATE VIEW adding AS SELECT add_item('v')::text"];
+const FAIL =
+  "CREATE FUNCTION fail(code text) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RAISE USING ERRCODE = code; END $$";
 
 const sending =
   ({ local }: Enlisted, statements: string[], begin?: string) =>
@@ -24,7 +26,7 @@ const sending =
 
 describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   const shops = sharedShops();
-  const [usual, chosen] = [shops("levels", VIEWS), shops("chosen", [], { isolation: "serializable" })];
+  const [usual, chosen] = [shops("levels", [...VIEWS, FAIL]), shops("chosen", [], { isolation: "serializable" })];
   const open = (options: EnlistOptions, config: PoolConfig = {}, shop = usual()) => ({
     ...shop,
     ...shop.enlisted({ ...shop.asCaller, ...options }, config),
@@ -97,6 +99,25 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       ])
         expect(await ofPool.joined("commit", sending(ofPool, statements))).toEqual(["committed", "COMMIT"]);
     });
+  });
+
+  test("a guarded statement that fails is sent once and aborts its local transaction, and a conflict aborts the request", async () => {
+    const { joined, local, sql } = open({ route: "own" });
+    await sql("INSERT INTO item VALUES ('a')");
+    const seen: string[] = [];
+    const failingWith = (code: string) => () =>
+      local(async (db) => {
+        const toPostgres = () => {
+          seen.push("sent");
+          return code;
+        };
+        await db.query("TABLE item");
+        await db.query("UPDATE item SET n = fail($1)", [{ toPostgres }]).catch(String);
+        seen.push(await db.query("SELECT 1").then(() => "ran", String));
+      }).catch(String);
+    const [outcome] = await joined("commit", failingWith("23000"));
+    expect([outcome, seen]).toEqual(["committed", ["sent", saying("current transaction is aborted")]]);
+    expect((await joined("commit", failingWith("40001")))[0]).toBe("aborted");
   });
 
   test("a branch rises to the level of SET TRANSACTION, and that transaction can still roll back", async () => {
