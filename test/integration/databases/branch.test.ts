@@ -9,6 +9,7 @@ import { ConnectionPool } from "../../../participant/resources/sql-common/pool.t
 import { SqlBranch, type SqlBranchSetting } from "../../../participant/resources/sql-common/branch.ts";
 import { statement, type DriverConnection, type SqlServer } from "../../../participant/resources/sql-common/server.ts";
 import { Refusal } from "../../../participant/sql/refusal.ts";
+import { levelComment } from "../../../runtime/sql/index.ts";
 import { unpackResults, type SqlOperation } from "../../../runtime/values/index.ts";
 import { isMissing, type DatabaseServer } from "../../support/database-servers.ts";
 import { onEmptyServer } from "./empty-server.ts";
@@ -23,6 +24,7 @@ const sql = (statement: string, more: Partial<SqlOperation> = {}): SqlOperation 
   expectRows: null,
   ...more,
 });
+const native = (statement: string) => sql(statement, { native: "query" });
 const insert = (number: number) => sql(`INSERT INTO entry VALUES (${number})`);
 /** The server refuses the boolean, and takes the statement in another form: with 1. */
 const insertTrue = (more = {}) => sql("INSERT INTO entry VALUES (?)", { parameters: [true], ...more });
@@ -355,6 +357,76 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     await lost.prepare(insert(3));
     await postgres.finish(own.run, "v", "abort");
     expect([await late.branch.end("commit"), await lost.branch.end("commit")]).toEqual([null, null]);
+  });
+
+  test.each([
+    [{ work: null }, "voted", true],
+    [{ work: new Uint8Array() }, "voted-at-once", true],
+    [{ isOnePhase: true }, "voted", undefined],
+  ])("a vote on %j has the phase %s, and counts as listed only if it is prepared", async (request, phase, isListed) => {
+    const { branch, execute } = await participant();
+    const vote = (await execute({ act: "prepare", ...request }, [insert(1)])) as { isListed?: boolean };
+    expect([branch.phase, vote.isListed]).toEqual([phase, isListed]);
+  });
+
+  test.each(["work", "prepare"] as const)("the lock watch sees whether a waiting call of %s will vote", async (act) => {
+    const all = await participant();
+    const answer = all[act](WAIT);
+    await waits();
+    expect(all.branch.running?.isAtOnce).toBe(act === "prepare");
+    await letGo();
+    await answer;
+  });
+
+  test("a native statement's error is its result, unless it comes with the vote", async () => {
+    const { work, prepare } = await participant();
+    expect(await work(native(FAIL.statement))).toMatchObject({ ok: true });
+    expect(await prepare(native(FAIL.statement))).toMatchObject({ vote: "no" });
+  });
+
+  test("the savepoints of calls don't pile up, since each holds one of the server's locks", async () => {
+    const { work } = await participant();
+    for (const number of [1, 2, 3]) await work(insert(number));
+    expect(await ask("SELECT count(*) FROM pg_locks WHERE locktype = 'transactionid'")).toEqual([2]);
+  });
+
+  test("a write runs without its guard only if the server has rejected the guard's own statement", async () => {
+    const failing = { statements: [statement("SELECT missing")], results: () => [] };
+    const { work, commit, wire } = await participant({
+      guard: () => ({ atOnce: failing, waiting: failing, wouldWait: () => false }),
+    });
+    await work(native(`${levelComment({ kind: "join", isolation: "read committed", hasGuard: true })}TABLE entry`));
+    await work(insert(1));
+    await work(native("UPDATE entry SET number = 2"));
+    expect(wire.sent).toContain("SELECT missing");
+    failing.statements = [statement("SELECT 1")];
+    failing.results = () => {
+      throw new Refusal("LIMIT_EXCEEDED", "too large");
+    };
+    expect(await work(native("UPDATE entry SET number = 3"))).toMatchObject({ reason: "LIMIT_EXCEEDED" });
+    await commit(native("UPDATE entry SET number = 4 WHERE number = 2"));
+    expect(await entries()).toEqual([4]);
+  });
+
+  test("a branch that is stopped while its connection opens runs nothing", async () => {
+    const { branch, prepare, pool, connect } = await participant();
+    vi.spyOn(pool, "take").mockImplementation(() => connect().finally(() => branch.stop(ABORTED)));
+    expect([await prepare(COUNT), await runs(), await prepared()]).toMatchObject([ABORTED, 0, []]);
+  });
+
+  test("an abort ends a pinned branch as a prepared one, in the session that is known to hold it", async () => {
+    const { branch, prepare } = await participant({
+      pinsBranches: true,
+      finish: async (run, name, decision, isPinned) => isPinned === true && postgres.finish(run, name, decision),
+    });
+    await prepare(insert(1));
+    expect([await branch.end("abort"), await prepared()]).toEqual([{ did: "abort" }, []]);
+  });
+
+  test("a convoy whose members could affect each other votes no", async () => {
+    const { execute } = await participant();
+    const members = [sql("SET CONSTRAINTS ALL DEFERRED"), insert(1)];
+    expect(await execute({ act: "prepare" }, members, { convoy: [1, 1] })).toMatchObject({ vote: "no" });
   });
 
   test("an owner's operation has the result of its last statement, and says if any of them had no lock", async () => {

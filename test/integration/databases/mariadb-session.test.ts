@@ -1,6 +1,7 @@
 /** A session of MariaDB: what one transaction leaves to the next, its limits, its values, and how its branch ends. */
 
 import { describe, expect, onTestFinished, test } from "vitest";
+import { SqlDatabase } from "../../../participant/resources/sql-common/database.ts";
 import {
   amended,
   statement,
@@ -11,7 +12,7 @@ import { Refusal } from "../../../participant/sql/refusal.ts";
 import { nativeReplyIn, type OperationResult, type ParameterValue } from "../../../runtime/values/index.ts";
 import { isMissing, type DatabaseServer } from "../../support/database-servers.ts";
 import { onEmptyServer } from "./empty-server.ts";
-import { participantAt, sessionOf, sqlOperation } from "./sql-parts.ts";
+import { callOf, closing, participantAt, sessionOf, sqlOperation } from "./sql-parts.ts";
 
 describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
   let database: DatabaseServer;
@@ -68,6 +69,43 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     },
   );
 
+  test("a socket takes the place of the port, and TLS that is only preferred may be missing", async () => {
+    const { ask } = await session({
+      account: "root",
+      query: `?socket=${database.directory}/socket&ssl-mode=PREFERRED`,
+    });
+    expect(await ask("SELECT host FROM information_schema.processlist WHERE id = CONNECTION_ID()")).toEqual([
+      "localhost",
+    ]);
+  });
+
+  test("a branch has its participant's level and lock wait, no snapshot checks, and the first sql_mode seen", async () => {
+    const command = encodeURIComponent("SET innodb_snapshot_isolation = ON");
+    const { server } = participantAt(`${database.urlOf("shop")}?init_command=${command}`, { lockWaitMs: 2_500 });
+    const own = await sessionOf(server);
+    await server.inspect(own.run);
+    onTestFinished(async () => void (await own.ask("SET GLOBAL sql_mode = DEFAULT")));
+    await own.ask("SET GLOBAL sql_mode = 'NO_BACKSLASH_ESCAPES'");
+    const { ask } = await sessionOf(server, "branches");
+    const settings =
+      "SELECT @@tx_isolation, @@innodb_lock_wait_timeout, @@innodb_snapshot_isolation, @@sql_mode LIKE '%BACKSLASH%'";
+    expect(await ask(settings)).toEqual(["READ-COMMITTED", "3", "0", "0"]);
+  });
+
+  test("nemcon's own session counts the rows that it finds, whatever the address says", async () => {
+    const { server } = participantAt(`${database.urlOf("shop")}?rowCount=changed`);
+    const { run } = await sessionOf(server);
+    await server.setUp(run);
+    expect(await run(statement(`UPDATE ${server.tables.nodes} SET generation = generation LIMIT 1`))).toMatchObject({
+      rowsAffected: 1,
+    });
+  });
+
+  test("the participant ends a slow statement, since the server does not", async () => {
+    const own = closing(new SqlDatabase(participantAt(database.urlOf("shop"), { statementMs: 20 }).options));
+    expect(await own.execute(callOf("slow", ["SELECT SLEEP(600)"], "work"))).toMatchObject({ reason: "TIMEOUT" });
+  });
+
   test("a session in which a procedure has set a role serves nobody else", async () => {
     const { asCaller, connection, run, server } = await session();
     expect((await asCaller("CALL answer()")).rows).toEqual([[42n]]);
@@ -106,6 +144,13 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
       read("SELECT REPEAT('x', 100000), SLEEP(IF(seq = 200, 600, 0)) FROM seq_1_to_200"),
     ).rejects.toMatchObject(exceeded);
     expect(connection.isOpen).toBe(false);
+  });
+
+  test("a result within its limits arrives, however much more the protocol sends for it", async () => {
+    const { connection } = await session();
+    const read = (text: string, bytes: number) => connection.runAll([statement(text)], { rows: 1, bytes }, 60_000);
+    expect(await read("SELECT REPEAT('x', 2000000)", 2_100_000)).toMatchObject([{ rowsAffected: 1 }]);
+    expect(await read(`SELECT ${"1 a, ".repeat(1_000)}1 a LIMIT 0`, 2_000)).toMatchObject([{ rows: [] }]);
   });
 
   test("a session that was killed gives no refusal, since its statement may have run", async () => {

@@ -196,4 +196,14 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     Object.assign(server, { reports: { capacity: denied }, replication: denied });
     expect([await database.prepared(), database.capacity]).toEqual([[], { connections: { size: 4, free: 4 } }]);
   });
+
+  test("a query that gets no connection in time is a timeout", async () => {
+    const { database, lock } = participant();
+    const holder = await sessionOf(participant().server);
+    await holder.ask("BEGIN", lock);
+    const waiting = [1, 2, 3, 4].map(() => database.query(sqlOperation(lock), ANY, 60_000));
+    await expect(database.query(sqlOperation("SELECT 1"), ANY, 1)).rejects.toMatchObject({ reason: "TIMEOUT" });
+    await holder.ask("COMMIT");
+    await Promise.all(waiting);
+  });
 });

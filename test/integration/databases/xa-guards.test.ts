@@ -167,7 +167,12 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
   });
 
   test("a user who may not create tables serves once an administrator has run the statements that it names", async () => {
-    await database.create("granted", "CREATE USER eve", "GRANT SELECT ON granted.* TO eve");
+    await database.create(
+      "granted",
+      "CREATE TABLE item (id INT)",
+      "CREATE USER eve",
+      "GRANT SELECT ON granted.* TO eve",
+    );
     const { server } = participantAt(database.urlOf("granted", "eve"));
     const { run } = await sessionOf(server);
     const detailsOf = async (wanted: string) =>
@@ -185,6 +190,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     ]) {
       await database.sql("granted", `REVOKE ${right} FROM eve`);
       expect(await detailsOf("failed"), `without ${right}`).toHaveLength(1);
+      expect(await server.takeoverRights?.(run, "stock")).toMatchObject([{ verdict: "failed" }]);
       await database.sql("granted", `GRANT ${right} TO eve`);
     }
   });
@@ -263,5 +269,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     await sql(`INSERT INTO nemcon_nodes VALUES ('${owner}', 'stock', 1), ('${other.owner}', 'orders', 1)`);
     expect(await server.takeoverRights?.(run, "stock")).toEqual([]);
     expect(await server.takeoverRights?.(run, "orders")).toMatchObject([{ detail: expect.stringContaining("as bob") }]);
+    await sql("GRANT CONNECTION ADMIN, RELOAD ON *.* TO ann", "GRANT SELECT ON shop.* TO ann");
+    expect(await server.takeoverRights?.(run, "orders")).toEqual([]);
   });
 });

@@ -59,6 +59,14 @@ test.each([
   ["app@unix(/run/my.sock)/shop", { user: "app", socket: "/run/my.sock" }],
   ["jdbc:mariadb://db/shop?user=app&useUnicode=true&allowPublicKeyRetrieval=false", { user: "app", publicKey: false }],
   ["mysql://db/shop?socket=(/run/my.sock)&timezone=Z", { socket: "/run/my.sock", setUp: ["SET time_zone = '+00:00'"] }],
+  ["mysql://db/shop?auth_plugin=caching_sha2_password", { foundRows: true, publicKey: true }],
+  ["mysql://db/shop?rowCount=found", { foundRows: true }],
+  ["mysql://db/shop?rowCount=changed", { foundRows: false }],
+  [`mysql://db/shop?sslcert=${FILE}`, { tls: { mode: "verify-ca", authority: FILE, certificate: undefined } }],
+  [
+    `mysql://db/shop?ssl-cert=${FILE}&ssl-key=${FILE}`,
+    { tls: { mode: "require", authority: undefined, certificate: FILE } },
+  ],
 ])("MariaDB: %s", (address, parts) => {
   expect(databaseKindOf(address)).toBe("mariadb");
   expect(mariadb(address)).toMatchObject(parts);
@@ -87,6 +95,7 @@ test.each([
   ["mysql", "tls=skip-verify", "require"],
   ["mysql", "sslaccept=strict", "verify-full"],
   ["mysql", "useSSL=true&verifyServerCertificate=true", "verify-ca"],
+  ["mysql", "ssl-verify-server-cert=true", "verify-full"],
   ["mysql", "useSSL=false", "disable"],
 ])("%s://db/shop?%s has TLS in the mode %s", (scheme, query, mode) =>
   expect((scheme === "postgres" ? postgres : mariadb)(`${scheme}://db/shop?${query}`).tls.mode).toBe(mode),
@@ -104,6 +113,10 @@ test.each([
   ["postgres://db:70000/shop", "port"],
   ["mysql://db/shop?ssl=Amazon RDS", "ssl=Amazon RDS"],
   ["mysql://db/shop?sslidentity=client.p12", "sslidentity"],
+  ["mysql://db/shop?read_default_file=my.cnf", "read_default_file"],
+  ["mysql://db/shop?collation=latin1_bin", "not one of utf8mb4"],
+  ["mysql://db/shop?sql_mode=a'b'", "has a quote"],
+  ["mysql://db/shop?sql_mode='a'b", "has a quote"],
   ["mysql://a,b/shop", "several hosts"],
   ["mysql://db", "no database"],
 ])("%s is refused for %s", (address, name) =>
@@ -156,3 +169,22 @@ test("a password behind a mistyped separator is not in the error", () => {
 test.each(["shop.db", "/data/host=db/shop.db", String.raw`C:\data\shop.db`, "a@b(c)/d.db"])("%s is a path", (path) =>
   expect(isUrl(path)).toBe(false),
 );
+
+test("MYSQL_PWD counts where the address has no password", () => {
+  vi.stubEnv("MYSQL_PWD", "variable");
+  expect(["app", "app:own"].map((account) => mariadb(`mysql://${account}@db/shop`).password)).toEqual([
+    "variable",
+    "own",
+  ]);
+});
+
+test.each<readonly [string, readonly string[]]>([
+  ["charset=latin1&timezone=local", []],
+  ["charset=utf8mb4_bin", ["SET NAMES utf8mb4 COLLATE 'utf8mb4_bin'"]],
+  ["collation=utf8mb4_bin", ["SET NAMES utf8mb4 COLLATE 'utf8mb4_bin'"]],
+  ["time_zone='Europe/Berlin'", ["SET time_zone = 'Europe/Berlin'"]],
+  ...["NZ", "Zulu", "Etc/UTC"].map((zone) => [`time_zone=${zone}`, [`SET time_zone = '${zone}'`]] as const),
+  ["init_command=DO 1&sessionVariables=a=1&sql_mode=ANSI", ["SET sql_mode = 'ANSI'", "SET a=1", "DO 1"]],
+])("MariaDB: %s sets each session up with %j", (query, setUp) => {
+  expect(mariadb(`mysql://db/shop?${query}`).setUp).toEqual(setUp);
+});

@@ -4,6 +4,8 @@ import { expect, test, vi } from "vitest";
 import { loadDriver } from "../../../../runtime/drivers/driver.ts";
 import { translatorFor } from "../../../../participant/resources/mariadb/statements.ts";
 import { Translator } from "../../../../participant/resources/postgres/statements.ts";
+import { namesIn, piecesOf } from "../../../../participant/resources/sql-common/text.ts";
+import { mysql } from "../../../../runtime/sql/index.ts";
 import type { SqlOperation } from "../../../../runtime/values/index.ts";
 
 type Given = Pick<SqlOperation, "statement"> & Partial<SqlOperation>;
@@ -157,4 +159,37 @@ test("the names of a statement's parameters are looked up a fixed number of time
   const { length } = matches.mock.calls;
   matches.mockRestore();
   expect(length).toBeLessThan(10 * names.length);
+});
+
+test.each([postgres, mariadb])(
+  "a query in parentheses or with a locked subquery gets its lock",
+  (translate: (given: Given) => { text: string }) => {
+    for (const statement of [
+      "(SELECT 1)",
+      "; SELECT a FROM t",
+      "SELECT (SELECT a FROM t FOR UPDATE)",
+      "SELECT EXTRACT(YEAR FROM now())",
+      "WITH x AS (WITH y AS (SELECT 1) DELETE FROM log) SELECT a FROM t",
+    ])
+      expect(translate({ statement, forUpdate: true }).text).toBe(`${statement}\nFOR UPDATE`);
+  },
+);
+
+test.each([postgres, mariadb])(
+  "a string is never taken for a lock or a parameter",
+  (translate: (given: Given) => { text: string }) => {
+    const statement = "SELECT ' FOR UPDATE :a ' FROM t";
+    expect(translate({ statement, parameters: {}, forUpdate: true }).text).toBe(`${statement}\nFOR UPDATE`);
+  },
+);
+
+test("only named parameters are listed as names, each once", () => {
+  expect(namesIn(piecesOf("SELECT :b, :a, :b FROM t", mysql()))).toEqual(["b", "a"]);
+});
+
+test.each([
+  [{ statement: "SELECT ?" }, "STATEMENT_FAILED"],
+  [{ statement: "SELECT (SELECT a FROM t)", forUpdate: true }, "STATEMENT_REFUSED"],
+])("%o is refused with the reason %s", async (given, reason) => {
+  await expect(Promise.resolve(given).then(mariadb)).rejects.toMatchObject({ reason });
 });

@@ -1,6 +1,7 @@
 /** What a participant remembers of its table of tickets, and when it reads that table. */
 
 import { expect, test, vi } from "vitest";
+import type { WatchedPart } from "../../../../participant/resources/external/tickets.ts";
 import type { ServerTickets } from "../../../../participant/resources/sql-common/server.ts";
 import { SqlTickets } from "../../../../participant/resources/sql-common/tickets.ts";
 
@@ -10,6 +11,7 @@ const PART = "c.0001.00000001/1";
 function leftOver() {
   const table = {
     ids: vi.fn<ServerTickets["ids"]>(async () => [PART]),
+    sessions: vi.fn<ServerTickets["sessions"]>(async () => new Map([[1, PART]])),
     release: vi.fn<ServerTickets["release"]>(async () => false),
     withdraw: vi.fn<ServerTickets["withdraw"]>(async () => "withdrawn"),
   };
@@ -63,3 +65,33 @@ test.each([true, false])(
     expect(table.withdraw).toHaveBeenCalledTimes(isDeleted ? 0 : 1);
   },
 );
+
+const partWith = (changed: Partial<WatchedPart> = {}): WatchedPart => ({
+  id: PART,
+  transaction: "t",
+  began: 0,
+  phase: "working",
+  stopped: null,
+  stop: String,
+  ...changed,
+});
+
+test("the lock watch takes a part for interactive work until the part has voted or was stopped", () => {
+  const { store } = leftOver();
+  store.watch(() => [
+    partWith(),
+    partWith({ phase: "voted" }),
+    partWith({ stopped: { reason: "CONFLICT", detail: "" } }),
+  ]);
+  expect([...store.lockUsers()]).toMatchObject([
+    { isPart: true, running: { isAtOnce: false } },
+    { running: null },
+    { running: null },
+  ]);
+});
+
+test("only the sessions of parts are renamed in lock waits, so that branches are still found", async () => {
+  const { store } = leftOver();
+  store.watch(() => [partWith()]);
+  expect(await store.named([{ waiter: 2, holder: 1 }])).toEqual([{ waiter: 2, holder: PART }]);
+});
