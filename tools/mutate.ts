@@ -20,7 +20,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { removeFolder } from "./clean-up.ts";
-import { areas, patternOf, tooLong } from "./mutate/areas.ts";
+import { areas, nearestTo, patternOf, tooLong } from "./mutate/areas.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const tool = join(root, "tools", "mutate");
@@ -99,7 +99,13 @@ try {
   copyTree(copy);
   writeFileSync(join(copy, "stryker.config.json"), JSON.stringify(configuration));
   const stryker = join(tool, "node_modules", "@stryker-mutator", "core", "bin", "stryker.js");
-  const patterns = area.tests.map((path) => patternOf(path, ".test.ts"));
+  // Stryker first runs every test that it is given, also one that no mutant will meet.
+  const sources = globSync(
+    configuration.mutate.map((pattern) => pattern.replace(/:\d+-\d+$/, "")),
+    { cwd: copy },
+  );
+  const needed = new Set(sources.flatMap((source) => nearestTo(source, area) ?? area.tests));
+  const patterns = Array.from(needed, (path) => patternOf(path, ".test.ts"));
   const tests = globSync(patterns, { cwd: copy, exclude: tooLong }).toSorted().join();
   const env = { ...process.env, TIER: "quick", MUTATION_AREA: name, MUTATION_TESTS: tests, TMPDIR: folder };
   process.exitCode = spawnSync(process.execPath, [stryker, "run"], { cwd: copy, env, stdio: "inherit" }).status ?? 1;

@@ -12,6 +12,8 @@ export interface Area {
    * loads these folders anew, and a test that hangs fails within the worker.
    */
   readonly reloaded?: readonly string[];
+  /** Whether every mutant loads them anew, since their modules cache results that would hide it. */
+  readonly hasCaches?: boolean;
 }
 
 const machines = ["test/runtime/engine", "test/coordinator/ids"];
@@ -23,7 +25,6 @@ export const tooLong = ["test/coordinator/ids/ids.test.ts", "test/coordinator/ad
 const unit = (...names: string[]): string[] => names.map((name) => `test/orm/${name}.test.ts`);
 const served = (...names: string[]): string[] => names.map((name) => `${databases}/enlist/${name}.test.ts`);
 const ofOwnRoute = [...served("statements", "isolation"), `${databases}/contract/postgres.test.ts`];
-const ofEnlistedBranches = [...served("isolation"), `${databases}/contract/mysql-levels.test.ts`];
 
 /** Nearly every test of orm/ reaches its core, so a survivor would otherwise cost the time of all of them. */
 const nearestToOrm = {
@@ -53,7 +54,7 @@ const nearestToOrm = {
   "orm/enlist/after-decision": served("after-decision"),
   "orm/enlist/client-transact": served("frameworks"),
   "orm/enlist/decision": served("decision", "after-decision"),
-  "orm/enlist/isolation": served("isolation"),
+  "orm/enlist/isolation": unit("snapshot-watch"),
   "orm/enlist/meaning": unit("texts"),
   "orm/enlist/lazy-results": served("frameworks"),
   "orm/enlist/rollback-if": served("frameworks"),
@@ -79,35 +80,49 @@ const nearestToOrm = {
 const resources = "participant/resources";
 const pure = (name: string, folder = "sql-common"): string[] => [`test/${resources}/${folder}/${name}.test.ts`];
 const onServer = (...names: string[]): string[] => names.map((name) => `${databases}/${name}.test.ts`);
+const ofTranslation = [...pure("statements"), ...pure("statements", "mariadb")];
 
 const nearestToSqlCommon = {
-  branch: [...onServer("branch", "kept-session"), ...ofEnlistedBranches],
+  branch: onServer("branch", "kept-session", "guarded-writes"),
   connections: onServer("branch"),
   continuity: onServer("continuity", "ownership"),
   convoy: onServer("sql-database", "branch"),
   database: onServer("sql-database", "ownership"),
-  "enlisted-branch": ofEnlistedBranches,
+  "enlisted-branch": pure("enlisted-branch"),
   "lock-watch": pure("lock-watch"),
-  locks: pure("statements"),
+  locks: ofTranslation,
   ownership: onServer("claims", "ownership"),
   pool: pure("pool"),
-  savepoints: [...pure("statements"), ...onServer("branch")],
-  server: onServer("branch"),
-  text: pure("statements"),
+  savepoints: [...pure("statements"), ...pure("savepoints")],
+  server: [...ofTranslation, ...onServer("branch", "mariadb-session")],
+  text: ofTranslation,
+  waiters: pure("waiters"),
   "": [...pure("tickets"), ...onServer("sql-database")],
 };
 
 const nearestToMariadb = {
   address: pure("addresses"),
   failures: pure("failures", "mariadb"),
-  guard: ofEnlistedBranches,
-  inspect: [...pure("inspect", "mariadb"), ...onServer("xa-guards")],
+  guard: onServer("guarded-writes"),
+  inspect: [...pure("inspect", "mariadb"), ...onServer("xa-guards", "binary-log")],
   "own-branches": onServer("xa-guards"),
-  resource: onServer("xa-guards", "mariadb-session", "kept-session"),
+  replication: onServer("binary-log"),
+  resource: [...pure("enlisted-branch"), ...onServer("xa-guards", "mariadb-session", "kept-session")],
   "schema-changes": onServer("kept-session"),
-  statements: pure("statements"),
+  statements: ofTranslation,
   values: [...pure("values", "mariadb"), ...onServer("mariadb-session")],
   "": onServer("mariadb-session"),
+};
+
+const ofReader = (...names: string[]): string[] => names.map((name) => `test/runtime/sql/${name}.test.ts`);
+
+const nearestToSql = {
+  "runtime/sql/assignments": ofReader("tables"),
+  "runtime/sql/control": ofReader("control"),
+  "runtime/sql/guard": [...pure("enlisted-branch"), ...onServer("guarded-writes")],
+  "runtime/sql/level-request": pure("enlisted-branch"),
+  "runtime/sql/tables": ofReader("tables"),
+  "runtime/sql/": ofReader("tokens", "effects", "tables"),
 };
 
 /** @param nearest by the start of a file's name in the folder */
@@ -151,14 +166,16 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   "sql-common": resourceArea("sql-common", nearestToSqlCommon),
   mariadb: resourceArea("mariadb", nearestToMariadb),
+  "postgres-guard": {
+    ...resourceArea("postgres", { guard: onServer("guarded-writes") }),
+    sources: [`${resources}/postgres/guard.ts`],
+  },
   sql: {
     sources: ["runtime/sql"],
-    tests: [
-      "test/runtime/sql",
-      "test/coordinator/transactions/interactive/shared-statements.test.ts",
-      ...unit("texts", "branch-route", "session-state", "endings", "part"),
-      ...pure("statements"),
-    ],
+    tests: [...new Set(Object.values(nearestToSql).flat())],
+    nearest: nearestToSql,
+    reloaded: ["runtime/sql", "test/runtime/sql", "participant", `test/${resources}`, databases],
+    hasCaches: true,
   },
   transactions: {
     sources: ["coordinator/transactions", "coordinator/convoys"],
@@ -171,6 +188,11 @@ export const areas: Readonly<Record<string, Area>> = {
     reloaded: ["orm", "test/orm", `${databases}/enlist`],
   },
 };
+
+/** The only test files that a source's mutants meet; undefined: they meet all of the area's. */
+export function nearestTo(source: string, area: Area | undefined): readonly string[] | undefined {
+  return Object.entries(area?.nearest ?? {}).find(([start]) => source.startsWith(start))?.[1];
+}
 
 /** The pattern for the files with this ending in a folder, or the file itself. */
 export function patternOf(path: string, ending: string): string {

@@ -7,7 +7,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { relative, resolve } from "node:path";
-import { runningArea } from "./areas.ts";
+import { nearestTo, runningArea } from "./areas.ts";
 import { OUTSIDE_TESTS, type Hits, type Job, type JobResult } from "./jobs.ts";
 import { WorkerProcess } from "./worker-process.ts";
 
@@ -107,7 +107,7 @@ class Runner {
   /** The tests that reach the mutant, with the most promising file first. */
   private filesFor({ activeMutant, testFilter }: MutantRun): Pick<Job, "file" | "tests">[] {
     const source = relative(".", activeMutant.fileName);
-    const nearest = Object.entries(runningArea?.nearest ?? {}).find(([start]) => source.startsWith(start))?.[1];
+    const nearest = nearestTo(source, runningArea);
     const reaching = testFilter ?? Object.keys(this.usualTimes()).map((file) => `${file}#${OUTSIDE_TESTS}`);
     const ids = reaching.filter((id) => nearest?.includes(fileOf(id)) !== false);
     const files = Array.from(Map.groupBy(ids, fileOf), ([file, own]) => {
@@ -132,7 +132,7 @@ class Runner {
           Math.max(leastMs, patience * (HUNG_TEST.marginMs + HUNG_TEST.factor * usualMs)),
         ]),
       );
-    const job = { ...given, isReloaded: given.mutant?.isStatic === true };
+    const job = { ...given, isReloaded: given.mutant?.isStatic === true || runningArea?.hasCaches === true };
     const patient = { ...job, limitsMs: limitsMs(10) };
     const result = await this.run({ ...job, limitsMs: limitsMs(1) });
     if (result === null) return this.anew(patient);
