@@ -35,6 +35,9 @@ const nearestToOrm = {
   "orm/enlist/calls/batches": served("frameworks"),
   "orm/enlist/calls/services": served("sqlite", "frameworks"),
   "orm/enlist/calls/": unit("calls"),
+  "orm/enlist/gate/admission": served("load"),
+  "orm/enlist/gate/scope-places": served("load"),
+  "orm/enlist/gate/": unit("gate"),
   "orm/enlist/mysql/meaning": unit("texts"),
   "orm/enlist/mysql/": served("mysql"),
   "orm/enlist/postgres/meaning": unit("texts"),
@@ -71,7 +74,7 @@ const nearestToOrm = {
   "orm/enlist/strict": [...unit("scope"), ...served("libraries")],
   "orm/enlist/": [...unit("scope"), ...served("sqlite", "after-decision")],
   "orm/endings": unit("endings"),
-  "orm/other-parts": ofOwnRoute,
+  "orm/other-parts": served("sql-guards", "statements"),
   "orm/packages/": [...unit("pg-driver"), ...served("packages", "libraries", "branch")],
   "orm/warnings": unit("warnings"),
   "orm/": [...unit("join"), ...served("libraries", "sqlite")],
@@ -89,6 +92,8 @@ const nearestToSqlCommon = {
   convoy: onServer("sql-database", "branch"),
   database: onServer("sql-database", "ownership"),
   "enlisted-branch": pure("enlisted-branch"),
+  "lock-look": pure("lock-watch"),
+  "wait-graph": pure("lock-watch"),
   "lock-watch": pure("lock-watch"),
   locks: ofTranslation,
   ownership: onServer("claims", "ownership"),
@@ -180,6 +185,10 @@ export const areas: Readonly<Record<string, Area>> = {
   transactions: {
     sources: ["coordinator/transactions", "coordinator/convoys"],
     tests: ["test/coordinator"],
+    nearest: {
+      "coordinator/transactions/deadlocks": ["test/coordinator/transactions/deadlocks.test.ts"],
+      "coordinator/transactions/group-commit": ["test/coordinator/transactions/group-commit.test.ts"],
+    },
   },
   orm: {
     sources: ["orm"],

@@ -33,6 +33,7 @@ export async function openSession(
 ): Promise<MariadbSession> {
   const { createConnection } = await loadDriver("mariadb", () => import("mariadb"));
   const { host, port, socket: path, user, password, database, tls, publicKey, foundRows } = address;
+  // Stryker disable next-line ObjectLiteral: without it the driver would connect to its default address.
   const config: ConnectionConfig = {
     host,
     port,

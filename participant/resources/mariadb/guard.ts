@@ -25,6 +25,7 @@ export function guardOf(
     : [{ ...write, text: `SET STATEMENT innodb_lock_wait_timeout = 0 FOR ${write.text}` }];
   return {
     atOnce: { statements: atOnce, results: (all) => all.slice(-1) },
+    write: atOnce.at(-1),
     wouldWait: ({ errorNumber = 0, statement }) => statement !== write && LOCKED.has(errorNumber),
     waiting: {
       statements: [...queries, write],

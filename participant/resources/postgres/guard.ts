@@ -9,6 +9,7 @@ export const guard: SqlServer["guard"] = (write, conflict) => ({
     statements: [statement(WITHOUT_WAITING.before), write, statement(WITHOUT_WAITING.after)],
     results: (all) => all.slice(1),
   },
+  write,
   wouldWait: ({ code }) => WITHOUT_WAITING.sqlStates.includes(code),
   waiting: {
     statements: [write],

@@ -36,6 +36,7 @@ export interface SqlBranchSetting {
 
 /** SQLSTATE: another transaction has changed a row since this one's snapshot. */
 const SERIALIZATION_FAILURE = "40001";
+const SYNTAX_ERROR = "42000";
 /** How long a prepared branch keeps a connection that it is pinned to, at least, in milliseconds. */
 const PINNED_MS = 1_000;
 
@@ -156,7 +157,8 @@ export class SqlBranch implements LockHolder {
     } catch (error) {
       if (!(error instanceof ServerRefusal) || this.connection?.isOpen !== true) throw error;
       if (guard.wouldWait(error)) return run(guard.waiting);
-      if (error.statement === statements[0]) throw error;
+      // A syntax error may be the guard's, and has had no effect.
+      if (error.statement === guard.write && error.code !== SYNTAX_ERROR) throw error;
       // The guard's own statement has failed, as for an unknown column. The service gets the answer to its statement.
       return run(plainWork(statements));
     }

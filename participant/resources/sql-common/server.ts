@@ -73,6 +73,8 @@ export interface ServerWork {
 export interface ServerGuard {
   /** Fails where it would wait for a lock. */
   readonly atOnce: ServerWork;
+  /** The statement of `atOnce` that writes. The others are the guard's own. */
+  readonly write: ServerStatement | undefined;
   wouldWait(failure: ServerRefusal): boolean;
   /** Waits for the holder's decision, and is a conflict if the statement then finds a row to overwrite. */
   readonly waiting: ServerWork;

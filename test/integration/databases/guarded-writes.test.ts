@@ -168,12 +168,10 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
       expect(await (await open()).sendBehindHolder(text, { native: "execute", parameters })).toBe(answer);
     });
 
-    // In the form for MariaDB the branch takes the failure for the guard's own, and runs the statement again.
-    if (isMysql)
-      test("a guarded statement that fails only once is not taken for one that has waited", async () => {
-        const { send } = await open();
-        expect(await send("UPDATE stock SET free = (@runs := coalesce(@runs, 0) + 1) - 2")).toBe("error");
-      });
+    test("a guarded statement that fails only once is not taken for one that has waited", async () => {
+      const { send } = await open();
+      expect(await send("UPDATE stock SET free = (@runs := coalesce(@runs, 0) + 1) - 2")).toBe("error");
+    });
 
     test("an upsert of a row that nobody holds gets its own reply, or its own error", async () => {
       const { send, commit } = await open();
