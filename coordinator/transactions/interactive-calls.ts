@@ -8,13 +8,18 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { limits, ticketsIn } from "../../runtime/values/index.ts";
 import type { CommitRequest } from "../../service/index.ts";
 import type { BeginCall, Sender, WorkCall } from "./calls.ts";
+import type { GroupCommit } from "./group-commit.ts";
 import { InteractiveKeys, type InteractiveKeysOptions, type KeyOutcome } from "./interactive-keys.ts";
 import type { InteractiveTransactions } from "./interactive.ts";
 import { Parties, type PartiesOptions } from "./parties.ts";
 import type { ExecutedWork } from "./sessions.ts";
 
 export type InteractiveCallsOptions = InteractiveKeysOptions &
-  PartiesOptions & { readonly interactive: InteractiveTransactions };
+  PartiesOptions & {
+    readonly interactive: InteractiveTransactions;
+    /** Absent: each commit begins at once. */
+    readonly groupCommit?: GroupCommit;
+  };
 
 export interface Opened extends ReturnType<InteractiveTransactions["begin"]> {
   readonly kind: "opened";
@@ -100,6 +105,8 @@ export class InteractiveCalls {
     this.parties.checkOwner(sender, transaction);
     const place = this.keys.placeOf(transaction);
     if (value !== "") await this.keys.store(transaction, value, timeoutMs);
+    const group = this.groupOf(transaction, timeoutMs);
+    if (group !== null) await group;
     const { promise, resolve } = Promise.withResolvers<Answer>();
     this.options.interactive.commit(transaction, timeoutMs, resolve);
     const answer = await bounded(promise);
@@ -107,5 +114,12 @@ export class InteractiveCalls {
     const own = { kind: "own", transaction, answer } as const;
     if (answer.outcome !== "aborted") return own;
     return (await this.keys.insteadOfAbort(place, answer.reason, sender)) ?? own;
+  }
+
+  private groupOf(transaction: TransactionId, timeoutMs: number): Promise<void> | null {
+    const { sessions, interactive, groupCommit } = this.options;
+    const session = sessions.get(transaction);
+    if (session === undefined || !interactive.tickets.joinsOnlyInSql(session)) return null;
+    return groupCommit?.join(session, timeoutMs) ?? null;
   }
 }

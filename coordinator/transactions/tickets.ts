@@ -222,6 +222,14 @@ export class Tickets {
     return null;
   }
 
+  /** Whether each of its branches has a ticket in its database. Only such participants report even short lock waits. */
+  joinsOnlyInSql(session: Session): boolean {
+    const inSql = [...(this.bySession.get(session)?.values() ?? [])].filter(
+      (each) => each.joinsInSql && !each.hasWorked,
+    );
+    return inSql.length > 0 && new Set(inSql.map(({ participant }) => participant)).size === session.branches.size;
+  }
+
   /** Why the transaction can't commit; null: no holder is missing, as far as the coordinator knows. */
   whyUnfinished(session: Session): Cause | null {
     for (const { state, joinsInSql, participant, number } of this.bySession.get(session)?.values() ?? []) {

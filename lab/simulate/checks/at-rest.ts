@@ -66,6 +66,7 @@ const kept: ReadonlySet<string> = new Set([
   "ids.first",
   // Clients may keep ids for as long as they like.
   "ids.blocks",
+  "groupCommit.traffic",
   "closed.age",
   "closed.earlier.settled",
   "up",

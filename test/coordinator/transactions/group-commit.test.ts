@@ -1,0 +1,58 @@
+/** How long commits with tickets wait for each other, in virtual time. */
+import { afterEach, expect, test, vi } from "vitest";
+import { GroupCommit } from "../../../coordinator/transactions/group-commit.ts";
+
+afterEach(() => void vi.useRealTimers());
+
+/** After a hundred commits that were so far apart. */
+async function afterCommits(gapMs: number) {
+  vi.useFakeTimers();
+  const after = (ms: number, run: () => void) => {
+    const timer = setTimeout(run, ms);
+    return { cancel: () => clearTimeout(timer) };
+  };
+  const groups = new GroupCommit({ nowMs: Date.now, calendarMs: Date.now }, { after });
+  const waitOf = async (spentMs: number, session = {}, timeoutMs = 0) => {
+    const sinceMs = Date.now();
+    await groups.join({ sinceMs: sinceMs - spentMs, timeoutMs: 10_000, ...session }, timeoutMs);
+    return Date.now() - sinceMs;
+  };
+  for (let count = 0; count < 100; count += 1) await waitOf(0).then(() => vi.advanceTimersByTime(gapMs));
+  return { groups, waitOf };
+}
+
+const ended = (...waits: Promise<number>[]) => vi.runAllTimersAsync().then(() => Promise.all(waits));
+
+test.each<[string, number, Parameters<Awaited<ReturnType<typeof afterCommits>>["waitOf"]>, number]>([
+  ["a tenth of its time so far", 5, [160], 16],
+  ["30 ms at most", 5, [5_000], 30],
+  ["not with few transactions in flight", 5, [70], 0],
+  ["not where commits are rare", 25, [5_000], 0],
+  ["a tenth of its commit's time", 5, [5_000, {}, 120], 12],
+  ["a tenth of the time that it may stay open", 5, [5_000, { leftMs: () => 110 }], 11],
+  ["as a spare, by the time that its caller has used", 5, [900, { isSpare: true }, 9_860], 14],
+])("a commit waits: %s", async (_, gapMs, commit, waitMs) => {
+  expect(await ended((await afterCommits(gapMs)).waitOf(...commit))).toEqual([waitMs]);
+});
+
+test("a group begins when its least patient member must", async () => {
+  const { waitOf } = await afterCommits(5);
+  const first = waitOf(300);
+  await vi.advanceTimersByTimeAsync(5);
+  expect(await ended(first, waitOf(100), waitOf(300), waitOf(10))).toEqual([15, 10, 10, 0]);
+});
+
+test("a lock wait ends the group, and after two no commit waits for a second", async () => {
+  const { groups, waitOf } = await afterCommits(5);
+  const first = waitOf(300);
+  groups.noteLockWait();
+  expect(await ended(first, waitOf(300))).toEqual([0, 30]);
+  groups.noteLockWait();
+  vi.advanceTimersByTime(969);
+  expect(await ended(waitOf(300))).toEqual([0]);
+  vi.advanceTimersByTime(1);
+  void waitOf(300);
+  expect(vi.getTimerCount()).toBe(1);
+  groups.close();
+  expect(vi.getTimerCount()).toBe(0);
+});
