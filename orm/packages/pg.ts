@@ -18,8 +18,9 @@ export interface PgPool extends EventEmitter {
 /** What a query that submits itself is given. */
 export interface PgWire {
   readonly stream: { cork?(): void; uncork?(): void };
-  parse(message: { readonly text: string }): void;
-  bind(message: { readonly values: readonly string[] }): void;
+  close(message: { readonly type: "S"; readonly name: string }): void;
+  parse(message: { readonly name: string; readonly text: string }): void;
+  bind(message: { readonly statement: string; readonly values: readonly string[] }): void;
   execute(message: object): void;
   sync(): void;
 }

@@ -2,7 +2,7 @@
 
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { propertyOf } from "../../endings.ts";
-import { JOINED, OtherParts, unseenChanges, type TextQuery } from "../../other-parts.ts";
+import { OtherParts, unseenChanges, type TextQuery } from "../../other-parts.ts";
 import { EXHAUSTED_MS, Gate } from "../gate/gate.ts";
 import { invalid, type EnlistOptions, type IsolationName } from "../options.ts";
 import type { Lender, PartRoute } from "../ports.ts";
@@ -10,11 +10,11 @@ import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
 import { EndOfTransactionCache } from "./catalog.ts";
 import { PgDecisions } from "./decisions.ts";
 import { textRows, type PgConnection } from "./driver.ts";
-import { BEGIN_LOCAL, OwnRoute } from "./own-route.ts";
-import { pipelined, type PipelinedStatement } from "./pipeline.ts";
-import { failureOfJoin } from "./refused-ticket.ts";
+import { join } from "./join.ts";
+import { OwnRoute } from "./own-route.ts";
 
-const LEVEL = "current_setting('transaction_isolation')";
+/** The end of a part's last statement, for the COMMIT of an ORM. No service has the connection after that statement here. */
+const FOR_COMMIT = "; BEGIN READ ONLY";
 
 export class OwnConnections implements EnlistedPool {
   readonly options: EnlistOptions;
@@ -53,7 +53,8 @@ export class OwnConnections implements EnlistedPool {
       const end = async (owed: readonly string[], isDiscarded: boolean): Promise<void> => {
         if (scope.failure !== null) return rollBack();
         try {
-          await prepare(connection, [...owed, last, "COMMIT"], others, scope.mayHaveInvited);
+          const ending = last.includes(FOR_COMMIT) ? [last.replace(FOR_COMMIT, "")] : [last, "COMMIT"];
+          await prepare(connection, [...owed, ...ending], others, scope.mayHaveInvited);
           give(isDiscarded);
         } catch (thrown) {
           await rollBack();
@@ -107,22 +108,6 @@ export class OwnConnections implements EnlistedPool {
       if (!isBroken) connection.off("error", onError);
       this.lender.give(connection, isBroken);
     };
-  }
-}
-
-/** @returns the isolation level; with a ticket also the number of the transaction, and its last statement */
-async function join(
-  connection: PgConnection,
-  ticket: string | null,
-  isolation: IsolationName | undefined,
-): Promise<string[]> {
-  const begin = `BEGIN${isolation ? ` ISOLATION LEVEL ${isolation}` : ""}${ticket ? "" : " READ ONLY"}`;
-  const query: PipelinedStatement =
-    ticket === null ? [`SELECT ${LEVEL}`] : [`SELECT ${LEVEL}, txid_current()::text, ${JOINED}`, ticket];
-  try {
-    return await pipelined(connection, [[begin], query, [BEGIN_LOCAL]]);
-  } catch (thrown) {
-    throw await failureOfJoin(connection, ticket, thrown);
   }
 }
 

@@ -1,5 +1,7 @@
 /** Sends several statements in one round trip. Unlike one text they can have parameters, which keep a ticket out of logs. */
 
+import { hash } from "node:crypto";
+
 import { propertyOf } from "../../endings.ts";
 import type { IdleWire, PgWire } from "../../packages/pg.ts";
 import { invalid } from "../options.ts";
@@ -7,10 +9,14 @@ import { textRows, type PgConnection } from "./driver.ts";
 
 export type PipelinedStatement = readonly [text: string, ...values: string[]];
 
+/** The names under which a session has prepared statements, by their texts. */
+export type KeptPlans = Map<string, string>;
+
 /** The first error ends it. @returns the values of all rows, as text */
 export async function pipelined(
   connection: PgConnection,
   statements: readonly PipelinedStatement[],
+  plans: KeptPlans | null = null,
 ): Promise<string[]> {
   const found: string[] = [];
   const [isNative, isPipeline] = [
@@ -30,21 +36,30 @@ export async function pipelined(
       text: statements.map(([text]) => text).join("; "),
       // The driver wraps this for its query_timeout.
       callback: (error?: unknown): void => (error ? reject(error) : resolve(found)),
-      submit: (wire: PgWire): void => write(wire, statements),
+      submit: (wire: PgWire): void => write(wire, statements, plans),
       handleDataRow: ({ fields }: { readonly fields: readonly string[] }): void => void found.push(...fields),
       handleCommandComplete: (): void => undefined,
-      handleError: (error: unknown): void => query.callback(error),
+      handleError: (error: unknown): void => {
+        // The server has skipped what came after the error.
+        plans?.clear();
+        query.callback(error);
+      },
       handleReadyForQuery: (): void => query.callback(),
     };
     void connection.query(query);
   });
 }
 
-function write(wire: PgWire, statements: readonly PipelinedStatement[]): void {
+function write(wire: PgWire, statements: readonly PipelinedStatement[], plans: KeptPlans | null): void {
   wire.stream.cork?.();
   for (const [text, ...values] of statements) {
-    wire.parse({ text });
-    wire.bind({ values });
+    const name = plans === null ? "" : (plans.get(text) ?? `nemcon_${hash("sha256", text).slice(0, 24)}`);
+    if (plans?.has(text) !== true) {
+      if (plans !== null) wire.close({ type: "S", name });
+      wire.parse({ name, text });
+      plans?.set(text, name);
+    }
+    wire.bind({ statement: name, values });
     wire.execute({});
   }
   wire.sync();

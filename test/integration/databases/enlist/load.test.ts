@@ -4,6 +4,7 @@ import { Pool } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { enlist, type EnlistOptions } from "../../../../orm/index.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
+import { TICKET } from "../../../orm/recording.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 import { until } from "../cluster.ts";
@@ -198,6 +199,19 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
     await expect(service.transact(work)).rejects.toHaveProperty("code", "3B001");
     await put("plain");
     expect(await items()).toBe("plain");
+  });
+
+  test("a session keeps the plans of the join after a refused ticket, and does without them once they are discarded", async () => {
+    const [{ service, pool, put, items, value }] = await two({}, 1);
+    const plansAfter = async (id: string) => {
+      await service.transact(() => put(id));
+      return Number(await value("SELECT count(*) FROM pg_prepared_statements"));
+    };
+    await plansAfter("a");
+    await expect(service.join(TICKET, String)).rejects.toHaveProperty("reason", "TICKET_REFUSED");
+    expect([await plansAfter("b"), await plansAfter("c")]).toEqual([3, 3]);
+    await pool.query("DISCARD ALL");
+    expect([await plansAfter("d"), await plansAfter("e"), await items()]).toEqual([0, 0, "a,b,c,d,e"]);
   });
 
   test("the size of each kind of pool is found", () => {
