@@ -53,7 +53,7 @@ def test_begun_work_goes_before_new_transactions() -> None:
     assert placed(new, begun) == [False, True]
 
 
-@pytest.mark.parametrize(("now", "expected"), [(5.9, [True, False]), (6.1, [False, True])])
+@pytest.mark.parametrize(("now", "expected"), [(8.0, [True, False]), (8.2, [False, True])])
 def test_behind_a_standing_queue_the_newest_goes_first(now: float, expected: list[bool]) -> None:
     pool = Pool(2)
     holder, *waiters = pool.crowd(3)
@@ -65,8 +65,8 @@ def test_behind_a_standing_queue_the_newest_goes_first(now: float, expected: lis
 @pytest.mark.parametrize(
     ("kind", "left_s", "pause_s", "why"),
     [
-        ("call", 12, 9, "too little time"),
-        ("begin", 100, 75, "Nothing was begun"),
+        ("call", 10, 9, "too little time"),
+        ("begin", 100, 90, "Nothing was begun"),
         ("call", math.inf, 30, "no free connection for 30 s"),
     ],
 )
@@ -95,19 +95,19 @@ def test_slow_work_is_refused_earlier() -> None:
         holder = pool.arrive(left_s=10)
         pool.now += 4
         pool.gate.leave(holder)
-    assert pool.gate.pause_s(pool.crowd(2, left_s=10)[1]) == pytest.approx(5, abs=0.01)
+    assert pool.gate.pause_s(pool.crowd(2, left_s=10)[1]) == pytest.approx(4, abs=0.01)
 
 
 def test_a_burst_waits_and_only_a_queue_that_has_proved_too_slow_refuses_newcomers() -> None:
     pool = Pool(2)
     burst = pool.crowd(100)
     pool.now = 4
-    for each in burst[:39]:
+    for each in burst[:42]:
         pool.gate.leave(each)
     with pytest.raises(NemconError, match="More work waits"):
         pool.arrive()
-    pool.gate.leave(burst[39])
-    assert pool.gate.pause_s(pool.arrive()) == 9
+    pool.gate.leave(burst[42])
+    assert pool.gate.pause_s(pool.arrive()) == pytest.approx(10.8, abs=0.1)
 
 
 def test_calls_that_have_waited_behind_own_work_get_half_of_the_places_for_a_while() -> None:

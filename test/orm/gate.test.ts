@@ -56,6 +56,11 @@ test("the last connection goes only to a later step than all holders, or to a tr
   expect(await statesOf(same, call(2, { transaction: "prepared" }))).toBe("waits runs");
 });
 
+test("second calls take only one of the connections that the option leaves to others", async () => {
+  const { call } = gateOf(10, { connections: 1 });
+  expect(await statesOf(...several(3, () => call(1, { transaction: "same" })))).toBe("runs runs waits");
+});
+
 test("neither calls nor the service's own transactions starve the others", async () => {
   const { call, enter } = gateOf(4);
   const [calls, own] = [several(4, call), several(3, enter)];
@@ -84,12 +89,12 @@ test("after a call's long wait behind them, the service's own transactions keep 
   expect(await statesOf(...own.slice(2))).toBe("runs runs");
 });
 
-test("a waiter is refused with a quarter of its time left, and begun work also when nothing moves", async () => {
+test("a waiter is refused with a tenth of its time left, and begun work also when nothing moves", async () => {
   const { call, enter, gate } = gateOf(2);
   const [, unbegun, begun] = [call(), enter(), call()];
   await pass(2_999);
   expect(await statesOf(unbegun, begun)).toBe("waits waits");
-  await pass(4_500);
+  await pass(6_000);
   expect(await statesOf(unbegun, begun)).toBe("waits OVERLOADED");
   expect(gateMetrics(gate)).toContain('nemcon_service_waiting{kind="begin"} 1\n');
   await pass(1);

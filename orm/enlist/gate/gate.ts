@@ -48,6 +48,8 @@ const CROWDED_MS = 100;
 const HALVED_MS = 10_000;
 /** A refusal takes this long, or a caller that tries again in a loop would keep the event loop from all other work. */
 const REFUSAL_MS = 10;
+/** Work begins only with this share of its time left for the commit, beside the time that it usually needs. */
+const SPARE_SHARE = 0.1;
 const REMEMBERED_TRANSACTIONS = 1_024;
 const UNLIMITED: GateSize = { connections: Number.POSITIVE_INFINITY, places: Number.POSITIVE_INFINITY };
 
@@ -66,8 +68,8 @@ export class Gate {
   /** The latest transactions that have had a place. Their prepared parts may hold the locks for which others wait. */
   private readonly served = new Set<string | null>();
   private halvedUntilMs = 0;
-  /** The usual share of its time that work spends in its place. */
-  private usedShare = 0;
+  /** How long work usually keeps its place, and how much time it has. Work with little time weighs little. */
+  private readonly usual = { usedMs: 0, leftMs: 0 };
 
   constructor(options: Gate["options"], size: () => GateSize = () => UNLIMITED) {
     this.options = options;
@@ -85,7 +87,7 @@ export class Gate {
     const queue = this.queues.get(name) ?? new GateQueue<Waiter>();
     this.queues.set(name, queue);
     if (queue.length === 0 && this.hasRoomFor(applicant)) return this.place(applicant, 0);
-    const neededShare = Math.min(7 / 8, Math.max(1 / 4, this.usedShare * 1.25));
+    const neededShare = Math.min(7 / 8, SPARE_SHARE + (1.25 * this.usual.usedMs) / (this.usual.leftMs + 1));
     const queued = { sinceMs: performance.now(), patienceMs: leftMs * (1 - neededShare) };
     if (!queue.isTooLongFor(queued)) return this.wait(applicant, queue, queued);
     await new Promise((resolve) => setTimeout(resolve, REFUSAL_MS));
@@ -149,7 +151,8 @@ export class Gate {
     if (step === 0 && this.isHalfOwn && performance.now() < this.halvedUntilMs) return false;
     if (this.taken < this.places) return true;
     if (this.taken >= this.size().connections) return false;
-    return this.served.has(transaction) || this.takenAt.keys().every((other) => other < step);
+    const isFirstBeyond = this.taken === this.places;
+    return (isFirstBeyond && this.served.has(transaction)) || this.takenAt.keys().every((other) => other < step);
   }
 
   private admitWaiters(): void {
@@ -177,11 +180,17 @@ export class Gate {
     const free = (): void => {
       if (isFree) return;
       isFree = true;
-      this.usedShare += (Math.min(1, (performance.now() - sinceMs) / (leftMs + 1)) - this.usedShare) / 16;
+      if (Number.isFinite(leftMs)) this.noteUse(performance.now() - sinceMs, leftMs);
       this.count(step, -1);
       this.admitWaiters();
     };
     return { free };
+  }
+
+  private noteUse(usedMs: number, leftMs: number): void {
+    const { usual } = this;
+    usual.usedMs += (Math.min(usedMs, leftMs) - usual.usedMs) / 16;
+    usual.leftMs += (leftMs - usual.leftMs) / 16;
   }
 
   private count(step: number, change: 1 | -1): void {
@@ -191,7 +200,7 @@ export class Gate {
     this.taken += change;
   }
 
-  private remember(transaction: string): void {
+  remember(transaction: string): void {
     const [oldest = null] = this.served.add(transaction);
     if (this.served.size > REMEMBERED_TRANSACTIONS) this.served.delete(oldest);
   }

@@ -31,7 +31,7 @@ export class GateQueue<Waiter extends Queued> {
   /** Behind a standing queue the newest goes first. Otherwise each would begin with too little time to finish. */
   next(nowMs: number): Waiter | undefined {
     const oldest = this.entries[0]?.waiter;
-    const isStanding = oldest !== undefined && nowMs - oldest.sinceMs > (oldest.patienceMs * 2) / 3;
+    const isStanding = oldest !== undefined && nowMs - oldest.sinceMs > (oldest.patienceMs * 3) / 4;
     return isStanding ? this.entries.at(-1)?.waiter : oldest;
   }
 
@@ -41,6 +41,6 @@ export class GateQueue<Waiter extends Queued> {
     if (oldest === undefined || this.length < SHORT_QUEUE) return false;
     const waitedMs = nowMs - oldest.waiter.sinceMs;
     const expectedMs = (this.length * waitedMs) / (this.admitted - oldest.admittedBefore);
-    return waitedMs > patienceMs / 3 && expectedMs > (patienceMs * 2) / 3;
+    return waitedMs > patienceMs / 4 && expectedMs > patienceMs / 2;
   }
 }

@@ -47,13 +47,15 @@ export class ScopePlaces {
         transaction: scope.transactionId,
         onCancel: (listener) => scope.onFailure(listener),
       }));
+    pool.gate.remember(scope.transactionId);
     this.places.push(place);
   }
 
   /** A prepared part has no connection, so the places are free before the commit. */
   free(): void {
     clearTimeout(this.expiry);
-    for (const place of this.places) place.free();
+    // The response or the commit leaves before the next work begins, since rows stay locked until then.
+    for (const place of this.places) setImmediate(() => place.free());
   }
 
   private get progress(): CallProgress {

@@ -28,6 +28,8 @@ from .running_limit import RunningLimit
 CROWDED_S = 0.1
 # For so long after such a wait, half of the places are left to calls.
 HALVED_S = 10.0
+# Work begins only with this share of its time left for the commit, beside the time that it usually needs.
+SPARE_SHARE = 0.1
 REMEMBERED_TRANSACTIONS = 1024
 
 
@@ -73,8 +75,9 @@ class Gate:
         self._served: dict[str, None] = {}
         self._last_admitted_at = -math.inf
         self._halved_until = -math.inf
-        # The usual share of its time that work spends in its place.
-        self._used_share = 0.0
+        # How long work usually keeps its place, and how much time it has. Work with little time weighs little.
+        self._usual_used_s = 0.0
+        self._usual_left_s = 0.0
 
     def apply(self, applicant: Applicant) -> None:
         """Admits, queues or refuses. The end of an admitted `begin` has to be reported by `note_end`."""
@@ -84,7 +87,7 @@ class Gate:
             if applicant.waits_in == "nothing" or (not queue and self._has_room_for(applicant)):
                 self._admit(applicant)
                 return
-            needed_share = min(7 / 8, max(1 / 4, self._used_share * 1.25))
+            needed_share = min(7 / 8, SPARE_SHARE + 1.25 * self._usual_used_s / (self._usual_left_s + 0.001))
             applicant.patience_s = applicant.left_s * (1 - needed_share)
             if queue.is_too_long_for(applicant):
                 raise self._refusal(applicant, "More work waits than it can finish in time.")
@@ -118,8 +121,10 @@ class Gate:
             if applicant.has_place:
                 assert applicant.admitted_at is not None
                 applicant.has_place = False
-                share = min(1, (self._now() - applicant.admitted_at) / (applicant.left_s + 0.001))
-                self._used_share += (share - self._used_share) / 16
+                if math.isfinite(applicant.left_s):
+                    used_s = min(self._now() - applicant.admitted_at, applicant.left_s)
+                    self._usual_used_s += (used_s - self._usual_used_s) / 16
+                    self._usual_left_s += (applicant.left_s - self._usual_left_s) / 16
                 self._taken -= 1
                 self._taken_by_step[applicant.step] -= 1
             self._admit_waiters()
@@ -157,7 +162,7 @@ class Gate:
         if self._taken >= limits.connections:
             return False
         is_furthest = all(step < applicant.step for step, taken in self._taken_by_step.items() if taken)
-        return is_furthest or applicant.transaction in self._served
+        return is_furthest or (self._taken == limits.places and applicant.transaction in self._served)
 
     def _admit_waiters(self) -> None:
         while True:

@@ -36,7 +36,7 @@ class GateQueue(Generic[Waiter]):
     def next(self, now: float) -> Waiter:
         """Behind a standing queue the newest goes first. Otherwise each would begin with too little time to finish."""
         oldest = next(iter(self._waiters))
-        is_standing = now - oldest.arrived_at > oldest.patience_s * 2 / 3
+        is_standing = now - oldest.arrived_at > oldest.patience_s * 3 / 4
         return next(reversed(self._waiters)) if is_standing else oldest
 
     def is_too_long_for(self, newcomer: Queued) -> bool:
@@ -45,7 +45,7 @@ class GateQueue(Generic[Waiter]):
             return False
         oldest, admitted_before = next(iter(self._waiters.items()))
         waited_s = newcomer.arrived_at - oldest.arrived_at
-        if waited_s <= newcomer.patience_s / 3:
+        if waited_s <= newcomer.patience_s / 4:
             return False
         rate = (self._admitted - admitted_before) / waited_s
-        return len(self) > rate * newcomer.patience_s * 2 / 3
+        return len(self) > rate * newcomer.patience_s / 2
