@@ -287,6 +287,13 @@ export class ClientTransaction {
         const said = withoutTickets(failure);
         if (!detail.includes(said) && (blamed ?? participant) === participant)
           this.over = { ...this.over, detail: `${detail} ${said}` };
+        // The participant would add that nobody has joined, which reads like a mistake in the set-up.
+        if (thrown.isOverloaded)
+          this.over = {
+            ...this.over,
+            detail: `${participant}: The call with its ticket failed: ${said}`,
+            isOverloaded: true,
+          };
       }
       const { over } = this;
       if (told instanceof AlreadyCommitted) throw told;

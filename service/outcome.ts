@@ -24,6 +24,8 @@ export interface CommittedOutcome<R = readonly OperationResult[]> {
 
 /** No participant changed anything. Where a database server refused a statement, its codes are fields too. */
 export interface Aborted extends SqlFailure {
+  /** Set by the library if a service that it has called was overloaded (docs/use/load.md). */
+  readonly isOverloaded?: true;
   readonly kind: "aborted";
   readonly transaction: string;
   /** docs/reference/errors.md explains each reason and what to do. */

@@ -8,6 +8,8 @@ import type { TransactionScope } from "./scope-ports.ts";
 export interface Unjoined {
   readonly kind: "unjoined";
   isOver: boolean;
+  /** The scope that has started it, and may be waiting for it. */
+  readonly parent?: WeakRef<TransactionScope> | undefined;
 }
 
 export type WorkContext = TransactionScope | Unjoined | undefined;
@@ -26,6 +28,12 @@ export function currentScope(): TransactionScope | undefined {
   return context?.kind === "scope" ? context : undefined;
 }
 
+/** As `currentScope`, but also within `service.outside`. */
+export function enclosingScope(): TransactionScope | undefined {
+  const context = storage.getStore();
+  return context?.kind === "scope" ? context : context?.parent?.deref();
+}
+
 export function within<T>(context: WorkContext, work: () => T): T {
   return storage.run(context, work);
 }
@@ -37,7 +45,8 @@ export function outside<T>(work: () => T): T {
 
 /** For work that is meant to commit by itself, which the option `strict` allows. */
 export function unjoined<T>(work: () => T | PromiseLike<T>): Promise<T> {
-  return awaitedWithin({ kind: "unjoined", isOver: false }, work);
+  const scope = enclosingScope();
+  return awaitedWithin({ kind: "unjoined", isOver: false, parent: scope && new WeakRef(scope) }, work);
 }
 
 /** The queries of Prisma, Knex and Drizzle start only when they are awaited, so that happens within the context. */

@@ -60,6 +60,7 @@ function causeOf(failure: unknown): [reason: string, detail: string] {
     ];
   if (NemconError.is(failure)) return [failure.reason, failure.message];
   const outcome = propertyOf(failure, "outcome") as { readonly reason: string; readonly detail: string } | undefined;
+  if (propertyOf(outcome, "isOverloaded") === true) return ["OVERLOADED", outcome?.detail ?? ""];
   if (outcome !== undefined) return [outcome.reason === "CONFLICT" ? "CONFLICT" : "NOT_ACTIVE", outcome.detail];
   const code = propertyOf(failure, "code");
   if (code === "40001" || code === "40P01") return ["CONFLICT", `The service has lost a conflict (SQLSTATE ${code}).`];

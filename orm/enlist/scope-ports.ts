@@ -56,8 +56,6 @@ export interface TransactionScope {
   borrow(pool: EnlistedPool): Promise<Loan | null>;
   /** Counts an outgoing call. @returns what its callee is told */
   nextCall(): CallProgress;
-  /** A callee has refused a call for its load. */
-  noteOverload(): void;
   /** The transaction at its coordinator, which a request joins at the first call. */
   transaction(client?: Client): Promise<ScopeTransaction>;
   /** The request's own ticket for its first pool, and a new one for any other. @returns null: the pool can't get one */

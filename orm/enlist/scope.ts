@@ -174,10 +174,6 @@ export class RunningScope implements TransactionScope {
     return this.places.nextCall();
   }
 
-  noteOverload(): void {
-    if ("admission" in this.origin) this.origin.admission.hasMetOverload = true;
-  }
-
   async transaction(client = this.home.options.client): Promise<ScopeTransaction> {
     const { origin } = this;
     if ("transaction" in origin) return origin.transaction;
@@ -244,8 +240,8 @@ export class RunningScope implements TransactionScope {
       }),
     ).catch((thrown: unknown) => {
       entered.reject(this.fail(thrown));
-      // The coordinator may know that the failure was a conflict or a restart, after which `transact` runs the work again.
-      if (this.ticket === null && isRetried(thrown, this.hasWorkThrown)) this.failure = thrown as Error;
+      // The coordinator may know that the failure was a conflict, a restart or the deadline, which `transact` then handles.
+      if (this.ticket === null && isTheCause(thrown, this.hasWorkThrown)) this.failure = thrown as Error;
     });
     this.endings.push(() => (closed.resolve(), whole));
     return entered.promise;
@@ -294,13 +290,14 @@ function forCoordinator(failure: Error): Error {
   return isRefusal ? new FailedCall(failure.message) : failure;
 }
 
-const OF_FAILED_NODE: ReadonlySet<unknown> = new Set([
+const FROM_OUTSIDE: ReadonlySet<unknown> = new Set([
   "BRANCH_LOST",
   "COORDINATOR_RESTARTED",
   "PARTICIPANT_UNREACHABLE",
+  "TIMEOUT",
 ]);
 
-function isRetried(thrown: unknown, hasWorkThrown: boolean): boolean {
+function isTheCause(thrown: unknown, hasWorkThrown: boolean): boolean {
   const reason = (thrown as { readonly outcome?: { readonly reason?: unknown } } | null)?.outcome?.reason;
-  return reason === "CONFLICT" || (!hasWorkThrown && OF_FAILED_NODE.has(reason));
+  return reason === "CONFLICT" || (!hasWorkThrown && FROM_OUTSIDE.has(reason));
 }

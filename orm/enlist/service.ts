@@ -50,7 +50,7 @@ export interface FullService extends EnlistedService {
   readonly transactionId: () => string | null;
   /** Rolls the running request back when it ends, whatever it answers. Without a transaction it does nothing. */
   readonly setRollbackOnly: () => void;
-  /** For a graceful shutdown: resolves when no work waits for a decision. Closing the pool waits for that too. */
+  /** For a graceful shutdown: resolves when no work waits for a decision or for its turn. Closing the pool waits for that too. */
   readonly drain: () => Promise<void>;
 }
 

@@ -1,9 +1,9 @@
 /** `service.transact`: waits at the gate, and runs each attempt in a scope of its own. */
 
 import type { Transacted, Transaction, TransactOptions } from "../../client/index.ts";
-import { checkFunction } from "../../runtime/errors/index.ts";
+import { checkFunction, NemconError } from "../../runtime/errors/index.ts";
 import { withAdmission } from "../../runtime/values/index.ts";
-import { currentScope, outside } from "./context.ts";
+import { currentScope, enclosingScope, outside } from "./context.ts";
 import { decisionAtCoordinator } from "./decision.ts";
 import { TransactAdmission } from "./gate/admission.ts";
 import { invalid } from "./options.ts";
@@ -25,7 +25,8 @@ export async function transact<T>(
       "transact is refused within a transaction, since it would commit alone. Call its work directly.",
     );
   await outer?.afterCommit();
-  const admission = new TransactAdmission(pool.gate);
+  const parent = enclosingScope();
+  const admission = new TransactAdmission(pool, parent?.isClosed === false ? parent.nextCall().step : 0);
   // An attempt must learn of its abort when the next one begins, which may need a lock that the former still holds.
   let latest = Promise.withResolvers<"retried" | Transacted<T> | null>();
   const attempt = (transaction: Transaction): Promise<T> => {
@@ -45,10 +46,10 @@ export async function transact<T>(
   let outcome: Transacted<T> | null = null;
   try {
     outcome = await outside(() => client.transact(attempt, withAdmission(options, admission)));
-    admission.noteEnd(outcome.kind);
+    admission.noteEnd(outcome.kind, "isOverloaded" in outcome);
     return outcome;
   } catch (thrown) {
-    admission.noteEnd("threw", thrown);
+    admission.noteEnd("threw", NemconError.is(thrown, "OVERLOADED"));
     throw thrown;
   } finally {
     latest.resolve(outcome);

@@ -205,7 +205,7 @@ const table = {
   },
   OVERLOADED: {
     meaning:
-      "The server has more requests in flight than it can answer in time (docs/reference/limits.md), and did not start this request. A transaction also gets this error while an earlier transaction holds its idempotency key and may still commit.",
+      "The server has more requests in flight than it can answer in time (docs/reference/limits.md), and did not start this request. An enlisted service refuses work for which its pool has no room in the same way. A transaction also gets this error while an earlier transaction holds its idempotency key and may still commit.",
     remedy: "Retry after the delay that the error specifies, with fewer requests in flight.",
     code: code.resourceExhausted,
     exit: exit.tryAgain,

@@ -1,10 +1,11 @@
 /** How a pool is shared among transactions, in virtual time. */
+// oxlint-disable no-restricted-globals -- The timers are virtual.
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Gate, type Applicant, type Place } from "../../orm/enlist/gate/gate.ts";
 import { gateMetrics } from "../../orm/enlist/gate/metrics.ts";
 import { callHeader, progressIn } from "../../runtime/values/index.ts";
 
-beforeEach(() => void vi.useFakeTimers());
+beforeEach(() => void vi.useFakeTimers().advanceTimersByTime(1_000_000));
 afterEach(() => void vi.useRealTimers());
 
 const pass = (ms = 0) => vi.advanceTimersByTimeAsync(ms);
@@ -69,6 +70,61 @@ test("neither calls nor the service's own transactions starve the others", async
   expect(await statesOf(...calls.slice(3), ...own)).toBe("runs runs runs waits");
 });
 
+test("a free place goes to the step that has the fewest, and then to the longest wait", async () => {
+  const { call } = gateOf(3, { connections: 3 });
+  const holders = several(3, () => call(3));
+  const waiters = [];
+  for (const step of [3, 2, 1]) waiters.push(await pass(1).then(() => call(step)));
+  holders[0]?.free();
+  expect(await statesOf(...waiters)).toBe("waits runs waits");
+});
+
+test("the service's own work never takes the last connection, nor a step between those that run", async () => {
+  const { call, enter } = gateOf(3);
+  const all = [call(1, { transaction: "t" }), call(3), call(2), enter({ kind: "own", transaction: "t" })];
+  expect(await statesOf(...all)).toBe("runs runs waits waits");
+  all[1]?.free();
+  expect(await statesOf(all[2]!, call(3))).toBe("runs runs");
+});
+
+test.each([
+  [6_750, "runs waits waits"],
+  [6_751, "waits waits runs"],
+])("after the oldest has waited for %i ms: %s", async (waitedMs, states) => {
+  const [holder, ...waiters] = several(4, gateOf(2).enter);
+  await pass(waitedMs);
+  holder?.free();
+  expect(await statesOf(...waiters)).toBe(states);
+});
+
+test.each([
+  [15, 0, 3_000, "waits"],
+  [16, 0, 3_000, "OVERLOADED"],
+  [500, 0, 2_250, "waits"],
+  [30, 20, 3_000, "waits"],
+  [31, 20, 3_000, "OVERLOADED"],
+])("behind %i waiters, after %i have gone in %i ms, a newcomer is told: %s", async (waiting, gone, forMs, state) => {
+  const { enter } = gateOf(2);
+  const all = several(1 + gone + waiting, enter);
+  await pass(forMs);
+  for (const each of all.slice(0, gone)) await pass().then(() => each.free());
+  const newcomer = enter();
+  await pass(10);
+  expect(newcomer.state).toBe(state);
+});
+
+test("a waiter gives up earlier where work is slow, and waits on while others get places", async () => {
+  const { call } = gateOf(2);
+  const all = several(4, call);
+  for (const each of all.slice(0, 2)) await pass(2_000).then(() => each.free());
+  expect(await statesOf(...all.slice(2))).toBe("runs waits");
+  const hurried = call(1, { leftMs: 1_000 });
+  expect([await pass(640).then(() => hurried.state), await pass(20).then(() => hurried.state)]).toEqual([
+    "waits",
+    "OVERLOADED",
+  ]);
+});
+
 test("nothing begins while begun work waits for its connection", async () => {
   const { enter } = gateOf(2);
   const [first, next, rerun] = [enter(), enter(), enter({ kind: "own", transaction: "t" })];
@@ -77,15 +133,20 @@ test("nothing begins while begun work waits for its connection", async () => {
   expect(await statesOf(next, rerun)).toBe("waits runs");
 });
 
-test("after a call's long wait behind them, the service's own transactions keep to half for a while", async () => {
+test("after a call's long wait behind them, the service's own transactions keep to half while calls overlap", async () => {
   const { call, enter } = gateOf(5);
   const all = [...several(4, enter), call(), call()];
   await pass(101);
   for (const each of all) await pass().then(() => each.free());
   const own = several(4, () => enter({ leftMs: 60_000 }));
   expect(await statesOf(...own)).toBe("runs runs waits waits");
-  await pass(10_000);
-  own[0]?.free();
+  await pass(400);
+  const calls = several(2, call);
+  expect(await statesOf(...calls)).toBe("runs runs");
+  for (const each of calls) each.free();
+  await pass(499);
+  expect(await statesOf(...own.slice(2))).toBe("waits waits");
+  await pass(1);
   expect(await statesOf(...own.slice(2))).toBe("runs runs");
 });
 
@@ -124,6 +185,7 @@ async function overload(workMs: number, times: number) {
     const place: Place | null = await gate.enter(BEGIN).catch(() => null);
     if (place !== null) await sleep(workMs);
     place?.free();
+    if (place !== null) gate.noteEnd(false, workMs, BEGIN.leftMs);
     const tookMs = performance.now() - sinceMs;
     if (performance.now() < untilMs - 60_000) return;
     seen.inTime += Number(place !== null && tookMs <= BEGIN.leftMs);
@@ -147,16 +209,41 @@ test("most of the excess is refused at once, after a pause that lets other work 
   expect((await overload(720, 4)).atOnce).toBeGreaterThan(0.8);
 });
 
+test.each([300, 2_000])(
+  "work that first calls for %i ms is refused before it begins, and keeps the pool busy",
+  async (callMs) => {
+    const { gate } = gateOf(10);
+    const arrive = async (transaction: string) => {
+      const untilMs = performance.now() + BEGIN.leftMs;
+      (await gate.enter(BEGIN)).free();
+      const admittedMs = performance.now();
+      await sleep(callMs);
+      const own = { ...BEGIN, kind: "own", transaction, leftMs: untilMs - performance.now() } as const;
+      const place = await gate.enter(own).catch(() => null);
+      if (place !== null) await sleep(900).then(() => place.free());
+      const isInTime = place !== null && performance.now() <= untilMs;
+      gate.counts.outcomes[isInTime ? "committed" : "aborted"] += 1;
+      gate.noteEnd(!isInTime, performance.now() - admittedMs, BEGIN.leftMs);
+    };
+    setInterval(() => void arrive(String(performance.now())).catch(String), 33);
+    await pass(30_000);
+    const outcomes = Object.assign(gate.counts.outcomes, { committed: 0, aborted: 0 });
+    await pass(100_000);
+    expect(outcomes.committed).toBeGreaterThan(900);
+    expect(outcomes.aborted).toBeLessThan(30);
+  },
+);
+
 test("transactions without a connection have no limit until one fails for load, and none again later", async () => {
   const gate = new Gate({});
   const begin = (count: number) => several(count, () => void gate.enter(BEGIN).catch(() => undefined));
   begin(200);
-  gate.noteEnd(true);
+  gate.noteEnd(true, 0, 1);
   begin(1);
   expect(gate.counts.waiting.begin).toBe(1);
-  several(20, () => gate.noteEnd(false));
+  several(20, () => gate.noteEnd(false, 0, 1));
   expect(gate.counts.waiting.begin).toBe(0);
-  several(180, () => gate.noteEnd(false));
+  several(180, () => gate.noteEnd(false, 0, 1));
   await pass(10_001);
   begin(300);
   expect(gate.counts.waiting.begin).toBe(0);

@@ -1,7 +1,7 @@
 /** The option `services`: within a scope, each HTTP call to one of its origins carries a new ticket. */
 
 import { checkName } from "../../../runtime/errors/index.ts";
-import { callHeader, FailedCall } from "../../../runtime/values/index.ts";
+import { callHeader } from "../../../runtime/values/index.ts";
 import { warnOnce } from "../../warnings.ts";
 import { CLIENT_TRANSACT, isInClientTransact, warnOfClientTransact } from "../client-transact.ts";
 import { currentContext, currentScope, outside } from "../context.ts";
@@ -80,14 +80,9 @@ function warnOfOtherSpelling(origin: string, named: Iterable<string>): void {
 
 function calleeOf(scope: TransactionScope, { participant, client }: NamedService): Callee {
   const invite: Callee["call"] = async (send) => {
-    const sendWith = (ticket: string): Promise<void> =>
-      send(ticket, callHeader(scope.nextCall())).catch((thrown: unknown) => {
-        if (thrown instanceof FailedCall && thrown.isOverloaded) scope.noteOverload();
-        throw thrown;
-      });
     try {
       const transaction = await scope.transaction(scope.home.options.client ?? client);
-      await transaction.on(participant).invite(sendWith);
+      await transaction.on(participant).invite((ticket) => send(ticket, callHeader(scope.nextCall())));
     } catch (thrown) {
       throw scope.fail(thrown);
     }

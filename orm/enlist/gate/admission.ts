@@ -1,24 +1,26 @@
 /** One call of `service.transact` at its gate: it waits there before it begins, without a ticket or a lock. */
 
 import type { Transacted } from "../../../client/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
 import type { TransactDeadline } from "../../../runtime/values/index.ts";
-import type { Gate, Place } from "./gate.ts";
+import type { EnlistedPool } from "../scope-ports.ts";
+import { enterGate } from "./enter.ts";
+import type { Place } from "./gate.ts";
 
 /** A transaction that fails with less than this share of its time left has failed for lack of time. */
 const LATE_SHARE = 0.1;
 
 export class TransactAdmission {
-  /** Whether a callee has refused a call as OVERLOADED. */
-  hasMetOverload = false;
-  private readonly gate: Gate;
+  readonly step: number;
+  private readonly pool: EnlistedPool;
+  private admittedMs = 0;
   /** null: it has not been admitted. */
   private deadline: TransactDeadline | null = null;
   private place: Place | null = null;
   private runs = 0;
 
-  constructor(gate: Gate) {
-    this.gate = gate;
+  constructor(pool: EnlistedPool, step: number) {
+    this.pool = pool;
+    this.step = step;
   }
 
   get leftMs(): number {
@@ -33,14 +35,16 @@ export class TransactAdmission {
       signal?.addEventListener("abort", cancel);
       return () => signal?.removeEventListener("abort", cancel);
     };
-    this.place = await this.gate.enter({ kind: "begin", step: 0, leftMs, transaction: null, onCancel });
+    this.place = await enterGate(this.pool, { kind: "begin", step: this.step, leftMs, transaction: null, onCancel });
+    if (!this.place.hasConnection) this.takePlace()?.free();
+    this.admittedMs = performance.now();
     this.deadline = deadline;
   }
 
   /** Work that begins with anything but a statement may not need a connection for a long time, so its place is freed. */
   noteRun(): void {
     this.runs += 1;
-    if (this.runs > 1) this.gate.counts.reruns += 1;
+    if (this.runs > 1) this.pool.gate.counts.reruns += 1;
     else setImmediate(() => this.takePlace()?.free());
   }
 
@@ -51,11 +55,12 @@ export class TransactAdmission {
     return place;
   }
 
-  noteEnd(kind: Transacted<unknown>["kind"] | "threw", thrown?: unknown): void {
+  noteEnd(kind: Transacted<unknown>["kind"] | "threw", hasMetOverload: boolean): void {
     if (this.deadline === null) return;
     this.takePlace()?.free();
-    this.gate.counts.outcomes[kind === "forgotten" ? "unknown" : kind] += 1;
+    this.pool.gate.counts.outcomes[kind === "forgotten" ? "unknown" : kind] += 1;
     const isLate = this.leftMs < this.deadline.timeoutMs * LATE_SHARE;
-    this.gate.noteEnd(kind !== "committed" && (isLate || this.hasMetOverload || NemconError.is(thrown, "OVERLOADED")));
+    const hasFailedForLoad = kind !== "committed" && (isLate || hasMetOverload);
+    this.pool.gate.noteEnd(hasFailedForLoad, performance.now() - this.admittedMs, this.deadline.timeoutMs);
   }
 }

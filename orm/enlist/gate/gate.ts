@@ -4,7 +4,7 @@
  *
  * - There is one place fewer than the pool has connections, which leaves one to requests without a ticket.
  * - A free place goes to the step that has the fewest. Later steps can't starve then, and earlier ones wait for them.
- * - Work for which all holders may be waiting gets the last connection too.
+ * - A call for which all holders may be waiting gets the last connection too.
  */
 
 import { NemconError } from "../../../runtime/errors/index.ts";
@@ -13,7 +13,9 @@ import type { EnlistOptions } from "../options.ts";
 import { GateCounts } from "./metrics.ts";
 import { GateQueue, type Queued } from "./queue.ts";
 import { RunningLimit } from "./running-limit.ts";
+import { SPARE_SHARE, UsualTime } from "./usual-time.ts";
 
+/** The service's own transactions have the step 0, unless they run within another one. */
 export interface Applicant extends CallProgress {
   /** begin: `transact` has not begun it. own: the work of `transact` needs its connection now. call: a joined request. */
   readonly kind: "begin" | "own" | "call";
@@ -24,6 +26,8 @@ export interface Applicant extends CallProgress {
 }
 
 export interface Place {
+  /** false: the transaction may begin, and has to apply again for its connection. */
+  readonly hasConnection: boolean;
   /** May be called again. */
   free(): void;
 }
@@ -44,12 +48,10 @@ export interface GateSize {
 export const EXHAUSTED_MS = 3_000;
 /** A call that has waited for so long behind the service's own transactions may have been in a deadlock with them. */
 const CROWDED_MS = 100;
-/** For so long after such a wait, half of the places are left to calls. */
-const HALVED_MS = 10_000;
+/** After such a wait half of the places are left to calls, until no two calls have overlapped for so long. */
+const HALVED_MS = 500;
 /** A refusal takes this long, or a caller that tries again in a loop would keep the event loop from all other work. */
 const REFUSAL_MS = 10;
-/** Work begins only with this share of its time left for the commit, beside the time that it usually needs. */
-const SPARE_SHARE = 0.1;
 const REMEMBERED_TRANSACTIONS = 1_024;
 const UNLIMITED: GateSize = { connections: Number.POSITIVE_INFINITY, places: Number.POSITIVE_INFINITY };
 
@@ -67,9 +69,11 @@ export class Gate {
   private readonly queues = new Map<string, GateQueue<Waiter>>();
   /** The latest transactions that have had a place. Their prepared parts may hold the locks for which others wait. */
   private readonly served = new Set<string | null>();
-  private halvedUntilMs = 0;
-  /** How long work usually keeps its place, and how much time it has. Work with little time weighs little. */
-  private readonly usual = { usedMs: 0, leftMs: 0 };
+  /** Ends the time in which half of the places are left to calls; null: they are not. */
+  private halved: NodeJS.Timeout | null = null;
+  /** Of the latest work of the kind `own`. */
+  private hasOwnWaitedLong = false;
+  private readonly usual = { begin: new UsualTime(), own: new UsualTime(), call: new UsualTime() };
 
   constructor(options: Gate["options"], size: () => GateSize = () => UNLIMITED) {
     this.options = options;
@@ -87,29 +91,30 @@ export class Gate {
     const queue = this.queues.get(name) ?? new GateQueue<Waiter>();
     this.queues.set(name, queue);
     if (queue.length === 0 && this.hasRoomFor(applicant)) return this.place(applicant, 0);
-    const neededShare = Math.min(7 / 8, SPARE_SHARE + (1.25 * this.usual.usedMs) / (this.usual.leftMs + 1));
-    const queued = { sinceMs: performance.now(), patienceMs: leftMs * (1 - neededShare) };
+    const queued = { sinceMs: performance.now(), patienceMs: this.usual[kind].patienceMs(leftMs) };
     if (!queue.isTooLongFor(queued)) return this.wait(applicant, queue, queued);
     await new Promise((resolve) => setTimeout(resolve, REFUSAL_MS));
     throw this.refusal(applicant, "More work waits than it can finish in time.");
   }
 
-  noteEnd(hasFailedForLoad: boolean): void {
-    this.transactions.noteEnd(performance.now(), hasFailedForLoad);
+  noteEnd(hasFailedForLoad: boolean, usedMs: number, timeoutMs: number): void {
+    this.usual.begin.note(usedMs, timeoutMs);
+    const { own } = this.counts.waiting;
+    const backlog = own > this.places && this.hasOwnWaitedLong ? "long" : "short";
+    this.transactions.noteEnd(performance.now(), hasFailedForLoad, own === 0 ? "none" : backlog);
     this.admitWaiters();
   }
 
   private wait(applicant: Applicant, queue: GateQueue<Waiter>, queued: Queued): Promise<Place> {
     const { promise, resolve, reject } = Promise.withResolvers<Place>();
-    const { kind } = applicant;
+    const { kind, step } = applicant;
     const stops: (() => void)[] = [];
     const leave = (isAdmitted: boolean): number => {
       for (const stop of stops) stop();
       queue.remove(waiter, isAdmitted);
       this.counts.waiting[kind] -= 1;
       const waitedMs = performance.now() - queued.sinceMs;
-      if (kind === "call" && waitedMs > CROWDED_MS && this.isHalfOwn)
-        this.halvedUntilMs = performance.now() + HALVED_MS;
+      if (step > 0 && waitedMs > CROWDED_MS && this.isHalfOwn) this.halve();
       return waitedMs;
     };
     const giveUp = (reason: unknown): void => {
@@ -146,9 +151,24 @@ export class Gate {
     return (this.takenAt.get(0) ?? 0) >= Math.max(1, Math.floor(this.places / 2));
   }
 
-  private hasRoomFor({ kind, step, transaction }: Applicant): boolean {
-    if (kind === "begin" && (this.counts.waiting.own > 0 || !this.transactions.hasRoom)) return false;
-    if (step === 0 && this.isHalfOwn && performance.now() < this.halvedUntilMs) return false;
+  private halve(): void {
+    clearTimeout(this.halved ?? undefined);
+    this.halved = setTimeout(() => {
+      this.halved = null;
+      this.admitWaiters();
+    }, HALVED_MS).unref();
+  }
+
+  hasRoomFor(applicant: Applicant): boolean {
+    if (applicant.kind !== "begin" || applicant.step > 0) return this.hasConnectionFor(applicant);
+    return this.transactions.hasRoom && (this.transactions.isPacing || this.hasConnectionFor(applicant));
+  }
+
+  private hasConnectionFor({ kind, step, transaction }: Applicant): boolean {
+    if (step === 0) {
+      const isBehindBegun = kind === "begin" && this.counts.waiting.own > 0;
+      return this.taken < this.places && !isBehindBegun && (this.halved === null || !this.isHalfOwn);
+    }
     if (this.taken < this.places) return true;
     if (this.taken >= this.size().connections) return false;
     const isFirstBeyond = this.taken === this.places;
@@ -169,28 +189,26 @@ export class Gate {
     }
   }
 
-  private place({ kind, step, leftMs, transaction }: Applicant, waitedMs: number): Place {
+  private place(applicant: Applicant, waitedMs: number): Place {
+    const { kind, step, leftMs, transaction } = applicant;
     const sinceMs = performance.now();
-    this.progress += 1;
     this.counts.waits[kind].add(waitedMs);
-    this.count(step, 1);
+    if (kind === "own") this.hasOwnWaitedLong = waitedMs > leftMs * SPARE_SHARE;
     if (kind === "begin") this.transactions.noteBegin(sinceMs);
+    if (kind === "begin" && !this.hasConnectionFor(applicant)) return { hasConnection: false, free: () => undefined };
+    if (step > 0 && this.halved !== null && this.taken > (this.takenAt.get(0) ?? 0)) this.halve();
+    this.progress += 1;
+    this.count(step, 1);
     if (transaction !== null) this.remember(transaction);
     let isFree = false;
     const free = (): void => {
       if (isFree) return;
       isFree = true;
-      if (Number.isFinite(leftMs)) this.noteUse(performance.now() - sinceMs, leftMs);
+      if (kind !== "begin") this.usual[kind].note(performance.now() - sinceMs, leftMs);
       this.count(step, -1);
       this.admitWaiters();
     };
-    return { free };
-  }
-
-  private noteUse(usedMs: number, leftMs: number): void {
-    const { usual } = this;
-    usual.usedMs += (Math.min(usedMs, leftMs) - usual.usedMs) / 16;
-    usual.leftMs += (leftMs - usual.leftMs) / 16;
+    return { hasConnection: true, free };
   }
 
   private count(step: number, change: 1 | -1): void {
@@ -207,10 +225,11 @@ export class Gate {
 
   private refusal({ kind }: Applicant, why: string): NemconError {
     this.counts.refused[kind] += 1;
-    const state = kind === "begin" ? "Nothing was begun" : "A joined request keeps its connection until it answers";
+    const state = kind === "begin" ? "This attempt was not begun" : "The transaction is rolled back";
     return new NemconError(
       "OVERLOADED",
-      `The service is overloaded. ${why} ${state}. Try again later, or enlarge the pool (docs/use/load.md).`,
+      `The service is overloaded. ${why} ${state}. Try again later. Unless a row is hot, a larger pool helps (docs/use/load.md).`,
+      { retryAfterMs: 1_000 },
     );
   }
 }

@@ -5,6 +5,7 @@ import type { CallProgress } from "../../../runtime/values/index.ts";
 import { outside } from "../context.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
 import { TransactAdmission } from "./admission.ts";
+import { enterGate } from "./enter.ts";
 import type { Place } from "./gate.ts";
 
 /** The caller's own timeout says more than a failed call, so it has this long to come first, in milliseconds. */
@@ -23,7 +24,7 @@ export class ScopePlaces {
     const isOwn = origin instanceof TransactAdmission;
     this.scope = scope;
     this.admission = isOwn ? origin : null;
-    this.step = isOwn ? 0 : origin.step;
+    this.step = origin.step;
     this.untilMs = performance.now() + origin.leftMs;
     // Behind a proxy, the request's connection may stay open after the caller has given up.
     if (!isOwn && Number.isFinite(origin.leftMs))
@@ -39,10 +40,13 @@ export class ScopePlaces {
   async enter(pool: EnlistedPool): Promise<void> {
     const { scope } = this;
     const admission = pool === scope.home ? this.admission : null;
+    // The scope keeps its connections while it waits for a further pool, as it does during a call.
+    const { step, leftMs } = pool === scope.home ? this.progress : this.nextCall();
     const place =
       admission?.takePlace() ??
-      (await pool.gate.enter({
-        ...this.progress,
+      (await enterGate(pool, {
+        step: admission?.step ?? step,
+        leftMs,
         kind: admission === null ? "call" : "own",
         transaction: scope.transactionId,
         onCancel: (listener) => scope.onFailure(listener),

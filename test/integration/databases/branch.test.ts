@@ -393,7 +393,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
   test("a write runs without its guard only if the server has rejected the guard's own statement", async () => {
     const failing = { statements: [statement("SELECT missing")], results: () => [] };
     const { work, commit, wire } = await participant({
-      guard: () => ({ atOnce: failing, waiting: failing, wouldWait: () => false }),
+      guard: () => ({ atOnce: failing, waiting: failing, write: undefined, wouldWait: () => false }),
     });
     await work(native(`${levelComment({ kind: "join", isolation: "read committed", hasGuard: true })}TABLE entry`));
     await work(insert(1));

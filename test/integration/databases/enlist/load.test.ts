@@ -1,12 +1,14 @@
 /** Enlisted services with more work than connections, and with hot rows (docs/use/load.md). */
 
+import { compileFunction } from "node:vm";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { enlist, type EnlistOptions } from "../../../../orm/index.ts";
+import { enlist, NemconError, type EnlistOptions } from "../../../../orm/index.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { TICKET } from "../../../orm/recording.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
+import { examplesOf } from "../../../system/manual/page.ts";
 import { until } from "../cluster.ts";
 import { sharedOrms } from "./servers.ts";
 import { sharedShops } from "./shop.ts";
@@ -127,6 +129,59 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
     expect([kindsOf(await running), metric('refused_total{kind="begin"}')]).toEqual([["committed"], 1]);
   });
 
+  test("the manual's handler answers 503 whether the caller or its callee is full", async () => {
+    const [caller, callee] = await two({ waitMs: 500 }, 2);
+    const example = examplesOf("docs/use/load.md")
+      .join("")
+      .replace(/^import .*/, "");
+    const statusOf = compileFunction(`${example}; return statusOf;`, ["service", "NemconError"])(
+      caller.service,
+      NemconError,
+    );
+    const order = caller.service.bind(() => statusOf(async () => void (await callee.call("SELECT 1")), "order-1"));
+    const whileFull = ({ client, service, asCaller }: typeof caller) =>
+      client.transact((tx) => tx.on(asCaller.participant).invite((ticket) => service.join(ticket, order)));
+    expect([await whileFull(caller), await whileFull(callee), await order()]).toMatchObject([
+      { value: 503 },
+      { value: 503 },
+      200,
+    ]);
+  });
+
+  test("a deadline during the caller's own wait for a row is an outcome, and no error of the driver", async () => {
+    const [{ service, pool, client }] = await two();
+    const holder = await client.begin();
+    await holder.on("orders").sql(TAKE);
+    const outcome = await service.transact(() => pool.query(TAKE), { timeoutMs: 2_000 }).catch(String);
+    await holder.abort();
+    expect(outcome).toMatchObject({ kind: "aborted", reason: "TIMEOUT" });
+  });
+
+  test("a full pool still serves a transaction within another, and a second pool in either order", async () => {
+    const [first, second] = await two({}, 2);
+    let holding = 0;
+    const cross = (own: typeof first, other: typeof first, id: string) =>
+      own.service.transact(async () => {
+        await own.put(id);
+        await own.service.outside(() => own.service.transact(() => own.put("audit")));
+        holding += 1;
+        await until("both hold their places", () => holding === 2);
+        await other.put(id);
+      });
+    await Promise.all([cross(first, second, "a"), cross(second, first, "b")]);
+    expect([await first.items(), await second.items()]).toEqual(["a,audit,b", "a,audit,b"]);
+  });
+
+  test("closing the pool waits for the transactions at its gate", async () => {
+    const [{ service, pool, put, metric }] = await two({}, 2);
+    const slow = Promise.withResolvers<void>();
+    const running = several(3, (at) => service.transact(() => put(`${at}`).then(() => slow.promise)));
+    await until("two wait", () => metric('waiting{kind="begin"}') === 2);
+    slow.resolve();
+    await pool.end();
+    expect(kindsOf(await running)).toEqual(["committed"]);
+  });
+
   test("transactions that have sent no statement do not count towards the pool", async () => {
     const [{ service, put }] = await two({}, 2);
     let running = 0;
@@ -142,10 +197,9 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
     const [, { client, call, metric, service }] = await two({}, 2);
     const invite = async <T>(send: (ticket: string) => Promise<T>) => {
       const tx = await client.begin();
-      return tx
-        .on("stock")
-        .invite(send)
-        .finally(() => tx.abort());
+      const answer = await tx.on("stock").invite(send);
+      await tx.abort();
+      return answer;
     };
     const hurried = async (sql: string) => {
       const response = await invite((ticket) => call(sql, { "nemcon-ticket": ticket, "nemcon-call": "left-ms=20" }));

@@ -46,7 +46,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     ["undoes a scan of it", { earlier: INSERT, own: undone(`SELECT ctid FROM item`) }, "item"],
     ["undoes a lookup of it", { earlier: INSERT, own: undone("SELECT FROM item WHERE id = 1") }, "item"],
     ["deletes without statistics", { earlier: INSERT, own: "SET track_counts = off; DELETE FROM item" }, "item"],
-    ["writes what a later part reads", { later: READ, own: INSERT }, "item"],
+    ["writes what a later part reads", { later: `${READ}; TABLE other`, own: INSERT }, "item"],
     ["reads what other parts only read", { earlier: READ, later: READ, own: READ }, null],
     ["reads another transaction's table", { earlier: "TABLE other", foreign: INSERT, own: READ }, null],
     ["inserts beside another's read", { earlier: INSERT, foreign: READ, own: INSERT }, null],
