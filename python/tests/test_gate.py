@@ -66,7 +66,7 @@ def test_behind_a_standing_queue_the_newest_goes_first(now: float, expected: lis
     ("kind", "left_s", "pause_s", "why"),
     [
         ("call", 10, 9, "too little time"),
-        ("begin", 100, 90, "Nothing was begun"),
+        ("begin", 100, 90, "This attempt was not begun"),
         ("call", math.inf, 30, "no free connection for 30 s"),
     ],
 )

@@ -214,7 +214,7 @@ def test_a_thread_that_has_a_connection_of_djangos_pool_does_not_wait_with_it(sm
         small.auto("SELECT 1")
         transact(partial(own, small, lambda: small.auto(sell("a"))))
         db.connection.close()
-        with pytest.raises(nemcon.NemconError, match="Nothing was begun"):
+        with pytest.raises(nemcon.NemconError, match="This attempt was not begun"):
             transact(partial(own, small, lambda: None), timeout_s=0.01)
 
     with busy(small, 2):

@@ -76,7 +76,8 @@ class Admission:
         finally:
             self.free_place()
             if self._applicant.admitted_at is not None:
-                self._pool.gate.note_end(_outcome_of(failure), failure is not None and self._is_for_load(failure))
+                is_for_load = failure is not None and self._is_for_load(failure)
+                self._pool.gate.note_end(_outcome_of(failure), is_for_load, self._applicant)
 
     @contextmanager
     def run(self, transaction: str) -> Iterator[None]:
@@ -108,7 +109,7 @@ class Admission:
             self._has_joined = True
             self._last_run.pool = pool
             self._last_run.joins_at_once = self._operations == 1
-        if pool is not self._pool or not self._keeps_place:
+        if pool is not self._pool or not self._keeps_place or not self._applicant.has_place:
             self.free_place()
             return None
         self._keeps_place = False

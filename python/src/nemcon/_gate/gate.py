@@ -23,13 +23,12 @@ from .._errors import NemconError
 from .metrics import GateCounts
 from .queue import GateQueue
 from .running_limit import RunningLimit
+from .usual_time import SPARE_SHARE, UsualTime
 
 # A call that has waited for so long behind the service's own transactions may have been in a deadlock with them.
 CROWDED_S = 0.1
-# For so long after such a wait, half of the places are left to calls.
-HALVED_S = 10.0
-# Work begins only with this share of its time left for the commit, beside the time that it usually needs.
-SPARE_SHARE = 0.1
+# After such a wait half of the places are left to calls, until no two calls have overlapped for so long.
+HALVED_S = 0.5
 REMEMBERED_TRANSACTIONS = 1024
 
 
@@ -75,9 +74,8 @@ class Gate:
         self._served: dict[str, None] = {}
         self._last_admitted_at = -math.inf
         self._halved_until = -math.inf
-        # How long work usually keeps its place, and how much time it has. Work with little time weighs little.
-        self._usual_used_s = 0.0
-        self._usual_left_s = 0.0
+        self._has_own_waited_long = False
+        self._usual: defaultdict[str, UsualTime] = defaultdict(UsualTime)
 
     def apply(self, applicant: Applicant) -> None:
         """Admits, queues or refuses. The end of an admitted `begin` has to be reported by `note_end`."""
@@ -87,8 +85,7 @@ class Gate:
             if applicant.waits_in == "nothing" or (not queue and self._has_room_for(applicant)):
                 self._admit(applicant)
                 return
-            needed_share = min(7 / 8, SPARE_SHARE + 1.25 * self._usual_used_s / (self._usual_left_s + 0.001))
-            applicant.patience_s = applicant.left_s * (1 - needed_share)
+            applicant.patience_s = self._usual[applicant.kind].patience_s(applicant.left_s)
             if queue.is_too_long_for(applicant):
                 raise self._refusal(applicant, "More work waits than it can finish in time.")
             has_thread = self._counts.waiting[applicant.kind] < self._limits().waiting_threads
@@ -101,14 +98,17 @@ class Gate:
     def pause_s(self, applicant: Applicant) -> float | None:
         """How long the applicant may sleep unless it is woken, or None once it has a place. Raises its refusal."""
         with self._lock:
-            if applicant.has_place:
+            # The time of halved places may have ended.
+            self._admit_waiters()
+            if applicant.admitted_at is not None:
                 return None
             now = self._now()
+            halved_s = self._halved_until - now if now < self._halved_until else math.inf
             late_at = applicant.arrived_at + applicant.patience_s
             exhausted_s = math.inf if applicant.kind == "begin" else self._limits().exhausted_s
             stuck_at = max(applicant.arrived_at, self._last_admitted_at) + exhausted_s
             if now < min(late_at, stuck_at):
-                return min(late_at - now, stuck_at - now, threading.TIMEOUT_MAX)
+                return min(late_at - now, stuck_at - now, halved_s, threading.TIMEOUT_MAX)
             self._dequeue(applicant, is_admitted=False)
             if now >= late_at:
                 raise self._refusal(applicant, "After its wait, too little time is left.")
@@ -121,10 +121,8 @@ class Gate:
             if applicant.has_place:
                 assert applicant.admitted_at is not None
                 applicant.has_place = False
-                if math.isfinite(applicant.left_s):
-                    used_s = min(self._now() - applicant.admitted_at, applicant.left_s)
-                    self._usual_used_s += (used_s - self._usual_used_s) / 16
-                    self._usual_left_s += (applicant.left_s - self._usual_left_s) / 16
+                if applicant.kind != "begin":
+                    self._usual[applicant.kind].note(self._now() - applicant.admitted_at, applicant.left_s)
                 self._taken -= 1
                 self._taken_by_step[applicant.step] -= 1
             self._admit_waiters()
@@ -137,29 +135,42 @@ class Gate:
         with self._lock:
             self._counts.reruns += 1
 
-    def note_end(self, outcome: str, has_failed_for_load: bool) -> None:
+    def note_end(self, outcome: str, has_failed_for_load: bool, begin: Applicant | None = None) -> None:
         with self._lock:
+            if begin is not None and begin.admitted_at is not None:
+                self._usual["begin"].note(self._now() - begin.admitted_at, begin.left_s)
             self._counts.outcomes[outcome] += 1
-            self._transactions.note_end(self._now(), has_failed_for_load)
+            self._transactions.note_end(self._now(), has_failed_for_load, self._backlog())
             self._admit_waiters()
 
     def metrics(self) -> str:
         with self._lock:
             return self._counts.text(self._limits().places, self._taken)
 
+    def _backlog(self) -> Literal["none", "short", "long"]:
+        own = self._counts.waiting["own"]
+        if own > self._limits().places and self._has_own_waited_long:
+            return "long"
+        return "short" if own else "none"
+
     def _is_half_own(self) -> bool:
         own = self._taken_by_step[0]
         return own > 0 and own + 1 > self._limits().places / 2
 
     def _has_room_for(self, applicant: Applicant) -> bool:
-        if applicant.kind == "begin" and (self._counts.waiting["own"] > 0 or not self._transactions.has_room):
+        if applicant.kind != "begin":
+            return self._has_connection_for(applicant)
+        return self._transactions.has_room and (self._transactions.is_pacing or self._has_connection_for(applicant))
+
+    def _has_connection_for(self, applicant: Applicant) -> bool:
+        if applicant.kind == "begin" and self._counts.waiting["own"] > 0:
             return False
         if applicant.step == 0 and self._now() < self._halved_until and self._is_half_own():
             return False
         limits = self._limits()
         if self._taken < limits.places:
             return True
-        if self._taken >= limits.connections:
+        if applicant.step == 0 or self._taken >= limits.connections:
             return False
         is_furthest = all(step < applicant.step for step, taken in self._taken_by_step.items() if taken)
         return is_furthest or (self._taken == limits.places and applicant.transaction in self._served)
@@ -187,13 +198,19 @@ class Gate:
     def _admit(self, applicant: Applicant) -> None:
         now = self._now()
         applicant.admitted_at = now
-        applicant.has_place = True
-        self._last_admitted_at = now
         self._counts.waits[applicant.kind].add(now - applicant.arrived_at)
-        self._taken += 1
-        self._taken_by_step[applicant.step] += 1
+        if applicant.kind == "own":
+            self._has_own_waited_long = now - applicant.arrived_at > applicant.left_s * SPARE_SHARE
         if applicant.kind == "begin":
             self._transactions.note_begin(now)
+            if applicant.waits_in != "nothing" and not self._has_connection_for(applicant):
+                return
+        if applicant.step > 0 and now < self._halved_until and self._taken > self._taken_by_step[0]:
+            self._halved_until = now + HALVED_S
+        applicant.has_place = True
+        self._last_admitted_at = now
+        self._taken += 1
+        self._taken_by_step[applicant.step] += 1
         if applicant.transaction is not None:
             self._remember(applicant.transaction)
 
@@ -205,6 +222,7 @@ class Gate:
     def _refusal(self, applicant: Applicant, why: str) -> NemconError:
         self._counts.refused[applicant.kind] += 1
         is_begun = applicant.kind != "begin"
-        state = "A joined request keeps its connection until it answers" if is_begun else "Nothing was begun"
-        detail = f"The service is overloaded. {why} {state}. Try again later, or enlarge the pool (docs/use/load.md)."
+        state = "The transaction is rolled back" if is_begun else "This attempt was not begun"
+        advice = "Try again later. Unless a row is hot, a larger pool helps (docs/use/load.md)."
+        detail = f"The service is overloaded. {why} {state}. {advice}"
         return NemconError("OVERLOADED", detail, retryable=True)
