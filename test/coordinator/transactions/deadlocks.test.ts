@@ -119,3 +119,10 @@ test("a lost conflict aborts an open transaction, if one of its own participants
   for (const from of ["stranger", "B", "A"]) deadlocks.take(from, id(1), { kind: "conflict", detail: "" });
   expect(aborted).toEqual(["1 CONFLICT at B"]);
 });
+
+test("a holder without any report waits for nobody", () => {
+  const { sessions, report, block } = coordinator();
+  sessions.begin(id(5), "2pc", { timeoutMs: 0, began: 5 });
+  report("B", 2, { waitsFor: [id(5)] });
+  expect(block()).toEqual([]);
+});

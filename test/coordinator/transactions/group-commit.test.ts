@@ -1,4 +1,5 @@
 /** How long commits with tickets wait for each other, in virtual time. */
+// oxlint-disable no-restricted-globals -- The timers are virtual.
 import { afterEach, expect, test, vi } from "vitest";
 import { GroupCommit } from "../../../coordinator/transactions/group-commit.ts";
 

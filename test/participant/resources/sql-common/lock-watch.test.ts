@@ -153,14 +153,14 @@ function withParts(waits: string, changes: Record<string, Partial<LockUser>> = {
     send: (id, said) => {
       if (said.kind === "conflict") return void events.push(`${id} has lost`);
       const waitsFor = [...said.waitsFor, ...(said.waitsForSubmit ? ["submit"] : [])].map((each) => `>${each}`);
-      events.push(`${id}${waitsFor.join("")}${said.blocks === null ? "" : ` blocks ${said.blocks}`}`);
+      return void events.push(`${id}${waitsFor.join("")}${said.blocks === null ? "" : ` blocks ${said.blocks}`}`);
     },
   };
   watch.begin();
   return { server, after: (ms: number) => vi.advanceTimersByTimeAsync(ms).then(() => events.splice(0).join(", ")) };
 }
 
-const BRANCH = { isPart: false };
+const BRANCH = { isPart: undefined as never };
 
 test.each<[string, string, Record<string, Partial<LockUser>>, string]>([
   ["a younger part is reported, and keeps its locks", "a>b", {}, "a>b, b blocks a"],
@@ -175,6 +175,12 @@ test.each<[string, string, Record<string, Partial<LockUser>>, string]>([
   ["the youngest of a cycle is stopped, and no other holder", "a>c c>b b>a a>d", {}, "c has lost, c stops"],
   ["so it is in a cycle through a prepared part", "A>b b>a", {}, "b has lost, b stops"],
   ["a part in a cycle with a stranger is stopped", "a>1 1>a", {}, "a has lost, a stops"],
+  [
+    "a stopped waiter stops nobody in its cycle",
+    "a>b b>a",
+    { a: { stopped: { reason: "CANCELLED", detail: "" } }, b: { running: null } },
+    "",
+  ],
   ["a wait for the own part is no conflict", "A>b A>a", {}, "A stops"],
   [
     "a waiter that has lost overtakes nobody",
@@ -202,6 +208,10 @@ test("a part's wait counts anew for each holder, unless one of its holders stays
   for (server.waits of ["d>1", "d>2", "d>3"]) expect(await after(100)).toBe("");
   server.waits = "d>3 d>4";
   expect(await after(10)).toBe("d has lost, d stops");
+});
+
+test("a wait behind a cycle of strangers does not count as moving", async () => {
+  expect(await withParts("d>1 1>2 2>1").after(110)).toBe("d has lost, d stops");
 });
 
 test("a part leaves even a moving queue after ten times the limit", async () => {
