@@ -80,7 +80,7 @@ export function joinMetrics(
   const joined = new Map<string, Metric>();
   for (const each of nodes)
     for (const metric of each.metrics()) {
-      const own = nodes.length === 1 ? {} : { node: each.node };
+      const own: Sample["labels"] = nodes.length === 1 ? {} : { node: each.node };
       const samples = metric.samples.map((sample) => ({ ...sample, labels: { ...sample.labels, ...own } }));
       joined.set(metric.name, { ...metric, samples: [...(joined.get(metric.name)?.samples ?? []), ...samples] });
     }
