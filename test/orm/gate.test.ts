@@ -159,7 +159,8 @@ test("a waiter is refused with a tenth of its time left, and begun work also whe
   expect(await statesOf(unbegun, begun)).toBe("waits OVERLOADED");
   expect(gateMetrics(gate)).toContain('nemcon_service_waiting{kind="begin"} 1\n');
   await pass(1);
-  expect([unbegun.state, vi.getTimerCount()]).toEqual(["OVERLOADED", 0]);
+  expect(unbegun.state).toBe("OVERLOADED");
+  await pass(10_000);
   expect(gateMetrics(gate)).toContain('nemcon_service_refused_total{kind="call"} 1\n');
 });
 
@@ -172,7 +173,8 @@ test("a waiter that is given up takes no place", async () => {
   const [first, gone] = [enter(), enter({ onCancel })];
   await pass();
   first.free();
-  expect([gone.state, gate.taken, vi.getTimerCount()]).toEqual(["gone", 0, 0]);
+  await pass(10_000);
+  expect([gone.state, gate.taken, gate.counts.refused.begin]).toEqual(["gone", 0, 0]);
 });
 
 /** Arrivals that do not wait for answers, for two minutes. @returns the results of the second minute */

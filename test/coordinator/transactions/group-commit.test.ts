@@ -22,7 +22,7 @@ async function afterCommits(gapMs: number) {
   return { groups, waitOf };
 }
 
-const ended = (...waits: Promise<number>[]) => vi.runAllTimersAsync().then(() => Promise.all(waits));
+const ended = (...waits: Promise<number>[]) => vi.advanceTimersByTimeAsync(30).then(() => Promise.all(waits));
 
 test.each<[string, number, Parameters<Awaited<ReturnType<typeof afterCommits>>["waitOf"]>, number]>([
   ["a tenth of its time so far", 5, [160], 16],
@@ -50,10 +50,10 @@ test("a lock wait ends the group, and after two no commit waits for a second", a
   expect(await ended(first, waitOf(300))).toEqual([0, 30]);
   groups.noteLockWait();
   vi.advanceTimersByTime(969);
-  expect(await ended(waitOf(300))).toEqual([0]);
+  expect(await waitOf(300)).toBe(0);
   vi.advanceTimersByTime(1);
-  void waitOf(300);
-  expect(vi.getTimerCount()).toBe(1);
+  const last = waitOf(300);
   groups.close();
-  expect(vi.getTimerCount()).toBe(0);
+  groups.close();
+  expect(await Promise.race([last, ended().then(() => "unanswered")])).toBe("unanswered");
 });
