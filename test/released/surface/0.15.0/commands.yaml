@@ -1,4 +1,4 @@
-# Written from release 0.14.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.15.0 by tools/snapshot-release.ts. Never edit it.
 members:
   nemcon:
     (takes):
@@ -420,6 +420,8 @@ members:
       --json?: flag
       --databases?: "'postgres' | 'sqlite' = sqlite"
       --replicas?: flag
+      --shop?: flag
+      --overload-seconds?: string = 8
       --keys?: string = 1000000
       --transactions?: string = 1000000
       --open-snapshot?: flag

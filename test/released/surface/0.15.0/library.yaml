@@ -1,4 +1,4 @@
-# Written from release 0.14.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.15.0 by tools/snapshot-release.ts. Never edit it.
 members:
   nemcon:
     AbortReason:
@@ -139,6 +139,7 @@ members:
               - sqlState?: string
                 errorNumber?: number
                 constraint?: string
+                isOverloaded?: "true"
                 kind: "'aborted'"
                 transaction: string
                 reason: "@AbortReason"
@@ -195,6 +196,8 @@ members:
       (type): "@EnlistedService"
     FullService:
       (type): "@FullService"
+    MeteredService:
+      (type): "@MeteredService"
     NemconError:
       (value):
         (new):
@@ -248,7 +251,7 @@ members:
         (takes):
           parameter 1: object
           parameter 2?: "@EnlistOptions"
-        (result): "@FullService"
+        (result): "@MeteredService"
     enlistSqlite:
       (value):
         (takes):
@@ -919,6 +922,7 @@ members:
 definitions:
   AbortReason: "'BRANCH_LOST' | 'CANCELLED' | 'CANNOT_PREPARE' | 'CONFLICT' | 'CONSTRAINT' | 'COORDINATOR_RESTARTED' | 'CURSOR_MOVED' | 'DISK_FULL' | 'EXPECTATION_FAILED' | 'IDLE_TIMEOUT' | 'KEY_EXPIRED' | 'KEY_IN_PROGRESS' | 'KEY_REUSED' | 'KEY_USED' | 'LIMIT_EXCEEDED' | 'LOCK_HELD' | 'LOCK_LOST' | 'NOT_JOINED' | 'OPERATION_FORBIDDEN' | 'OPERATION_REFUSED' | 'PARTICIPANT_UNREACHABLE' | 'PRESUMED' | 'RESOURCE_FAILED' | 'STATEMENT_FAILED' | 'STATEMENT_REFUSED' | 'STORE_FULL' | 'TIMEOUT' | 'VOTED_NO'"
   Aborted:
+    isOverloaded?: "true"
     kind: "'aborted'"
     transaction: string
     reason: "@AbortReason"
@@ -1153,6 +1157,7 @@ definitions:
     required?: boolean
     strict?: boolean
     independentCalls?: boolean
+    connections?: number
     waitMs?: number
   BranchStatus:
     transaction: string
@@ -1656,6 +1661,7 @@ definitions:
     required?: boolean
     strict?: boolean
     independentCalls?: boolean
+    connections?: number
     waitMs?: number
   EnlistedService:
     middleware: "@ServiceMiddleware"
@@ -2135,6 +2141,70 @@ definitions:
         keepMs: number
         token?: number
     - fence: "@Fence"
+  MeteredService:
+    metrics:
+      (takes): {}
+      (result): string
+    middleware: "@ServiceMiddleware"
+    join:
+      (takes):
+        parameter 1: "@TicketHeader"
+        parameter 2:
+          (takes): {}
+          (result): PromiseLike | generic
+      (result):
+        (Promise): generic
+    transact:
+      (takes):
+        parameter 1:
+          (takes):
+            parameter 1: "@Transaction"
+          (result): PromiseLike | generic
+        parameter 2?: "@TransactOptions"
+      (result):
+        (Promise):
+          - "@Aborted | @Forgotten | @Unknown"
+          - kind: "'committed'"
+            transaction: string
+            results:
+              (any key):
+                (item): "@Result"
+            heuristic: boolean
+            detail?: string
+            returned?: string
+            value: generic
+    bind:
+      (takes):
+        parameter 1:
+          (takes):
+            parameter 1?: generic
+          (result): PromiseLike | generic
+      (result):
+        (takes):
+          parameter 1?: generic
+        (result):
+          (Promise): generic
+    outside:
+      (takes):
+        parameter 1:
+          (takes): {}
+          (result): PromiseLike | generic
+      (result):
+        (Promise): generic
+    afterDecision:
+      (takes):
+        parameter 1: "@AfterDecision"
+      (result): unknown
+    transactionId:
+      (takes): {}
+      (result): null | string
+    setRollbackOnly:
+      (takes): {}
+      (result): unknown
+    drain:
+      (takes): {}
+      (result):
+        (Promise): unknown
   Metric:
     name: string
     type: "'counter' | 'gauge' | 'histogram'"
@@ -2945,6 +3015,9 @@ definitions:
       (takes): {}
       (result):
         (Promise): unknown
+    metrics:
+      (takes): {}
+      (result): string
   StoredMessage:
     position: number
     key: string
