@@ -280,6 +280,12 @@ def test_an_unlimited_pool_has_no_limit(pool: dict[str, Any]) -> None:
     assert "\nnemcon_service_connections_limit" not in enlist(create_engine(url_for("psycopg"), **pool)).metrics()
 
 
+@pytest.mark.parametrize(("size", "connections", "limit"), [(1, None, 1), (2, None, 1), (2, 2, 2)])
+def test_the_limit_of_a_small_pool(size: int, connections: int | None, limit: int) -> None:
+    engine = create_engine(url_for("psycopg"), pool_size=size, max_overflow=0)
+    assert f"\nnemcon_service_connections_limit {limit}\n" in enlist(engine, connections=connections).metrics()
+
+
 @pytest.mark.parametrize("option", [{"connections": 16}, {"connections": 0}, {"waiting_threads": "2"}])
 def test_a_wrong_limit_is_named(option: dict[str, Any]) -> None:
     with pytest.raises(nemcon.NemconError, match=min(option)):
