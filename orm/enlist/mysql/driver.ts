@@ -87,6 +87,8 @@ function guarded(loan: Loan): object {
         onResult(mysqlDriver.isRefusedWrite(error) ? invalid(STRAY_WRITE) : error, ...rest);
     return real.addCommand(command);
   };
-  const own = { addCommand, release: () => release(false), destroy: () => release(true) };
+  const destroy = (): void => release(true);
+  // In older versions, a promise connection applies the class's own `destroy`, which calls the last two methods.
+  const own = { addCommand, release: () => release(false), destroy, _removeFromPool: destroy, close: destroy };
   return new Proxy(real, { get: (_, name): unknown => Reflect.get(Object.hasOwn(own, name) ? own : real, name) });
 }
