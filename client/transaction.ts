@@ -99,6 +99,8 @@ export class ClientTransaction {
   private readonly running = new Set<Promise<unknown>>();
   private waitsSinceMs = 0;
   private waitedMs = 0;
+  private hasInvited = false;
+  private hasStatements = false;
   /** The step of its latest `fetch`, as the header Nemcon-Call names it. */
   private step: number;
   /** The last call at each participant; the next one waits for it. */
@@ -146,6 +148,7 @@ export class ClientTransaction {
       const { timeoutMs, signal, last = false } = options;
       this.checkTakesWork();
       const converted = convert();
+      this.hasStatements ||= converted.kind === "sql" || converted.kind === "call";
       const deadline = this.deadline(timeoutMs, signal);
       const execute = (): Promise<Result> => this.execute(participant, converted, deadline, last);
       const before = this.tails.get(participant);
@@ -263,6 +266,7 @@ export class ClientTransaction {
     hasAllTime: boolean,
   ): Promise<T> {
     const ticket = await given;
+    this.hasInvited = true;
     const underWay = { participant };
     this.calls.add(underWay);
     try {
@@ -372,18 +376,26 @@ export class ClientTransaction {
       cancelled: () => coordinators.giveUp(coordinator.endpoint, this.id),
     });
     try {
-      const patience = deadline.withoutSignal();
-      const outcome = await this.ask(patience, (transactions) =>
-        transactions.commit(patience, {
-          transaction: this.id,
-          timeoutMs: timeForServer(patience.leftMs),
-          value: stored,
-        }),
-      );
-      return this.ended(outcome);
+      return this.ended(await this.askToCommit(deadline.withoutSignal(), stored));
     } finally {
       stop();
     }
+  }
+
+  /** Only the coordinator knows how services have joined, and whether rows have queues, so its answers suspend the groups. */
+  private async askToCommit(deadline: Deadline, value: string): Promise<Outcome> {
+    const { coordinator, deadline: whole } = this.context;
+    const { groups } = coordinator.endpoint;
+    const canGroup = whole !== null && this.hasInvited && !this.hasStatements;
+    const group = canGroup ? groups.join(whole.timeoutMs - whole.leftMs, deadline.leftMs) : null;
+    if (group !== null) await group;
+    const request = { transaction: this.id, value, ...(group !== null && { isGrouped: true }) };
+    return this.ask(deadline, async (transactions) => {
+      const timeoutMs = timeForServer(deadline.leftMs);
+      const { mayGroup, ...outcome } = await transactions.commit(deadline, { ...request, timeoutMs });
+      if (canGroup && outcome.kind === "committed" && !mayGroup) groups.suspend();
+      return outcome;
+    });
   }
 
   /** @throws NemconError INVALID_REQUEST, MESSAGE_TOO_LARGE; the transaction is aborted then */

@@ -385,7 +385,7 @@ export class Coordinator {
   /** Handles a message that is not for a machine. */
   private onOwnMessage(from: NodeId, envelope: Envelope): void {
     const { transaction, body } = envelope;
-    if (body.kind === "lock-report" && body.waitsFor.length > 0) this.groupCommit.noteLockWait();
+    if (body.kind === "lock-report" && body.waitsFor.length > 0) this.groupCommit.noteLockWait(transaction);
     if (body.kind === "worked" || body.kind === "work-failed") this.sessions.answer(from, transaction, body);
     else if (body.kind === "conflict" || body.kind === "lock-report") this.deadlocks.take(from, transaction, body);
     else if (body.kind === "applied") this.applied.noteApplied(transaction, from);

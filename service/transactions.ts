@@ -134,7 +134,12 @@ export interface CommitRequest {
   readonly timeoutMs: number;
   /** JSON that is stored with the idempotency key, for those who use it again; empty: nothing. */
   readonly value: string;
+  /** Whether the client has held it to send it with others. */
+  readonly isGrouped?: boolean;
 }
+
+/** `mayGroup`: the client may hold commits like this one briefly, to send them together. */
+export type CommitAnswer = TransactionOutcome & { readonly mayGroup?: true };
 
 export interface AwaitLockRequest {
   /** The participant that keeps the lock. */
@@ -190,7 +195,7 @@ export interface TransactionService {
   /** Ends the work of a ticket's holder. @returns the outcome if the transaction has aborted; null: it is open */
   leave(caller: Caller, request: LeaveRequest): Promise<TransactionOutcome | null>;
   /** Commits an open transaction; for a finished one, returns its outcome. */
-  commit(caller: Caller, request: CommitRequest): Promise<TransactionOutcome>;
+  commit(caller: Caller, request: CommitRequest): Promise<CommitAnswer>;
   /** Aborts the transaction if it is not decided yet. */
   abort(caller: Caller, transaction: string): Promise<TransactionOutcome>;
   get(caller: Caller, transaction: string): Promise<TransactionStatus>;

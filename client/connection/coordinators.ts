@@ -126,7 +126,7 @@ export class Coordinators {
       if (endpoint === own || endpoint.isDown) continue;
       try {
         const transactions = await deadline.race(endpoint.connected(), endpoint.address);
-        const outcome = await transactions.commit(deadline, {
+        const { mayGroup: _, ...outcome } = await transactions.commit(deadline, {
           transaction,
           timeoutMs: timeForServer(deadline.leftMs),
           value: "",

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { isError, NemconError } from "../../runtime/errors/index.ts";
 import { errorOfCall, services } from "../../runtime/grpc/index.ts";
+import { CommitGroups } from "../../runtime/timers/index.ts";
 import { RemoteTransactions, type Connection, type Method } from "../../service/grpc/index.ts";
 import type { BeginRequest, Begun, Caller } from "../../service/index.ts";
 import type { Dial, OpenConnection } from "./connection.ts";
@@ -46,6 +47,7 @@ export class Endpoint {
   readonly spares = new Map<string, string>();
   /** The client's name for this coordinator. */
   readonly client = randomUUID();
+  readonly groups: CommitGroups;
   private readonly dialOnce: Dial;
   private readonly time: Time;
   private readonly calls = new Set<{ cancel(): void }>();
@@ -66,6 +68,7 @@ export class Endpoint {
     this.address = address;
     this.dialOnce = dial;
     this.time = time;
+    this.groups = new CommitGroups(time);
   }
 
   private get closed(): boolean {

@@ -25,6 +25,7 @@ import {
   type Begun,
   type BranchRequest,
   type Caller,
+  type CommitAnswer,
   type CommitRequest,
   type ExecuteRequest,
   type Executed,
@@ -201,11 +202,12 @@ export class LocalTransactions implements TransactionService {
     return left?.kind === "aborted" ? aborted(checkTicket(request.ticket), left.reason, left.detail) : null;
   }
 
-  async commit(caller: Caller, request: CommitRequest): Promise<TransactionOutcome> {
+  async commit(caller: Caller, request: CommitRequest): Promise<CommitAnswer> {
     const ending = await this.coordinator.interactiveCalls.commit(this.senderOf(caller), request, (committing) =>
       this.within(caller.leftMs, committing),
     );
-    return ending === null ? unknown(request.transaction, UNDECIDED) : outcomeIn(ending);
+    if (ending === null) return unknown(request.transaction, UNDECIDED);
+    return "mayGroup" in ending ? { ...outcomeIn(ending), mayGroup: true } : outcomeIn(ending);
   }
 
   /** @param detail what its client is told. Default: that it has aborted itself */

@@ -30,7 +30,7 @@ export interface Opened extends ReturnType<InteractiveTransactions["begin"]> {
 /** The outcome of the caller's own transaction, or the one that its key puts in its place. */
 export type Ending =
   | KeyOutcome
-  | { readonly kind: "own"; readonly transaction: TransactionId; readonly answer: Answer };
+  | { readonly kind: "own"; readonly transaction: TransactionId; readonly answer: Answer; readonly mayGroup?: true };
 
 /** Ends the wait for a promise early, with null. */
 export type Bounded = <T>(waiting: Promise<T>) => Promise<T | null>;
@@ -99,27 +99,24 @@ export class InteractiveCalls {
   /** @returns null: `bounded` has ended the wait for the outcome @throws NemconError */
   async commit(
     sender: Sender,
-    { transaction, timeoutMs, value }: CommitRequest,
+    { transaction, timeoutMs, value, isGrouped = false }: CommitRequest,
     bounded = unbounded,
   ): Promise<Ending | null> {
     this.parties.checkOwner(sender, transaction);
     const place = this.keys.placeOf(transaction);
     if (value !== "") await this.keys.store(transaction, value, timeoutMs);
-    const group = this.groupOf(transaction, timeoutMs);
+    const { sessions, interactive, groupCommit } = this.options;
+    const session = sessions.get(transaction);
+    const canGroup = session !== undefined && groupCommit !== undefined && interactive.tickets.joinsOnlyInSql(session);
+    const group = canGroup && !isGrouped ? groupCommit.join(session, timeoutMs) : null;
     if (group !== null) await group;
     const { promise, resolve } = Promise.withResolvers<Answer>();
-    this.options.interactive.commit(transaction, timeoutMs, resolve);
+    interactive.commit(transaction, timeoutMs, resolve);
     const answer = await bounded(promise);
     if (answer === null) return null;
     const own = { kind: "own", transaction, answer } as const;
+    if (answer.outcome === "committed" && canGroup && !groupCommit.isContended) return { ...own, mayGroup: true };
     if (answer.outcome !== "aborted") return own;
     return (await this.keys.insteadOfAbort(place, answer.reason, sender)) ?? own;
-  }
-
-  private groupOf(transaction: TransactionId, timeoutMs: number): Promise<void> | null {
-    const { sessions, interactive, groupCommit } = this.options;
-    const session = sessions.get(transaction);
-    if (session === undefined || !interactive.tickets.joinsOnlyInSql(session)) return null;
-    return groupCommit?.join(session, timeoutMs) ?? null;
   }
 }

@@ -433,12 +433,14 @@ export const definitions: object = {
        fields: {
         transaction: { type: "string", id: 1 },
         timeoutMs: { type: "uint32", id: 2 },
-        value: { type: "string", id: 3 }
+        value: { type: "string", id: 3 },
+        isGrouped: { type: "bool", id: 4 }
        }
       },
       CommitResponse: {
        fields: {
-        outcome: { type: "Outcome", id: 1 }
+        outcome: { type: "Outcome", id: 1 },
+        mayGroup: { type: "bool", id: 2 }
        }
       },
       AbortRequest: {

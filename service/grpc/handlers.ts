@@ -49,9 +49,10 @@ export function transactionHandlers(
         const { used, ...begun } = await service.begin(callerOf(call), { ...request, since: Number(since) });
         return { ...begun, tickets: [...(begun.tickets ?? [])], used: used && outcomeMessage(used) };
       }),
-      Commit: answered(async (request, call) => ({
-        outcome: outcomeMessage(await service.commit(callerOf(call), request)),
-      })),
+      Commit: answered(async (request, call) => {
+        const answer = await service.commit(callerOf(call), request);
+        return { outcome: outcomeMessage(answer), ...(answer.mayGroup && { mayGroup: true }) };
+      }),
       Abort: answered(async ({ transaction }, call) => ({
         outcome: outcomeMessage(await service.abort(callerOf(call), transaction)),
       })),

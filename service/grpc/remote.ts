@@ -11,6 +11,7 @@ import type {
   BeginRequest,
   Begun,
   Caller,
+  CommitAnswer,
   CommitRequest,
   Executed,
   ExecuteRequest,
@@ -114,8 +115,9 @@ export class RemoteTransactions implements TransactionService {
     return outcome && outcomeFrom(outcome);
   }
 
-  async commit(caller: Caller, request: CommitRequest): Promise<TransactionOutcome> {
-    return outcomeIn(await this.connection.call(coordinator.Commit, request, caller));
+  async commit(caller: Caller, request: CommitRequest): Promise<CommitAnswer> {
+    const answer = await this.connection.call(coordinator.Commit, request, caller);
+    return answer.mayGroup ? { ...outcomeIn(answer), mayGroup: true } : outcomeIn(answer);
   }
 
   async abort(caller: Caller, transaction: string): Promise<TransactionOutcome> {

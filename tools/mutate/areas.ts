@@ -183,10 +183,11 @@ export const areas: Readonly<Record<string, Area>> = {
     hasCaches: true,
   },
   transactions: {
-    sources: ["coordinator/transactions", "coordinator/convoys"],
+    sources: ["coordinator/transactions", "coordinator/convoys", "runtime/timers/commit-groups.ts"],
     tests: ["test/coordinator"],
     nearest: {
       "coordinator/transactions/deadlocks": ["test/coordinator/transactions/deadlocks.test.ts"],
+      "runtime/timers/commit-groups": ["test/coordinator/transactions/group-commit.test.ts"],
       "coordinator/transactions/group-commit": ["test/coordinator/transactions/group-commit.test.ts"],
     },
   },

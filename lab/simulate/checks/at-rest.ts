@@ -66,7 +66,9 @@ const kept: ReadonlySet<string> = new Set([
   "ids.first",
   // Clients may keep ids for as long as they like.
   "ids.blocks",
-  "groupCommit.traffic",
+  "groupCommit.groups.traffic",
+  // The latest ten.
+  "groupCommit.waiters",
   "closed.age",
   "closed.earlier.settled",
   "up",

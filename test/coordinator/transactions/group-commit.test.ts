@@ -43,12 +43,14 @@ test("a group begins when its least patient member must", async () => {
   expect(await ended(first, waitOf(100), waitOf(300), waitOf(10))).toEqual([15, 10, 10, 0]);
 });
 
-test("a lock wait ends the group, and after two no commit waits for a second", async () => {
+test("a lock wait ends the group, and after those of ten transactions no commit waits for a second", async () => {
   const { groups, waitOf } = await afterCommits(5);
   const first = waitOf(300);
-  groups.noteLockWait();
+  for (let report = 0; report < 30; report += 1) groups.noteLockWait(`waiter ${report % 9}`);
+  expect(groups.isContended).toBe(false);
   expect(await ended(first, waitOf(300))).toEqual([0, 30]);
-  groups.noteLockWait();
+  groups.noteLockWait("the tenth");
+  expect(groups.isContended).toBe(true);
   vi.advanceTimersByTime(969);
   expect(await waitOf(300)).toBe(0);
   vi.advanceTimersByTime(1);

@@ -6,10 +6,12 @@ export interface CommitRequest {
   'transaction'?: (string);
   'timeoutMs'?: (number);
   'value'?: (string);
+  'isGrouped'?: (boolean);
 }
 
 export interface CommitRequest__Output {
   'transaction': (string);
   'timeoutMs': (number);
   'value': (string);
+  'isGrouped': (boolean);
 }
