@@ -3,6 +3,7 @@
 import { checkArray, checkFunction, checkName, checkTime, NemconError } from "../runtime/errors/index.ts";
 import {
   admissionIn,
+  enlistedRequest,
   parseJsonForProgram,
   toNativeOperation,
   toSqlOperation,
@@ -18,9 +19,9 @@ import { defaultBudget, RetryBudget } from "./connection/budget.ts";
 import { Consumer, type ConsumeOptions, type ConsumerPorts, type Handler } from "./messaging/consume.ts";
 import { Coordinators } from "./connection/coordinators.ts";
 import { grpcDial, type Dial } from "./connection/connection.ts";
-import { Deadline } from "./deadline.ts";
+import { Deadline, LONGEST_MS } from "./deadline.ts";
 import { closedError } from "./connection/endpoint.ts";
-import { joinWith, type JoinedTransaction } from "./join.ts";
+import { joinWith, workIn, type JoinedTransaction } from "./join.ts";
 import { withLock, type HeldLock, type LockOptions, type LockSurroundings } from "./messaging/lock.ts";
 import {
   warnOfUnknown,
@@ -284,6 +285,11 @@ export class ConnectedClient {
   ): Promise<T> {
     warnOfUnknown.join(options);
     checkFunction(work, "The transaction's callback");
+    const request = enlistedRequest<Client, JoinedTransaction>();
+    if (ticket && request?.ticket === ticket) {
+      const limit = this.deadline({ ...options, timeoutMs: options.timeoutMs ?? LONGEST_MS });
+      return request.join(this, (transaction) => limit.race(workIn(transaction, work), "The work of join"));
+    }
     const { coordinators, time, defaultTimeoutMs, read } = this;
     const deadline = this.deadline(options, await activeTraceContext());
     const isDefault = options.timeoutMs === undefined && !this.hasOwnTimeout;

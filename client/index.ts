@@ -53,7 +53,13 @@ export type { BudgetOptions } from "./connection/budget.ts";
 export type { Client } from "./client.ts";
 export type { BeginOptions, ConnectOptions, SubmitOptions, TransactOptions } from "./options.ts";
 export type { SubmitOptions as SubmitRequest } from "./options.ts";
-export type { ConsumeOptions, ConsumerNotice, HandlingFailure, ReceivedMessage } from "./messaging/consume.ts";
+export type {
+  ConsumeOptions,
+  ConsumerNotice,
+  Handler as MessageHandler,
+  HandlingFailure,
+  ReceivedMessage,
+} from "./messaging/consume.ts";
 export type { JoinedTransaction } from "./join.ts";
 export type { HeldLock, LockOptions } from "./messaging/lock.ts";
 export { AlreadyCommitted, TransactionAborted } from "./outcome.ts";

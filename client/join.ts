@@ -18,6 +18,18 @@ export type JoinContext = Pick<TransactionContext, "coordinators" | "time" | "de
 /** How long the coordinator may take to hear that the work has failed, in milliseconds. */
 const FAILED_MS = 2_000;
 
+const behind = new WeakMap<JoinedTransaction, ClientTransaction>();
+
+/** Runs further work under a join. @throws what `work` throws; the error of an operation that it has not awaited */
+export async function workIn<T>(
+  joined: JoinedTransaction,
+  work: (transaction: JoinedTransaction) => Promise<T>,
+): Promise<T> {
+  const value = await work(joined);
+  await behind.get(joined)?.settleOperations();
+  return value;
+}
+
 /** @param isDefault nobody has chosen `given`, so the work may last until the deadline of its transaction */
 export async function joinWith<T>(
   context: JoinContext,
@@ -39,7 +51,9 @@ export async function joinWith<T>(
     coordinators.call((one) => one.leave(within, { ticket, failed }), within, from);
   let value: T;
   try {
-    value = await work({ id, participant: answer.participant, on: (participant) => transaction.on(participant) });
+    const joined = { id, participant: answer.participant, on: (participant: string) => transaction.on(participant) };
+    behind.set(joined, transaction);
+    value = await work(joined);
     await transaction.settle();
   } catch (thrown) {
     // If this does not arrive, the transaction can't commit either: the ticket has not left.

@@ -5,8 +5,10 @@ import {
   announced,
   CALL_HEADER,
   callHeader,
+  enlistedRequest,
   FailedCall,
   failureOf,
+  jsonOf,
   limits,
   ticketOperation,
   toNativeOperation,
@@ -32,7 +34,7 @@ import { pauseMs } from "./connection/pace.ts";
 import type { ResultReader } from "./results.ts";
 import { inSpan } from "./spans.ts";
 import type { Time } from "./time.ts";
-import { jsonOf, toBranchOperation } from "./values.ts";
+import { toBranchOperation } from "./values.ts";
 
 export type { Branch, CallOptions, CommitOptions };
 
@@ -70,6 +72,8 @@ const fateUnknown: ReadonlySet<Reason> = new Set<Reason>([
 /** How long the coordinator may take to say why a call with a ticket has failed, in milliseconds. */
 const FAIL_MS = 2_000;
 
+const KEPT_MESSAGE = { rowsAffected: 1, columns: [], rows: [] };
+
 /** State of the `last` statement. open: not called. lost: it may have begun the commit, but its answer was lost. */
 type Last = "open" | "called" | "lost";
 
@@ -97,6 +101,7 @@ export class ClientTransaction {
   private ending: Promise<Outcome> | null = null;
   private last: Last = "open";
   private readonly running = new Set<Promise<unknown>>();
+  private readonly invitations = new WeakSet<Promise<unknown>>();
   private waitsSinceMs = 0;
   private waitedMs = 0;
   private hasInvited = false;
@@ -148,6 +153,10 @@ export class ClientTransaction {
       const { timeoutMs, signal, last = false } = options;
       this.checkTakesWork();
       const converted = convert();
+      if (last) enlistedRequest()?.checkCommit(this.id);
+      const mayWait = converted.kind === "message" && !last;
+      if (mayWait && enlistedRequest()?.keepsMessage(this.id, () => send(() => converted, options)))
+        return this.context.read(KEPT_MESSAGE);
       this.hasStatements ||= converted.kind === "sql" || converted.kind === "call";
       const deadline = this.deadline(timeoutMs, signal);
       const execute = (): Promise<Result> => this.execute(participant, converted, deadline, last);
@@ -173,6 +182,7 @@ export class ClientTransaction {
       const whole = this.context.ticket === undefined ? this.context.deadline : null;
       const hasAllTime = whole !== null && (options.timeoutMs ?? LONGEST_MS) >= whole.leftMs;
       const result = this.invite(participant, takeTicket(options), call, hasAllTime);
+      this.invitations.add(result);
       void this.track(result);
       return result;
     };
@@ -227,6 +237,7 @@ export class ClientTransaction {
   async commit(options: CommitOptions = {}): Promise<Outcome> {
     const { timeoutMs, signal, value } = options;
     warnOfUnknown.commit(options);
+    enlistedRequest()?.checkCommit(this.id);
     this.ending ??= this.end(this.deadline(timeoutMs, signal), value);
     return this.ending;
   }
@@ -311,8 +322,17 @@ export class ClientTransaction {
   }
 
   /** Waits for the operations under way. @throws the error of one that has failed; TransactionAborted */
-  async settle(): Promise<void> {
-    const failed = await this.failedOfRunning();
+  settle(): Promise<void> {
+    return this.settleThese(this.running);
+  }
+
+  /** As `settle`, but without the calls with a ticket, since an enlisted request's other pools keep theirs until it ends. */
+  settleOperations(): Promise<void> {
+    return this.settleThese(this.running.values().filter((each) => !this.invitations.has(each)));
+  }
+
+  private async settleThese(operations: Iterable<Promise<unknown>>): Promise<void> {
+    const failed = await this.failedOfRunning(operations);
     this.checkOpen();
     if (failed !== undefined) throw failed.reason;
   }
@@ -335,8 +355,10 @@ export class ClientTransaction {
     }
   }
 
-  private async failedOfRunning(): Promise<PromiseRejectedResult | undefined> {
-    const left = await Promise.allSettled(this.running);
+  private async failedOfRunning(
+    operations: Iterable<Promise<unknown>> = this.running,
+  ): Promise<PromiseRejectedResult | undefined> {
+    const left = await Promise.allSettled(operations);
     return left.find((each) => each.status === "rejected");
   }
 

@@ -1,9 +1,9 @@
 /** Operations as programs write them. */
 
-import { checkName, checkTime, invalidArgument, NemconError } from "../runtime/errors/index.ts";
+import { checkName, invalidArgument, NemconError } from "../runtime/errors/index.ts";
 import {
-  jsonOfProgram,
   ticketOperation,
+  toMessageOperation,
   toSqlOperation,
   toParameterValue,
   type BranchOperation,
@@ -96,11 +96,7 @@ export function toBranchOperation(operation: Operation): BranchOperation {
   }
   if ("message" in operation) {
     warnOfUnknown.message(operation.message);
-    const { topic, key = "", body, delayMs = 0 } = operation.message;
-    checkName(topic, "The topic of a message");
-    checkTime(delayMs, "The option delayMs");
-    if (key !== "") checkName(key, "The key of a message");
-    return { kind: "message", topic, key, body: jsonOf(body, `a message for ${topic}`), delayMs };
+    return toMessageOperation(operation.message);
   }
   if ("ticket" in operation) return ticketOperation(operation.ticket.failed);
   if ("take" in operation) return { kind: "take", ...operation.take };
@@ -115,16 +111,4 @@ export function toBranchOperation(operation: Operation): BranchOperation {
     );
   const { lock, at = "", token } = operation.fence;
   return { kind: "fence", lock, at, token };
-}
-
-/** @throws NemconError INVALID_REQUEST */
-export function jsonOf(value: unknown, what: string): string {
-  let text: string | undefined;
-  try {
-    text = jsonOfProgram(value);
-  } catch (cause) {
-    throw new NemconError("INVALID_REQUEST", `The value of ${what} can't be written as JSON.`, { cause });
-  }
-  if (text !== undefined) return text;
-  throw new NemconError("INVALID_REQUEST", `The value of ${what} is ${typeof value}, which JSON has no form for.`);
 }

@@ -1,6 +1,7 @@
 /** Runs one transaction of a consumer, and says whose fault it was if that did not commit. */
 
 import { aborts, NemconError, shorten } from "../../runtime/errors/index.ts";
+import type { WorkWaits } from "../../runtime/values/index.ts";
 import type { Time } from "../time.ts";
 import type { Transacted } from "../transact.ts";
 import type { Transaction } from "../transaction.ts";
@@ -12,7 +13,10 @@ export interface BatchOptions {
 
 export interface BatchPorts {
   readonly time: Time;
-  transact<T>(work: (transaction: Transaction) => Promise<T>, options: BatchOptions): Promise<Transacted<T>>;
+  transact<T>(
+    work: (transaction: Transaction, waits?: WorkWaits) => Promise<T>,
+    options: BatchOptions,
+  ): Promise<Transacted<T>>;
 }
 
 /** @param signal aborts when the time is over */
@@ -44,7 +48,7 @@ export async function runBatch(
   const startMs = time.nowMs();
   const tooLate = new Error(`The messages were not handled within ${timeoutMs} ms (timeoutMs)`);
   /** The last run of the work, which `transact` repeats after a conflict or a restart. */
-  let run: { readonly transaction: Transaction; readonly sinceMs: number; isDone: boolean } | null = null;
+  let run: { readonly waits: WorkWaits; readonly sinceMs: number; isDone: boolean } | null = null;
   let running: Promise<unknown> = Promise.resolve();
   const again = (why: string, retryAfterMs: number | null = null): Handled => {
     return { kind: "again", why, isLate: time.nowMs() - startMs >= timeoutMs / 2, retryAfterMs };
@@ -53,7 +57,7 @@ export async function runBatch(
     const isOwnFault =
       run?.isDone === false &&
       time.nowMs() - startMs >= timeoutMs * TIMED_OUT_SHARE &&
-      Math.max(run.sinceMs - startMs, run.transaction.longestWaitMs) < timeoutMs * EXCUSED_SHARE;
+      Math.max(run.sinceMs - startMs, run.waits.longestWaitMs) < timeoutMs * EXCUSED_SHARE;
     return isOwnFault ? { kind: "failed", reason: String(tooLate) } : again(why);
   };
   const late = new AbortController();
@@ -63,11 +67,11 @@ export async function runBatch(
   isLate.catch(() => undefined);
   const timer = time.after(timeoutMs, () => {
     // A wait for a participant ends by itself.
-    if (run?.transaction.isBusy === false) late.abort(tooLate);
+    if (run?.waits.isBusy === false) late.abort(tooLate);
   });
   try {
-    const outcome = await ports.transact(async (transaction) => {
-      const own = { transaction, sinceMs: time.nowMs(), isDone: false };
+    const outcome = await ports.transact(async (transaction, waits = transaction) => {
+      const own = { waits, sinceMs: time.nowMs(), isDone: false };
       run = own;
       const worked = work(transaction, late.signal);
       running = worked.catch(() => undefined);
@@ -79,8 +83,8 @@ export async function runBatch(
     const { reason, detail } = outcome;
     if (reason === "CURSOR_MOVED") return { kind: "moved" };
     if (reason === "TIMEOUT") return timedOut(`${reason}: ${detail}`);
-    // A transaction that somebody has cancelled says nothing about its messages.
-    const isPassing = reason === "CANCELLED" || aborts[reason]?.retryable !== false;
+    // A transaction that somebody has cancelled, or that a busy service has refused, says nothing about its messages.
+    const isPassing = reason === "CANCELLED" || outcome.isOverloaded === true || aborts[reason]?.retryable !== false;
     return isPassing ? again(`${reason}: ${detail}`) : { kind: "failed", reason: `${reason}: ${detail}` };
   } catch (thrown) {
     if (thrown === tooLate) return timedOut("A node is down, or rows are locked.");

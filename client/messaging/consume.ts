@@ -5,7 +5,7 @@
 
 import { randomUUID } from "node:crypto";
 import type { NemconError, Reason } from "../../runtime/errors/index.ts";
-import type { StoredMessage, MessageBatch } from "../../runtime/values/index.ts";
+import { BATCH_TRANSACT, type StoredMessage, type MessageBatch } from "../../runtime/values/index.ts";
 import { runBatch, textOf, type BatchPorts, type BatchWork, type Handled } from "./batch.ts";
 import type { Coordinators } from "../connection/coordinators.ts";
 import { MessageStream } from "./message-stream.ts";
@@ -124,6 +124,8 @@ const hopeless: ReadonlySet<Reason> = new Set<Reason>(["PARTICIPANT_RETIRED", "I
 
 export class Consumer<Body> {
   private readonly ports: ConsumerPorts;
+  /** Run the transactions that call the handler. */
+  private readonly handlerPorts: BatchPorts;
   private readonly topic: string;
   private readonly options: ConsumeOptions;
   private readonly handler: Handler<Body>;
@@ -142,6 +144,8 @@ export class Consumer<Body> {
 
   constructor(ports: ConsumerPorts, topic: string, options: ConsumeOptions, handler: Handler<Body>) {
     this.ports = ports;
+    const transact = Reflect.get(options, BATCH_TRANSACT) as BatchPorts["transact"] | undefined;
+    this.handlerPorts = transact === undefined ? ports : { time: ports.time, transact };
     this.topic = topic;
     this.options = options;
     this.handler = handler;
@@ -294,7 +298,7 @@ export class Consumer<Body> {
       await transaction.on(at).run(take);
       const all = left().map((message) => messageFrom(message, this.ports.bodyOf(message.body) as Body, wasParked));
       if (all.length > 0) await this.handler(all, transaction, signal, { lane, lanes, delivered });
-    });
+    }, this.handlerPorts);
     const through = messages.at(-1)?.position ?? 0;
     const from = left()[0]?.position ?? through;
     if (handled.kind === "failed") called(onFailure, { topic, consumer, from, through, reason: handled.reason });
@@ -324,10 +328,10 @@ export class Consumer<Body> {
     return "parked";
   }
 
-  private async transact(work: BatchWork): Promise<Handled> {
+  private async transact(work: BatchWork, ports: BatchPorts = this.ports): Promise<Handled> {
     const { protocol } = this.options;
     const options = { timeoutMs: this.timeoutMs, ...(protocol === undefined ? {} : { protocol }) };
-    const handled = await runBatch(this.ports, options, work, (ms) => this.pause(ms));
+    const handled = await runBatch(ports, options, work, (ms) => this.pause(ms));
     if (handled.kind === "again") this.waits(handled.why);
     else this.goesOn();
     return handled;

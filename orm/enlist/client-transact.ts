@@ -10,8 +10,8 @@ interface InClientTransact extends Unjoined {
 }
 
 export const CLIENT_TRANSACT =
-  "The work of client.transact uses an enlisted pool or calls one of its services, outside that transaction: such writes stay after an abort. " +
-  "Call service.transact instead, or use service.outside for work that is meant to commit alone.";
+  "The work of client.transact or client.consume uses an enlisted pool or calls one of its services, outside that transaction: such writes stay after an abort. " +
+  "Call service.transact or service.consume instead, or use service.outside for work that is meant to commit alone.";
 
 export function watchClientTransact(): void {
   transactChannel.bindStore(storage, (run) => contextOf(run as TransactRun | null));

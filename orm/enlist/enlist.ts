@@ -15,7 +15,7 @@ import type { PoolDriver } from "./ports.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
 import { pgDriver } from "./postgres/driver.ts";
 import { OwnConnections } from "./postgres/own-connections.ts";
-import { serviceOf, type MeteredService } from "./service.ts";
+import { serviceOf, type MessagingService } from "./service.ts";
 
 const ENLISTED = Symbol.for("nemcon.enlisted");
 
@@ -25,7 +25,7 @@ const ENLISTED = Symbol.for("nemcon.enlisted");
  * @param target a pool, Knex, Sequelize, or TypeORM's DataSource. Prisma, Drizzle and Kysely are given the pool
  * @throws NemconError INVALID_REQUEST
  */
-export function enlist(target: object, options: EnlistOptions = {}): MeteredService {
+export function enlist(target: object, options: EnlistOptions = {}): MessagingService {
   checkOptions(options);
   const found = findPool(target);
   if (ENLISTED in found.owner)

@@ -7,6 +7,7 @@
 import { isStronger, type IsolationName } from "../../runtime/sql/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { outside } from "./context.ts";
+import { AMBIGUOUS_EFFECT, LocalEffects } from "./effects/local-effects.ts";
 import { hasSnapshot, oldSnapshot, SnapshotWatch, tooWeak, type StaleRead } from "./isolation.ts";
 import { invalid, type EnlistOptions } from "./options.ts";
 import type { Characteristics, Loan, DriverStatement, PartRoute } from "./ports.ts";
@@ -21,6 +22,7 @@ const SCHEMA_CHANGE =
 
 interface LocalTransaction {
   readonly loan: Loan;
+  readonly effects: LocalEffects;
   /** The tables that its statements name as their targets, in lower case. */
   readonly written: Set<string>;
   /** One of them that another loan has read since; null: none. */
@@ -37,6 +39,9 @@ export class PoolPart {
   /** Whether a local transaction has raised the level, and the part has not tried to return from that. */
   private isRaised = false;
   private loans = 0;
+  /** The loans that are not released, each with whether it was borrowed beside another. */
+  private readonly lent = new Map<Loan, boolean>();
+  private unfinishedSteps = 0;
   private local: LocalTransaction | null = null;
   private localEnded = Promise.withResolvers<void>();
   private tail: Promise<unknown> = Promise.resolve();
@@ -63,11 +68,23 @@ export class PoolPart {
       connection: this.route.connection,
       run: (statement) => inOrder(() => this.run(statement, loan)),
       release: (isDestroyed) => {
+        this.lent.delete(loan);
         Object.assign(period, { to: this.loans, isDestroyed });
         void inOrder(() => this.release(loan, isDestroyed).finally(endHold));
       },
     };
+    this.lent.set(loan, this.lent.size > 0);
     return loan;
+  }
+
+  /**
+   * Nothing tells whether the running code is inside the open local transaction. It is taken to be, unless there is a
+   * sign of other work: a second loan, or a statement for which the transaction's own code is waiting.
+   */
+  openLocal(): { readonly effects: LocalEffects; readonly isAlone: boolean } | null {
+    if (this.local === null) return null;
+    const { effects, loan } = this.local;
+    return { effects, isAlone: this.lent.size === 1 && this.lent.get(loan) === false && this.unfinishedSteps === 0 };
   }
 
   async end(): Promise<void> {
@@ -100,8 +117,7 @@ export class PoolPart {
         return statement.resultOf("ROLLBACK");
       case "savepoint":
         if (own === null) throw this.refuse("A savepoint outside a transaction is refused: send BEGIN first.");
-        if (facts.savepoint?.action === "rollback") this.refuseIfWritesWereRead(own);
-        return this.step(() => route.within(statement, loan));
+        return this.savepoint(statement, own);
       case "write":
         if (facts.verb === "CREATE" || facts.verb === "ALTER") warnOnce("NEMCON_SCHEMA_CHANGE", SCHEMA_CHANGE);
         break;
@@ -120,6 +136,14 @@ export class PoolPart {
     if (own === null) return this.autocommit(statement, loan);
     for (const table of facts.writes) own.written.add(table);
     return this.step(() => route.within(statement, loan));
+  }
+
+  private async savepoint(statement: DriverStatement, local: LocalTransaction): Promise<unknown> {
+    const { savepoint } = statement.facts;
+    if (savepoint?.action === "rollback") this.refuseIfWritesWereRead(local);
+    const result = await this.step(() => this.route.within(statement, local.loan));
+    if (savepoint && !local.effects.noteSavepoint(savepoint)) throw this.refuse(AMBIGUOUS_EFFECT);
+    return result;
   }
 
   /** The open local transaction may be waiting for a read, as when its function uses the pool. So reads pass it. */
@@ -148,7 +172,7 @@ export class PoolPart {
   }
 
   private async begin(loan: Loan, asked: Characteristics): Promise<void> {
-    this.local = { loan, written: new Set(), seen: null, isolation: asked.isolation };
+    this.local = { loan, effects: new LocalEffects(), written: new Set(), seen: null, isolation: asked.isolation };
     if (asked.isolation !== null) await this.reachIsolation(asked);
     return this.step(() => this.route.begin());
   }
@@ -159,7 +183,9 @@ export class PoolPart {
     this.local = null;
     this.localEnded.resolve();
     this.localEnded = Promise.withResolvers();
-    if (!(await ending.catch(() => false))) this.refuseIfWritesWereRead(local);
+    if (await ending.catch(() => false)) return true;
+    this.refuseIfWritesWereRead(local);
+    if (!local.effects.undo()) throw this.refuse(AMBIGUOUS_EFFECT);
     return ending;
   }
 
@@ -218,7 +244,9 @@ export class PoolPart {
       if (isLate) throw invalid("This connection was borrowed by a joined request that has ended. Borrow a new one.");
       return outside(work);
     });
-    this.tail = result.catch(() => undefined);
+    const finish = (): void => void (this.unfinishedSteps -= 1);
+    this.unfinishedSteps += 1;
+    this.tail = result.then(finish, finish);
     return scope.track(result);
   }
 }

@@ -2,6 +2,8 @@
 
 import type { CallOptions, Client, JoinedTransaction } from "../../client/index.ts";
 import type { CallProgress } from "../../runtime/values/index.ts";
+import type { PendingEffect } from "./effects/local-effects.ts";
+import type { Outbox } from "./effects/outbox.ts";
 import type { Gate } from "./gate/gate.ts";
 import type { EnlistOptions } from "./options.ts";
 import type { Loan, PartRoute } from "./ports.ts";
@@ -28,8 +30,11 @@ export interface TransactionScope {
   readonly rollbackMark: Error | null;
   /** The `timeoutMs` that `transact` was given, if any. */
   readonly timeout: Pick<CallOptions, "timeoutMs">;
-  /** Whether work waits for its decision, as the release of a lock outside the database does. */
-  readonly isAwaited: boolean;
+  /** Whether `afterDecision` was called, as for the release of a lock outside the database. */
+  isAwaited: boolean;
+  readonly outbox: Outbox;
+  /** The longest time for which statements or calls were under way and none finished. */
+  readonly longestWaitMs: number;
   /** Whether it takes no more work. */
   readonly isClosed: boolean;
   /** Whether other parts of the transaction may have been begun from here. */
@@ -54,6 +59,8 @@ export interface TransactionScope {
   waitFor(awaited: Promise<unknown>, idleMs: number): Promise<boolean>;
   /** @returns null: the transaction has committed, so the work runs on a plain connection @throws the failure */
   borrow(pool: EnlistedPool): Promise<Loan | null>;
+  /** Begins something outside the database, which the open local transaction undoes if it rolls back. */
+  newEffect(): PendingEffect;
   /** Counts an outgoing call. @returns what its callee is told */
   nextCall(): CallProgress;
   /** The transaction at its coordinator, which a request joins at the first call. */

@@ -9,6 +9,8 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { checkTicket, FailedCall, progressIn, type CallProgress } from "../../runtime/values/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { awaitedWithin, outside } from "./context.ts";
+import type { PendingEffect } from "./effects/local-effects.ts";
+import { Outbox } from "./effects/outbox.ts";
 import type { TransactAdmission } from "./gate/admission.ts";
 import { ScopePlaces } from "./gate/scope-places.ts";
 import { checkResult } from "./lazy-results.ts";
@@ -42,14 +44,17 @@ export class RunningScope implements TransactionScope {
   readonly kind = "scope";
   readonly home: EnlistedPool;
   readonly ticket: string | null;
+  readonly outbox = new Outbox();
   failure: Error | null = null;
   rollbackMark: Error | null = null;
   isClosed = false;
+  isAwaited = false;
   prismaOperations = 0;
   finished = 0;
   private readonly origin: ScopeOrigin;
   private readonly places: ScopePlaces;
   private readonly parts = new Map<EnlistedPool, Promise<PoolPart>>();
+  private readonly openParts: PoolPart[] = [];
   private readonly failureListeners = new Set<(failure: Error) => void>();
   /** End the calls of `client.join` and `invite` that last as long as the scope. */
   private readonly endings: (() => Promise<unknown>)[] = [];
@@ -59,6 +64,8 @@ export class RunningScope implements TransactionScope {
   /** Whether the first failure is the work's own error, which `transact` owes to its caller. */
   private hasWorkThrown = false;
   private running = 0;
+  private waitsSinceMs = 0;
+  private waitedMs = 0;
   private joined: Promise<ScopeTransaction> | null = null;
   private closing: Promise<void> | null = null;
   private decision: Promise<boolean> | null = null;
@@ -79,8 +86,8 @@ export class RunningScope implements TransactionScope {
     return "ticket" in origin || origin.timeoutMs === undefined ? {} : { timeoutMs: origin.timeoutMs };
   }
 
-  get isAwaited(): boolean {
-    return this.decision !== null;
+  get longestWaitMs(): number {
+    return Math.max(this.waitedMs, this.running > 0 ? performance.now() - this.waitsSinceMs : 0);
   }
 
   get mayHaveInvited(): boolean {
@@ -141,10 +148,13 @@ export class RunningScope implements TransactionScope {
 
   async track<T>(work: Promise<T>): Promise<T> {
     const release = this.hold();
+    if (this.running === 0) this.waitsSinceMs = performance.now();
     this.running += 1;
     try {
       return await work;
     } finally {
+      this.waitedMs = this.longestWaitMs;
+      this.waitsSinceMs = performance.now();
       this.running -= 1;
       this.finished += 1;
       release();
@@ -168,6 +178,14 @@ export class RunningScope implements TransactionScope {
   async borrow(pool: EnlistedPool): Promise<Loan | null> {
     if (this.isClosed || this.failure !== null) return this.afterCommit().then(() => null);
     return (await this.track(this.partOf(pool))).borrow();
+  }
+
+  newEffect(): PendingEffect {
+    const open = this.openParts.flatMap((part) => part.openLocal() ?? []);
+    const isAmbiguous = open.length > 1 || open.some(({ isAlone }) => !isAlone);
+    const effect = { isLocal: open.length > 0, isAmbiguous, isUndone: false };
+    for (const { effects } of open) effects.add(effect);
+    return effect;
   }
 
   nextCall(): CallProgress {
@@ -221,7 +239,11 @@ export class RunningScope implements TransactionScope {
     let part = this.parts.get(pool);
     if (part === undefined) {
       part = outside(() => this.places.enter(pool).then(() => pool.openRoute(this))).then(
-        (route) => new PoolPart(this, route, pool.options),
+        (route) => {
+          const opened = new PoolPart(this, route, pool.options);
+          this.openParts.push(opened);
+          return opened;
+        },
         (thrown: unknown) => Promise.reject(this.fail(thrown)),
       );
       this.parts.set(pool, part);
@@ -262,6 +284,7 @@ export class RunningScope implements TransactionScope {
     if (this.finished > 0) usedPools.add(this.home);
     else if (this.failure === null && this.ticket !== null && !usedPools.has(this.home))
       warnOnce("NEMCON_WROTE_NOTHING", UNUSED);
+    if (this.failure === null && !this.outbox.isEmpty) await this.outbox.flush().catch(fail);
     // The first part comes last, so that the ticket is not served unless all others are prepared.
     for (const part of [...this.parts.values()].toReversed()) await part.then((each) => each.end()).catch(fail);
     this.places.free();

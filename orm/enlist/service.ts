@@ -1,11 +1,15 @@
 /** The ways into a scope: a request, `join` and `transact`. */
 
-import type { Transacted, Transaction, TransactOptions } from "../../client/index.ts";
+import type { MessageHandler, Transacted, Transaction, TransactOptions } from "../../client/index.ts";
 import { checkFunction } from "../../runtime/errors/index.ts";
 import { ticketIn, type TicketHeader } from "../join.ts";
-import { afterDecision, type AfterDecision } from "./after-decision.ts";
+import { atomic, type AtomicOptions } from "./atomic.ts";
+import { answerClientCalls } from "./client-calls.ts";
 import { watchClientTransact } from "./client-transact.ts";
+import { consume, type ServiceConsumeOptions } from "./consume.ts";
 import { awaitedWithin, currentContext, currentScope, unjoined } from "./context.ts";
+import { afterDecision, afterOutcome, type AfterDecision } from "./effects/after-decision.ts";
+import { send, type ServiceSendOptions } from "./effects/send.ts";
 import { gateMetrics } from "./gate/metrics.ts";
 import { middlewareOf, type ServiceMiddleware } from "./middleware.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
@@ -54,13 +58,40 @@ export interface FullService extends EnlistedService {
   readonly drain: () => Promise<void>;
 }
 
-/** What `enlist` returns. Programs may implement the two types above, so those gain no members. */
 export interface MeteredService extends FullService {
   /** The service's queue, waits and reruns, in Prometheus's text format (docs/use/load.md#metrics). */
   readonly metrics: () => string;
 }
 
-export function serviceOf(pool: EnlistedPool): MeteredService {
+/** What `enlist` returns. Programs may implement the three types above, so those gain no members. */
+export interface MessagingService extends MeteredService {
+  /**
+   * Runs `work` in the running transaction, or else in a new one, to which the options apply. If `work` throws, that
+   * transaction does not commit.
+   *
+   * @throws what `work` throws; TransactionAborted; NemconError DEADLINE_EXCEEDED if the outcome is unknown; as `transact`
+   */
+  readonly atomic: <T>(work: () => T | PromiseLike<T>, options?: AtomicOptions) => Promise<T>;
+  /**
+   * Sends a message, if the running transaction commits and the open local transaction does not roll back.
+   *
+   * @throws NemconError INVALID_REQUEST outside a transaction: see `atomic`
+   */
+  readonly send: (topic: string, body: unknown, options?: ServiceSendOptions) => Promise<void>;
+  /** As `client.consume`, with the pool's statements, `send` and the calls to `services` in each batch's transaction. */
+  readonly consume: <Body = unknown>(
+    topic: string,
+    options: ServiceConsumeOptions,
+    handler: MessageHandler<Body>,
+  ) => Promise<void>;
+  /** Runs `work` outside the running transaction, once the surrounding work has committed; at once if there is none. */
+  readonly afterCommit: (work: () => unknown) => void;
+  /** Runs `work` after the decision, if the surrounding work was rolled back. Without a transaction it never runs. */
+  readonly onAbort: (work: () => unknown) => void;
+}
+
+export function serviceOf(pool: EnlistedPool): MessagingService {
+  answerClientCalls();
   watchClientTransact();
   return {
     middleware: middlewareOf(pool),
@@ -72,6 +103,11 @@ export function serviceOf(pool: EnlistedPool): MeteredService {
     },
     outside: unjoined,
     afterDecision: (work) => afterDecision(pool, work),
+    afterCommit: (work) => afterOutcome(pool, "committed", work),
+    onAbort: (work) => afterOutcome(pool, "aborted", work),
+    atomic: (work, options) => atomic(pool, work, options),
+    send: (topic, body, options) => send(pool, topic, body, options),
+    consume: (topic, options, handler) => consume(pool, topic, options, handler),
     transactionId: () => currentScope()?.transactionId ?? null,
     setRollbackOnly: () => currentScope()?.setRollbackOnly(),
     drain: () => drain(pool),

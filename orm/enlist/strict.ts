@@ -7,7 +7,7 @@ import type { Loan, Lender, PoolDriver } from "./ports.ts";
 
 export const STRAY_WRITE =
   "This write is outside any request in flight, so no transaction would cover it (the option strict of enlist). " +
-  "In client.transact, call service.transact instead. " +
+  "In client.transact, call service.transact instead, and service.consume in place of client.consume. " +
   "If a shared queue runs it, bind the job with service.bind, and await it. If it is meant to commit alone, start it in service.outside.";
 
 export function isStray(context: WorkContext): boolean {

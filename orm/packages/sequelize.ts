@@ -26,7 +26,10 @@ export interface SequelizeManager {
 export function sequelizeManagerOf(target: unknown): SequelizeManager | null {
   const manager = memberAt(target, "connectionManager");
   if (manager === undefined) return null;
-  checkMembers("sequelize", target, { "queryInterface.insert": "function" });
+  checkMembers("sequelize", target, {
+    "queryInterface.insert": "function",
+    "queryInterface.startTransaction": "function",
+  });
   checkMembers("sequelize", manager, {
     dialectName: "string",
     config: "object",
@@ -51,6 +54,20 @@ export function prependsSearchPath(sequelize: object): boolean {
 
 export function queryInterfaceOf(sequelize: object): { insert: OrmMethod } | undefined {
   return memberAt(sequelize, "queryInterface") as { insert: OrmMethod } | undefined;
+}
+
+export interface SequelizeTransaction {
+  afterCommit(hook: (transaction: SequelizeTransaction) => unknown): void;
+}
+
+/** The listener gets each transaction and savepoint when it has its connection, and before the service's code does. */
+export function onTransaction(sequelize: object, listener: (transaction: SequelizeTransaction) => void): void {
+  const queries = memberAt(sequelize, "queryInterface") as { startTransaction: OrmMethod };
+  const start = queries.startTransaction.bind(queries);
+  queries.startTransaction = (transaction, ...more) => {
+    listener(transaction as SequelizeTransaction);
+    return start(transaction, ...more);
+  };
 }
 
 export function connectionOf(transaction: unknown): unknown {

@@ -12,6 +12,43 @@ export interface TypeOrmDriver {
   obtainMasterConnection(): unknown;
   obtainSlaveConnection(): unknown;
   disconnect(): unknown;
+  createQueryRunner(mode: unknown): TypeOrmRunner;
+}
+
+export interface TypeOrmRunner {
+  readonly broadcaster: { broadcast(event: string, ...more: unknown[]): Promise<void> };
+  readonly isTransactionActive: boolean;
+  isReleased: boolean;
+  /** Subscribers keep their state here. `save` replaces it for the time of its work. */
+  data: unknown;
+  databaseConnection: unknown;
+  databaseConnectionPromise: unknown;
+  release(): Promise<void>;
+}
+
+/** @throws NemconError INVALID_REQUEST */
+export function checkRunner(runner: TypeOrmRunner): void {
+  checkMembers("typeorm", runner, { "broadcaster.broadcast": "function" });
+}
+
+export function hasCommitSubscriber(dataSource: object): boolean {
+  const subscribers = memberAt(dataSource, "subscribers") as readonly object[];
+  return subscribers.some((each) => "afterTransactionCommit" in each);
+}
+
+/** Lets a released query runner borrow a connection again, for the time of `work`. */
+export async function reopened(runner: TypeOrmRunner, work: () => Promise<void>): Promise<void> {
+  if (!runner.isReleased) return work();
+  runner.isReleased = false;
+  runner.databaseConnection = undefined;
+  runner.databaseConnectionPromise = undefined;
+  try {
+    await work();
+  } finally {
+    // A query that nobody has awaited may still be borrowing, and its connection would never be released.
+    await Promise.allSettled([Promise.resolve(runner.databaseConnectionPromise)]);
+    await runner.release();
+  }
 }
 
 /** The name of the primary in `poolCluster`. */

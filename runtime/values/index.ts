@@ -2,7 +2,15 @@
 
 export { databaseKindOf, isUrl, splitAddress, withoutPassword, type AddressParts } from "./database-address.ts";
 export * from "./javascript.ts";
-export { jsonOfProgram, LongNumber, parseJson, parseJsonForProgram, rawJson, type Json } from "./json-digits.ts";
+export {
+  jsonOfProgram,
+  LongNumber,
+  parseJson,
+  parseJsonForProgram,
+  writtenAs,
+  rawJson,
+  type Json,
+} from "./json-digits.ts";
 export { isTooDeep, TOO_DEEP, parameterToJson, parameterToJsonText, valueToJson } from "./json.ts";
 export { newKey, timeOfKey } from "./keys.ts";
 export * from "./messages.ts";
@@ -32,5 +40,7 @@ export {
   writeValue,
 } from "./packed.ts";
 export { isOfPool, POOL } from "./pool.ts";
+export * from "./program-json.ts";
+export * from "./request-channel.ts";
 export * from "./transact-channel.ts";
 export * from "./call-header.ts";

@@ -23,6 +23,8 @@ const contractCase = z.strictObject({
   steps: z.array(z.string()),
   /** A condition on the tables at the end. Without one, results and tables must be those of a run without a ticket. */
   holds: z.string().optional(),
+  /** The bodies of the messages that exist at the end, in their order. Only cases of rule 8 have it. */
+  sent: z.array(z.number()).optional(),
   /** The requests that always have a ticket. The others run with and without one. */
   joined: z.array(z.number()).default([]),
   /** The requests are calls of one transaction, whose tickets are used in this order. */

@@ -5,7 +5,8 @@ import { createConnection } from "mariadb";
 import { Client } from "pg";
 import { describe, expect, test } from "vitest";
 import type { EnlistOptions } from "../../orm/index.ts";
-import { sharedCoordinator, sharedServer } from "../integration/databases/enlist/servers.ts";
+import { until } from "../integration/databases/cluster.ts";
+import { sharedCoordinator, sharedServer, takeMessages } from "../integration/databases/enlist/servers.ts";
 import { shared } from "../orm/shared.ts";
 import { isPostgres, type ServerKind } from "../support/database-servers.ts";
 import { rules, type ContractCase, type Implementation } from "./cases.ts";
@@ -37,7 +38,11 @@ async function judgeOf(kind: ServerKind, url: string) {
   return { rows: async (text: string) => (await db.query({ text, rowMode: "array" })).rows, end: () => db.end() };
 }
 
-type StartPuppet = (url: string, caller: Pick<EnlistOptions, "client" | "participant">) => Promise<Puppet>;
+type StartPuppet = (
+  url: string,
+  caller: Pick<EnlistOptions, "client" | "participant">,
+  coordinatorUrl: string,
+) => Promise<Puppet>;
 
 /** @returns what makes a database with its participant and its puppet, which the tests of a file share */
 export function sharedStages(kind: ServerKind) {
@@ -52,7 +57,7 @@ export function sharedStages(kind: ServerKind) {
       const times = { "times.lockWaitMs": "60000", "times.statementMs": "120000" };
       const served = await coordinator().serve(participant, { database, ...times, ...flags });
       const { client } = served;
-      const [judge, puppet] = await Promise.all([judgeOf(kind, url), start(url, { client, participant })]);
+      const [judge, puppet] = await Promise.all([judgeOf(kind, url), start(url, { client, participant }, served.url)]);
       const number = async (sql: string) => Number((await judge.rows(sql))[0]?.[0]);
       const countWaiters = () => number(WAITERS[kind === "newest-postgres" ? "postgres" : kind]);
       const run = async (given: ContractCase, joined: readonly number[]) => {
@@ -60,10 +65,14 @@ export function sharedStages(kind: ServerKind) {
           await judge.rows(sql);
         const played = await play({ puppet, client, participant, countWaiters }, given, joined);
         while (!served.isIdle()) await delay(1);
+        const holds = async () => (await number(`SELECT ${given.holds ?? "true"}`)) === 1;
+        const sent = given.sent && (await takeMessages(client, participant));
+        // Hooks run in their order, and the last one of each case makes its condition true.
+        if (given.steps.some((step) => / (AFTER COMMIT|ON ABORT) /.test(step))) await until(`${given.holds}`, holds);
         const tables: Record<string, string[]> = {};
         for (const table of Object.keys(TABLES))
           tables[table] = (await judge.rows(`SELECT * FROM ${table}`)).map(String).toSorted();
-        return { played, tables, holds: (await number(`SELECT ${given.holds ?? "true"}`)) === 1 };
+        return { played, tables, sent, holds: await holds() };
       };
       return {
         run,
@@ -80,7 +89,7 @@ export type SharedStage = ReturnType<ReturnType<typeof sharedStages>>;
 /** Every choice of the requests that have tickets. The choice of none shows that the case's code is right by itself. */
 function choicesOf(given: ContractCase): number[][] {
   const all = requestsOf(given);
-  if (given.calls !== undefined || given.holds === undefined) return [all];
+  if (given.calls !== undefined || given.sent !== undefined || given.holds === undefined) return [all];
   const optional = all.filter((request) => !given.joined.includes(request));
   return optional.reduce(
     (choices, request) => [...choices, ...choices.map((each) => [...each, request])],
@@ -95,8 +104,9 @@ export async function expectCase(
   given: ContractCase,
   joined: readonly number[],
 ) {
-  const { played, tables, holds } = await stage().run(given, joined);
+  const { played, tables, sent, holds } = await stage().run(given, joined);
   const story = JSON.stringify({ joined, played, tables });
+  expect(sent, story).toEqual(given.sent);
   const aborted = played.find(({ outcome }) => outcome !== "committed" && outcome !== PLANNED_ABORT);
   if (aborted !== undefined) {
     expect(given.aborts?.in ?? [], `It must commit: ${story}`).toContain(implementation);
@@ -122,7 +132,9 @@ export async function expectCase(
 export function describeContract(stage: SharedStage, implementation: Implementation): void {
   const database = implementation === "mysql" ? "mysql" : "postgres";
   for (const { rule, cases } of rules) {
-    const own = cases.filter((each) => (each.database ?? database) === database);
+    const own = cases.filter(
+      (each) => (each.database ?? database) === database && !(each.sent && implementation === "spring"),
+    );
     if (own.length > 0)
       describe(`rule: ${rule}`, () => {
         test.for(own.map((each) => [each.case, each] as const))("%s", async ([, given]) => {

@@ -20,7 +20,7 @@ export function findPool(target: object): FoundPool {
   const knex = knexClientOf(target);
   if (knex !== null) return ofKnex(knex);
   const typeOrm = typeOrmDriverOf(target);
-  if (typeOrm !== null) return ofTypeOrm(typeOrm, findPool);
+  if (typeOrm !== null) return ofTypeOrm(target, typeOrm, findPool);
   const pg = pgPoolOf(target);
   if (pg !== null) return ofPg(pg);
   const mysql = mysqlPoolOf(target);

@@ -4,8 +4,9 @@
  */
 
 import { currentContext, currentScope, outside } from "../context.ts";
+import { addHook, type AfterDecision } from "../effects/after-decision.ts";
 import type { Lender, Loan, PoolDriver } from "../ports.ts";
-import type { EnlistedPool } from "../scope-ports.ts";
+import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
 import { readOnlyLoan, refusesWrites } from "../strict.ts";
 import { delayShutdown, drain, hasWaitingWork, holdShutdown } from "../waiting-work.ts";
 
@@ -20,6 +21,7 @@ export class Lending {
   private readonly lender: Lender;
   private readonly driver: PoolDriver;
   private readonly loans = new WeakMap<object, Loan>();
+  private readonly scopes = new WeakMap<object, TransactionScope>();
   /** The real connections of work that has waited for a commit. A shutdown waits until they are released. */
   private readonly late = new WeakMap<object, () => void>();
 
@@ -35,12 +37,21 @@ export class Lending {
     if (refusesWrites(this.pool.options, context))
       return readOnlyLoan(this.lender, this.driver).then((loan) => this.standIn(loan, hooks));
     if (context?.kind !== "scope") return null;
-    const lent = context.borrow(this.pool).then((loan) => (loan ? this.standIn(loan, hooks) : this.takeLate(take)));
+    const lent = context
+      .borrow(this.pool)
+      .then((loan) => (loan ? this.standIn(loan, hooks, context) : this.takeLate(take)));
     return context.isClosed ? delayShutdown(this.pool, lent) : lent;
   }
 
   isStandIn(connection: object): boolean {
     return this.loans.has(connection);
+  }
+
+  /** Makes an ORM's after-commit hook wait for the decision. @returns false: the connection is not joined, so it is due now */
+  defersHook(connection: unknown, hook: AfterDecision): boolean {
+    const scope = this.scopes.get(connection as object);
+    if (scope !== undefined) addHook(this.pool, scope, "an after-commit hook", hook);
+    return scope !== undefined;
   }
 
   /** @returns false: it is a real connection, which has to go back to its pool */
@@ -70,9 +81,10 @@ export class Lending {
     return (...given) => (hasWaitingWork(this.pool) ? drain(this.pool).then(() => close(...given)) : close(...given));
   }
 
-  private standIn(loan: Loan, hooks: AcquireHooks | undefined): object {
+  private standIn(loan: Loan, hooks: AcquireHooks | undefined, scope?: TransactionScope): object {
     const standIn = this.driver.standIn(loan);
     this.loans.set(standIn, loan);
+    if (scope !== undefined) this.scopes.set(standIn, scope);
     try {
       hooks?.(standIn, loan);
     } catch (thrown) {

@@ -6,11 +6,14 @@
 import { factsOf, postgres } from "../../../runtime/sql/index.ts";
 import { insertInSavepoints } from "../../find-or-create.ts";
 import {
+  connectionOf,
+  onTransaction,
   sequelizeLimitOf,
   prependsSearchPath,
   WITHOUT_SEARCH_PATH,
   type SequelizeManager,
   type SequelizePool,
+  type SequelizeTransaction,
 } from "../../packages/sequelize.ts";
 import { currentScope, unjoined } from "../context.ts";
 import type { Lending } from "./lending.ts";
@@ -48,9 +51,22 @@ export function ofSequelize(sequelize: object, manager: SequelizeManager): Found
         closedPool = manager.pool;
         return close();
       });
+      onTransaction(sequelize, (transaction) => deferHooks(transaction, lending));
       if (prependsSearchPath(sequelize)) sendControlAlone(sequelize as Queryable);
       if (dialectName === "postgres") insertInSavepoints(sequelize, () => currentScope() !== undefined);
     },
+  };
+}
+
+function deferHooks(transaction: SequelizeTransaction, lending: Lending): void {
+  const connection = connectionOf(transaction);
+  if (!lending.isStandIn(connection as object)) return;
+  const afterCommit = transaction.afterCommit.bind(transaction);
+  transaction.afterCommit = (hook) => {
+    // Sequelize refuses it with its own error.
+    if (typeof hook !== "function") return afterCommit(hook);
+    const run = (): unknown => hook.call(transaction, transaction);
+    afterCommit(() => lending.defersHook(connection, (outcome) => outcome === "committed" && run()) || run());
   };
 }
 

@@ -1,13 +1,21 @@
 /** TypeORM, which uses its driver's pools. A replica can't see a joined request's writes, so its reads go to the primary. */
 
 import { poolOfNode, type MysqlBorrower, type MysqlCluster } from "../../packages/mysql2.ts";
-import { PRIMARY_NODE, type TypeOrmDriver } from "../../packages/typeorm.ts";
+import {
+  checkRunner,
+  hasCommitSubscriber,
+  PRIMARY_NODE,
+  reopened,
+  type TypeOrmDriver,
+  type TypeOrmRunner,
+} from "../../packages/typeorm.ts";
 import { currentScope } from "../context.ts";
 import { invalid } from "../options.ts";
+import type { Lending } from "./lending.ts";
 import type { FoundPool } from "./ports.ts";
 
 /** @throws NemconError INVALID_REQUEST */
-export function ofTypeOrm(driver: TypeOrmDriver, findPool: (pool: object) => FoundPool): FoundPool {
+export function ofTypeOrm(dataSource: object, driver: TypeOrmDriver, findPool: (pool: object) => FoundPool): FoundPool {
   const { poolCluster } = driver;
   const primary = poolCluster ? poolOfNode(poolCluster, PRIMARY_NODE) : (driver.master ?? driver.pool);
   if (!primary)
@@ -19,9 +27,31 @@ export function ofTypeOrm(driver: TypeOrmDriver, findPool: (pool: object) => Fou
       found.intercept(lending);
       const obtainReplica = driver.obtainSlaveConnection.bind(driver);
       driver.obtainSlaveConnection = () => (currentScope() ? driver.obtainMasterConnection() : obtainReplica());
+      const createRunner = driver.createQueryRunner.bind(driver);
+      driver.createQueryRunner = (mode) => {
+        const runner = createRunner(mode);
+        if (hasCommitSubscriber(dataSource)) deferCommitEvents(runner, lending);
+        return runner;
+      };
       if (poolCluster) bypassCluster(poolCluster as MysqlCluster);
       driver.disconnect = lending.afterDrain(driver.disconnect.bind(driver));
     },
+  };
+}
+
+/** Subscribers recognise a transaction by its query runner, and query through it, so they get the same one later. */
+function deferCommitEvents(runner: TypeOrmRunner, lending: Lending): void {
+  checkRunner(runner);
+  const broadcast = runner.broadcaster.broadcast.bind(runner.broadcaster);
+  runner.broadcaster.broadcast = async (event, ...more) => {
+    // TypeORM also reports the release of a savepoint, which commits nothing without a ticket either.
+    if (event !== "AfterTransactionCommit" || runner.isTransactionActive) return broadcast(event, ...more);
+    const { data } = runner;
+    const isDeferred = lending.defersHook(runner.databaseConnection, (outcome) => {
+      runner.data = data;
+      return reopened(runner, () => broadcast(outcome === "committed" ? event : "AfterTransactionRollback"));
+    });
+    if (!isDeferred) await broadcast(event);
   };
 }
 

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { connect, type AddressInfo } from "node:net";
 import { createInterface } from "node:readline";
 import { Pool } from "pg";
-import { enlist, type EnlistedService, type EnlistOptions } from "../../../orm/index.ts";
+import { enlist, type MessagingService, type EnlistOptions } from "../../../orm/index.ts";
 import type { Untyped } from "../../integration/databases/enlist/servers.ts";
 import type { Answer, Puppet } from "../puppet.ts";
 
@@ -47,7 +47,7 @@ export function mysqlPuppet(mysql: Untyped, url: string, options: EnlistOptions,
 }
 
 async function serve(
-  service: EnlistedService,
+  service: MessagingService,
   pool: Pick<Pool, "end">,
   borrow: () => Promise<Connection>,
 ): Promise<Puppet> {
@@ -56,6 +56,12 @@ async function serve(
     const connections = new Map<string, Connection>();
     const run = async (name: string, sql: string) => {
       if (!connections.has(name)) connections.set(name, await borrow());
+      const [, call, rest = ""] = /^(SEND|AFTER COMMIT|ON ABORT) (.*)/.exec(sql) ?? [];
+      const later = () => borrow().then((db) => db.run(rest).finally(() => db.release()));
+      if (call === "SEND") await service.send("events", Number(rest));
+      if (call === "AFTER COMMIT") service.afterCommit(later);
+      if (call === "ON ABORT") service.onAbort(later);
+      if (call !== undefined) return {};
       return connections.get(name)!.run(sql);
     };
     try {

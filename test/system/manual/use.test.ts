@@ -52,6 +52,9 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
 test("keys, messages, locks and relays", async () => {
   const terminal = new Terminal();
   const page = pageOf("docs/use/messaging.md");
+  // test/integration/databases/enlist/consume.test.ts runs these two.
+  page("service.atomic");
+  page("service.consume");
   const tables = page("CREATE TABLE").split("\n");
   const at = (name: string): string => tables.filter((line) => line.endsWith(`at ${name}`)).join("\n");
   await terminal.save(at("shop"), "shop.sql");

@@ -15,10 +15,10 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   const stages = sharedStages("postgres");
 
   describe.for(["sqlalchemy", "django", ...(inSoak ? (["spring"] as const) : [])] as const)("%s", (name) => {
-    const stage = stages(name, async (url) => {
+    const stage = stages(name, async (url, _, NEMCON_URL) => {
       const folder = mkdtempSync(join(tmpdir(), "nemcon-puppet-"));
       const { command, env } = await foreignPuppets[name]!(folder);
-      const puppet = await startPuppet([...command, url, "{}"], folder, env);
+      const puppet = await startPuppet([...command, url, "{}"], folder, { ...env, NEMCON_URL });
       return { ...puppet, close: () => puppet.close().finally(() => rmSync(folder, { recursive: true })) };
     });
     describeContract(stage, name);

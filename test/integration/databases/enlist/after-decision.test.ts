@@ -1,14 +1,13 @@
 /** Work that waits for a decision, and transactions that meet an outage or last long, on both routes and SQLite. */
 
 import { join } from "node:path";
-import { DatabaseSync } from "node:sqlite";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ConnectedClient } from "../../../../client/client.ts";
 import { grpcDial } from "../../../../client/connection/connection.ts";
 import { connect, type Client, type ConnectOptions } from "../../../../client/index.ts";
 import { systemTime, Time } from "../../../../client/time.ts";
 import { serveCoordinator } from "../../../../coordinator/index.ts";
-import { enlistSqlite, type EnlistedService } from "../../../../orm/index.ts";
+import type { EnlistedService } from "../../../../orm/index.ts";
 import { loadConfig } from "../../../../runtime/config/index.ts";
 import { silentLog } from "../../../../runtime/logs/index.ts";
 import { patchingHttp, stateOf, turns, watchWarnings } from "../../../orm/globals.ts";
@@ -18,8 +17,8 @@ import { isMissing, startServer } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 import { until } from "../cluster.ts";
 import { runExample } from "./examples.ts";
-import { lent, sharedCoordinator } from "./servers.ts";
-import { enlistedShop, sharedShops } from "./shop.ts";
+import { sharedRoutes } from "./routes.ts";
+import { enlistedShop } from "./shop.ts";
 
 type WithLock = <T>(key: string, job: () => Promise<T>) => Promise<T>;
 
@@ -36,33 +35,7 @@ function lockOf(service: EnlistedService): Promise<WithLock> {
 }
 
 describe.skipIf(isMissing("postgres"))("afterDecision", () => {
-  const shop = sharedShops()("shop");
-  const coordinator = sharedCoordinator();
-  const file = shared("decided", () => {
-    const database = join(coordinator().directory, "decided.db");
-    const db = new DatabaseSync(database);
-    db.exec("CREATE TABLE item (id TEXT PRIMARY KEY)");
-    db.close();
-    return coordinator().serve("decided", { database });
-  });
-
-  function open(route: "own" | "branch" | "sqlite", max = 10) {
-    if (route !== "sqlite") {
-      const own = shop();
-      const { service, put, value, joined } = own.enlisted({ ...own.asCaller, route }, { max });
-      return { ...own, service, put, joined, count: async () => Number(await value("SELECT count(*) FROM item")) };
-    }
-    const judge = enlistSqlite({ client: file().client, participant: "decided" });
-    const own = lent(file(), async () =>
-      (await judge.query("DELETE FROM item RETURNING id"))
-        .map(({ id }) => id as string)
-        .toSorted()
-        .join(),
-    );
-    const service = enlistSqlite(own.asCaller);
-    const put = async (id: string) => void (await service.query("INSERT INTO item VALUES (?)", [id]));
-    return { ...own, service, put, count: async () => (await service.query("SELECT id FROM item")).length };
-  }
+  const { open } = sharedRoutes();
 
   /** @returns an open transaction, in which `work` has joined and ended */
   async function undecided({ client, asCaller, service }: ReturnType<typeof open>, work: () => unknown) {
@@ -142,8 +115,9 @@ describe.skipIf(isMissing("postgres"))("afterDecision", () => {
     const { service } = open("own");
     const warnings = watchWarnings();
     const cache = new Set(["prices"]);
-    void runExample("cache.delete", { service, cache });
-    expect(cache.size).toBe(0);
+    const [log, remove] = [vi.fn(), vi.fn()];
+    void runExample("cache.delete", { service, cache, log, uploads: { remove }, file: "" });
+    expect([cache.size, log.mock.calls, remove.mock.calls]).toEqual([0, [["committed"]], []]);
     service.afterDecision(refuse);
     await service.drain();
     expect(warnings()).toEqual([saying("NEMCON_AFTER_DECISION")]);

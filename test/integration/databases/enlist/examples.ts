@@ -1,4 +1,4 @@
-/** Runs the examples of docs/use/beside-enlist.md as they are written. */
+/** Runs the examples of docs/use/beside-enlist.md and docs/use/messaging.md as they are written. */
 
 import assert from "node:assert/strict";
 import { compileFunction } from "node:vm";
@@ -7,7 +7,9 @@ import type { Untyped } from "./servers.ts";
 
 /** @returns the example that has these words, without its import */
 export function exampleWith(words: string): string {
-  const example = examplesOf("docs/use/beside-enlist.md").find((each) => each.includes(words));
+  const example = ["docs/use/beside-enlist.md", "docs/use/messaging.md"]
+    .flatMap(examplesOf)
+    .find((each) => each.includes(words));
   assert(example !== undefined, `The page has no example with: ${words}`);
   return example.replace(/^import .*/, "");
 }

@@ -55,7 +55,8 @@ export function sharedCoordinator() {
       const own = await serveParticipant(config, { log: silentLog() });
       await until(`${name} is linked`, () => running.coordinator.linkedParticipants().includes(name));
       await client.query(name, "SELECT 1");
-      return { name, client, isIdle: () => own.participant.branches().length === 0, close: () => own.close() };
+      const url = `http://${running.address}`;
+      return { name, client, url, isIdle: () => own.participant.branches().length === 0, close: () => own.close() };
     };
     const close = async () => {
       client.close();
@@ -100,7 +101,7 @@ export function lent(
       Reflect.apply(own[key] ?? whole[key], whole, given) as unknown
     );
   const client = Object.fromEntries(
-    (["begin", "transact", "join", "query", "transaction"] as const).map((key) => [key, method(key)]),
+    (["begin", "transact", "join", "query", "transaction", "consume"] as const).map((key) => [key, method(key)]),
   ) as unknown as Client;
   const items = async (signal?: AbortSignal) => {
     while (!isIdle()) await delay(1, undefined, { signal });
@@ -118,4 +119,17 @@ export function lent(
     calling: carelessCaller(client, name),
     items: () => items(ended.signal),
   };
+}
+
+/** Consumes what the topic has by now. @returns the bodies */
+export async function takeMessages(client: Client, at: string, topic = "events"): Promise<unknown[]> {
+  const END = "the last message";
+  const bodies: unknown[] = [];
+  const stop = new AbortController();
+  await client.transact((tx) => tx.on(at).send(topic, END));
+  await client.consume(topic, { at, as: "judge", signal: stop.signal }, async (messages) => {
+    bodies.push(...messages.map(({ body }) => body));
+    if (bodies.includes(END)) stop.abort();
+  });
+  return bodies.slice(0, -1);
 }

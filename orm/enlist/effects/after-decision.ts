@@ -1,0 +1,68 @@
+/** `afterDecision`, `afterCommit` and `onAbort`: work that follows the running transaction. */
+
+import { checkFunction } from "../../../runtime/errors/index.ts";
+import { warnOnce } from "../../warnings.ts";
+import { currentScope, unjoined } from "../context.ts";
+import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
+import { delayShutdown } from "../waiting-work.ts";
+
+type WorkOutcome = "committed" | "aborted";
+export type AfterDecision = (outcome: WorkOutcome) => unknown;
+
+/** The latest hook of each scope, for which the next one waits. */
+const lastHooks = new WeakMap<TransactionScope, Promise<void>>();
+
+export function afterDecision(pool: EnlistedPool, work: AfterDecision): void {
+  checkFunction(work, "The work of afterDecision");
+  const scope = currentScope();
+  if (scope !== undefined) scope.isAwaited = true;
+  void follow(pool, scope, "afterDecision", work);
+}
+
+/** Work within a local transaction that rolls back counts as aborted. */
+export function afterOutcome(pool: EnlistedPool, wanted: WorkOutcome, work: () => unknown): void {
+  const name = wanted === "committed" ? "afterCommit" : "onAbort";
+  checkFunction(work, `The work of ${name}`);
+  const scope = currentScope();
+  const effect = scope?.newEffect();
+  addHook(pool, scope, name, (outcome) => (effect?.isUndone ? "aborted" : outcome) === wanted && work());
+}
+
+/** A scope's hooks run one after another, as an ORM runs its own. @param name for warnings */
+export function addHook(
+  pool: EnlistedPool,
+  scope: TransactionScope | undefined,
+  name: string,
+  hook: AfterDecision,
+): void {
+  const before = scope && lastHooks.get(scope);
+  const running = follow(pool, scope, name, before ? (outcome) => before.then(() => hook(outcome)) : hook);
+  if (scope !== undefined) lastHooks.set(scope, running);
+}
+
+function follow(
+  pool: EnlistedPool,
+  scope: TransactionScope | undefined,
+  name: string,
+  work: AfterDecision,
+): Promise<void> {
+  const running = unjoined(async () => {
+    try {
+      await work(scope === undefined || (await hasCommitted(scope, name)) ? "committed" : "aborted");
+    } catch (thrown) {
+      warnOnce("NEMCON_AFTER_DECISION", `The work of ${name} has failed: ${String(thrown)}`);
+    }
+  });
+  return delayShutdown(pool, running);
+}
+
+/** The work runs even if the outcome can never be learned, since it may have to release a lock. */
+function hasCommitted(scope: TransactionScope, name: string): Promise<boolean> {
+  return scope.hasCommitted().catch((thrown: unknown) => {
+    warnOnce(
+      "NEMCON_DECISION_UNKNOWN",
+      `The work of ${name} is told "aborted", though ${scope.transactionId} may have committed: ${String(thrown)}`,
+    );
+    return false;
+  });
+}

@@ -1,0 +1,48 @@
+/**
+ * Messages and after-commit work are not in the database, so no rollback there undoes them. Each local transaction
+ * therefore keeps a list of those that began while it was open.
+ */
+
+import type { StatementFacts } from "../../../runtime/sql/index.ts";
+
+export interface PendingEffect {
+  /** Whether a local transaction was open when it began. */
+  readonly isLocal: boolean;
+  /** Whether other work ran beside that transaction, and may have begun it instead. */
+  readonly isAmbiguous: boolean;
+  isUndone: boolean;
+}
+
+export const AMBIGUOUS_EFFECT =
+  "A local transaction rolls back, and a message or after-commit work may belong to it or to other work that ran beside it. Run them one after another, and await each statement before send, afterCommit or onAbort.";
+
+export class LocalEffects {
+  private readonly effects: PendingEffect[] = [];
+  private readonly savepoints: { readonly name: string | null; readonly effectsBefore: number }[] = [];
+
+  add(effect: PendingEffect): void {
+    this.effects.push(effect);
+  }
+
+  /** To be called when the database has accepted the statement. @returns as `undo` */
+  noteSavepoint({ action, name }: NonNullable<StatementFacts["savepoint"]>): boolean {
+    const { savepoints, effects } = this;
+    if (action === "set") {
+      savepoints.push({ name, effectsBefore: effects.length });
+      return true;
+    }
+    const at = name === null ? -1 : savepoints.findLastIndex((each) => each.name === name);
+    const found = savepoints[at];
+    // The database compares names more loosely than this.
+    if (found === undefined) return action === "release" || effects.length === 0;
+    savepoints.length = action === "release" ? at : at + 1;
+    return action === "release" || this.undo(found.effectsBefore);
+  }
+
+  /** @returns false: one of the effects may not belong to the work that is undone */
+  undo(from = 0): boolean {
+    const undone = this.effects.splice(from);
+    for (const effect of undone) effect.isUndone = true;
+    return !undone.some(({ isAmbiguous }) => isAmbiguous);
+  }
+}

@@ -1,0 +1,45 @@
+/** `service.send`: a message that exists if and only if the surrounding work commits. */
+
+import type { MessageOptions } from "../../../client/index.ts";
+import { checkName } from "../../../runtime/errors/index.ts";
+import { toMessageOperation, writtenAs } from "../../../runtime/values/index.ts";
+import { currentScope } from "../context.ts";
+import { invalid } from "../options.ts";
+import type { EnlistedPool } from "../scope-ports.ts";
+
+export interface ServiceSendOptions extends MessageOptions {
+  /** The participant that has the topic. Default: the service's own. */
+  readonly at?: string;
+}
+
+const NO_TRANSACTION =
+  "send needs a running transaction, since a message can't commit with a local one. Put service.atomic around the work, and around its local transactions.";
+
+export async function send(
+  pool: EnlistedPool,
+  topic: string,
+  body: unknown,
+  options: ServiceSendOptions = {},
+): Promise<void> {
+  const scope = currentScope();
+  if (scope?.failure) throw scope.fail(scope.failure);
+  if (scope === undefined || scope.isClosed) throw invalid(NO_TRANSACTION);
+  try {
+    const { client, participant } = pool.options;
+    const { at = participant, key = "", delayMs = 0, ...others } = options;
+    const [unknown] = Object.keys(others);
+    if (unknown !== undefined) throw invalid(`send has no option ${unknown}. It has key, delayMs and at.`);
+    if (client === undefined || at === undefined)
+      throw invalid('send needs two options: enlist(pool, { client: connect(), participant: "name" }).');
+    checkName(at, "The option at");
+    // The code may change the body after the call.
+    const copy = writtenAs(toMessageOperation({ topic, body, key, delayMs }).body);
+    scope.outbox.add(scope.newEffect(), async () => {
+      const transaction = await scope.transaction(client);
+      await transaction.on(at).send(topic, copy, { key, delayMs });
+    });
+  } catch (thrown) {
+    // The work must not commit without its message, also if nobody awaits this call.
+    throw scope.fail(thrown);
+  }
+}

@@ -1,0 +1,102 @@
+/** `service.consume`: the handler's own writes commit with its position, and only its own failures count against a message. */
+
+import { randomUUID } from "node:crypto";
+import { describe, expect, test, vi } from "vitest";
+import type { MessagingService } from "../../../../orm/index.ts";
+import { isMissing } from "../../../support/database-servers.ts";
+import { until } from "../cluster.ts";
+import { runExample } from "./examples.ts";
+import { sharedRoutes } from "./routes.ts";
+import { takeMessages } from "./servers.ts";
+
+async function topicWith(service: MessagingService, ...bodies: string[]) {
+  const topic = `t${randomUUID()}`;
+  await service.atomic(() => Promise.all(bodies.map((body) => service.send(topic, body))));
+  const stop = new AbortController();
+  return {
+    topic,
+    stop,
+    options: { as: "packer", signal: stop.signal, attempts: 1, onFailure: vi.fn(), onNotice: vi.fn() },
+  };
+}
+
+describe.skipIf(isMissing("postgres"))("service.consume", () => {
+  const { shop, open } = sharedRoutes();
+
+  test("the manual's consumer gets what its handler has sent", async () => {
+    const own = shop();
+    const { service, pool, value } = own.enlisted(own.asCaller);
+    const stop = new AbortController();
+    for (const id of ["a", "b"]) await runExample("service.atomic", { service, pool, id });
+    const consuming = runExample("service.consume", { service, pool, signal: stop.signal });
+    await until("both are copied", async () => (await value("SELECT count(*) FROM item")) === "4");
+    stop.abort();
+    await consuming;
+    expect(await own.items()).toBe("a,b,copy of a,copy of b");
+  });
+
+  test.for(["own", "branch", "sqlite"] as const)(
+    "on the route %s a failed batch leaves no row or message",
+    async (route) => {
+      const { service, put, items, client, asCaller } = open(route);
+      const { topic, stop, options } = await topicWith(service, "a", "bad", "c");
+      await service.consume<string>(topic, options, async (messages) => {
+        for (const { body } of messages) {
+          await put(body).then(() => service.send("events", body));
+          if (body === "bad") throw new Error(body);
+          if (body === "c") stop.abort();
+        }
+      });
+      expect([await items(), await takeMessages(client, asCaller.participant)]).toEqual(["a,c", ["a", "c"]]);
+      expect(options.onFailure).toHaveBeenLastCalledWith(expect.objectContaining({ from: 2, reason: "Error: bad" }));
+    },
+  );
+
+  test("a pool that can't connect parks nothing", async () => {
+    const own = shop();
+    const url = Object.assign(new URL(own.url), { search: "?options=-c role=missing" }).href;
+    const { service, pool, put } = own.enlisted(own.asCaller, { connectionString: url });
+    const { topic, stop, options } = await topicWith(service, "a");
+    const transact = vi.spyOn(own.client, "transact");
+    const consuming = service.consume(topic, options, () => put("a").then(() => stop.abort()));
+    await until(
+      "it has tried three times",
+      () => transact.mock.calls.length > 2 || options.onFailure.mock.calls.length > 0,
+    );
+    expect(options.onFailure).not.toHaveBeenCalled();
+    pool.options.connectionString = own.url;
+    await consuming;
+    expect(await own.items()).toBe("a");
+  });
+
+  test("a handler that hangs gets its signal, and its message is parked", async () => {
+    const { service, put, items } = open("own");
+    const { topic, stop, options } = await topicWith(service, "a");
+    options.onNotice.mockImplementation(({ kind }) => kind === "parked" && stop.abort());
+    await service.consume(topic, { ...options, timeoutMs: 600 }, async (_messages, _tx, signal) => {
+      await put("a");
+      await new Promise((resolve) => signal.addEventListener("abort", resolve));
+    });
+    expect([await items(), options.onFailure.mock.lastCall?.[0].reason]).toEqual([
+      "",
+      expect.stringContaining("600 ms"),
+    ]);
+  });
+
+  test("a timeout behind a locked row is no failure of the message", async () => {
+    const { service, put, items, client } = open("own");
+    const { topic, stop, options } = await topicWith(service, "a");
+    const holder = await client.begin();
+    await holder.on("shop").sql("INSERT INTO item VALUES ('a')");
+    options.onFailure.mockImplementation(() => stop.abort());
+    let runs = 0;
+    await service.consume(topic, { ...options, timeoutMs: 600 }, async () => {
+      runs += 1;
+      if (runs === 2) await holder.abort();
+      await put("a");
+      service.afterCommit(() => stop.abort());
+    });
+    expect(options.onFailure).not.toHaveBeenCalled();
+    expect(await items()).toBe("a");
+  });
+});
