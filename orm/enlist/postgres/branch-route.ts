@@ -100,7 +100,9 @@ export class PgBranchRoute extends BranchRoute {
     const refusal = refusalOf(statement);
     if (refusal !== null) throw scope.refuse(refusal);
     await this.state.note(statement, loan).catch((thrown: unknown) => Promise.reject(scope.fail(thrown)));
-    return super.send(statement, loan).catch((thrown: unknown) => {
+    const { notifications } = this.schema;
+    if (notifications?.mayNotify(statement.facts)) await this.session.control(await notifications.survey(this.pg));
+    return super.send(notifications?.recorded(statement) ?? statement, loan).catch((thrown: unknown) => {
       // These come from the branch's transaction or the participant's time limit, so the service does not expect them.
       if (/^(25001|2D000|57014)$/.test(String(propertyOf(thrown, "code")))) scope.fail(thrown);
       throw thrown;

@@ -2,6 +2,7 @@
 
 import { factsOf, postgres, settingChanges } from "../../../runtime/sql/index.ts";
 import { textRows, type PgConnection } from "./driver.ts";
+import { NotificationRecording } from "./notifications.ts";
 
 export interface EndOfTransaction {
   /** Gives each constraint its initial mode after SET CONSTRAINTS ALL IMMEDIATE; null: none can be deferred. */
@@ -10,10 +11,12 @@ export interface EndOfTransaction {
   readonly localSettings: readonly string[];
   /** The identity of the database, which its physical replicas share. */
   readonly database: string;
+  /** null: no participant has created the functions that record notifications. */
+  readonly notifications: NotificationRecording | null;
 }
 
 /** Objects below this number are PostgreSQL's own. */
-const OF_USERS = "o.oid >= 16384 AND n.nspname <> 'nemcon' AND n.nspname !~ '^pg_'";
+const OF_USERS = "o.oid >= 16384 AND n.nspname NOT IN ('nemcon', 'nemcon_notify') AND n.nspname !~ '^pg_'";
 const CATALOG = `
 SELECT CASE WHEN condeferred THEN 'deferred' ELSE 'immediate' END, format('%I.%I', nspname, conname)
   FROM pg_constraint o JOIN pg_namespace n ON n.oid = connamespace
@@ -21,6 +24,11 @@ SELECT CASE WHEN condeferred THEN 'deferred' ELSE 'immediate' END, format('%I.%I
 UNION ALL
 SELECT 'function', prosrc FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace
   WHERE ${OF_USERS} AND prosrc ~* 'set_config|set[[:space:]]+local'
+UNION ALL
+(SELECT 'notifier', '' FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace WHERE ${OF_USERS} AND prosrc ~* 'notify' LIMIT 1)
+UNION ALL
+SELECT 'recording', '' FROM pg_proc WHERE proname = 'notification_survey' AND pronamespace = to_regnamespace('nemcon_notify')
+  AND has_schema_privilege(pronamespace, 'USAGE') AND has_function_privilege(oid, 'EXECUTE')
 UNION ALL
 SELECT 'database', concat(current_database(), ' ', oid, ' ', xmin) FROM pg_namespace WHERE nspname = 'nemcon'`;
 
@@ -35,7 +43,10 @@ export class EndOfTransactionCache {
     if (this.known !== null && performance.now() < this.staleAtMs) return this.known;
     // Under steady load one request reads the catalog, and the others go on with what is known.
     if (performance.now() < this.staleAtMs + FRESH_MS) this.staleAtMs += FRESH_MS;
-    this.known = fromRows(await textRows(connection, CATALOG));
+    const rows = await textRows(connection, CATALOG);
+    const schema = fromRows(rows);
+    if (rows.some(([kind]) => kind === "notifier")) await schema.notifications?.survey(connection);
+    this.known = schema;
     this.staleAtMs = performance.now() + FRESH_MS;
     return this.known;
   }
@@ -50,6 +61,7 @@ function fromRows(rows: readonly string[][]): EndOfTransaction {
   const local = changes.flatMap(({ name, isLocal }) => (name !== null && isLocal === true ? [name] : []));
   return {
     database: of("database").join(),
+    notifications: of("recording").length === 0 ? null : new NotificationRecording(),
     deferAgain: deferred.length + immediate.length === 0 ? null : deferAgain,
     // The characteristics of a transaction can't be set back.
     localSettings: [...new Set(local)].filter((name) => !name.startsWith("transaction")),

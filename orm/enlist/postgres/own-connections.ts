@@ -132,7 +132,10 @@ function refuseSharedTable(table: string | null): void {
 }
 
 function cannotPrepare({ message }: Error): NemconError {
-  return invalid(`PostgreSQL can't prepare the work of this request for its caller's transaction: ${message}.`);
+  const remedy = message.includes("NOTIFY") ? " See docs/use/job-queues.md#what-cant-be-recorded." : "";
+  return invalid(
+    `PostgreSQL can't prepare the work of this request for its caller's transaction: ${message}.${remedy}`,
+  );
 }
 
 function exhausted(waitMs: number): NemconError {

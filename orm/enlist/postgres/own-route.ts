@@ -87,8 +87,12 @@ export class OwnRoute implements PartRoute {
     return this.control(READ_ONLY);
   }
 
-  async within(statement: DriverStatement, loan: Loan): Promise<unknown> {
+  async within(given: DriverStatement, loan: Loan): Promise<unknown> {
+    const { notifications } = this.options.schema;
+    const statement = notifications?.recorded(given) ?? given;
     const guarded = this.isBroken ? null : await this.note(statement, loan);
+    if (!this.isBroken && notifications?.mayNotify(statement.facts))
+      this.owed.push(await this.orFail(notifications.survey(this.connection)));
     const unlocks = !this.isBroken && statement.facts.calls.some((name) => name.includes("advisory_unlock"));
     this.hasUnlocked ||= unlocks;
     if (unlocks) this.owed.push(KEEP_LOCKS);
@@ -111,7 +115,8 @@ export class OwnRoute implements PartRoute {
   async beside(statement: DriverStatement, loan: Loan): Promise<{ readonly result: unknown } | null> {
     const { calls, settings } = statement.facts;
     const outlasts = calls.some((name) => name.includes("advisory") || name === "pg_notify");
-    if (this.isBroken || outlasts || settings.length > 0) return null;
+    const mayNotify = this.options.schema.notifications?.mayNotify(statement.facts) === true;
+    if (this.isBroken || outlasts || mayNotify || settings.length > 0) return null;
     await this.note(statement, loan);
     this.owed.push(`SAVEPOINT ${BESIDE}`, ...this.session.undoing, READ_ONLY);
     try {

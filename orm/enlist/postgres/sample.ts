@@ -7,15 +7,20 @@ import type { PoolSample, SessionSettings } from "../branch/comparison.ts";
 import { classesOf } from "../../packages/pg.ts";
 import { BranchPgConnection } from "./branch-connection.ts";
 import { PgBranchRoute } from "./branch-route.ts";
+import { RECORDING_PATH } from "./notifications.ts";
 
 /** These change what a statement does or returns. */
-const COMPARED = `search_path DateStyle IntervalStyle timezone_abbreviations bytea_output client_encoding
+const COMPARED = `DateStyle IntervalStyle timezone_abbreviations bytea_output client_encoding
   standard_conforming_strings transform_null_equals array_nulls row_security session_replication_role lc_monetary
   lc_numeric lc_time default_text_search_config xmlbinary xmloption default_transaction_read_only`.split(/\s+/);
 
-/** Some values have the same effect: the names of UTC, of which the last is Sequelize's, and any extra digits. */
+/**
+ * Some values have the same effect: the names of UTC, of which the last is Sequelize's, and any extra digits.
+ * An earlier request in the branch may have extended the search_path.
+ */
 const SETTINGS = `SELECT name, current_setting(name, true) FROM unnest($1::text[]) name UNION ALL VALUES
   ('database', current_database()::text), ('role', current_user::text),
+  ('search_path', replace(current_setting('search_path'), '${RECORDING_PATH}', '')),
   ('extra_float_digits', least(current_setting('extra_float_digits')::int, 1)::text),
   ('TimeZone', regexp_replace(current_setting('TimeZone'), '^((Etc/)?(UTC|GMT)|<[+]00>-00)$', 'UTC')),
   ('isolation', current_setting('transaction_isolation'))`;

@@ -24,6 +24,8 @@ const TYPE_NAMES = `
   SELECT type.oid::text, CASE nspname WHEN 'pg_catalog' THEN '' ELSE nspname || '.' END || typname
   FROM pg_catalog.pg_type type JOIN pg_catalog.pg_namespace space ON space.oid = typnamespace WHERE type.oid = ANY ($1)`;
 
+const UNRECORDED_NOTIFICATION = "See docs/use/job-queues.md#what-cant-be-recorded.";
+
 export class PostgresConnection implements DriverConnection {
   readonly id: number;
   isOpen = true;
@@ -201,7 +203,8 @@ class Pipeline implements Submittable {
     const isLost =
       severity === undefined || severity === "FATAL" || severity === "PANIC" || /^(57P|080|25P0[34])/.test(code);
     if (isLost) return this.done.reject(error);
-    const text = [`${message} (${code}).`, detail, hint].filter(Boolean).join(" ");
+    const remedy = code === "0A000" && message.includes("NOTIFY") && UNRECORDED_NOTIFICATION;
+    const text = [`${message} (${code}).`, detail, hint, remedy].filter(Boolean).join(" ");
     const failure = { sqlState: code, ...(constraint !== undefined && { constraint }) };
     const refusal = new ServerRefusal(reasonOf(code), text, failure, this.statements[this.results.length]);
     if (refusal.statement?.native !== undefined) {

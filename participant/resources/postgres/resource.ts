@@ -28,6 +28,7 @@ import {
   TABLES,
   tablesOf,
 } from "./inspect.ts";
+import { PostgresNotifications } from "./notifications.ts";
 import { postgresReports } from "./reports.ts";
 import { finishAsOwner, SHOW_ROLE, takeoverRightsOf } from "./roles.ts";
 import { Translator } from "./statements.ts";
@@ -113,8 +114,10 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
   };
   let finishingAsOwner = Promise.resolve(false);
   const tickets = new PostgresTickets(options);
+  const notifications = new PostgresNotifications();
   return {
     tickets,
+    notifications,
     reports: postgresReports,
     pinsBranches: false,
     limitsStatements: true,
@@ -152,6 +155,7 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
       await run(SHOW_ROLE);
       await createTables(run);
       await tickets.setUp(run);
+      await notifications.setUp(run);
     },
     lock: async (run, name) =>
       (await run(statement("SELECT pg_try_advisory_lock(hashtextextended($1, 0))", name))).rows[0]?.[0] === 1n,

@@ -11,6 +11,7 @@ import type { EarlierBranches, ForeignBranch } from "../external/earlier-branche
 import { transactionOf } from "../external/parts.ts";
 import { SqlTickets } from "./tickets.ts";
 import { LockWatch } from "./lock-watch.ts";
+import { NotificationSender } from "./notification-sender.ts";
 import { OwnRows } from "./own-rows.ts";
 import { Ownership, type OwnershipOptions } from "./ownership.ts";
 import { ConnectionPool } from "./pool.ts";
@@ -51,6 +52,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   private readonly branches = new Map<TransactionId, SqlBranch>();
   private readonly marks = new OwnRows();
   private readonly lockWatch: LockWatch;
+  private readonly notifications: NotificationSender | undefined;
   /** What the names of this participant's branches begin with. */
   private readonly prefix: string;
   private server: { readonly capacity: ServerCapacity | null; readonly askedMs: number } | null = null;
@@ -80,6 +82,8 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
             run: (...statements) => this.useEnding(({ run }) => run(...statements)),
             beginWatch: () => this.lockWatch.begin(),
           }));
+    const { notifications } = server;
+    this.notifications = notifications && new NotificationSender(() => notifications.send(ownership.run), warn);
     this.lockWatch = new LockWatch({
       branches: () => [...this.branches.values(), ...(tickets?.lockUsers() ?? [])],
       lockWaits: () => this.lockWaits(),
@@ -167,6 +171,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     if (ending.did === "commit") {
       this.marks.ids.add(transaction);
       this.tickets?.rows.ids.delete(transaction);
+      this.notifications?.onCommit();
     }
     return ending;
   }
@@ -210,6 +215,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     const names = await this.options.server.prepared(this.ownership.run);
     const foreign = names.filter((name) => name.startsWith("nc1:") && !name.startsWith(this.prefix));
     await this.reportForeign(foreign.map((name) => this.foreignBranch(name)));
+    this.notifications?.look();
     return names.filter((name) => name.startsWith(this.prefix)).map((name) => name.slice(this.prefix.length));
   }
 

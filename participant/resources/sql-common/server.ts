@@ -173,6 +173,12 @@ export interface ServerTickets {
   sessions(run: RunStatements, ids: readonly string[]): Promise<Map<number, string>>;
 }
 
+/** Notifications that transactions record as rows, since the server can't prepare one that has notified. */
+export interface ServerNotifications {
+  /** Sends and deletes committed ones. @returns whether there were any; more may then be left */
+  send(run: RunStatements): Promise<boolean>;
+}
+
 /** A limited thing on a server. */
 export interface Capacity {
   readonly size: number;
@@ -203,6 +209,8 @@ export interface SqlServer {
   readonly reports?: ServerReports;
   /** Absent: services can't join in SQL. */
   readonly tickets?: ServerTickets;
+  /** Absent: the server has none. */
+  readonly notifications?: ServerNotifications;
   /** Whether only the session that prepared a branch can end it, for as long as that session lives. */
   readonly pinsBranches: boolean;
   /**

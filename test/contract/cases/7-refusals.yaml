@@ -2,11 +2,19 @@ rule: What can't wait for the decision aborts with its cause
 cases:
   - case: a notification
     database: postgres
-    steps: [a INSERT INTO seen VALUES (1), a NOTIFY jobs]
+    steps: [a INSERT INTO seen VALUES (1), a NOTIFY jobs, "a SELECT 1 FROM pg_notify('jobs', 'a')"]
     aborts:
-      request: uses `NOTIFY` or a temporary table in a transaction that has to be prepared
-      remedy: send a [message](../use/messaging.md), or notify in `afterDecision`
-      cause: NOTIFY
+      request: uses `NOTIFY` or `pg_notify`
+      remedy: send a [message](../use/messaging.md)
+      cause: NOTIFY|pg_notify
+      in: [spring]
+  - case: a notification that can't be recorded
+    database: postgres
+    steps: [a INSERT INTO seen VALUES (1), "a SELECT 1 FROM pg_catalog.pg_notify('jobs', 'a')"]
+    aborts:
+      request: uses a temporary table, or a [notification that can't be recorded](../use/job-queues.md#what-cant-be-recorded), and has to be prepared
+      remedy: use an ordinary table, or call `nemcon_notify.pg_notify`
+      cause: NOTIFY|pg_notify
       in: [own, branch, sqlalchemy, django, spring]
   - case: a statement that runs only outside of transactions
     database: postgres

@@ -277,7 +277,10 @@ for (const [name, origin] of Object.entries(origins)) {
   for (const status of [201, 404]) await expectAtomic(name, "a", post(status));
   const [plain] = [await post(500)(), await items()];
   assert.deepEqual(await ticketed("commit", post(500)), [plain, ""]);
-  assert.match(String(await ticketed("commit", post(201, "NOTIFY news"))), /^500,.*NOTIFY.*,$/);
+  assert.match(
+    String(await ticketed("commit", post(201, "SELECT pg_catalog.pg_notify('news', '')"))),
+    /^500,.*NOTIFY.*,$/,
+  );
   assert.match(String(await ticketed("commit", post(201, "SELECT 1; COMMIT"))), /^500,.*several.*,$/);
 }
 

@@ -191,7 +191,7 @@ export const REFUSED: Record<string, Handler> = {
   "Use SET LOCAL ROLE": sending("SET LOCAL SESSION AUTHORIZATION pg_monitor"),
   "left open": sending("BEGIN"),
   "send BEGIN first": sending("SAVEPOINT s"),
-  NOTIFY: sending("NOTIFY news"),
+  NOTIFY: sending("SELECT pg_catalog.pg_notify('news', '')"),
   VACUUM: sending("VACUUM item"),
   "set_config needs": sending("SELECT set_config('app.' || 'tenant', 'one', true)"),
   serialization_failure: sending("DO $$ BEGIN RAISE serialization_failure; END $$"),

@@ -76,7 +76,9 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const { request, put, value } = await served();
     const failing: Record<string, Handler> = {
       NOTIFY: (response) =>
-        value("NOTIFY news").then(() => response.setHeader("set-cookie", "a").writeHead(201).end("ok")),
+        value("SELECT pg_catalog.pg_notify('news', '')").then(() =>
+          response.setHeader("set-cookie", "a").writeHead(201).end("ok"),
+        ),
       "too long": (response) => Readable.from(Array(20).fill("x".repeat(2 ** 16))).pipe(response),
       "several statements": () => value("SELECT 1; COMMIT").catch(String),
       CONFLICT: (response) => value("DO $$ BEGIN RAISE deadlock_detected; END $$").catch(() => response.end()),

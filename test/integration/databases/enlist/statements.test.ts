@@ -229,7 +229,10 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
     const [, late] = await joined("commit", () => service.bind(() => put("a")));
     await (late as () => Promise<void>)();
     await joined("commit", refuse);
-    expect(await joined("commit", () => value("NOTIFY news"))).toEqual(["aborted", saying("PostgreSQL can't prepare")]);
+    expect(await joined("commit", () => value("SELECT pg_catalog.pg_notify('news', '')"))).toEqual([
+      "aborted",
+      saying("PostgreSQL can't prepare"),
+    ]);
     await expect(service.join(TICKET, String)).rejects.toMatchObject({ reason: "TICKET_REFUSED" });
     expect(await state()).toEqual(before);
   });
@@ -298,7 +301,12 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
         const now = vi.spyOn(performance, "now").mockReturnValue(startMs);
         onTestFinished(() => now.mockRestore());
         const at = (ms: number) => (now.mockReturnValue(startMs + ms), cache.get(db));
-        const none = { database: expect.any(String), deferAgain: null, localSettings: [] };
+        const none = {
+          database: expect.any(String),
+          notifications: expect.anything(),
+          deferAgain: null,
+          localSettings: [],
+        };
         expect(await at(0)).toEqual(none);
         await db.query("BEGIN; CREATE TABLE a (id int UNIQUE DEFERRABLE)");
         expect([await at(999), ...(await Promise.all([at(1_001), at(1_001)]))]).toEqual([

@@ -1,0 +1,41 @@
+/** Sends the notifications that committed transactions have recorded (notification-schema.ts). */
+
+import { Refusal } from "../../sql/refusal.ts";
+import { statement, type RunStatements, type ServerNotifications } from "../sql-common/server.ts";
+import { BY_KEY } from "./by-key.ts";
+import { NOTIFICATION_OBJECTS, SENDER_KEY } from "./notification-schema.ts";
+
+const LOOK = `SELECT ${NOTIFICATION_OBJECTS.map(({ found }) => `EXISTS (${found})`).join()}`;
+const ANNOUNCE_SENDER = `SELECT pg_try_advisory_lock_shared(${SENDER_KEY}, 0) FROM to_regclass('nemcon.notifications') own
+  WHERE has_table_privilege(own, 'SELECT') AND has_table_privilege(own, 'DELETE')`;
+/** A transaction that notifies after another one's commit has the higher last id. */
+const PENDING = "SELECT xact FROM nemcon.notifications GROUP BY xact ORDER BY max(id) LIMIT 1000";
+/** A crash of the server ends the listeners' sessions too, so a notification that is sent again after it does no harm. */
+const UNFORCED = "SELECT set_config('synchronous_commit', 'off', true)";
+const SEND = `WITH sent AS (DELETE FROM nemcon.notifications WHERE xact = $1 RETURNING id, channel, payload)
+  SELECT count(pg_catalog.pg_notify(channel, payload)) FROM (SELECT * FROM sent ORDER BY id) ordered`;
+
+export class PostgresNotifications implements ServerNotifications {
+  private isSender = false;
+
+  /** Creates what is missing. Without the rights the participant serves all the same, and a request that notifies aborts. */
+  async setUp(run: RunStatements): Promise<void> {
+    const [found = []] = (await run(statement(LOOK))).rows;
+    const missing = NOTIFICATION_OBJECTS.filter((_, at) => found[at] !== 1n).flatMap(({ create }) => create);
+    try {
+      if (missing.length > 0) await run(...missing.map((text) => statement(text)));
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+    }
+    this.isSender = (await run(statement(ANNOUNCE_SENDER))).rows.length > 0;
+  }
+
+  async send(run: RunStatements): Promise<boolean> {
+    if (!this.isSender) return false;
+    const { rows } = await run(BY_KEY, { text: PENDING, values: [], isReused: true });
+    // Each gets a transaction of its own, since PostgreSQL folds equal notifications within one.
+    for (const values of rows)
+      await run(BY_KEY, { text: UNFORCED, values: [], isReused: true }, { text: SEND, values, isReused: true });
+    return rows.length > 0;
+  }
+}
