@@ -10,11 +10,13 @@ import {
   failureOf,
   jsonOf,
   limits,
+  SEND_ALL,
   ticketOperation,
   toNativeOperation,
   toSqlOperation,
   withoutTickets,
   type BranchOperation,
+  type MessageSender,
   type Result,
 } from "../runtime/values/index.ts";
 import { timeForServer } from "../service/grpc/index.ts";
@@ -155,11 +157,11 @@ export class ClientTransaction {
       const converted = convert();
       if (last) enlistedRequest()?.checkCommit(this.id);
       const mayWait = converted.kind === "message" && !last;
-      if (mayWait && enlistedRequest()?.keepsMessage(this.id, () => send(() => converted, options)))
+      if (mayWait && enlistedRequest()?.keepsMessage(this.id, participant, converted))
         return this.context.read(KEPT_MESSAGE);
       this.hasStatements ||= converted.kind === "sql" || converted.kind === "call";
       const deadline = this.deadline(timeoutMs, signal);
-      const execute = (): Promise<Result> => this.execute(participant, converted, deadline, last);
+      const execute = (): Promise<Result> => this.execute(participant, [converted], deadline, last);
       const before = this.tails.get(participant);
       const result = last ? this.endWith(execute, deadline) : (before ?? Promise.resolve()).then(execute);
       this.tails.set(participant, this.track(result));
@@ -186,7 +188,12 @@ export class ClientTransaction {
       void this.track(result);
       return result;
     };
-    return {
+    const branch: Branch & MessageSender = {
+      [SEND_ALL]: async (messages) => {
+        await this.tails.get(participant);
+        this.checkTakesWork();
+        return this.execute(participant, messages, this.deadline(undefined, undefined), false);
+      },
       run: (operation, options = {}) => {
         warnOfUnknown.run(options);
         return run(operation, options);
@@ -225,6 +232,7 @@ export class ClientTransaction {
         await run({ fence: lock }, options);
       },
     };
+    return branch;
   }
 
   /**
@@ -292,7 +300,7 @@ export class ClientTransaction {
         this.giveUp(`${slow}: The call with its ticket failed: ${how} ${limit}`, "TIMEOUT", slow);
       }
       const deadline = new Deadline(FAIL_MS, null, this.context.time);
-      const told = await this.execute(participant, ticketOperation(failure), deadline, false).catch(
+      const told = await this.execute(participant, [ticketOperation(failure)], deadline, false).catch(
         (why: unknown) => why,
       );
       this.giveUp(`The call with a ticket of ${participant} failed: ${failure}`);
@@ -438,7 +446,7 @@ export class ClientTransaction {
 
   private async execute(
     participant: string,
-    operation: BranchOperation,
+    operations: readonly BranchOperation[],
     deadline: Deadline,
     last: boolean,
   ): Promise<Result> {
@@ -452,7 +460,7 @@ export class ClientTransaction {
         const transactions = await deadline.race(endpoint.connected(), endpoint.address);
         sent = true;
         const timeoutMs = timeForServer(deadline.leftMs);
-        const request = { transaction: this.id, participant, operations: [operation], timeoutMs, last, ticket };
+        const request = { transaction: this.id, participant, operations, timeoutMs, last, ticket };
         const { results, outcome } = await transactions.execute(deadline, request);
         if (outcome !== null) this.ended(outcomeOf(outcome, read));
         this.checkOpen();

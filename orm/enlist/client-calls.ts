@@ -27,12 +27,12 @@ function requestOf(scope: TransactionScope): EnlistedRequest<Client, JoinedTrans
           "The work begins the commit before the messages of service.send have left. Let transact commit, without an initiator.",
         );
     },
-    keepsMessage: (transaction, send) => {
+    keepsMessage: (transaction, at, message) => {
       if (transaction !== scope.transactionId) return false;
       const effect = scope.newEffect();
       // A message must not overtake those that wait.
       if (!effect.isLocal && scope.outbox.isEmpty) return false;
-      scope.outbox.add(effect, send);
+      scope.outbox.add({ effect, at, message });
       return true;
     },
   };

@@ -284,7 +284,8 @@ export class RunningScope implements TransactionScope {
     if (this.finished > 0) usedPools.add(this.home);
     else if (this.failure === null && this.ticket !== null && !usedPools.has(this.home))
       warnOnce("NEMCON_WROTE_NOTHING", UNUSED);
-    if (this.failure === null && !this.outbox.isEmpty) await this.outbox.flush().catch(fail);
+    if (this.failure === null && !this.outbox.isEmpty)
+      await this.outbox.flush(async (at, client) => (await this.transaction(client)).on(at)).catch(fail);
     // The first part comes last, so that the ticket is not served unless all others are prepared.
     for (const part of [...this.parts.values()].toReversed()) await part.then((each) => each.end()).catch(fail);
     this.places.free();

@@ -2,15 +2,7 @@
 
 export { databaseKindOf, isUrl, splitAddress, withoutPassword, type AddressParts } from "./database-address.ts";
 export * from "./javascript.ts";
-export {
-  jsonOfProgram,
-  LongNumber,
-  parseJson,
-  parseJsonForProgram,
-  writtenAs,
-  rawJson,
-  type Json,
-} from "./json-digits.ts";
+export { jsonOfProgram, LongNumber, parseJson, parseJsonForProgram, rawJson, type Json } from "./json-digits.ts";
 export { isTooDeep, TOO_DEEP, parameterToJson, parameterToJsonText, valueToJson } from "./json.ts";
 export { newKey, timeOfKey } from "./keys.ts";
 export * from "./messages.ts";

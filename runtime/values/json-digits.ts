@@ -76,11 +76,6 @@ export function parseJsonForProgram(text: string, isAlways = false): unknown {
   });
 }
 
-/** A value that has this text as its JSON, with all digits of its numbers. */
-export function writtenAs(text: string): unknown {
-  return parseJson(text, (long) => rawJson(String(long)));
-}
-
 function isLong(source: string, double: number): boolean {
   if (INTEGER.test(source)) return !Number.isSafeInteger(double);
   return source !== String(double) && (!Number.isFinite(double) || normalOf(source) !== normalOf(String(double)));

@@ -1,14 +1,15 @@
 /** How a client finds the enlisted request within which it is called. Neither it nor `nemcon/orm` imports the other. */
 
 import { channel } from "node:diagnostics_channel";
+import type { MessageOperation } from "./values.ts";
 
 export interface EnlistedRequest<Client = unknown, Joined = unknown> {
   /** null: `service.transact` has begun it. */
   readonly ticket: string | null;
   /** Runs work under the request's own join, since a ticket can be joined only once. */
   join<T>(client: Client, work: (transaction: Joined) => Promise<T>): Promise<T>;
-  /** @returns true: a local rollback may still undo the message, so the request calls `send` at its end if none does */
-  keepsMessage(transaction: string, send: () => Promise<unknown>): boolean;
+  /** @returns true: a local rollback may still undo the message, so the request sends it at its end if none does */
+  keepsMessage(transaction: string, participant: string, message: MessageOperation): boolean;
   /** @throws NemconError INVALID_REQUEST if a commit from within the work would leave such messages out */
   checkCommit(transaction: string): void;
 }
@@ -23,6 +24,13 @@ export function enlistedRequest<Client, Joined>(): EnlistedRequest<Client, Joine
   const lookup: RequestLookup = { request: null };
   requestChannel.publish(lookup);
   return lookup.request as EnlistedRequest<Client, Joined> | null;
+}
+
+export const SEND_ALL: unique symbol = Symbol.for("nemcon.send-all");
+
+/** What a client's branch has for the messages that a request has kept. They take one round trip, and fail together. */
+export interface MessageSender {
+  readonly [SEND_ALL]: (messages: readonly MessageOperation[]) => Promise<unknown>;
 }
 
 /** The option of `consume` by which an enlisted service runs the handler's transactions itself. */

@@ -2,7 +2,7 @@
 
 import type { MessageOptions } from "../../../client/index.ts";
 import { checkName } from "../../../runtime/errors/index.ts";
-import { toMessageOperation, writtenAs } from "../../../runtime/values/index.ts";
+import { toMessageOperation } from "../../../runtime/values/index.ts";
 import { currentScope } from "../context.ts";
 import { invalid } from "../options.ts";
 import type { EnlistedPool } from "../scope-ports.ts";
@@ -32,12 +32,8 @@ export async function send(
     if (client === undefined || at === undefined)
       throw invalid('send needs two options: enlist(pool, { client: connect(), participant: "name" }).');
     checkName(at, "The option at");
-    // The code may change the body after the call.
-    const copy = writtenAs(toMessageOperation({ topic, body, key, delayMs }).body);
-    scope.outbox.add(scope.newEffect(), async () => {
-      const transaction = await scope.transaction(client);
-      await transaction.on(at).send(topic, copy, { key, delayMs });
-    });
+    const message = toMessageOperation({ topic, body, key, delayMs });
+    scope.outbox.add({ effect: scope.newEffect(), at, message, client });
   } catch (thrown) {
     // The work must not commit without its message, also if nobody awaits this call.
     throw scope.fail(thrown);

@@ -135,6 +135,13 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
     expect(await endOf(own)).toEqual(["", { id: 2n ** 70n, at: "1970-01-01T00:00:00.000Z" }]);
   });
 
+  test("many messages, and more bytes than one call takes, keep their order", async () => {
+    const own = enlisted();
+    const bodies = Array.from({ length: 260 }, (_, at) => String(at).padEnd(at < 240 ? 0 : 250_000));
+    await own.service.atomic(() => Promise.all(bodies.map((body) => own.service.send("events", body))));
+    expect((await endOf(own)).slice(1).map(Number)).toEqual(bodies.map(Number));
+  });
+
   test("a transaction of the client's own is not the request's", async () => {
     const own = enlisted();
     const alone = async () => {
