@@ -11,6 +11,7 @@ from urllib.request import Request
 
 import pytest
 from stacks import Alchemy, Django, Stack, admin, sold, urlopen
+from topics import Topic
 
 from nemcon import _warnings
 
@@ -43,6 +44,11 @@ if "MUTANT_UNDER_TEST" in os.environ:
 @pytest.fixture(autouse=True)
 def forget_warnings() -> None:
     _warnings._minutes.clear()
+
+
+@pytest.fixture
+def topic() -> Topic:
+    return Topic()
 
 
 @functools.cache

@@ -87,6 +87,7 @@ def respond(number: int, plain: Callable[[str, int], Any], streamed: Callable[[A
 class Stack:
     url: str
     source: Any
+    service: Any
     is_async = False
 
     def transaction(self) -> Any:
@@ -118,6 +119,11 @@ class Stack:
             threading.Thread(target=run, daemon=True).start()
         return result
 
+    def atomic(self, work: Handler) -> Any:
+        if self.is_async:
+            return sqlalchemy.util.await_only(self.service.atomic_async(lambda: sqlalchemy.util.greenlet_spawn(work)))
+        return self.service.atomic(work)
+
     def wait(self, event: threading.Event) -> None:
         if self.is_async and threading.current_thread() is not threading.main_thread():
             while not event.is_set():
@@ -125,7 +131,9 @@ class Stack:
         assert event.wait(NEVER_S)
 
     def configure(self, **options: Any) -> None:
-        self.source.options = dataclasses.replace(type(self.source.options)(wait_s=NEVER_S), **options)
+        self.source.options = dataclasses.replace(
+            type(self.source.options)(wait_s=NEVER_S, participant="stock"), **options
+        )
 
     def request(self, handler: Handler | str) -> Request:
         if isinstance(handler, str):
@@ -249,6 +257,7 @@ class Django(Stack):
     def __init__(self, interface: str) -> None:
         self.url = serve_asgi(get_asgi_application()) if interface == "asgi" else serve_wsgi(get_wsgi_application())
         self.source = nemcon.django._enlisted()
+        self.service = nemcon.django.service
 
     @contextmanager
     def transaction(self) -> Iterator[Run]:

@@ -1,12 +1,14 @@
 """Atomic commit across services (docs/use/python.md). `nemcon.sqlalchemy` and `nemcon.django` have the middleware."""
 
 from ._client import Branch, Result, Transaction, join, transact
-from ._context import Outcome, after_commit, after_decision, bind, outside, set_rollback_only, transaction_id
+from ._context import Outcome, after_commit, after_decision, bind, on_abort, outside, set_rollback_only, transaction_id
 from ._errors import NemconError, OutcomeUnknown, TransactionAborted
+from ._messages import Message, send
 from ._response import Response, has_graphql_errors
 
 __all__ = [
     "Branch",
+    "Message",
     "NemconError",
     "Outcome",
     "OutcomeUnknown",
@@ -19,7 +21,9 @@ __all__ = [
     "bind",
     "has_graphql_errors",
     "join",
+    "on_abort",
     "outside",
+    "send",
     "set_rollback_only",
     "transact",
     "transaction_id",

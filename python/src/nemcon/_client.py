@@ -9,6 +9,7 @@ import random
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import dataclass
 from http.client import HTTPException
 from io import BytesIO
@@ -22,6 +23,7 @@ from ._errors import FAILURE_HEADER, TICKET_HEADER, NemconError, OutcomeUnknown,
 from ._gate.admission import Admission, running
 from ._gate.progress import CALL_HEADER, Progress
 from ._lazy import finished
+from ._messages import message_operation
 from ._values import from_json, to_json
 
 T = TypeVar("T")
@@ -36,6 +38,9 @@ REPEATED_ABORTS = ("CONFLICT", "COORDINATOR_RESTARTED", "BRANCH_LOST", "IDLE_TIM
 _opener = OpenerDirector()
 for _handler in (HTTPHandler(), HTTPSHandler(), UnknownHandler()):
     _opener.add_handler(_handler)
+
+# The branch of the `join` block around the running code. A scope with the same ticket must not join again.
+open_join: ContextVar[Branch | None] = ContextVar("nemcon_join", default=None)
 
 
 @dataclass(frozen=True)
@@ -89,6 +94,12 @@ class _Api:
     def post(self, path: str, body: object, headers: Mapping[str, str]) -> dict[str, Any]:
         data = json.dumps(body, allow_nan=False).encode()
         request = Request(f"{self.url}/v1/transactions/{path}", data, {"Content-Type": "application/json", **headers})
+        return self._answer_to(request)
+
+    def get(self, path: str) -> dict[str, Any]:
+        return self._answer_to(Request(f"{self.url}/v1/{path}"))
+
+    def _answer_to(self, request: Request) -> dict[str, Any]:
         try:
             response, text = self.exchange(request)
             answer: dict[str, Any] = json.loads(text)
@@ -99,7 +110,9 @@ class _Api:
         if reason == "KEY_IN_PROGRESS":
             raise OutcomeUnknown(reason, detail)
         if response.status >= 300:
-            raise NemconError(reason, detail, answer.get("retryable", False))
+            refusal = NemconError(reason, detail, answer.get("retryable", False))
+            refusal._abort_reason = answer.get("abortReason", "")
+            raise refusal
         if answer.get("outcome") == "aborted":
             raise TransactionAborted(reason, detail, reason in REPEATED_ABORTS)
         return answer
@@ -109,6 +122,8 @@ class Transaction:
     def __init__(self, api: _Api, id: str, ticket: str | None = None) -> None:
         self.id = id
         self._api = api
+        self._ticket = ticket
+        self._longest_wait_s = 0.0
         self._headers = {} if ticket is None else {TICKET_HEADER: ticket}
         # Once this is set nothing commits, even if the application has caught it.
         self._ending: Exception | None = None
@@ -128,12 +143,14 @@ class Transaction:
         if self._ending is not None:
             raise self._ending
 
-    def _execute(self, participant: str, operation: Mapping[str, Any]) -> Result:
+    def _execute(self, participant: str, operations: Sequence[Mapping[str, Any]]) -> Result:
+        """Returns the result of the last operation."""
         self._check()
         if admission := running.get(self.id):
             admission.note_operation()
+        sent_at = time.monotonic()
         try:
-            body = {"operations": [operation], "timeoutMs": self._api.left_ms()}
+            body = {"operations": operations, "timeoutMs": self._api.left_ms()}
             answer = self._api.post(f"{self.id}/branches/{quote(participant, '')}", body, self._headers)
             if answer.get("outcome") == "committed":
                 self._ending = _AlreadyCommitted(answer.get("value"))
@@ -144,7 +161,9 @@ class Transaction:
             if isinstance(error, (TransactionAborted, OutcomeUnknown)) or error.reason in UNANSWERED or error.retryable:
                 self._ending = error
             raise
-        (result,) = answer["results"]
+        finally:
+            self._longest_wait_s = max(self._longest_wait_s, time.monotonic() - sent_at)
+        result = answer["results"][-1]
         return Result(result["columns"], [tuple(map(from_json, row)) for row in result["rows"]], result["rowsAffected"])
 
     def _report(self, path: str, body: object) -> NemconError | None:
@@ -196,27 +215,27 @@ class Branch:
         """Calls an operation that the participant's owner has defined."""
         return self._run({"call": operation, "arguments": _by_name(arguments)})
 
-    def send(self, topic: str, body: object, *, key: str = "") -> None:
-        """Adds a message, which consumers get only if the transaction commits."""
-        self._run({"message": {"topic": topic, "key": key, "body": body}})
+    def send(self, topic: str, body: object, *, key: str = "", delay_s: float = 0) -> None:
+        """Adds a message, which consumers get only if the transaction commits. See also `nemcon.send`."""
+        operation = message_operation(topic, body, key, delay_s)
+        transaction = self.transaction
+        request = current_request()
+        is_in_scope = request is not None and request.is_open and request.transaction_id == transaction.id
+        if request is not None and is_in_scope and transaction._ticket in (None, request.outbox.ticket):
+            transaction._check()
+            request.outbox.add(operation, self.participant, None if transaction._ticket else transaction)
+        else:
+            self._run(operation)
 
     def invite(self, call: Callable[[str], T]) -> T:
         """Gives `call` a ticket for the participant's service. If it raises, the transaction aborts."""
-        ticket = self._run({"ticket": {}}).rows[0][0]
+        ticket = self._new_ticket()
         if request := current_request():
             request.may_have_invited = True
         try:
             return finished(call(ticket))
         except BaseException as error:
-            detail, reason = _failure_of(error)
-            is_conflict = reason == "CONFLICT"
-            if reason == "OVERLOADED" and (admission := running.get(self.transaction.id)):
-                admission.has_met_overload = True
-            detail = detail.replace(ticket, "TICKET")
-            path = f"{self.transaction.id}/branches/{quote(self.participant, '')}"
-            ending = self.transaction._report(path, {"operations": [{"ticket": {"failed": detail}}]})
-            if is_conflict or not isinstance(ending, TransactionAborted):
-                ending = TransactionAborted("CONFLICT" if is_conflict else "NOT_JOINED", detail, is_conflict)
+            ending = self._report_failed_call(ticket, error)
             self.transaction._ending = ending
             if not isinstance(error, Exception):
                 raise
@@ -236,8 +255,23 @@ class Branch:
 
         return self.invite(call)
 
+    def _new_ticket(self) -> str:
+        return str(self._run({"ticket": {}}).rows[0][0])
+
+    def _report_failed_call(self, ticket: str, error: BaseException) -> TransactionAborted:
+        detail, reason = _failure_of(error)
+        is_conflict = reason == "CONFLICT"
+        if reason == "OVERLOADED" and (admission := running.get(self.transaction.id)):
+            admission.has_met_overload = True
+        detail = detail.replace(ticket, "TICKET")
+        path = f"{self.transaction.id}/branches/{quote(self.participant, '')}"
+        ending = self.transaction._report(path, {"operations": [{"ticket": {"failed": detail}}]})
+        if is_conflict or not isinstance(ending, TransactionAborted):
+            ending = TransactionAborted("CONFLICT" if is_conflict else "NOT_JOINED", detail, is_conflict)
+        return ending
+
     def _run(self, operation: Mapping[str, Any]) -> Result:
-        return self.transaction._execute(self.participant, operation)
+        return self.transaction._execute(self.participant, [operation])
 
 
 def _by_name(values: Mapping[str, object]) -> dict[str, object]:
@@ -273,13 +307,17 @@ def transact(
     default the sidecar's. Raises TransactionAborted, OutcomeUnknown, NemconError, or what `work` raises.
     It waits for room in an enlisted pool before it begins, and raises OVERLOADED if there is none in time.
     """
-    api = _Api(url, timeout_s)
+    return run_transaction(_Api(url, timeout_s), Admission(work, timeout_s), work, key, key_at)
+
+
+def run_transaction(
+    api: _Api, admission: Admission, work: Callable[[Transaction], T], key: str | None, key_at: str | None
+) -> T:
     if key is not None and not (key.isascii() and key.isprintable()):
         raise NemconError("INVALID_REQUEST", "An idempotency key consists of printable ASCII characters.")
     key_at = key_at or os.environ.get("NEMCON_PARTICIPANT")
     if key is not None and not key_at:
         raise NemconError("INVALID_REQUEST", "Without a sidecar, key_at must name the participant that holds the key.")
-    admission = Admission(work, timeout_s)
     with admission.entered():
         return _run_until_decided(api, admission, work, key, key_at)
 
@@ -338,13 +376,40 @@ def _run_once(transaction: Transaction, work: Callable[[Transaction], T], is_key
 @contextmanager
 def join(ticket: str | None, *, timeout_s: float = 30.0, url: str | None = None) -> Iterator[Branch]:
     """Joins through the coordinator, and gives the ticket's branch. If the block raises, the transaction aborts."""
-    api, ticket = _Api(url, timeout_s), checked_ticket(ticket)
-    joined = api.post("join", {}, {TICKET_HEADER: ticket})
-    transaction = Transaction(api, joined["transaction"], ticket)
+    request = current_request()
+    if request is not None and request.is_open and request.outbox.ticket == ticket:
+        with request.outbox.shared_join(url, timeout_s) as branch:
+            try:
+                with _reporting_failure(branch.transaction):
+                    yield branch
+            except BaseException:
+                # If the report is lost, the request's own leave must not let half of the block commit.
+                request.is_rollback_only = True
+                raise
+        return
+    api = _Api(url, timeout_s)
+    branch = join_at_coordinator(api, checked_ticket(ticket))
+    outer = open_join.get()
+    open_join.set(branch)
     try:
-        yield transaction.on(joined["participant"])
+        with _reporting_failure(branch.transaction):
+            yield branch
+    finally:
+        # FastAPI ends a dependency in another context than it began in, where a reset would raise.
+        open_join.set(outer)
+    api.post("leave", {}, branch.transaction._headers)
+
+
+def join_at_coordinator(api: _Api, ticket: str) -> Branch:
+    joined = api.post("join", {}, {TICKET_HEADER: ticket})
+    return Transaction(api, joined["transaction"], ticket).on(joined["participant"])
+
+
+@contextmanager
+def _reporting_failure(transaction: Transaction) -> Iterator[None]:
+    try:
+        yield
         transaction._check()
     except BaseException as error:
         transaction._report("leave", {"failed": _failure_of(error)[0]})
         raise
-    api.post("leave", {}, {TICKET_HEADER: ticket})

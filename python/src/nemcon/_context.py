@@ -24,13 +24,17 @@ class JoinedRequest(ABC):
 
     transaction_id: str
     progress: Progress
+    outbox: Outbox
     is_open = False
     is_rollback_only = False
     # Whether other parts of the transaction may have run within this one.
     may_have_invited = False
 
     @abstractmethod
-    def after_commit(self, hook: Callable[[], object]) -> None: ...
+    def fail(self, failure: NemconError) -> NemconError: ...
+
+    @abstractmethod
+    def add_hook(self, outcome: Outcome, hook: Callable[[], object]) -> None: ...
 
     @abstractmethod
     def after_decision(self, work: Callable[[Outcome], object]) -> None: ...
@@ -46,6 +50,8 @@ class ClientAttempt:
 
 if TYPE_CHECKING:
     from typing import ParamSpec
+
+    from ._outbox import Outbox
 
     # "plain" is a request without a ticket, or `outside()`. None is code that belongs to no request.
     Place = JoinedRequest | ClientAttempt | Literal["plain"] | None
@@ -108,14 +114,23 @@ def client_attempt() -> Iterator[None]:
 
 
 def after_commit(hook: Callable[[], object]) -> None:
-    """Calls `hook` in a thread once the caller has committed, and never if it aborts. Without a ticket it runs now."""
+    """Calls `hook` in a thread after the commit, unless its local transaction rolls back. Without a ticket: now."""
     if inspect.iscoroutinefunction(hook):
         raise TypeError("after_commit takes a plain function, which it calls in a thread.")
     scope = current_request()
     if scope is None:
         hook()
     else:
-        scope.after_commit(hook)
+        scope.add_hook("committed", hook)
+
+
+def on_abort(hook: Callable[[], object]) -> None:
+    """Calls `hook` in a thread after the decision, if that is an abort or its local transaction has rolled back."""
+    if inspect.iscoroutinefunction(hook):
+        raise TypeError("on_abort takes a plain function, which it calls in a thread.")
+    scope = current_request()
+    if scope is not None:
+        scope.add_hook("aborted", hook)
 
 
 def after_decision(work: Callable[[Outcome], object]) -> None:

@@ -54,6 +54,8 @@ class StandIn:
         if name != "autocommit":
             raise _unsupported(self.loan, name)
         self.loan.autocommit = value
+        # This is how Django begins a transaction.
+        self.loan.note_use()
 
 
 class Cursor:

@@ -20,7 +20,7 @@ class Decision:
         self._prepared: int | None = None
         self._outcome: Outcome | None = None
         self._works: list[Callable[[Outcome], object]] = []
-        self._commit_hooks: list[Callable[[], object]] = []
+        self._hooks: list[Callable[[Outcome], object]] = []
         self._lock = threading.Lock()
 
     def close(self, prepared: int | None) -> None:
@@ -33,9 +33,9 @@ class Decision:
             self._works.append(work)
         self.start_work()
 
-    def after_commit(self, hook: Callable[[], object]) -> None:
+    def add_hook(self, hook: Callable[[Outcome], object]) -> None:
         with self._lock:
-            self._commit_hooks.append(hook)
+            self._hooks.append(hook)
         self.start_work()
 
     def start_work(self) -> None:
@@ -43,7 +43,7 @@ class Decision:
             return
         with self._lock:
             works, self._works = self._works, []
-            hooks, self._commit_hooks = self._commit_hooks, []
+            hooks, self._hooks = self._hooks, []
         if works or hooks:
             with outside():
                 self._source.run_later(self.wait, lambda outcome: _run(outcome, works, hooks))
@@ -65,12 +65,12 @@ class Decision:
         return self._outcome
 
 
-def _run(outcome: Outcome, works: list[Callable[[Outcome], object]], hooks: list[Callable[[], object]]) -> None:
+def _run(outcome: Outcome, works: list[Callable[[Outcome], object]], hooks: list[Callable[[Outcome], object]]) -> None:
     """The works come first, since they release locks that a hook may take."""
     for work in works:
         run_after_decision(work, outcome)
-    for hook in hooks if outcome == "committed" else []:
+    for hook in hooks:
         try:
-            hook()
+            hook(outcome)
         except Exception:
-            log.exception("An after-commit hook has failed.")
+            log.exception("A hook of after_commit or on_abort has failed.")

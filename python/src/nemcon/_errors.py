@@ -10,6 +10,9 @@ FAILURE_HEADER = "Nemcon-Failure"
 
 
 class NemconError(Exception):
+    # For OPERATION_FAILED: the reason with which that operation would have aborted a whole transaction.
+    _abort_reason = ""
+
     def __init__(self, reason: str, detail: str, retryable: bool = False) -> None:
         super().__init__(reason, detail)
         self.reason = reason

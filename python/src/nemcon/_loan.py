@@ -11,7 +11,8 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from ._context import outside
-from ._errors import NemconError, database_failure, sql_state
+from ._effects import Claimant, Ending
+from ._errors import NemconError, database_failure, is_cancellation, sql_state
 from ._guard import send_guarded
 from ._part import LocalTransaction
 from ._route import READ_ONLY, SAVEPOINT
@@ -39,6 +40,7 @@ class Loan:
         self.read_only = False
         self.share = self._session.take_share()
         self._local = LocalTransaction()
+        self.claimant: Claimant | None = None
         # After the scope has closed, each local transaction has a connection of its own.
         self._late: Borrowed | None = None
 
@@ -52,6 +54,17 @@ class Loan:
         """The real connection, for cursors and attributes."""
         return (self._late or self._database).connection
 
+    def note_use(self) -> None:
+        """From its begin, a local transaction claims the request's messages and hooks."""
+        if self._local.is_explicit or not self.autocommit:
+            self.claimant = self.claimant or self.scope.effects.begin()
+            self.claimant.note_use()
+        elif not self._has_turn():
+            self._end_claims("closed")
+
+    def note_closing(self) -> None:
+        self._local.is_closing = True
+
     def execute(self, statement: Statement) -> None:
         facts = statement.facts
         here = current_scope()
@@ -63,6 +76,7 @@ class Loan:
             self.end(commits=facts.control == "commit")
         elif facts.control is not None:
             self._set_modes(facts)
+            self.note_use()
         elif self.autocommit and not self._local.is_explicit:
             try:
                 self._send(statement)
@@ -71,7 +85,11 @@ class Loan:
                 raise
             self.end(commits=True)
         else:
+            self.note_use()
             self._send(statement)
+            if self.claimant is not None:
+                for verb, name in facts.savepoints:
+                    self.claimant.note_savepoint(verb, name)
 
     def _set_modes(self, facts: Facts) -> None:
         self._local.is_explicit |= facts.control == "begin"
@@ -134,6 +152,9 @@ class Loan:
             # An error of the driver, such as a parameter that it can't convert, leaves the transaction intact.
             with self._vital():
                 self._local.has_failed = bool(sql_state(error)) and not self._route.is_usable()
+            if self.claimant is not None:
+                # A failed transaction that is left open is rolled back without its `end`.
+                self.claimant.has_changes |= self._local.has_failed
             raise
         finally:
             self._part.progress_at = time.monotonic()
@@ -215,6 +236,7 @@ class Loan:
     def _on_error(self, error: BaseException) -> None:
         """Fails the scope for errors that the application can't handle as it would without a ticket."""
         state = sql_state(error)
+        self.scope.has_met_lock |= state in ("55P03", "40P01") or is_cancellation(error)
         if not isinstance(error, Exception) or state in ("40001", "40P01"):
             self.scope.fail(database_failure("A statement", error))
         elif state in ("25001", "2D000"):
@@ -230,9 +252,32 @@ class Loan:
                     if self._has_turn():
                         self._part.holder = None
                         self._part.progress_at = time.monotonic()
-                        self._end_turn(commits)
+                        # The request may end as soon as the turn is free, and has to know this ending by then.
+                        with self._ending_claims(commits):
+                            self._end_turn(commits)
         finally:
+            self._end_claims(self._ending(commits))
             self._local = LocalTransaction()
+
+    def _ending(self, commits: bool) -> Ending:
+        if self._local.has_failed:
+            return "rolled back"
+        if commits:
+            return "committed"
+        return "closed" if self._local.is_closing else "rolled back"
+
+    def _end_claims(self, ending: Ending) -> None:
+        if self.claimant is not None:
+            self.claimant.end(ending)
+            self.claimant = None
+
+    @contextmanager
+    def _ending_claims(self, commits: bool) -> Iterator[None]:
+        try:
+            yield
+            self._end_claims(self._ending(commits))
+        finally:
+            self._end_claims("rolled back")
 
     def _end_turn(self, commits: bool) -> None:
         if not self.scope.is_open or self.scope.failure is not None:
@@ -241,6 +286,8 @@ class Loan:
             return
         if not commits or self._local.has_failed:
             with self._vital():
+                if self.claimant is not None and self.claimant.effects and self._ending(commits) == "closed":
+                    self.claimant.has_changes = self._route.savepoint_has_written()
                 self._part.roll_back(self._local)
             return
         # The check fires nemcon's own trigger too, which writes.

@@ -30,6 +30,8 @@ class LocalTransaction:
     # Whether its savepoint holds something other than rows, such as a lock or a setting.
     is_pinned: bool = False
     has_failed: bool = False
+    # Whether its rollback comes from closing its session or connection.
+    is_closing: bool = False
     may_have_written: bool = False
     changes_settings: bool = False
     # The values from before SET LOCAL, and the uncommitted ones of SET.

@@ -7,12 +7,15 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
+from ._client import Branch
 from ._context import JoinedRequest, Outcome, outside, place, within
 from ._decision import Decision
+from ._effects import Effect, Effects
 from ._errors import NemconError, checked_ticket, database_failure, is_cancellation
 from ._gate.scope_place import ScopePlace
 from ._gate.waiting import is_on_event_loop
 from ._lazy import finished
+from ._outbox import Outbox
 from ._part import Part
 from ._response import has_graphql_errors, response_of
 from ._route import Route
@@ -29,9 +32,18 @@ RESPONSE_BYTES = 1 << 20
 class Scope(JoinedRequest):
     part: Part
 
-    def __init__(self, source: Source, call: str | None = None) -> None:
-        """`call` is a request's header Nemcon-Call, which may be empty. It is None for a call of `join`."""
+    def __init__(self, source: Source, call: str | None = None, own: Branch | None = None) -> None:
+        """
+        `call` is a request's header Nemcon-Call, which may be empty. It is None for a call of `join`.
+        `own` is the service's branch, if the service has begun the transaction.
+        """
         self.source = source
+        self.effects = Effects()
+        self.outbox = Outbox(self.effects, source.options.url, own)
+        self.atomic_blocks: set[object] = set()
+        self.has_lost_connection = False
+        # Whether a statement has failed in its wait for a lock.
+        self.has_met_lock = False
         self._call = call
         self._place: ScopePlace | None = None
         self.is_answered = False
@@ -107,7 +119,8 @@ class Scope(JoinedRequest):
             self._lock.release()
 
     def _new_place(self, ticket: str | None) -> ScopePlace:
-        self.transaction_id = checked_ticket(ticket).partition("~")[0]
+        self.outbox.ticket = checked_ticket(ticket)
+        self.transaction_id = self.outbox.ticket.partition("~")[0]
         self._place = ScopePlace(self.source, self.transaction_id, self._call)
         self.progress = self._place.progress
         return self._place
@@ -169,7 +182,12 @@ class Scope(JoinedRequest):
         self._note_deadline()
         try:
             if prepares and self.failure is None and not self.is_rollback_only:
-                if self.part.free_turn():
+                if self.atomic_blocks:
+                    if not is_overdue:
+                        return False
+                    self.refuse("The request has ended while its service.atomic was running. Wait for that work.")
+                elif self.part.free_turn():
+                    self._deliver_effects()
                     route.prepare(self.may_have_invited)
                     prepared = route.number
                 elif is_overdue:
@@ -180,13 +198,28 @@ class Scope(JoinedRequest):
             self.fail(database_failure("Ending the request", error))
         if prepared is None:
             route.session.abandon()
+        self.outbox.seal()
         self._decision.close(prepared)
         self.is_open = False
-        route.database.release()
+        self.has_lost_connection = not route.database.release()
+        if prepared is None and self.outbox.has_work:
+            self.source.run_blocking(self.outbox.abandon)
         return True
 
-    def after_commit(self, hook: Callable[[], object]) -> None:
-        self._decision.after_commit(hook)
+    def _deliver_effects(self) -> None:
+        self.outbox.seal()
+        self.effects.settle()
+        if self.outbox.has_work:
+            self.source.run_blocking(self.outbox.deliver)
+
+    def add_hook(self, outcome: Outcome, hook: Callable[[], object], follows_rollbacks: bool = True) -> None:
+        effect = self.effects.add() if follows_rollbacks and self.is_open else Effect([])
+
+        def run(decided: Outcome) -> None:
+            if outcome == ("aborted" if effect.is_rolled_back else decided):
+                hook()
+
+        self._decision.add_hook(run)
 
     def after_decision(self, work: Callable[[Outcome], object]) -> None:
         self.part.may_hold_outside_lock = True

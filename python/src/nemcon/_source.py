@@ -33,6 +33,8 @@ class Options:
     rollback_if: Callable[[Response], bool] | None = None
     connections: int | None = None
     waiting_threads: int | None = None
+    participant: str | None = None
+    url: str | None = None
 
     def __post_init__(self) -> None:
         for name in ("connections", "waiting_threads"):
@@ -123,6 +125,17 @@ class Source(ABC):
     def is_held_by_thread(self) -> bool:
         return False
 
+    def end_thread(self) -> None:  # noqa: B027 (only Django keeps connections by thread)
+        """Closes what the ORM keeps for a thread that the package has started."""
+
+    def run_blocking(self, work: Callable[[], None]) -> None:
+        """Runs work that waits for the coordinator, which an async source must keep off its event loop."""
+        work()
+
+    def is_in_plain_transaction(self) -> bool:
+        """Whether the running code is known to have a local transaction open that belongs to no scope."""
+        return False
+
     @abstractmethod
     def pool_settings(self) -> PoolSettings: ...
 
@@ -152,6 +165,7 @@ class Source(ABC):
                 job(wait())
             finally:
                 self.pending.discard(job)
+                self.end_thread()
 
         self.pending.add(job)
         threading.Thread(target=run, name="nemcon-after-decision", daemon=False).start()

@@ -50,6 +50,8 @@ class Facts:
     changes_schema: bool = False
     has_nowait: bool = False
     rolls_back_to_savepoint: bool = False
+    # Each SAVEPOINT, RELEASE and ROLLBACK TO, as its first word and the savepoint's name.
+    savepoints: list[tuple[str, str]] = field(default_factory=list)
     # Whether it takes a row or advisory lock, and whether it takes a lock that can precede a transaction's snapshot.
     takes_lock: bool = False
     locks_before_snapshot: bool = False
@@ -98,6 +100,8 @@ def facts_of(text: str, parameters: Any = None) -> Facts:
         found.changes_schema |= verb in ("create", "alter")
         found.has_nowait |= "nowait" in words
         found.rolls_back_to_savepoint |= verb == "rollback" and "to" in words
+        if verb in ("savepoint", "release") or (verb == "rollback" and "to" in words):
+            found.savepoints.append((verb, words[-1].strip('"')))
         _read_use(found, words)
         for code in _strings(words) if verb == "do" else []:
             _read_block(found, code)
@@ -108,6 +112,12 @@ def facts_of(text: str, parameters: Any = None) -> Facts:
     if found.control is not None and len(statements) > 1:
         found.refuse("A text that has BEGIN, COMMIT, ROLLBACK or SET TRANSACTION among other statements")
     return found
+
+
+def begins_with_write(text: str) -> bool:
+    """A look at the first word, which is cheap enough for every statement outside a scope."""
+    first = TOKEN.search(text)
+    return first is not None and first[0].lower() in WRITES
 
 
 def facts_of_functions(code: str) -> Facts:

@@ -18,18 +18,19 @@ from django.http import HttpResponse
 
 from . import _django_private as private
 from . import _middleware
-from ._context import Outcome, outside, without_ticket
+from ._context import outside, without_ticket
 from ._dbapi import StandIn
 from ._errors import NemconError, database_failure, failure_response
 from ._lazy import replayed
 from ._loan import Loan
 from ._patch import method_of
 from ._scope import Scope, current_scope
+from ._service import BlockingService
 from ._source import Borrowed, Options, PoolSettings, Source
 from ._threads import follow_threads
 from ._unjoined import check_unjoined
 
-__all__ = ["Middleware", "join", "metrics"]
+__all__ = ["Middleware", "join", "metrics", "service"]
 
 T = TypeVar("T")
 
@@ -232,6 +233,8 @@ class _AliasSource(Source):
             own.set_autocommit(False)
         except Exception as error:
             if type(error.__cause__).__name__ != "PoolTimeout":
+                # Outside a request nothing else replaces a lost connection.
+                own.close_if_unusable_or_obsolete()
                 raise
             raise NemconError("OVERLOADED", "The pool had no free connection. Raise its max_size.") from None
         # Code in `outside()` gets another connection meanwhile.
@@ -275,14 +278,12 @@ class _AliasSource(Source):
     def connect_extra(self) -> AbstractContextManager[Any]:
         return closing(private.connect_without_pool(connections[self.alias]))
 
-    def run_later(self, wait: Callable[[], Outcome], job: Callable[[Outcome], None]) -> None:
-        def run(outcome: Outcome) -> None:
-            try:
-                job(outcome)
-            finally:
-                connections.close_all()
+    def end_thread(self) -> None:
+        connections.close_all()
 
-        super().run_later(wait, run)
+    def is_in_plain_transaction(self) -> bool:
+        with outside():
+            return private.is_in_atomic_block(connections[self.alias])
 
 
 @functools.cache
@@ -304,7 +305,9 @@ def _joined_class(backend: Any) -> Any:
                     connections[self.alias].close()
 
         def on_commit(self, func: Any, robust: bool = False) -> None:
-            super().on_commit((lambda: self.scope.after_commit(func)) if callable(func) else func, robust)
+            # Django itself drops the hooks of a block that rolls back.
+            defer = functools.partial(self.scope.add_hook, "committed", func, follows_rollbacks=False)
+            super().on_commit(defer if callable(func) else func, robust)
 
     return Joined
 
@@ -339,6 +342,9 @@ def _enlisted() -> _AliasSource:
     follow_threads()
     _mute_second_finished()
     return source
+
+
+service = BlockingService(_enlisted)
 
 
 def _check(execute: Any, sql: Any, parameters: Any, many: bool, context: Any) -> Any:

@@ -8,23 +8,29 @@ import math
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, closing, contextmanager, suppress
-from contextvars import copy_context
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from sqlalchemy import Engine, NullPool, QueuePool, SingletonThreadPool, StaticPool, event, exc
 
 from . import _middleware
 from . import _sqlalchemy_private as private
-from ._context import Outcome, after_decision, set_rollback_only, transaction_id, within, without_ticket
+from ._bridge import Bridge, in_own_thread
+from ._client import Transaction
+from ._consume.consumer import ConsumeOptions, Consumer, Stop
+from ._context import Outcome, within, without_ticket
 from ._dbapi import Cursor, StandIn
 from ._errors import NemconError
 from ._lazy import evaluated_async
 from ._loan import Loan
+from ._messages import Message
 from ._middleware import WsgiApp
+from ._own_transaction import ScopedWork, participant_of, transact_own
 from ._patch import method_of
 from ._response import Response
 from ._scope import Scope, current_scope
+from ._service import BlockingService, all_or_nothing, await_ended_request, scope_to_join
 from ._source import Borrowed, Isolation, Options, PoolSettings, Source
+from ._sqlalchemy_transactions import follow_transactions, is_in_plain_transaction, note_plain_statement
 from ._threads import follow_threads
 from ._unjoined import check_unjoined
 
@@ -51,10 +57,22 @@ def enlist(
     rollback_if: Callable[[Response], bool] | None = None,
     connections: int | None = None,
     waiting_threads: int | None = None,
+    participant: str | None = None,
+    url: str | None = None,
 ) -> Service:
     """Lets requests with a ticket run all their statements on this engine in their caller's transaction."""
     options = Options(
-        required, strict, isolation, independent_calls, wait_s, guard, rollback_if, connections, waiting_threads
+        required,
+        strict,
+        isolation,
+        independent_calls,
+        wait_s,
+        guard,
+        rollback_if,
+        connections,
+        waiting_threads,
+        participant,
+        url,
     )
     engine = engine if isinstance(engine, Engine) else engine.sync_engine
     private.check(engine)
@@ -62,17 +80,14 @@ def enlist(
     if source.options != options:
         raise NemconError("INVALID_REQUEST", "This engine is already enlisted with other options.")
     follow_threads()
+    follow_transactions()
     _watch_all_engines()
     return Service(source)
 
 
-class Service:
-    after_decision = staticmethod(after_decision)
-    set_rollback_only = staticmethod(set_rollback_only)
-    transaction_id = staticmethod(transaction_id)
-
+class Service(BlockingService):
     def __init__(self, source: Source) -> None:
-        self._source = source
+        super().__init__(lambda: source)
         # Wraps an ASGI application. Starlette and FastAPI take it in `add_middleware`.
         self.asgi = _middleware.asgi_class(source, _entered)
 
@@ -97,15 +112,59 @@ class Service:
         if _middleware.is_plain(self._source, ticket):
             with without_ticket():
                 return await work()
-        scope = Scope(self._source)
-        with scope.reporting():
-            async with _entered(scope, ticket, lambda: True):
-                value: T = await evaluated_async(await work())
-                return value
+        return await _run_in(Scope(self._source), ticket, work)
 
-    def _require_sync(self, other: str) -> None:
-        if self._source.is_async:
-            raise NemconError("INVALID_REQUEST", f"An async engine needs {other}.")
+    async def transact_async(
+        self, work: Callable[[Transaction], Awaitable[T]], *, key: str | None = None, timeout_s: float = 30.0
+    ) -> T:
+        self._refuse_local_transaction()
+        if scope := current_scope():
+            await (private.in_greenlet if scope.source.is_async else in_own_thread)(await_ended_request)
+        bridge = Bridge()
+        return await bridge.run(lambda: transact_own(self._source, _scoped(bridge, work), timeout_s, key))
+
+    async def atomic_async(self, work: Callable[[], Awaitable[T]], *, timeout_s: float = 30.0) -> T:
+        scope = scope_to_join()
+        if scope is None:
+            return await self.transact_async(lambda _: work(), timeout_s=timeout_s)
+        with all_or_nothing(scope):
+            value: T = await evaluated_async(await work())
+            return value
+
+    async def consume_async(
+        self,
+        topic: str,
+        handler: Callable[[list[Message], Transaction], Awaitable[object]],
+        *,
+        name: str,
+        at: str | None = None,
+        lanes: int | None = None,
+        at_once: int = ConsumeOptions.at_once,
+        most: int = ConsumeOptions.most,
+        attempts: int = ConsumeOptions.attempts,
+        timeout_s: float = ConsumeOptions.timeout_s,
+        stop: Stop | None = None,
+    ) -> None:
+        """As `consume`, with each batch in a task. A cancellation aborts the batches that are under way."""
+        bridge = Bridge()
+
+        def handling(read: Callable[[], list[Message]]) -> ScopedWork[object]:
+            return _scoped(bridge, lambda tx: asyncio.wait_for(handler(read(), tx), timeout_s))
+
+        at = at or participant_of(self._source)
+        options = ConsumeOptions(topic, name, at, lanes, at_once, most, attempts, timeout_s)
+        await bridge.run(Consumer(self._source, options, handling, [stop, bridge.cancelled]).run)
+
+
+def _scoped(bridge: Bridge, work: Callable[[Transaction], Awaitable[T]]) -> ScopedWork[T]:
+    return lambda scope, ticket, tx: bridge.on_loop(lambda: _run_in(scope, ticket, lambda: work(tx)))
+
+
+async def _run_in(scope: Scope, ticket: str | None, work: Callable[[], Awaitable[T]]) -> T:
+    with scope.reporting():
+        async with _entered(scope, ticket, lambda: True):
+            value: T = await evaluated_async(await work())
+            return value
 
 
 @asynccontextmanager
@@ -159,6 +218,8 @@ def _watch_all_engines() -> None:
             check_unjoined(
                 _source_of(dialect), statement, None, rest[-1].root_connection.connection if is_postgres else None
             )
+            if _source_of(dialect) is not None:
+                note_plain_statement(rest[-1].root_connection, statement)
 
     for name in ("do_execute", "do_executemany", "do_execute_no_params"):
         event.listen(Engine, name, check)
@@ -178,6 +239,7 @@ class _EngineSource(Source):
         event.listen(self._stand_ins, "checkout", lambda *given: private.listeners(engine.pool, "checkout")(*given))
         event.listen(self._stand_ins, "checkin", self._on_checkin)
         event.listen(self._stand_ins, "connect", self._on_connect)
+        event.listen(self._stand_ins, "reset", lambda stand_in, record, state: stand_in.loan.note_closing())
         self._wrap_pool()
         event.listen(engine, "engine_disposed", lambda _: self._wrap_pool())
         if dialect.name == "postgresql":
@@ -282,6 +344,15 @@ class _EngineSource(Source):
         finally:
             pool.dispose()
 
+    def is_in_plain_transaction(self) -> bool:
+        return is_in_plain_transaction(self._engine.dialect)
+
+    def run_blocking(self, work: Callable[[], None]) -> None:
+        if self.is_async:
+            private.block_on(in_own_thread(work))
+        else:
+            work()
+
     def sleep(self, seconds: float) -> None:
         if self.is_async:
             private.block_on(asyncio.sleep(seconds))
@@ -290,12 +361,9 @@ class _EngineSource(Source):
 
     def run_later(self, wait: Callable[[], Outcome], job: Callable[[Outcome], None]) -> None:
         async def run() -> None:
-            # The threads of a shared executor may all be waiting for a lock that this job releases.
-            thread = ThreadPoolExecutor(1, "nemcon-after-decision")
             try:
-                await asyncio.wrap_future(thread.submit(copy_context().run, job, await private.in_greenlet(wait)))
+                await in_own_thread(functools.partial(job, await private.in_greenlet(wait)))
             finally:
-                thread.shutdown(wait=False)
                 self.pending.discard(job)
 
         if self.is_async:

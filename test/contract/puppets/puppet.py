@@ -6,10 +6,31 @@ import socket
 import sys
 import threading
 
+import psycopg
 from werkzeug.serving import make_server
+
+import nemcon
 
 DATABASE_URL = sys.argv[1]
 OPTIONS = {re.sub("([A-Z])", r"_\1", name).lower(): value for name, value in json.loads(sys.argv[2]).items()}
+
+
+def run_plainly(sql):
+    with psycopg.connect(DATABASE_URL, autocommit=True) as connection:
+        connection.execute(sql)
+
+
+def run_pseudo_statement(text):
+    """Returns False if the text is SQL."""
+    match = re.fullmatch("(SEND|AFTER COMMIT|ON ABORT) (.*)", text)
+    if match is None:
+        return False
+    if match[1] == "SEND":
+        nemcon.send("events", int(match[2]))
+    else:
+        register = nemcon.on_abort if match[1] == "ON ABORT" else nemcon.after_commit
+        register(lambda: run_plainly(match[2]))
+    return True
 
 
 def obey(port, connect):

@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 from django import db, http, urls
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
-from puppet import DATABASE_URL, OPTIONS, obey, serve
+from puppet import DATABASE_URL, OPTIONS, obey, run_pseudo_statement, serve
 
 
 class Connection:
@@ -21,6 +21,8 @@ class Connection:
         return self.thread.submit(self.execute, sql).result()
 
     def execute(self, sql):
+        if run_pseudo_statement(sql):
+            return [], 0
         if sql.startswith("BEGIN"):
             self.atomic.enter_context(db.transaction.atomic())
             if sql != "BEGIN":

@@ -2,7 +2,7 @@
 
 import flask
 import sqlalchemy
-from puppet import DATABASE_URL, OPTIONS, obey, serve
+from puppet import DATABASE_URL, OPTIONS, obey, run_pseudo_statement, serve
 
 from nemcon.sqlalchemy import enlist
 
@@ -14,6 +14,8 @@ class Connection:
         self.db = engine.connect()
 
     def run(self, sql):
+        if run_pseudo_statement(sql):
+            return [], 0
         if sql.startswith("BEGIN"):
             level = sql.partition("ISOLATION LEVEL ")[2] or self.db.default_isolation_level
             self.db.execution_options(isolation_level=level, postgresql_readonly=sql.endswith("READ ONLY")).begin()

@@ -45,11 +45,12 @@ def _code_of(work: object) -> object:
 
 
 class Admission:
-    def __init__(self, work: object, timeout_s: float) -> None:
+    def __init__(self, work: object, timeout_s: float, pool: GatedPool | None = None) -> None:
+        """`pool` is given if the work is known to begin with a join there."""
         self.deadline = time.monotonic() + timeout_s
         # Whether a callee has refused a call as OVERLOADED.
         self.has_met_overload = False
-        self._last_run = _last_run_of(_code_of(work))
+        self._last_run = _last_run_of(_code_of(work)) if pool is None else _LastRun(pool, joins_at_once=True)
         only_pool = next(iter(enlisted_pools), None) if len(enlisted_pools) == 1 else None
         self._pool = self._last_run.pool or only_pool
         self._applicant = Applicant("begin", 0, timeout_s)

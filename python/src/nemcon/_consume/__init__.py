@@ -1,0 +1,1 @@
+"""Handles the messages of a topic, by the rules of docs/use/messaging.md."""

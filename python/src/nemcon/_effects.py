@@ -1,0 +1,115 @@
+"""
+Decides whether a message or a hook has been rolled back with a local transaction.
+
+`send` is not told its session. So each open local transaction of the request claims the effect, and the request's end
+settles the claims. Those of transactions that the sender's own thread or task has used come first.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from dataclasses import dataclass, field
+from typing import Literal
+
+from ._errors import NemconError
+from ._gate.waiting import is_on_event_loop
+
+Ending = Literal["committed", "rolled back", "closed"]
+
+UNCLEAR = (
+    "A local transaction has rolled back, and it is unclear whether a message or a hook belongs to it. "
+    "Call send, after_commit and on_abort in the thread or task of their transaction, with no other one open there."
+)
+
+
+def _thread_or_task() -> object:
+    return (asyncio.current_task() if is_on_event_loop() else None) or threading.current_thread()
+
+
+@dataclass(eq=False)
+class Effect:
+    claimants: list[Claimant]
+    author: object = field(default_factory=_thread_or_task)
+    is_rolled_back: bool = False
+
+
+class Claimant:
+    """A local transaction, as a connection or an ORM's session sees it. A session's begins before it has sent SQL."""
+
+    def __init__(self) -> None:
+        self.users = {_thread_or_task()}
+        self.effects: list[Effect] = []
+        self.ending: Ending | None = None
+        self.has_changes = False
+        # A session's transaction is that of its connection. It is None if no rollback there undoes joined work.
+        self.transaction: Claimant | None = self
+        self._savepoints: list[tuple[str, int]] = []
+        self._undone: set[Effect] = set()
+
+    def note_use(self) -> None:
+        self.users.add(_thread_or_task())
+
+    def note_savepoint(self, verb: str, name: str) -> None:
+        """Follows SAVEPOINT, RELEASE and ROLLBACK TO. A repeated name means its latest savepoint."""
+        if verb == "savepoint":
+            self._savepoints.append((name, len(self.effects)))
+            return
+        at = max((at for at, (each, _) in enumerate(self._savepoints) if each == name), default=None)
+        if at is None:
+            return
+        if verb == "rollback":
+            self._undone.update(self.effects[self._savepoints[at][1] :])
+            at += 1
+        del self._savepoints[at:]
+
+    def end(self, ending: Ending) -> None:
+        self.ending = self.ending or ending
+
+    def has_undone(self, effect: Effect) -> bool:
+        """SQLAlchemy begins a transaction for every read, so closing one that has changed nothing is no rollback."""
+        has_lost_changes = self.has_changes and self.ending != "committed"
+        return effect in self._undone or self.ending == "rolled back" or has_lost_changes
+
+
+class Effects:
+    def __init__(self) -> None:
+        self._open: list[Claimant] = []
+        self._effects: list[Effect] = []
+        self._lock = threading.RLock()
+
+    def begin(self) -> Claimant:
+        claimant = Claimant()
+        with self._lock:
+            self._open = [*self._still_open(), claimant]
+        return claimant
+
+    def _still_open(self) -> list[Claimant]:
+        return [each for each in self._open if each.ending is None]
+
+    def add(self) -> Effect:
+        with self._lock:
+            effect = Effect(self._still_open())
+            for claimant in effect.claimants:
+                claimant.effects.append(effect)
+            self._effects.append(effect)
+        return effect
+
+    def settle(self) -> None:
+        """Marks the effects that are rolled back, and raises if that is unclear for one."""
+        with self._lock:
+            for effect in self._effects:
+                effect.is_rolled_back = _is_rolled_back(effect)
+
+
+def _is_rolled_back(effect: Effect) -> bool:
+    claimants = [each for each in effect.claimants if each.transaction is not None]
+    undone = {each.transaction for each in claimants if each.has_undone(effect)}
+    if not undone:
+        return False
+    committed = {each.transaction for each in claimants if each.ending == "committed"}
+    used = {each.transaction for each in claimants if effect.author in each.users}
+    answers = {each in undone for each in used & (undone | committed)}
+    if len(answers) != 1:
+        raise NemconError("INVALID_REQUEST", UNCLEAR)
+    return answers.pop()

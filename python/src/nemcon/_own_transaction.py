@@ -1,0 +1,65 @@
+"""A transaction that an enlisted service begins itself. Its work runs in a scope, as a request with a ticket does."""
+
+import os
+from collections.abc import Callable
+from typing import TypeVar
+
+from ._client import Transaction, _Api, run_transaction
+from ._errors import NemconError, TransactionAborted
+from ._gate.admission import Admission
+from ._lazy import evaluated, finished
+from ._scope import Scope
+from ._source import Source
+
+T = TypeVar("T")
+# Enters the scope with the ticket, and runs the application's work there.
+ScopedWork = Callable[[Scope, str, Transaction], T]
+
+
+def participant_of(source: Source) -> str:
+    participant = source.options.participant or os.environ.get("NEMCON_PARTICIPANT")
+    if not participant:
+        raise NemconError("INVALID_REQUEST", "Without a sidecar, the option participant must name this database's.")
+    return participant
+
+
+def scoped(work: Callable[[Transaction], T]) -> ScopedWork[T]:
+    def run(scope: Scope, ticket: str, transaction: Transaction) -> T:
+        with scope.reporting(), scope.entered(ticket):
+            value: T = evaluated(finished(work(transaction)))
+            return value
+
+    return run
+
+
+def transact_own(
+    source: Source,
+    work: ScopedWork[T],
+    timeout_s: float,
+    key: str | None = None,
+    before_join: Callable[[Transaction], object] | None = None,
+) -> T:
+    participant = participant_of(source)
+
+    def run(transaction: Transaction) -> T:
+        if before_join is not None:
+            before_join(transaction)
+        branch = transaction.on(participant)
+        ticket = branch._new_ticket()
+        scope = Scope(source, own=branch)
+        try:
+            return work(scope, ticket, transaction)
+        except Exception as error:
+            if transaction._ending is not None:
+                raise
+            # The error may only be the sign of an abort, such as a lock wait that the participant has cancelled.
+            ending = branch._report_failed_call(ticket, error)
+            if ending.reason == "NOT_JOINED" and scope.has_lost_connection:
+                ending = TransactionAborted("BRANCH_LOST", "The service has lost its database connection.", True)
+            transaction._ending = ending
+            if ending.reason == "NOT_JOINED":
+                raise
+            raise ending from error
+
+    admission = Admission(run, timeout_s, source)
+    return run_transaction(_Api(source.options.url, timeout_s), admission, run, key, participant)

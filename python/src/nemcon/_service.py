@@ -1,0 +1,115 @@
+"""The blocking calls that an enlisted service has with every ORM."""
+
+import inspect
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import TypeVar
+
+from ._client import Transaction
+from ._consume.consumer import ConsumeOptions, Consumer, Stop
+from ._context import ClientAttempt, after_commit, after_decision, on_abort, place, set_rollback_only, transaction_id
+from ._errors import NemconError
+from ._lazy import evaluated, finished
+from ._messages import Message, send
+from ._own_transaction import participant_of, scoped, transact_own
+from ._scope import Scope, current_scope
+from ._source import Source
+
+T = TypeVar("T")
+
+
+class BlockingService:
+    after_commit = staticmethod(after_commit)
+    after_decision = staticmethod(after_decision)
+    on_abort = staticmethod(on_abort)
+    send = staticmethod(send)
+    set_rollback_only = staticmethod(set_rollback_only)
+    transaction_id = staticmethod(transaction_id)
+
+    def __init__(self, source: Callable[[], Source]) -> None:
+        """Django's source can't be made before its settings are loaded."""
+        self._get_source = source
+
+    @property
+    def _source(self) -> Source:
+        return self._get_source()
+
+    def transact(self, work: Callable[[Transaction], T], *, key: str | None = None, timeout_s: float = 30.0) -> T:
+        """As `nemcon.transact`, with the ORM's statements in the transaction, and the key at the own participant."""
+        self._require_sync("transact_async")
+        self._refuse_local_transaction()
+        await_ended_request()
+        return transact_own(self._source, scoped(work), timeout_s, key)
+
+    def atomic(self, work: Callable[[], T], *, timeout_s: float = 30.0) -> T:
+        """Runs `work` in the running transaction, or else in a new one, where it may run again after a conflict."""
+        self._require_sync("atomic_async")
+        scope = scope_to_join()
+        if scope is None:
+            return self.transact(lambda _: work(), timeout_s=timeout_s)
+        with all_or_nothing(scope):
+            value: T = evaluated(finished(work()))
+            return value
+
+    def consume(
+        self,
+        topic: str,
+        handler: Callable[[list[Message], Transaction], object],
+        *,
+        name: str,
+        at: str | None = None,
+        lanes: int | None = None,
+        at_once: int = ConsumeOptions.at_once,
+        most: int = ConsumeOptions.most,
+        attempts: int = ConsumeOptions.attempts,
+        timeout_s: float = ConsumeOptions.timeout_s,
+        stop: Stop | None = None,
+    ) -> None:
+        """Handles batches in threads until `stop` is set. Their writes and messages commit with the position."""
+        self._require_sync("consume_async")
+        if inspect.iscoroutinefunction(handler) or not callable(handler):
+            raise TypeError("consume takes a plain function, which it calls in a thread.")
+        at = at or participant_of(self._source)
+        options = ConsumeOptions(topic, name, at, lanes, at_once, most, attempts, timeout_s)
+        consumer = Consumer(self._source, options, lambda read: scoped(lambda tx: handler(read(), tx)), [stop])
+        consumer.run()
+
+    def _require_sync(self, other: str) -> None:
+        if self._source.is_async:
+            raise NemconError("INVALID_REQUEST", f"An async engine needs {other}.")
+
+    def _refuse_local_transaction(self) -> None:
+        if self._source.is_in_plain_transaction():
+            raise NemconError(
+                "INVALID_REQUEST",
+                "A local transaction is open, and would commit apart from the one that begins here. "
+                "Put service.atomic or service.transact around the local transaction.",
+            )
+
+
+def scope_to_join() -> Scope | None:
+    here = place.get()
+    if isinstance(here, ClientAttempt) and not here.is_over:
+        raise NemconError("INVALID_REQUEST", "atomic can't join nemcon.transact. Use service.transact.")
+    return here if isinstance(here, Scope) and here.is_open else None
+
+
+def await_ended_request() -> None:
+    """Work that outlives its request may begin a transaction only if that request has committed."""
+    scope = current_scope()
+    if scope is not None and not scope.is_open:
+        scope.await_commit()
+
+
+@contextmanager
+def all_or_nothing(scope: Scope) -> Iterator[None]:
+    """A block can't be undone alone, so its error rolls the request back. The request waits for the block's end."""
+    block = object()
+    scope.atomic_blocks.add(block)
+    try:
+        yield
+    except BaseException:
+        scope.is_rollback_only = True
+        raise
+    finally:
+        scope.atomic_blocks.remove(block)

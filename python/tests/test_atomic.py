@@ -1,0 +1,140 @@
+"""Transactions that an enlisted service begins itself."""
+
+import asyncio
+import threading
+import uuid
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+import pytest
+from sqlalchemy import NullPool, text
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.orm import Session
+from stacks import NEVER_S, Alchemy, Regret, Stack, sell, sold, url_for
+from topics import Topic
+
+import nemcon
+from nemcon.sqlalchemy import enlist
+
+CONFLICT = "DO $$ BEGIN RAISE serialization_failure; END $$"
+DISCONNECT = "SELECT pg_terminate_backend(pg_backend_pid())"
+
+
+def test_one_handler_serves_requests_with_and_without_a_ticket(stack: Stack, topic: Topic) -> None:
+    def work() -> str:
+        stack.auto(sell("a"))
+        stack.atomic(lambda: topic.send("a"))
+        return "sold"
+
+    stack.keeps_meaning(lambda: stack.atomic(work), ["a"])
+    assert topic.news() == ["a", "a"]
+
+
+def test_an_error_is_raised_again_and_leaves_nothing(stack: Stack, topic: Topic) -> None:
+    def work() -> None:
+        stack.auto(sell("a"))
+        topic.send("a")
+        raise Regret
+
+    def handler() -> None:
+        with suppress(Regret):
+            stack.atomic(work)
+
+    assert (stack.call(handler)[0], stack.order(handler)[0], topic.news(), sold()) == (200, 200, [], [])
+
+
+def test_work_runs_again_after_a_conflict_and_a_lost_connection(stack: Stack, topic: Topic) -> None:
+    statements = [CONFLICT, DISCONNECT, sell("a")]
+
+    def work() -> None:
+        topic.send(len(statements))
+        stack.auto(statements.pop(0))
+
+    assert (stack.call(lambda: stack.atomic(work))[0], topic.news(), sold()) == (200, [1], ["a"])
+
+
+def test_nothing_begins_within_a_plain_local_transaction(stack: Stack) -> None:
+    def handler() -> None:
+        with stack.transaction() as run:
+            run(sell("a"))
+            with pytest.raises(nemcon.NemconError, match="A local transaction is open"):
+                stack.atomic(lambda: None)
+        stack.atomic(lambda: stack.auto(sell("b")))
+
+    assert (stack.call(handler)[0], sold()) == (200, ["a", "b"])
+
+
+def test_a_session_that_has_only_read_is_no_obstacle(sync_api: Alchemy) -> None:
+    with Session(sync_api.engine) as session:
+        with session.begin(), pytest.raises(nemcon.NemconError, match="A local transaction is open"):
+            sync_api.atomic(lambda: 7)
+        session.execute(text("SELECT 1"))
+        assert sync_api.atomic(lambda: 7) == 7
+
+
+def test_atomic_does_not_commit_apart_from_the_transaction_around_it(sync_api: Alchemy) -> None:
+    def sale() -> None:
+        sync_api.atomic(lambda: sync_api.auto(sell("a")))
+
+    with pytest.raises(nemcon.NemconError, match=r"Use service\.transact"):
+        nemcon.transact(lambda _: sale())
+    late = []
+    for commits in (False, True):
+        sync_api.order(lambda: late.append(nemcon.bind(sale)), commits=commits)
+    with pytest.raises(nemcon.NemconError, match="NOT_ACTIVE"):
+        late[0]()
+    late[1]()
+    assert sold() == ["a"]
+
+
+def test_a_request_does_not_prepare_half_of_an_atomic(sync_api: Alchemy) -> None:
+    begun = threading.Event()
+    answered = threading.Event()
+
+    def work() -> None:
+        begun.set()
+        answered.wait()
+
+    def handler() -> None:
+        sync_api.start(lambda: sync_api.atomic(work))
+        begun.wait()
+
+    sync_api.configure(wait_s=0.01)
+    sync_api.aborts(handler, "atomic was running")
+    answered.set()
+
+
+def test_a_key_lives_at_the_services_own_participant(sync_api: Alchemy, topic: Topic) -> None:
+    def work(id: str, tx: nemcon.Transaction) -> str:
+        sync_api.auto(sell(id))
+        tx.on("stock").send(topic.name, id)
+        with suppress(Regret), sync_api.transaction():
+            tx.on("stock").send(topic.name, "rolled back")
+            raise Regret
+        return id
+
+    key = str(uuid.uuid4())
+    nemcon.transact(lambda _: "of another service", key=key, key_at="orders")
+    values = [sync_api.service.transact(partial(work, id), key=key) for id in "ab"]
+    assert (values, topic.news(), sold()) == (["a", "a"], ["a"], ["a"])
+
+
+def test_a_cancellation_with_asyncpg_aborts(topic: Topic) -> None:
+    engine = create_async_engine(url_for("asyncpg"), poolclass=NullPool)
+    service = enlist(engine, participant="stock")
+
+    async def main() -> Any:
+        async def work() -> None:
+            async with AsyncSession(engine) as session, session.begin():
+                await session.execute(text(sell("a")))
+                topic.send("a")
+            task.cancel()
+            await asyncio.sleep(NEVER_S)
+
+        task = asyncio.create_task(service.atomic_async(work, timeout_s=NEVER_S))
+        await task
+
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(main())
+    assert (topic.news(), sold()) == ([], [])

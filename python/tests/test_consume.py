@@ -1,0 +1,176 @@
+"""A consumer's writes commit with its position."""
+
+import asyncio
+import os
+import queue
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from functools import partial
+from typing import Any
+from urllib.request import Request
+
+import pytest
+from conftest import started
+from sqlalchemy import NullPool, text
+from sqlalchemy.ext.asyncio import create_async_engine
+from stacks import NEVER_S, Alchemy, Regret, Stack, sell, serve_wsgi, sold, url_for, urlopen
+from topics import Topic
+
+import nemcon
+from nemcon import Message
+from nemcon.sqlalchemy import enlist
+
+Check = Callable[[list[Message], nemcon.Transaction], object]
+
+
+@contextmanager
+def selling(stack: Stack, topic: Topic, check: Check, workers: int = 1, **options: Any) -> Iterator[Callable[[], Any]]:
+    """Runs a consumer that sells each body. Gives a function that waits for the bodies of the next committed batch."""
+    committed: queue.Queue[Any] = queue.Queue()
+    stop = threading.Event()
+
+    def handler(messages: list[Message], tx: nemcon.Transaction) -> None:
+        for message in messages:
+            stack.auto(sell(message.body))
+        nemcon.after_commit(partial(committed.put, [each.body for each in messages]))
+        check(messages, tx)
+
+    consume = partial(stack.service.consume, topic.name, handler, name="seller", at=topic.at, stop=stop, **options)
+    with ThreadPoolExecutor(workers) as threads:
+        running = [threads.submit(consume) for _ in range(workers)]
+        running[0].add_done_callback(committed.put)
+        try:
+            yield partial(committed.get, timeout=NEVER_S)
+        finally:
+            stop.set()
+            for each in running:
+                each.result()
+
+
+@pytest.mark.parametrize("name", ["psycopg", "wsgi"])
+def test_a_failing_message_is_parked_and_the_others_have_one_effect(name: str, topic: Topic) -> None:
+    stack = started(name)
+    stack.configure()
+    source = Topic("orders")
+    source.publish(*"abcd")
+    runs = []
+
+    def check(messages: list[Message], _: object) -> None:
+        runs.append("".join(each.body for each in messages))
+        topic.send(runs[-1])
+        if "b" in runs[-1] and not messages[0].was_parked:
+            raise Regret
+
+    with selling(stack, source, check, attempts=2) as next_batch:
+        assert sorted([next_batch(), next_batch()]) == [["a"], ["c", "d"]]
+        again = {"parked": {"topic": source.name, "consumer": "seller", "position": 2, "state": "again"}}
+        nemcon.transact(lambda tx: tx.on("orders")._run(again))
+        assert next_batch() == ["b"]
+    assert (runs, topic.news(), sold()) == (["abcd", "a", "b", "b", "cd", "b"], ["a", "cd", "b"], [*"abcd"])
+
+
+def test_an_outage_is_no_attempt(sync_api: Alchemy, topic: Topic, monkeypatch: pytest.MonkeyPatch) -> None:
+    losses = {"GET": 1, "begin": 1, "stock": 1, "commit": 1, "connect": 2}
+    borrow = sync_api.source.borrow
+
+    def is_lost(what: str) -> bool:
+        losses[what] = losses.get(what, 0) - 1
+        return losses[what] >= 0
+
+    def proxy(request: dict[str, Any], start: Any) -> list[bytes]:
+        body = request["wsgi.input"].read(int(request.get("CONTENT_LENGTH", 0))) or None
+        url = os.environ["NEMCON_URL"] + request["RAW_URI"]
+        answer = urlopen(Request(url, body, {"Content-Type": "application/json"})).read()
+        start("200 OK", [])
+        return [b"" if is_lost(url.rpartition("/")[2] if body else "GET") else answer]
+
+    def connect() -> Any:
+        if is_lost("connect"):
+            raise ConnectionRefusedError
+        return borrow()
+
+    def cancel(tx: nemcon.Transaction) -> None:
+        tx._report(f"{tx.id}/abort", {})
+
+    faults: list[Any] = [cancel, cancel, lambda _: sync_api.auto("SELECT pg_terminate_backend(pg_backend_pid())")]
+    faults.append(lambda _: sync_api.auto("DO $$ BEGIN RAISE disk_full; END $$"))
+    monkeypatch.setattr(sync_api.source, "borrow", connect)
+    sync_api.configure(url=serve_wsgi(proxy))
+    topic.publish("a", "b")
+    with selling(sync_api, topic, lambda _, tx: faults and faults.pop()(tx), attempts=1) as next_batch:
+        assert next_batch() == ["a", "b"]
+    assert (faults, sold()) == ([], ["a", "b"])
+
+
+def test_workers_that_get_the_same_batches_have_one_effect(
+    sync_api: Alchemy, topic: Topic, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr("nemcon._consume.consumer.HOLD_MS", 1)
+    topic.publish(*"abcdef")
+    with selling(sync_api, topic, lambda *_: None, workers=2, most=2) as next_batch:
+        assert sorted(next_batch() for _ in range(3)) == [[*"ab"], [*"cd"], [*"ef"]]
+    assert (sold(), "NEMCON_CONSUMER_FAILURE" in caplog.text) == ([*"abcdef"], False)
+
+
+def test_lanes_are_handled_at_once(sync_api: Alchemy, topic: Topic) -> None:
+    both = threading.Barrier(2, timeout=NEVER_S)
+    topic.publish(*"abcdef")
+    with selling(sync_api, topic, lambda *_: both.wait(), lanes=2) as next_batch:
+        assert sorted(next_batch() + next_batch()) == [*"abcdef"]
+
+
+def test_a_handler_that_uses_up_its_time_has_failed(
+    sync_api: Alchemy, topic: Topic, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    class Clock:
+        now = 0.0
+
+        def monotonic(self) -> float:
+            return self.now
+
+    def check(messages: list[Message], tx: nemcon.Transaction) -> None:
+        if messages[0].body == "a":
+            clock.now += 30
+            tx._api.deadline = 0
+
+    monkeypatch.setattr("nemcon._consume.attempt.time", clock := Clock())
+    topic.publish("a", "b")
+    with selling(sync_api, topic, check, attempts=1) as next_batch:
+        assert next_batch() == ["b"]
+    assert (sold(), "within 30 s" in caplog.text, "has parked message 1" in caplog.text) == (["b"], True, True)
+
+
+def test_a_consumer_that_can_not_work_says_so(sync_api: Alchemy) -> None:
+    for options, cause in (
+        ({"at": "nobody", "timeout_s": 0.01}, "UNKNOWN_PARTICIPANT|DEADLINE"),
+        ({"most": 0}, "most"),
+    ):
+        with pytest.raises(nemcon.NemconError, match=cause):
+            sync_api.service.consume("t", print, name="seller", **options)
+
+
+def test_a_cancelled_consumer_with_asyncpg_leaves_its_batch_to_the_next(topic: Topic) -> None:
+    engine = create_async_engine(url_for("asyncpg"), poolclass=NullPool)
+    service = enlist(engine, participant="stock")
+
+    async def main(is_cancelled: bool) -> None:
+        async def handler(messages: list[Message], _: object) -> None:
+            async with engine.begin() as connection:
+                await connection.execute(text(sell(messages[0].body)))
+            if is_cancelled:
+                task.cancel()
+                await asyncio.sleep(NEVER_S)
+            stop.set()
+
+        stop = asyncio.Event()
+        task = asyncio.create_task(service.consume_async(topic.name, handler, name="seller", attempts=1, stop=stop))
+        await task
+
+    topic.publish("a")
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(main(is_cancelled=True))
+    assert sold() == []
+    asyncio.run(main(is_cancelled=False))
+    assert sold() == ["a"]
