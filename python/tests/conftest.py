@@ -32,7 +32,7 @@ def clear_leftovers() -> None:
     sold()
 
 
-admin.execute("""CREATE TABLE IF NOT EXISTS line (
+admin.execute("""CREATE TABLE IF NOT EXISTS sale_line (
   sale text REFERENCES sale DEFERRABLE INITIALLY DEFERRED, place int UNIQUE DEFERRABLE INITIALLY IMMEDIATE)""")
 admin.execute(
     "CREATE OR REPLACE FUNCTION sell(text) RETURNS text LANGUAGE sql AS 'INSERT INTO sale VALUES ($1) RETURNING id'"

@@ -55,8 +55,8 @@ def sell(id: object) -> str:
 def sold() -> list[str]:
     """Takes the sales out, once every part has ended."""
     with admin.transaction():
-        admin.execute("LOCK sale, line")
-        admin.execute("DELETE FROM line")
+        admin.execute("LOCK sale, sale_line")
+        admin.execute("DELETE FROM sale_line")
         return sorted(id for (id,) in admin.execute("DELETE FROM sale RETURNING id"))
 
 

@@ -46,7 +46,7 @@ def test_the_guard_refuses_only_a_stale_overwrite(stack: Stack) -> None:
     def answer(read: str, write: str) -> str:
         def handler() -> None:
             stack.auto(read)
-            stack.auto("TABLE line")
+            stack.auto("TABLE sale_line")
             with suppress(Exception):
                 stack.auto(write)
 
@@ -93,7 +93,7 @@ def test_a_rolled_back_write_is_never_acted_on(stack: Stack) -> None:
             for sql in ending:
                 run(sql)
 
-    for ending in ["ROLLBACK", "ROLLBACK TO s", "SELECT 1 / 0", "INSERT INTO line VALUES ('none')"]:
+    for ending in ["ROLLBACK", "ROLLBACK TO s", "SELECT 1 / 0", "INSERT INTO sale_line VALUES ('none')"]:
         stack.aborts(partial(handler, COUNT, ending), "rolls back changes of sale")
     stack.aborts(partial(handler, "SELECT id::int FROM sale WHERE id = 'a'", "ROLLBACK"), "rolls back changes of sale")
     stack.keeps_meaning(partial(handler, "SELECT random() FROM account", "ROLLBACK"), [])
@@ -108,15 +108,15 @@ def test_a_read_after_a_lock_needs_the_snapshot_that_it_would_have_had() -> None
                 run_on(connection, sql)
 
     stale = [
-        partial(handler, "REPEATABLE READ", "LOCK line", "SELECT 1", COUNT),
+        partial(handler, "REPEATABLE READ", "LOCK sale_line", "SELECT 1", COUNT),
         partial(handler, "REPEATABLE READ", "SELECT pg_advisory_lock(5)", "TABLE sale FOR UPDATE"),
-        partial(handler, "READ COMMITTED", "TABLE line FOR UPDATE", "SELECT 1", COUNT),
-        partial(handler, "READ COMMITTED", "TABLE line FOR UPDATE", "DELETE FROM sale"),
+        partial(handler, "READ COMMITTED", "TABLE sale_line FOR UPDATE", "SELECT 1", COUNT),
+        partial(handler, "READ COMMITTED", "TABLE sale_line FOR UPDATE", "DELETE FROM sale"),
     ]
     for each in stale:
         stack.aborts(each, 'isolation="read committed"')
-    stack.keeps_meaning(partial(handler, "REPEATABLE READ", "TABLE line FOR UPDATE", COUNT), [])
-    stack.keeps_meaning(partial(handler, "READ COMMITTED", COUNT, "LOCK line", sell("a")), ["a"])
+    stack.keeps_meaning(partial(handler, "REPEATABLE READ", "TABLE sale_line FOR UPDATE", COUNT), [])
+    stack.keeps_meaning(partial(handler, "READ COMMITTED", COUNT, "LOCK sale_line", sell("a")), ["a"])
     stack.keeps_meaning(partial(handler, "READ COMMITTED", "TABLE sale FOR UPDATE", "SELECT 1", "DELETE FROM sale"), [])
     stack.configure(isolation="read committed")
     stack.keeps_meaning(stale[2], [])
@@ -145,7 +145,7 @@ def test_a_call_within_a_part_may_not_miss_its_rows(sync_api: Alchemy) -> None:
             nemcon.transact(partial(work, *statements))
         assert "a call within it" in str(aborted.value.__cause__)
     nemcon.transact(partial(work, COUNT, COUNT))
-    nemcon.transact(partial(work, sell("a"), "DELETE FROM line"))
+    nemcon.transact(partial(work, sell("a"), "DELETE FROM sale_line"))
     assert sold() == ["a"]
 
 
@@ -169,7 +169,7 @@ def test_a_replica_may_not_miss_the_rows_of_its_request(sync_api: Alchemy) -> No
         read("TABLE account")
         sync_api.auto("UPDATE sale SET level = 'mine'")
 
-    sync_api.aborts(lambda: sync_api.auto("TABLE line") or read(), "has written sale")
+    sync_api.aborts(lambda: sync_api.auto("TABLE sale_line") or read(), "has written sale")
     sync_api.keeps_meaning(unaffected, ["a"])
     with undecided_write():
         assert sync_api.order(write_back)[1].startswith("CONFLICT")
@@ -216,7 +216,7 @@ def test_a_read_beside_a_lock_or_after_an_outside_lock_needs_a_new_snapshot() ->
     def beside(sql: str) -> None:
         with stack.transaction() as run:
             run(sql)
-            stack.auto("TABLE line")
+            stack.auto("TABLE sale_line")
 
     def as_advised() -> None:
         stack.auto(COUNT)
@@ -244,7 +244,7 @@ def test_a_row_that_may_serve_as_a_lock_is_warned_of(caplog: pytest.LogCaptureFi
                 run(sell("a"))
                 run("TABLE account")
             with stack.transaction() as run:
-                run("INSERT INTO line VALUES ('a')")
+                run("INSERT INTO sale_line VALUES ('a')")
                 run(read)
 
         assert (stack.order(handler)[0], sold()) == (200, ["a"])

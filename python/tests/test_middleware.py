@@ -51,7 +51,7 @@ def test_only_a_whole_response_below_500_prepares(sync_api: Alchemy, messages: l
 def test_the_body_of_a_bare_wsgi_application_belongs_to_its_request(sync_api: Alchemy) -> None:
     def app(request: Any, start: Any) -> Iterator[bytes]:
         with suppress(Exception):
-            sync_api.auto("NOTIFY sales" if request["QUERY_STRING"] else sell("a"))
+            sync_api.auto("LISTEN sales" if request["QUERY_STRING"] else sell("a"))
         start(f"{request['PATH_INFO'][1:]} Status", [])
         yield b"own"
 
@@ -60,16 +60,16 @@ def test_the_body_of_a_bare_wsgi_application_belongs_to_its_request(sync_api: Al
     sync_api.configure(strict=True)
     stack.keeps_meaning("/200", ["a"])
     assert (stack.order("/500"), sold()) == ((500, "own"), [])
-    assert stack.order("/200?refused")[1].startswith("INVALID_REQUEST NOTIFY")
+    assert stack.order("/200?refused")[1].startswith("INVALID_REQUEST LISTEN")
 
 
 def test_the_first_cause_is_reported_and_logged(sync_api: Alchemy, caplog: pytest.LogCaptureFixture) -> None:
     def handler() -> None:
-        for sql in ["NOTIFY sales", "RESET ALL"]:
+        for sql in ["LISTEN sales", "RESET ALL"]:
             with suppress(Exception):
                 sync_api.auto(sql)
 
-    sync_api.aborts(handler, "NOTIFY")
+    sync_api.aborts(handler, "LISTEN")
     assert "NEMCON_ROLLED_BACK" in caplog.text
 
 

@@ -54,15 +54,15 @@ def test_only_a_status_below_500_prepares(stack: Stack) -> None:
 def test_constraints_are_checked_when_they_would_be_without_a_ticket(stack: Stack) -> None:
     def handler() -> None:
         with pytest.raises(Exception, match="foreign key"):
-            stack.auto("INSERT INTO line VALUES ('a')")
+            stack.auto("INSERT INTO sale_line VALUES ('a')")
         with pytest.raises(Exception, match="foreign key"), stack.transaction() as run:
-            run("INSERT INTO line VALUES ('a')")
+            run("INSERT INTO sale_line VALUES ('a')")
         for place, id in enumerate("ab"):
             with stack.transaction() as run:
-                run(f"INSERT INTO line VALUES ('{id}', {place})")
+                run(f"INSERT INTO sale_line VALUES ('{id}', {place})")
                 run(sell(id))
         with stack.transaction() as run, pytest.raises(Exception, match="duplicate key"):
-            run("INSERT INTO line VALUES ('a', 0)")
+            run("INSERT INTO sale_line VALUES ('a', 0)")
 
     stack.keeps_meaning(handler, ["a", "b"])
 
@@ -113,7 +113,7 @@ def test_a_statement_that_would_share_another_local_transaction_aborts(stack: St
 
 def test_what_can_not_keep_its_meaning_aborts(stack: Stack) -> None:
     for sql, cause in {
-        "NOTIFY sales": "NOTIFY or LISTEN",
+        "LISTEN sales": "LISTEN or UNLISTEN",
         "CREATE TEMPORARY TABLE scratch ()": "temporary tables",
         f"ROLLBACK; {sell('a')}": "among other statements",
         "COMMIT AND CHAIN": "AND CHAIN",
@@ -160,7 +160,7 @@ def test_a_second_call_may_not_miss_the_rows_of_the_first(stack: Stack) -> None:
 
     first = partial(stack.auto, sell("a"))
     assert "uses the table sale" in stack.order(first, read)[1]
-    assert "an earlier call" in stack.order(first, lambda: stack.auto("INSERT INTO line VALUES ('a')"))[1]
+    assert "an earlier call" in stack.order(first, lambda: stack.auto("INSERT INTO sale_line VALUES ('a')"))[1]
     assert sold() == []
     assert (stack.order(first, lambda: stack.auto("TABLE account"))[0], sold()) == (200, ["a"])
     stack.configure(independent_calls=True)

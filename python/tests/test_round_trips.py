@@ -11,9 +11,9 @@ from stacks import Alchemy, admin, sell, sold
 
 @pytest.fixture
 def nothing_deferrable() -> Iterator[None]:
-    admin.execute("ALTER TABLE line SET SCHEMA nemcon; CREATE TABLE line ()")
+    admin.execute("ALTER TABLE sale_line SET SCHEMA nemcon; CREATE TABLE sale_line ()")
     yield
-    admin.execute("DROP TABLE line; ALTER TABLE nemcon.line SET SCHEMA public")
+    admin.execute("DROP TABLE sale_line; ALTER TABLE nemcon.sale_line SET SCHEMA public")
 
 
 @pytest.mark.usefixtures("nothing_deferrable")

@@ -38,7 +38,7 @@ def test_messages_follow_local_transactions_and_the_decision(stack: Stack, topic
             topic.send("before any statement")
             raise Regret
         with suppress(Exception), stack.transaction() as run:
-            run("INSERT INTO line (sale) VALUES ('missing')")
+            run("INSERT INTO sale_line (sale) VALUES ('missing')")
             topic.send("its commit fails")
         with stack.transaction() as run, suppress(Exception):
             topic.send("its commit is a rollback")

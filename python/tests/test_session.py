@@ -59,12 +59,12 @@ def test_an_advisory_lock_lasts_until_the_decision(stack: Stack) -> None:
 def test_a_failed_request_leaves_no_advisory_lock(alchemy: Alchemy) -> None:
     def handler(lock: str) -> None:
         alchemy.auto(lock)
-        alchemy.auto("NOTIFY sales")
+        alchemy.auto("LISTEN sales")
 
-    alchemy.aborts(partial(handler, "SELECT pg_try_advisory_lock(18)"), "NOTIFY")
+    alchemy.aborts(partial(handler, "SELECT pg_try_advisory_lock(18)"), "LISTEN")
     assert is_free("18")
     with function("PERFORM pg_advisory_lock(18)") as call:
-        alchemy.aborts(partial(handler, call), "NOTIFY")
+        alchemy.aborts(partial(handler, call), "LISTEN")
     assert is_free("18")
 
 
@@ -132,7 +132,7 @@ def test_the_writes_of_a_function_are_checked_at_the_local_commit(stack: Stack) 
         with pytest.raises(Exception, match="foreign key"), stack.transaction() as run:
             run(call)
 
-    with function("INSERT INTO line VALUES ('none')") as call:
+    with function("INSERT INTO sale_line VALUES ('none')") as call:
         stack.keeps_meaning(handler, [])
 
 

@@ -79,7 +79,7 @@ def test_what_statements_do_to_their_transaction() -> None:
 
 def test_what_can_not_run_under_a_ticket() -> None:
     for sql in [
-        "SELECT pg_notify('a', 'b')",
+        "UNLISTEN a",
         "LISTEN a",
         "RESET ALL",
         "SELECT 1; END",

@@ -120,8 +120,8 @@ def test_a_failed_call_aborts_even_if_it_is_caught(sync_api: Alchemy) -> None:
 
     with pytest.raises(nemcon.TransactionAborted, match=r"NOT_JOINED.*answered 404"):
         transact(lambda tx: work(tx, sell("a")))
-    with pytest.raises(nemcon.TransactionAborted, match="answered 500: INVALID_REQUEST NOTIFY"):
-        transact(lambda tx: work(tx, "NOTIFY sales"))
+    with pytest.raises(nemcon.TransactionAborted, match="answered 500: INVALID_REQUEST LISTEN"):
+        transact(lambda tx: work(tx, "LISTEN sales"))
     assert sold() == []
 
 

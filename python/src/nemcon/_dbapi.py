@@ -9,7 +9,7 @@ from typing import Any
 
 from ._loan import Loan
 from ._source import Statement
-from ._sql import Facts, facts_of, text_of
+from ._sql import Facts, facts_of, recording_of, text_of
 
 
 def _unsupported(loan: Loan, name: str) -> Exception:
@@ -100,7 +100,10 @@ class Cursor:
 
     def execute(self, query: Any, *args: Any, **kwargs: Any) -> Cursor:
         parameters = args[0] if args else kwargs.get("params", kwargs.get("vars"))
-        facts = facts_of(text_of(query, self._loan.connection()), parameters)
+        text = text_of(query, self._loan.connection())
+        facts = facts_of(text, parameters)
+        if facts.notifies:
+            query = recording_of(text, bool(parameters)) or query
         return self._call("execute", facts, query, *args, **kwargs)
 
     def executemany(self, query: Any, rows: Any, **kwargs: Any) -> Cursor:

@@ -14,6 +14,7 @@ from ._context import outside
 from ._effects import Claimant, Ending
 from ._errors import NemconError, database_failure, is_cancellation, sql_state
 from ._guard import send_guarded
+from ._notifications import RECORDING_PATH
 from ._part import LocalTransaction
 from ._route import READ_ONLY, SAVEPOINT
 from ._scope import Scope, current_scope
@@ -72,6 +73,11 @@ class Loan:
             refuse_foreign_connection(here)
         if facts.refusal is not None:
             raise self.scope.fail(facts.refusal)
+        if facts.notifies and not self._route.notifications.can_record:
+            raise self.scope.refuse("NOTIFY under a ticket needs a participant of nemcon 0.16.0 or later to record it.")
+        if self._route.notifications.may_notify(facts):
+            # The recording is a write, which must not run in another loan's savepoint.
+            facts.is_query = False
         if facts.control in ("commit", "rollback"):
             self.end(commits=facts.control == "commit")
         elif facts.control is not None:
@@ -142,6 +148,9 @@ class Loan:
                         self._database.run("SELECT 1 / 0")
             self._part.holder = self._local
         self._local.may_have_written |= not facts.is_query
+        if self._route.notifications.may_notify(facts) and not self._local.has_failed:
+            with self._vital():
+                self._route.notifications.start_recording()
         possible = self._session.function_settings | facts.possible_settings
         named = [*facts.local_settings, *facts.session_settings]
         try:
@@ -176,6 +185,9 @@ class Loan:
 
     def _note_setting(self, name: str, old: str, new: str, is_local: bool) -> None:
         self._local.is_pinned = self._local.changes_settings = True
+        if name == "search_path":
+            # The old value is restored for the connection's next user.
+            old = old.removesuffix(RECORDING_PATH)
         if is_local:
             self._local.restores.setdefault(name, old)
         else:

@@ -4,6 +4,7 @@ import re
 from typing import NamedTuple
 
 from ._errors import NemconError, UnknownTicket, database_failure, sql_state
+from ._notifications import CAN_RECORD, HAS_NOTIFIERS, Notifications
 from ._other_parts import HAS_EARLIER, SCANS, OtherParts, marking_inserts
 from ._replica import IDENTITY
 from ._session import Session
@@ -17,7 +18,8 @@ JOIN = f"""SELECT ending, txid_current(), current_setting('transaction_isolation
       AND NOT pg_is_other_temp_schema(connamespace)),
   (SELECT string_agg(code, ';') FROM pg_proc, coalesce(nullif(prosrc, ''), pg_get_functiondef(oid)) code
     WHERE oid >= 16384 AND pronamespace <> 'nemcon'::regnamespace
-      AND code ~* 'set_config|advisory_lock|set[[:space:]]')
+      AND code ~* 'set_config|advisory_lock|set[[:space:]]'),
+  ({CAN_RECORD}), ({HAS_NOTIFIERS})
   FROM nemcon.join({{}}) ending"""
 
 # A ticket's row stays visible until its part commits.
@@ -49,6 +51,8 @@ class _Joined(NamedTuple):
     has_deferrable: bool
     initially_immediate: str | None
     functions: str | None
+    can_record: bool
+    has_notifiers: bool
 
 
 class Route:
@@ -59,6 +63,7 @@ class Route:
             if source.options.isolation:
                 database.run(f"SET TRANSACTION ISOLATION LEVEL {source.options.isolation}")
             joined = _Joined(*database.row(JOIN.format(source.placeholder), ticket))
+            self.notifications = Notifications(source, database, joined.can_record, joined.has_notifiers)
             name = re.search(r"PREPARE TRANSACTION '(.*/)\d+'", joined.ending)
             if name and not source.options.independent_calls:
                 self._others = OtherParts(database, name[1], joined.has_earlier_part)
@@ -134,7 +139,10 @@ class Route:
             self.database.run(*self._owed, marking, *self.session.before_prepare, *ending.split("; "))
         except Exception as error:
             hint = ", which refuses NOTIFY, temporary tables and WITH HOLD," if sql_state(error) == "0A000" else ""
-            raise database_failure(f"PREPARE TRANSACTION{hint}", error) from error
+            failure = database_failure(f"PREPARE TRANSACTION{hint}", error)
+            if hint and "NOTIFY" in str(error):
+                failure.detail += " See docs/use/job-queues.md#what-cant-be-recorded."
+            raise failure from error
 
 
 def _is_known(source: Source, database: Borrowed, ticket: str) -> bool:

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Any, Literal
 
 from ._errors import NemconError
@@ -65,6 +66,10 @@ class Facts:
     may_lock: bool = False
     locks: list[str] = field(default_factory=list)
     unlocks: list[str] = field(default_factory=list)
+    # Its words other than strings, and those among them that a parenthesis follows.
+    names: set[str] = field(default_factory=set)
+    calls: set[str] = field(default_factory=set)
+    notifies: bool = False
     # Why it can't run under a ticket.
     refusal: NemconError | None = None
 
@@ -105,13 +110,30 @@ def facts_of(text: str, parameters: Any = None) -> Facts:
         _read_use(found, words)
         for code in _strings(words) if verb == "do" else []:
             _read_block(found, code)
-        if verb in ("notify", "listen", "unlisten") or "pg_notify" in words:
-            found.refuse("NOTIFY or LISTEN, which PostgreSQL can't prepare,")
+        found.notifies |= verb == "notify" or "pg_notify" in words
+        if verb in ("listen", "unlisten"):
+            found.refuse("LISTEN or UNLISTEN, which PostgreSQL can't prepare,")
     if "session_authorization" in (*found.local_settings, *found.session_settings):
         found.refuse("SET SESSION AUTHORIZATION, unlike SET LOCAL ROLE,")
     if found.control is not None and len(statements) > 1:
         found.refuse("A text that has BEGIN, COMMIT, ROLLBACK or SET TRANSACTION among other statements")
     return found
+
+
+def recording_of(text: str, has_parameters: bool) -> str | None:
+    """The call of the participant's function that stands for a lone NOTIFY, or None for any other text."""
+    words, *others = _split(text, keeps_case=True)
+    if others or words[0].lower() != "notify" or not (len(words) == 2 or (len(words) == 4 and words[2] == ",")):
+        return None
+    channel = words[1]
+    payload = words[3] if len(words) == 4 else "''"
+    if not re.match(r'"|[^\W\d]', channel) or not re.match(r"[eE]?'|[$%]", payload):
+        return None
+    # PostgreSQL folds only the ASCII letters of a name.
+    name = channel[1:-1].replace('""', '"') if channel[0] == '"' else channel.encode().lower().decode()
+    call = f"nemcon_notify.pg_notify({literal(name)}::pg_catalog.name::text, {'%s' if payload == '$1' else payload})"
+    # Like NOTIFY, a block returns no row, but it can't have parameters.
+    return f"SELECT {call}" if has_parameters else f"DO {literal(f'BEGIN PERFORM {call}; END')}"
 
 
 def begins_with_write(text: str) -> bool:
@@ -135,6 +157,8 @@ def _read_block(found: Facts, code: str) -> None:
 
 def _read_use(found: Facts, words: list[str]) -> None:
     found.tables.add(words)
+    found.names.update(word.strip('"') for word in words if word[-1] not in "'$")
+    found.calls.update(word.strip('"') for word, following in pairwise(words) if following == "(")
     found.may_insert |= "insert" in words
     advisory = [call for call in map(ADVISORY_LOCK.fullmatch, words) if call]
     is_of_session = any(call[1] is None for call in advisory)
@@ -168,7 +192,7 @@ def _settings_in_code(code: str) -> dict[str, bool | None]:
     return found
 
 
-def _split(text: str) -> Iterator[list[str]]:
+def _split(text: str, keeps_case: bool = False) -> Iterator[list[str]]:
     """Yields each statement's tokens, with words in lower case and positional parameters as $1, $2 and so on."""
     words: list[str] = []
     at = positions = 0
@@ -186,7 +210,7 @@ def _split(text: str) -> Iterator[list[str]]:
             positions += 1
             words.append(f"${positions}")
         elif not token.startswith("--"):
-            words.append(token if token[0] == "%" else token.lower())
+            words.append(token if keeps_case or token[0] == "%" else token.lower())
     if words:
         yield words
 
