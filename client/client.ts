@@ -24,6 +24,7 @@ import { closedError } from "./connection/endpoint.ts";
 import { joinWith, workIn, type JoinedTransaction } from "./join.ts";
 import { withLock, type HeldLock, type LockOptions, type LockSurroundings } from "./messaging/lock.ts";
 import {
+  defaultHomeIn,
   warnOfUnknown,
   withOptions,
   type BeginOptions,
@@ -246,7 +247,10 @@ export class ConnectedClient {
     const admission = admissionIn(options);
     if (admission !== undefined) await admission.enter(deadline);
     const run = async (earlier: Earlier) => {
-      const { transaction, began } = await this.beginWithin(deadline, options, deadline, earlier);
+      const { transaction, began, before } = await this.beginWithin(deadline, options, deadline, earlier);
+      // A service's work must not run beside the run that holds its key.
+      if (before?.kind === "aborted" && defaultHomeIn(options) !== undefined)
+        return { outcome: before, began, wasLost: false };
       const { used } = transaction;
       if (used !== null) return { outcome: returnedBefore(used), began, wasLost: false };
       const outcome = await runOnce(transaction, work);
@@ -424,11 +428,12 @@ export class ConnectedClient {
 
   private async beginWithin(
     deadline: Deadline,
-    { protocol = this.protocol, initiator = "", key: given, keyAt, tickets }: BeginOptions,
+    options: BeginOptions,
     whole: Deadline | null,
     { since, forUpdate }: Earlier,
-  ): Promise<{ readonly transaction: Transaction; readonly began: number }> {
+  ): Promise<{ readonly transaction: Transaction; readonly began: number; readonly before: Outcome | null }> {
     const { coordinators, defaultTimeoutMs, read, time } = this;
+    const { protocol = this.protocol, initiator = "", key: given, keyAt, tickets } = options;
     if (given !== undefined) checkName(given, "An idempotency key");
     if (keyAt !== undefined) checkName(keyAt, "The option keyAt");
     const key = given ?? "";
@@ -439,6 +444,7 @@ export class ConnectedClient {
       since,
       key,
       keyAt: keyAt ?? "",
+      ...defaultHomeIn(options),
       tickets: invited,
       client: "",
       timeoutMs: timeForServer(deadline.leftMs),
@@ -473,7 +479,11 @@ export class ConnectedClient {
     };
     const { used, began } = answer;
     const before = used === null ? null : outcomeOf(used, read);
-    return { transaction: new ClientTransaction(before?.transaction ?? answer.transaction, context, before), began };
+    return {
+      transaction: new ClientTransaction(before?.transaction ?? answer.transaction, context, before),
+      began,
+      before,
+    };
   }
 
   private deadline({ timeoutMs, signal }: CallOptions, traceContext?: TraceContext): Deadline {

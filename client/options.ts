@@ -2,7 +2,7 @@
 
 import { NemconError } from "../runtime/errors/index.ts";
 import type { TlsFiles } from "../runtime/net/index.ts";
-import type { AnswerWhen } from "../service/index.ts";
+import type { AnswerWhen, BeginRequest } from "../service/index.ts";
 import type { BudgetOptions } from "./connection/budget.ts";
 import type { ConsumeOptions } from "./messaging/consume.ts";
 import type { LockOptions } from "./messaging/lock.ts";
@@ -40,7 +40,8 @@ export interface SubmitOptions extends CallOptions {
   readonly retryConflicts?: boolean;
   /**
    * An idempotency key: the name of this request. If a transaction with this key has committed, its outcome is
-   * returned, and nothing is done. Send a repeated request unchanged. A key is kept for 24 hours.
+   * returned, and nothing is done. Send a repeated request unchanged. Participants keep a key for
+   * their `keys.keepMs`, by default 24 hours.
    */
   readonly key?: string;
   /** A participant that holds the key even if it has no work, so that no other request with the key can commit. */
@@ -57,7 +58,7 @@ export interface BeginOptions extends CallOptions {
   readonly key?: string;
   /**
    * The participant that holds the key, and alone is asked for it. Without it the key counts only where two runs change a
-   * common participant.
+   * common participant. For an enlisted service's `transact`, the default is the service's participant.
    */
   readonly keyAt?: string;
   /** Default: the coordinator's. */
@@ -76,6 +77,16 @@ export interface TransactOptions extends BeginOptions {
   readonly attempts?: number;
   /** Whether `work` runs again after a CONFLICT. Default true. */
   readonly retryConflicts?: boolean;
+}
+
+/** An enlisted service sets it (orm/enlist/keys/transact-options.ts). */
+const DEFAULT_HOME = Symbol.for("nemcon.defaultKeyHome");
+type DefaultHome = Pick<BeginRequest, "defaultKeyAt" | "formerKeyAt">;
+
+export function defaultHomeIn(
+  options: BeginOptions & { readonly [DEFAULT_HOME]?: DefaultHome },
+): DefaultHome | undefined {
+  return options[DEFAULT_HOME];
 }
 
 /**

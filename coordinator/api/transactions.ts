@@ -151,11 +151,21 @@ export class LocalTransactions implements TransactionService {
   }
 
   async begin(caller: Caller, request: BeginRequest): Promise<Begun> {
-    const { protocol, openTimeoutMs: openMs, key, keyAt = "", tickets: invited, ...rest } = request;
+    const {
+      protocol,
+      openTimeoutMs: openMs,
+      key,
+      keyAt = "",
+      defaultKeyAt = "",
+      formerKeyAt = [],
+      tickets: invited,
+      ...rest
+    } = request;
     const sender = this.senderOf(caller);
-    checkKeyHome(key, keyAt);
+    const home = keyAt === "" && defaultKeyAt !== "" ? { keyAt: defaultKeyAt, formerKeyAt } : { keyAt };
+    checkKeyHome(key, home.keyAt);
     const ownKey = key === "" ? null : keyOf({ caller: sender.identity }, key);
-    const call = { ...rest, openMs, key: ownKey, keyAt, traceContext: caller.traceContext };
+    const call = { ...rest, openMs, key: ownKey, ...home, traceContext: caller.traceContext };
     const opened = await this.coordinator.interactiveCalls.begin(sender, protocol, call, invited);
     if (opened.kind === "key")
       return { transaction: "", protocol: "", idleTimeoutMs: 0, began: 0, used: outcomeIn(opened) };

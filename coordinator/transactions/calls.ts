@@ -40,6 +40,8 @@ export interface BeginCall {
   readonly key?: TransactionKey | null;
   /** The participant that holds the key; "": each one that it changes does. */
   readonly keyAt?: NodeId;
+  /** Present if `keyAt` is a default home: the participants that are likely to have the key without one (homeless-keys.ts). */
+  readonly formerKeyAt?: readonly NodeId[];
   /** Its client begins it ahead (client/spares.ts). */
   readonly spare?: boolean;
   /** The client that keeps it open (client-presence.ts); empty: not known. */

@@ -3,13 +3,13 @@
  * The coordinator's service and the simulator's clients both enter here.
  */
 
-import type { Answer, NodeId, TransactionId } from "../../protocols/index.ts";
+import { assert, type Answer, type NodeId, type TransactionId } from "../../protocols/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { limits, ticketsIn } from "../../runtime/values/index.ts";
 import type { CommitRequest } from "../../service/index.ts";
 import type { BeginCall, Sender, WorkCall } from "./calls.ts";
 import type { GroupCommit } from "./group-commit.ts";
-import { InteractiveKeys, type InteractiveKeysOptions, type KeyOutcome } from "./interactive-keys.ts";
+import { InteractiveKeys, type InteractiveKeysOptions, type KeyOutcome, type KeyPlace } from "./interactive-keys.ts";
 import type { InteractiveTransactions } from "./interactive.ts";
 import { Parties, type PartiesOptions } from "./parties.ts";
 import type { ExecutedWork } from "./sessions.ts";
@@ -61,7 +61,7 @@ export class InteractiveCalls {
     invited: readonly NodeId[] = [],
   ): Promise<Opened | KeyOutcome> {
     const { sessions, interactive, services } = this.options;
-    const { key = null, keyAt = "", timeoutMs = 0 } = call;
+    const { key = null, keyAt = "", formerKeyAt, timeoutMs = 0 } = call;
     if (invited.length > limits.ticketsPerTransaction)
       throw new NemconError(
         "TOO_MANY_OPERATIONS",
@@ -70,18 +70,34 @@ export class InteractiveCalls {
     const found = key === null || keyAt !== "" ? null : await this.keys.find(key, sender);
     if (found !== null) return found;
     const opened = { kind: "opened", ...interactive.begin(protocol, { ...call, caller: sender.identity }) } as const;
-    const taken = key === null || keyAt === "" ? null : await this.keys.take(opened.id, key, keyAt, sender);
-    if (taken !== null) return taken;
     const session = sessions.get(opened.id);
-    if (invited.length === 0 || session === undefined) return { ...opened, tickets: null };
-    const place = this.keys.placeOf(session.id, invited);
+    assert(session !== undefined, "a transaction that has just begun is open");
     const nodes = invited.map((participant) => services.nodeOf(participant));
-    const given = await interactive.tickets.giveAll(session, nodes, timeoutMs);
-    if (given.kind !== "aborted") return { ...opened, tickets: ticketsIn(given.result) };
+    // A single ticket at the key's default home shares the key's round trip.
+    const isShared = formerKeyAt !== undefined && invited.length === 1 && invited[0] === keyAt;
+    const ownTicket = isShared ? interactive.tickets.giveAll(session, nodes, timeoutMs) : undefined;
+    if (key !== null && keyAt !== "") {
+      const earlier = await (formerKeyAt === undefined
+        ? this.keys.take(session.id, key, keyAt, sender)
+        : this.keys.takeAtDefault(session, { home: keyAt, likely: [...formerKeyAt, ...invited] }, sender, ownTicket));
+      if (earlier !== null) return earlier;
+    }
+    if (invited.length === 0 || sessions.get(session.id) !== session) return { ...opened, tickets: null };
+    const place = this.keys.placeOf(session.id, invited);
+    const given = await (ownTicket ?? interactive.tickets.giveAll(session, nodes, timeoutMs));
+    return { ...opened, tickets: await this.ticketsOrEnding(session.id, given, place, sender) };
+  }
+
+  private async ticketsOrEnding(
+    transaction: TransactionId,
+    given: ExecutedWork,
+    place: KeyPlace | null,
+    sender: Sender,
+  ): Promise<Opened["tickets"]> {
+    if (given.kind !== "aborted") return ticketsIn(given.result);
     const { reason, detail } = given;
     const answer = { outcome: "aborted", reason, detail, participant: null } as const;
-    const earlier = await this.keys.insteadOfAbort(place, reason, sender);
-    return { ...opened, tickets: earlier ?? { kind: "own", transaction: session.id, answer } };
+    return (await this.keys.insteadOfAbort(place, reason, sender)) ?? { kind: "own", transaction, answer };
   }
 
   /** @returns null: `bounded` has ended the wait for the work @throws NemconError */
@@ -89,6 +105,9 @@ export class InteractiveCalls {
     const holder = this.parties.holderOf(sender, call);
     // What an earlier transaction with the key has returned is for the caller who has the key.
     const place = holder === null ? this.keys.placeOf(call.transaction, [call.participant]) : null;
+    const check = place && this.keys.checkWork(call.transaction, [call.participant], sender);
+    const earlier = check && (await check);
+    if (earlier !== null) return earlier;
     const executed = await bounded(this.parties.work(call, holder));
     if (executed === null || executed.kind === "done") return executed;
     const ending = executed.kind === "ended" ? executed.answer : { outcome: executed.kind, ...executed };
@@ -104,6 +123,9 @@ export class InteractiveCalls {
   ): Promise<Ending | null> {
     this.parties.checkOwner(sender, transaction);
     const place = this.keys.placeOf(transaction);
+    const check = place && this.keys.checkCommit(transaction, sender);
+    const earlier = check && (await check);
+    if (earlier !== null) return earlier;
     if (value !== "") await this.keys.store(transaction, value, timeoutMs);
     const { sessions, interactive, groupCommit } = this.options;
     const session = sessions.get(transaction);

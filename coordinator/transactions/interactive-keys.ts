@@ -4,16 +4,25 @@
  * earlier outcome as soon as it learns of it: at the begin, or in place of an abort.
  */
 
-import type { AbortReason, Answer, NodeId, TransactionId } from "../../protocols/index.ts";
+import {
+  assert,
+  type AbortReason,
+  type Answer,
+  type Cause,
+  type NodeId,
+  type TransactionId,
+} from "../../protocols/index.ts";
 import type { Engine, Scheduler } from "../../runtime/engine/index.ts";
 import { aborts, NemconError, reasonForAbort } from "../../runtime/errors/index.ts";
 import { limits, packWork, withHeading, type TransactionKey } from "../../runtime/values/index.ts";
 import type { AppliedAnswers } from "./applied-answers.ts";
 import type { Sender } from "./calls.ts";
+import { HomelessKeys, type KeyObstacle } from "./homeless-keys.ts";
 import type { InteractiveTransactions } from "./interactive.ts";
 import { KeySearch } from "./key-search.ts";
 import type { KeyedSubmits, UsedKey } from "./keyed.ts";
-import type { Sessions } from "./sessions.ts";
+import type { TransactionRunner } from "./runner.ts";
+import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
 
 /** An outcome that is told in place of a begin or an abort, because of the key. */
 export interface KeyOutcome {
@@ -33,8 +42,9 @@ export interface KeyPlace {
 }
 
 export interface InteractiveKeysOptions {
-  readonly sessions: Pick<Sessions, "get">;
-  readonly services: Pick<Engine["services"], "names" | "serviceOf">;
+  readonly sessions: Pick<Sessions, "get" | "all">;
+  readonly runner: Pick<TransactionRunner, "abandon">;
+  readonly services: Pick<Engine["services"], "names" | "nodeOf" | "serviceOf">;
   readonly interactive: Pick<InteractiveTransactions, "execute" | "abort">;
   readonly keyed: Pick<KeyedSubmits, "ask" | "recall">;
   readonly applied: Pick<AppliedAnswers, "passAgain">;
@@ -42,8 +52,23 @@ export interface InteractiveKeysOptions {
   readonly linkedParticipants: () => readonly NodeId[];
 }
 
+interface DefaultHome {
+  readonly home: NodeId;
+  /** The participants that are likely to have the key without a home. */
+  readonly likely: readonly NodeId[];
+}
+
 type Waiting = Pick<Sender, "leftMs">;
 
+/** Resolves to the outcome that ends the transaction, or to null. It is null itself if nobody has to be asked. */
+type KeyCheck = Promise<KeyOutcome | null> | null;
+
+/** Other calls of the transaction get this abort. Its reason is one that clients retry. */
+const USED_ELSEWHERE: Cause = {
+  reason: "KEY_IN_PROGRESS",
+  detail: "An earlier transaction has used the idempotency key. Retry with the same key to get its outcome.",
+  participant: null,
+};
 const NO_WORK = packWork([]);
 const KEY_AGAIN_MS = 100;
 /** How long a participant is waited for at most, when it is asked for a key. */
@@ -54,12 +79,14 @@ const RELEASE_MS = { longest: 400, first: 25 } as const;
 export class InteractiveKeys {
   private readonly options: InteractiveKeysOptions;
   private readonly search: KeySearch;
+  private readonly homeless: HomelessKeys;
   /** Each function fails one question for a key at once. */
   private readonly asking = new Set<() => void>();
 
   constructor(options: InteractiveKeysOptions) {
     this.options = options;
     this.search = new KeySearch(options.keyed, options.scheduler);
+    this.homeless = new HomelessKeys(options);
   }
 
   /** To be called before the server stops: callers no longer wait for participants. */
@@ -82,12 +109,7 @@ export class InteractiveKeys {
    * @throws NemconError if it is not known now whether the key was used
    */
   async take(id: TransactionId, key: TransactionKey, home: NodeId, caller: Waiting): Promise<KeyOutcome | null> {
-    const { sessions, interactive } = this.options;
-    const timeoutMs = Math.max(1, Math.floor(Math.min(caller.leftMs, ASKING_MS)));
-    const taken = await interactive.execute(id, home, NO_WORK, timeoutMs).catch((thrown: unknown) => {
-      if (sessions.get(id) !== undefined) interactive.abort(id, () => undefined);
-      throw thrown;
-    });
+    const taken = await this.lock(id, home, caller);
     if (taken.kind !== "aborted") return null;
     const used = await this.recall(key, [home], caller);
     if (used !== null) return this.committedWith(used, caller);
@@ -95,6 +117,61 @@ export class InteractiveKeys {
     if (aborts[taken.reason]?.retryable === false && taken.reason !== "KEY_USED") return null;
     const message = `${home} could not give the key "${key.key}" to a new transaction: ${taken.detail}`;
     throw new NemconError(reasonForAbort(taken.reason, "OPERATION_FAILED"), message, { retryAfterMs: KEY_AGAIN_MS });
+  }
+
+  /**
+   * As `take`, for a default home. Whatever stops the transaction is an outcome, as it is for a key without a home.
+   *
+   * @param first the transaction's first work at the home, which carries the key; absent: the key travels alone
+   */
+  async takeAtDefault(
+    session: Session,
+    { home, likely }: DefaultHome,
+    caller: Waiting,
+    first?: Promise<ExecutedWork>,
+  ): Promise<KeyOutcome | null> {
+    const { id: transaction, key } = session;
+    assert(key !== null, "only a key has a home");
+    const taken = await (first ?? this.lock(transaction, home, caller));
+    if (taken.kind === "aborted") {
+      const { reason, detail } = taken;
+      const earlier = await this.insteadOfAbort({ transaction, key, participants: [home] }, reason, caller);
+      return earlier ?? abortedBy(transaction, { reason, detail, participant: home });
+    }
+    this.homeless.add(session, home);
+    return this.endAtObstacle(session, this.homeless.atBegin(session, key, likely), caller);
+  }
+
+  private lock(id: TransactionId, home: NodeId, caller: Waiting): Promise<ExecutedWork> {
+    const { sessions, interactive } = this.options;
+    const timeoutMs = Math.max(1, Math.floor(Math.min(caller.leftMs, ASKING_MS)));
+    return interactive.execute(id, home, NO_WORK, timeoutMs).catch((thrown: unknown) => {
+      if (sessions.get(id) !== undefined) interactive.abort(id, () => undefined);
+      throw thrown;
+    });
+  }
+
+  /** Aborts the transaction if a run without a home has used its key, or may have (homeless-keys.ts). */
+  checkWork(transaction: TransactionId, participants: readonly NodeId[], caller: Waiting): KeyCheck {
+    const session = this.options.sessions.get(transaction);
+    return session ? this.endAtObstacle(session, this.homeless.beforeWork(session, participants), caller) : null;
+  }
+
+  checkCommit(transaction: TransactionId, caller: Waiting): KeyCheck {
+    const session = this.options.sessions.get(transaction);
+    return session ? this.endAtObstacle(session, this.homeless.beforeCommit(session), caller) : null;
+  }
+
+  private endAtObstacle(session: Session, asking: Promise<KeyObstacle | null> | null, caller: Waiting): KeyCheck {
+    const { sessions, runner } = this.options;
+    if (asking === null || session.key === null) return null;
+    return this.unlessStopped(session.key, asking).then((obstacle) => {
+      // Another call has ended the session, and may have committed it.
+      if (obstacle === null || sessions.get(session.id) !== session) return null;
+      runner.abandon(session, obstacle.kind === "used" ? USED_ELSEWHERE : obstacle.cause);
+      if (obstacle.kind === "used") return this.committedWith(obstacle.used, caller);
+      return abortedBy(session.id, obstacle.cause);
+    });
   }
 
   /**
@@ -125,13 +202,7 @@ export class InteractiveKeys {
       return used && (await this.committedWith(used, caller));
     } catch (thrown) {
       if (!NemconError.is(thrown)) throw thrown;
-      const answer = {
-        outcome: "aborted",
-        reason: "KEY_IN_PROGRESS",
-        detail: thrown.message,
-        participant: null,
-      } as const;
-      return { kind: "key", transaction: place.transaction, answer, value: "" };
+      return abortedBy(place.transaction, { reason: "KEY_IN_PROGRESS", detail: thrown.message, participant: null });
     }
   }
 
@@ -218,4 +289,8 @@ export class InteractiveKeys {
       ),
     );
   }
+}
+
+function abortedBy(transaction: TransactionId, cause: Cause): KeyOutcome {
+  return { kind: "key", transaction, answer: { outcome: "aborted", ...cause }, value: "" };
 }

@@ -9,8 +9,20 @@ import type { Scheduler } from "../../runtime/engine/index.ts";
 import type { TransactionKey } from "../../runtime/values/index.ts";
 import { together, type KeyedSubmits, type UsedKey } from "./keyed.ts";
 
-/** How long a transaction waits for the answers, and a question for its own, in milliseconds. */
-const [GRACE_MS, QUESTION_MS] = [250, 2_000];
+/** How long a transaction waits for answers that it does not rely on. */
+const GRACE_MS = 250;
+/** How long a question waits for its answer. */
+export const QUESTION_MS = 2_000;
+
+export async function withinGrace(
+  scheduler: Pick<Scheduler, "after">,
+  questions: readonly Promise<void>[],
+): Promise<void> {
+  const late = Promise.withResolvers<void>();
+  const timer = scheduler.after(GRACE_MS, late.resolve);
+  await Promise.race([Promise.all(questions), late.promise]);
+  timer.cancel();
+}
 
 export class KeySearch {
   private readonly keyed: Pick<KeyedSubmits, "ask">;
@@ -33,10 +45,7 @@ export class KeySearch {
       const asking = this.ask(key, participant, found);
       return silent === undefined ? [asking] : [];
     });
-    const late = Promise.withResolvers<void>();
-    const timer = this.scheduler.after(GRACE_MS, late.resolve);
-    await Promise.race([Promise.all(awaited), late.promise]);
-    timer.cancel();
+    await withinGrace(this.scheduler, awaited);
     return together(found);
   }
 

@@ -27,7 +27,7 @@ import { UNAPPLIED } from "./applied-answers.ts";
 import type { OnOutcome } from "./enlistment.ts";
 import type { InteractiveTransactions } from "./interactive.ts";
 import type { SubmitCall } from "./calls.ts";
-import { AT_HOME } from "./sessions.ts";
+import { isAtHome } from "./sessions.ts";
 
 export interface KeyedCall extends SubmitCall {
   readonly key: TransactionKey;
@@ -86,7 +86,9 @@ const PAUSE_MS = { first: 25, longest: 400 } as const;
 const RECALL_TIME = { part: 1 / 4, mostMs: 500 } as const;
 /** How long a request that was carried out waits for the results of a participant that is down: as long as a restart takes. */
 const RESULTS_MS = 5_000;
-const NO_PAYLOAD = new Uint8Array(0);
+
+/** Says by a stored key's payload whether the key counts as used. */
+type PayloadFilter = (payload: Uint8Array) => boolean;
 
 export class KeyedSubmits {
   private readonly options: KeyedOptions;
@@ -135,10 +137,13 @@ export class KeyedSubmits {
   }
 
   /** As `recall`, with what is missing in place of an error. */
-  ask(key: TransactionKey, participants: readonly NodeId[], withinMs: number): Promise<Recalled> {
-    return new Promise((resolve) =>
-      recallAt(this.options.runner, { key, payload: NO_PAYLOAD }, participants, withinMs, resolve),
-    );
+  ask(
+    key: TransactionKey,
+    participants: readonly NodeId[],
+    withinMs: number,
+    counts: PayloadFilter = () => true,
+  ): Promise<Recalled> {
+    return new Promise((resolve) => recallAt(this.options.runner, { key, counts }, participants, withinMs, resolve));
   }
 }
 
@@ -343,7 +348,8 @@ class KeyedRequest implements KeyedSubmission {
   private recall(done: (recalled: Recalled) => void): void {
     const { payload, call, participants, options } = this;
     this.onRecall();
-    recallAt(options.runner, { key: call.key, payload }, participants, this.leftMs, done);
+    const counts: PayloadFilter = (stored) => Buffer.compare(stored, payload) === 0;
+    recallAt(options.runner, { key: call.key, counts }, participants, this.leftMs, done);
   }
 
   /** Goes on after a pause, or gives the answer if there is no time left. */
@@ -371,12 +377,10 @@ class KeyedRequest implements KeyedSubmission {
 /**
  * Asks each participant for what a transaction with the key has left there. A participant waits for a transaction that
  * uses the key.
- *
- * @param payload only what the same request has left counts; empty: what any request has left
  */
 function recallAt(
   runner: KeyedOptions["runner"],
-  { key, payload }: { readonly key: TransactionKey; readonly payload: Uint8Array },
+  { key, counts }: { readonly key: TransactionKey; readonly counts: PayloadFilter },
   participants: readonly NodeId[],
   withinMs: number,
   done: (recalled: Recalled) => void,
@@ -403,7 +407,7 @@ function recallAt(
         timeoutMs,
         (read) => {
           if ("result" in read) {
-            const used = usedKeyIn(participant, read.result, payload);
+            const used = usedKeyIn(participant, read.result, counts);
             if (used === "unused") unused.push(participant);
             else if (used !== null) found.push(used);
           } else {
@@ -425,13 +429,13 @@ function recallAt(
 }
 
 /** What one participant has stored, as its resource answers (participant/tables). null: it can't know any more. */
-function usedKeyIn(participant: NodeId, packed: Uint8Array, payload: Uint8Array): UsedKey | "unused" | null {
+function usedKeyIn(participant: NodeId, packed: Uint8Array, counts: PayloadFilter): UsedKey | "unused" | null {
   const [row] = unpackResults(packed)[0]?.rows ?? [];
   if (row === undefined) return "unused";
   const [transaction, request, own, value] = row;
   if (typeof transaction !== "string" || !(request instanceof Uint8Array) || !(own instanceof Uint8Array)) return null;
-  if (payload.length > 0 && Buffer.compare(payload, request) !== 0) return "unused";
-  const results = new Map(Buffer.compare(request, AT_HOME) === 0 ? [] : [[participant, own]]);
+  if (!counts(request)) return "unused";
+  const results = new Map(isAtHome(request) ? [] : [[participant, own]]);
   return { transaction, value: typeof value === "string" ? value : "", results };
 }
 
@@ -446,7 +450,7 @@ function committedWith({ results }: UsedKey, known: Partial<Committed> = {}): Co
 }
 
 /** Why it is not known whether a request was carried out before, and what to do, as text for people. */
-function notKnown({ key }: TransactionKey, { participant, why, isDown }: MissingAnswer): string {
+export function notKnown({ key }: TransactionKey, { participant, why, isDown }: MissingAnswer): string {
   const next = "Send the request again, with the same key.";
   if (isDown)
     return `${participant} is down, and may have carried out an earlier request with the key "${key}". ${next}`;

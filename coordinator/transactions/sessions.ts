@@ -116,6 +116,10 @@ const NO_PAYLOAD = new Uint8Array(0);
 /** In place of a request's hash at a key's home: a key with a payload is stored even if its branch changes nothing. */
 export const AT_HOME = Uint8Array.of(1);
 
+export function isAtHome(payload: Uint8Array): boolean {
+  return Buffer.compare(payload, AT_HOME) === 0;
+}
+
 export class Sessions {
   private readonly open = new Map<TransactionId, Session>();
   /** How many are each caller's. */

@@ -6,6 +6,7 @@ import { withAdmission } from "../../runtime/values/index.ts";
 import { currentScope, enclosingScope, outside } from "./context.ts";
 import { decisionAtCoordinator } from "./decision.ts";
 import { TransactAdmission } from "./gate/admission.ts";
+import { keyedOptions, noteKeyedRun } from "./keys/transact-options.ts";
 import { invalid } from "./options.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
 import { RunningScope } from "./scope.ts";
@@ -26,7 +27,11 @@ export async function transact<T>(
     );
   await outer?.afterCommit();
   const parent = enclosingScope();
-  const admission = new TransactAdmission(pool, parent?.isClosed === false ? parent.nextCall().step : 0);
+  const admission = new TransactAdmission(
+    pool,
+    parent?.isClosed === false ? parent.nextCall().step : 0,
+    options?.key !== undefined,
+  );
   // An attempt must learn of its abort when the next one begins, which may need a lock that the former still holds.
   let latest = Promise.withResolvers<"retried" | Transacted<T> | null>();
   const attempt = (transaction: Transaction): Promise<T> => {
@@ -41,11 +46,12 @@ export async function transact<T>(
       return ended.kind === "committed" && ended.transaction === transaction.id;
     };
     const scope = new RunningScope(pool, { transaction, timeoutMs: options?.timeoutMs, hasCommitted, admission });
-    return scope.run(() => work(transaction));
+    const running = scope.run(() => work(transaction));
+    return options?.key === undefined ? running : running.finally(() => noteKeyedRun(pool, scope));
   };
   let outcome: Transacted<T> | null = null;
   try {
-    outcome = await outside(() => client.transact(attempt, withAdmission(options, admission)));
+    outcome = await outside(() => client.transact(attempt, withAdmission(keyedOptions(pool, options), admission)));
     admission.noteEnd(outcome.kind, "isOverloaded" in outcome);
     return outcome;
   } catch (thrown) {

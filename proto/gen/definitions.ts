@@ -382,7 +382,9 @@ export const definitions: object = {
         client: { type: "string", id: 7 },
         keyAt: { type: "string", id: 8 },
         tickets: { rule: "repeated", type: "string", id: 9 },
-        spare: { type: "bool", id: 10 }
+        spare: { type: "bool", id: 10 },
+        defaultKeyAt: { type: "string", id: 11 },
+        formerKeyAt: { rule: "repeated", type: "string", id: 12 }
        }
       },
       JoinRequest: {

@@ -78,7 +78,11 @@ export class RemoteTransactions implements TransactionService {
   }
 
   async begin(caller: Caller, request: BeginRequest): Promise<Begun> {
-    const message = { ...request, tickets: [...(request.tickets ?? [])] };
+    const message = {
+      ...request,
+      tickets: [...(request.tickets ?? [])],
+      formerKeyAt: [...(request.formerKeyAt ?? [])],
+    };
     const { began, used, ...begun } = await this.connection.call(coordinator.Begin, message, caller);
     // Such a coordinator skips the fields that it does not know, an idempotency key among them.
     if (used === null && Number(began) === 0)

@@ -73,6 +73,54 @@ describe.skipIf(isMissing("postgres") || isMissing("mariadb"))("on every route",
     }
   });
 
+  test("libraries of both releases find each other's keys, through an upgrade and a downgrade", async () => {
+    const [released, today] = [await releaseOf("b8111e54"), await releaseOf(null)];
+    const databases = { home: postgres().urlOf("home"), other: postgres().urlOf("other") };
+    for (const name of Object.keys(databases)) await postgres().create(name, ...SCHEMA);
+    const cluster = await ReleaseCluster.open({ directory: temporaryDirectory(), coordinators: ["c"], databases });
+    onTestFinished(() => cluster.kill());
+    let steps = 0;
+    for (const [coordinator, participants] of [
+      [released, released],
+      [today, released],
+      [today, today],
+      [released, today],
+    ] as const) {
+      for (const server of cluster.servers)
+        await cluster.start([server], (server.name === "c" ? coordinator : participants).command);
+      for (const library of [released, today]) {
+        const { enlist } = (await import(
+          new URL("../orm/index.ts", pathToFileURL(library.command)).href
+        )) as typeof Orm;
+        const client = library.connect(cluster.addresses, { defaultTimeoutMs: 60_000 });
+        const home = new Pool({ connectionString: databases.home });
+        const other = new Pool({ connectionString: databases.other });
+        const { transact } = enlist(home, { client, participant: "home" });
+        const { join } = enlist(other);
+        const works: Parameters<typeof transact>[0][] = [
+          () => sell(home),
+          (tx) => tx.on("other").invite((ticket) => join(ticket, () => sell(other))),
+          (tx) => tx.on("other").sql("UPDATE stock SET sold = sold + 1"),
+        ];
+        for (const name of Object.keys(databases))
+          await cluster.until(`${name} answers`, () => client.query(name, "SELECT 1").then(Boolean, () => false));
+        steps += 1;
+        for (let step = 1; step <= steps; step += 1)
+          for (const [at, work] of works.entries()) {
+            const outcome = await transact((tx) => Promise.resolve(work(tx)).then(() => steps), {
+              key: `${step}-${at}`,
+            });
+            expect(outcome, `work ${at} in step ${steps}`).toMatchObject({ kind: "committed", value: step });
+          }
+        await Promise.all([home.end(), other.end()]);
+        client.close();
+      }
+      expect(await postgres().sql("home", "SELECT sold FROM stock")).toEqual([[String(steps)]]);
+      expect(await postgres().sql("other", "SELECT sold FROM stock")).toEqual([[String(2 * steps)]]);
+      await Promise.all(cluster.servers.map((server) => server.kill()));
+    }
+  });
+
   test.each(["c", "left", "right"])(
     "deadlocks end without a timeout while %s is of the earlier release",
     async (old) => {

@@ -9,6 +9,9 @@ import type { Place } from "./gate.ts";
 /** A transaction that fails with less than this share of its time left has failed for lack of time. */
 const LATE_SHARE = 0.1;
 
+/** How long a begin keeps its place while it waits for its key. The key's holder may need that place to finish. */
+const KEY_WAIT_MS = 100;
+
 export class TransactAdmission {
   readonly step: number;
   private readonly pool: EnlistedPool;
@@ -17,8 +20,11 @@ export class TransactAdmission {
   private deadline: TransactDeadline | null = null;
   private place: Place | null = null;
   private runs = 0;
+  private readonly hasKey: boolean;
+  private keyTimer: NodeJS.Timeout | undefined;
 
-  constructor(pool: EnlistedPool, step: number) {
+  constructor(pool: EnlistedPool, step: number, hasKey = false) {
+    this.hasKey = hasKey;
     this.pool = pool;
     this.step = step;
   }
@@ -37,6 +43,7 @@ export class TransactAdmission {
     };
     this.place = await enterGate(this.pool, { kind: "begin", step: this.step, leftMs, transaction: null, onCancel });
     if (!this.place.hasConnection) this.takePlace()?.free();
+    else if (this.hasKey) this.keyTimer = setTimeout(() => this.takePlace()?.free(), KEY_WAIT_MS);
     this.admittedMs = performance.now();
     this.deadline = deadline;
   }
@@ -52,6 +59,7 @@ export class TransactAdmission {
   takePlace(): Place | null {
     const { place } = this;
     this.place = null;
+    clearTimeout(this.keyTimer);
     return place;
   }
 

@@ -14,6 +14,8 @@ export interface BeginRequest {
   'keyAt'?: (string);
   'tickets'?: (string)[];
   'spare'?: (boolean);
+  'defaultKeyAt'?: (string);
+  'formerKeyAt'?: (string)[];
 }
 
 export interface BeginRequest__Output {
@@ -27,4 +29,6 @@ export interface BeginRequest__Output {
   'keyAt': (string);
   'tickets': (string)[];
   'spare': (boolean);
+  'defaultKeyAt': (string);
+  'formerKeyAt': (string)[];
 }

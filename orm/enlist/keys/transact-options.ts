@@ -1,0 +1,43 @@
+/** What a service adds to the options of a keyed transaction: the key's home, and the ticket for its own pool. */
+
+import type { TransactOptions } from "../../../client/index.ts";
+import type { EnlistedPool } from "../scope-ports.ts";
+import type { RunningScope } from "../scope.ts";
+
+/** client/options.ts reads it. A client of an earlier release ignores it, and stores the key without a home. */
+const DEFAULT_HOME = Symbol.for("nemcon.defaultKeyHome");
+const NAMES = [
+  "key",
+  "keyAt",
+  "timeoutMs",
+  "signal",
+  "protocol",
+  "initiator",
+  "tickets",
+  "attempts",
+  "retryConflicts",
+] as const;
+
+/** The pools whose latest keyed run has had statements. A ticket that the next run does not use costs a round trip. */
+const expectingStatements = new WeakSet<EnlistedPool>();
+
+export function noteKeyedRun(pool: EnlistedPool, { finished, failure }: RunningScope): void {
+  if (finished > 0 && failure === null) expectingStatements.add(pool);
+  else expectingStatements.delete(pool);
+}
+
+export function keyedOptions(pool: EnlistedPool, options: TransactOptions | undefined): TransactOptions | undefined {
+  const { participant, services = {} } = pool.options;
+  if (options?.key === undefined || participant === undefined) return options;
+  const bringsTicket =
+    expectingStatements.has(pool) && options.tickets === undefined && options.initiator === undefined;
+  const home = { defaultKeyAt: participant, formerKeyAt: Object.values(services) };
+  const all = {
+    ...options,
+    ...(bringsTicket && { tickets: [participant] }),
+    ...(options.keyAt === undefined && { [DEFAULT_HOME]: home }),
+  };
+  // The spread has left out what the options inherit, such as the getters of a class.
+  for (const name of NAMES) if (name in options && !(name in all)) Reflect.set(all, name, options[name]);
+  return all;
+}

@@ -1,0 +1,187 @@
+/** The keys of enlisted services beside keys without a home, in a simulated cluster. */
+
+import { expect, onTestFinished, test } from "vitest";
+import type { Transaction, TransactOptions } from "../../../client/index.ts";
+import { HomelessKeys } from "../../../coordinator/transactions/homeless-keys.ts";
+import type { Session } from "../../../coordinator/transactions/sessions.ts";
+import { simulatedCluster } from "../../../lab/testing/index.ts";
+import { keyedOptions } from "../../../orm/enlist/keys/transact-options.ts";
+import type { EnlistedPool } from "../../../orm/enlist/scope-ports.ts";
+
+const ENTRIES = "CREATE TABLE entry(who TEXT)";
+const HOMELESS = { key: "k", timeoutMs: 20_000 };
+
+function ofService(participant: string, named: string[] = [], more: TransactOptions = {}): TransactOptions {
+  const options = { participant, services: Object.fromEntries(named.entries()) };
+  return keyedOptions({ options } as EnlistedPool, { ...HOMELESS, ...more })!;
+}
+
+async function started(coordinators = 1) {
+  const cluster = await simulatedCluster({
+    participants: { billing: ENTRIES, stock: ENTRIES, mail: ENTRIES },
+    coordinators,
+  });
+  onTestFinished(() => cluster.close());
+  const runs: string[] = [];
+  const write = (tx: Pick<Transaction, "on">, at: string, who: string) =>
+    tx.on(at).sql("INSERT INTO entry VALUES (?)", [who]);
+  /** @returns the value, or else the abort's reason */
+  const begin = async (
+    who: string,
+    at: string,
+    options: TransactOptions,
+    waits: { before?: Promise<void>; after?: Promise<void> } = {},
+  ) => {
+    const outcome = await cluster.client.transact(async (tx) => {
+      runs.push(who);
+      await waits.before;
+      await write(tx, at, who);
+      await waits.after;
+      return who;
+    }, options);
+    return outcome.kind === "committed" ? outcome.value : outcome.kind === "aborted" && outcome.reason;
+  };
+  const run = (who: string, at: string, options: TransactOptions) => cluster.until(begin(who, at, options));
+  const entries = async (at: string) => {
+    await cluster.run(1_000);
+    return String(cluster.query(at, "SELECT who FROM entry").rows);
+  };
+  return { cluster, runs, write, begin, run, entries };
+}
+
+test("services with the same key each commit once, also at each other's participant", async () => {
+  const { run, runs } = await started();
+  for (const suffix of ["", " again"]) {
+    expect(await run(`billing${suffix}`, "stock", ofService("billing", ["stock"]))).toBe("billing");
+    expect(await run(`stock${suffix}`, "billing", ofService("stock", ["billing"]))).toBe("stock");
+  }
+  expect(runs).toEqual(["billing", "stock"]);
+});
+
+test.each([1, 2])(
+  "services that hold the same key and use each other both commit, with %d coordinators",
+  async (count) => {
+    const { cluster, begin } = await started(count);
+    const { promise: before, resolve } = Promise.withResolvers<void>();
+    const once = count === 1 ? { attempts: 1 } : {};
+    const both = [
+      begin("a", "stock", ofService("billing", [], once), { before }),
+      begin("b", "billing", ofService("stock", [], once), { before }),
+    ];
+    await cluster.run(1_000);
+    resolve();
+    expect(await cluster.until(Promise.all(both))).toEqual(["a", "b"]);
+  },
+);
+
+test.each([
+  ["the home", "billing", ofService("billing"), "old"],
+  ["the home, by a begin with a ticket", "billing", ofService("billing", [], { tickets: ["billing"] }), "old"],
+  ["a named service", "stock", ofService("billing", ["billing", "mail", "stock"]), "old"],
+  ["the participant of a ticket", "stock", ofService("billing", [], { tickets: ["stock"] }), "old"],
+  ["a participant that only the work names", "stock", ofService("billing"), "old,new"],
+])("a homeless key is found at %s", async (_, at, options, begun) => {
+  const { run, runs, entries } = await started();
+  await run("old", at, HOMELESS);
+  expect([await run("new", at, options), String(runs), await entries(at)]).toEqual(["old", begun, "old"]);
+});
+
+test("a homeless key is found where only the holder of a ticket works", async () => {
+  const { cluster, run, write, entries } = await started();
+  await run("old", "mail", HOMELESS);
+  const call = (ticket: string) => cluster.client.join(ticket, (joined) => write(joined, "mail", "new"));
+  const outcome = await cluster.until(
+    cluster.client.transact((tx) => tx.on("stock").invite(call), ofService("billing")),
+  );
+  expect([outcome, await entries("mail")]).toMatchObject([{ value: "old" }, "old"]);
+});
+
+test("a homeless key is found while the participant's own service holds another key", async () => {
+  const { cluster, run } = await started();
+  await run("old", "stock", HOMELESS);
+  await cluster.until(cluster.client.begin(ofService("stock", [], { key: "other" })));
+  expect(await run("new", "stock", ofService("billing"))).toBe("old");
+});
+
+test("a homeless key does not count at an unused participant, or beside an explicit keyAt", async () => {
+  const { run } = await started();
+  await run("old", "stock", HOMELESS);
+  expect(await run("billing", "billing", ofService("billing"))).toBe("billing");
+  expect(await run("mail", "stock", ofService("billing", ["stock"], { keyAt: "mail" }))).toBe("mail");
+});
+
+test("a participant that is down stops only the runs that use it, and those can't know their outcome", async () => {
+  const { cluster, run } = await started();
+  await run("old", "stock", HOMELESS);
+  await run("home", "stock", ofService("stock", [], { key: "1" }));
+  cluster.kill("stock", "now", { downMs: 100_000 });
+  await cluster.run(10_000);
+  expect(await run("new", "stock", ofService("billing", ["stock"], { attempts: 1 }))).toBe("KEY_IN_PROGRESS");
+  expect(await run("named", "billing", ofService("billing", ["stock"], { key: "2" }))).toBe("named");
+  expect(await run("homeless", "mail", { key: "3" })).toBe("homeless");
+});
+
+test("repeats outwait a slow first run, whatever the retry budget, and their work does not begin", async () => {
+  const { cluster, begin, runs } = await started();
+  const { promise: after, resolve } = Promise.withResolvers<void>();
+  const first = begin("one", "billing", ofService("billing"), { after });
+  await cluster.run(1_000);
+  const all = [first, ...Array.from({ length: 8 }, () => begin("two", "billing", ofService("billing")))];
+  await cluster.run(12_000);
+  resolve();
+  expect([new Set(await cluster.until(Promise.all(all))), runs]).toEqual([new Set(["one"]), ["one"]]);
+});
+
+test("a home that is down gives an outcome, and no error", async () => {
+  const { cluster, run } = await started();
+  cluster.kill("billing", "now", { downMs: 100_000 });
+  expect(await run("new", "stock", ofService("billing"))).toBe("KEY_IN_PROGRESS");
+});
+
+test("a dated key is refused where its homeless row may have been deleted", async () => {
+  const session = { key: { caller: "", key: "k" }, branches: new Map() } as Session;
+  const keys = new HomelessKeys({
+    sessions: { all: () => [].values() },
+    services: { names: (nodes) => [...nodes], nodeOf: (name) => name },
+    keyed: { ask: async () => ({ used: null, unused: ["mail"], missing: null }) },
+    scheduler: { after: () => expect.unreachable() },
+  });
+  keys.add(session, "billing");
+  expect(await keys.beforeWork(session, ["mail", "stock"])).toMatchObject({
+    cause: { reason: "KEY_EXPIRED", participant: "stock" },
+  });
+  expect(keys.beforeWork(session, ["mail", "billing"])).toBeNull();
+});
+
+test("a participant that does not exist is an error", async () => {
+  const { run } = await started();
+  await expect(run("new", "nobody", ofService("billing"))).rejects.toMatchObject({ reason: "UNKNOWN_PARTICIPANT" });
+});
+
+test.each([
+  ["homeless", "before"],
+  ["homeless", "after"],
+  ["service's", "before"],
+  ["service's", "after"],
+])("of both kinds of run one commits, while the %s run pauses %s its write", async (slow, when) => {
+  const { cluster, begin, entries } = await started();
+  const [first, second] = slow === "homeless" ? [HOMELESS, ofService("billing")] : [ofService("billing"), HOMELESS];
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const paused = begin("first", "stock", first, { [when]: promise });
+  await cluster.run(1_000);
+  const other = begin("second", "stock", second);
+  await cluster.run(5_000);
+  resolve();
+  const values = await cluster.until(Promise.all([paused, other]));
+  const committed = await entries("stock");
+  expect(values).toEqual([committed, committed]);
+});
+
+test("options that are inherited reach the client", () => {
+  const options = Object.create({ key: "k", attempts: 2 }) as TransactOptions;
+  const pool = { options: { participant: "billing" } } as EnlistedPool;
+  expect(Object.entries(keyedOptions(pool, options)!)).toEqual([
+    ["key", "k"],
+    ["attempts", 2],
+  ]);
+});
