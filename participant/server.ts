@@ -127,6 +127,7 @@ export function prepareParticipant(
     const limits = {
       messageBytes: config.messages.maxBytes,
       keyBytes: config.keys.maxBytes,
+      keyKeepMs: config.keys.keepMs,
       nameBytes: config.names.maxBytes,
     };
     const messaging = new Messaging({ ...host.ports, ...limits });

@@ -17,7 +17,8 @@ import type { SqliteResourceOptions } from "../resources/sqlite/options.ts";
 import { StoreLimits, type StoreLimitsOptions } from "./store-limits.ts";
 import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
 
-export interface MessagingOptions extends Pick<StoreLimitsOptions, "messageBytes" | "keyBytes" | "nameBytes"> {
+export interface MessagingOptions
+  extends Pick<StoreLimitsOptions, "messageBytes" | "keyBytes" | "nameBytes">, Pick<UpkeepOptions, "keyKeepMs"> {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }

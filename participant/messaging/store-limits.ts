@@ -46,7 +46,7 @@ export class StoreLimits {
   refusal({ heading, operations }: ResolvedWork, { before, others }: UndecidedChanges = NOTHING): string | null {
     const { tables, messageBytes, keyBytes } = this.options;
     if (storesKeys(heading) && tables.keys.bytes >= keyBytes)
-      return `The idempotency keys of the last day take ${tables.keys.bytes} bytes, and keys.maxBytes allows ${keyBytes}.`;
+      return `The idempotency keys take ${tables.keys.bytes} bytes, and keys.maxBytes allows ${keyBytes}. Raise it, or lower keys.keepMs.`;
     const tooManyNames = this.names.refusal(operations);
     if (tooManyNames !== null) return tooManyNames;
     let [addedBytes, most] = [0, messageBytes];

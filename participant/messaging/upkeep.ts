@@ -15,10 +15,11 @@ export interface UpkeepOptions {
   readonly deliveries: Deliveries;
   readonly clock: Pick<Clock, "calendarMs">;
   readonly scheduler: Pick<Scheduler, "after">;
+  /** How long a key is kept, in milliseconds in which the participant runs. Default: a day. */
+  readonly keyKeepMs?: number;
 }
 
-/** How long a key is kept, in milliseconds in which the participant runs. */
-export const KEY_MS = 86_400_000;
+const DAY_MS = 86_400_000;
 /** How long messages that were taken may wait for their deletion, so that many are deleted at once. */
 const PAUSE_MS = 1_000;
 /** The pause if there is more to do. */
@@ -30,6 +31,7 @@ const UNSAVED_FOR_KEYS_MS = 600_000;
 
 export class Upkeep {
   private readonly options: UpkeepOptions;
+  private readonly keyKeepMs: number;
   private timer: { cancel(): void } | null = null;
   private dueMs = Number.POSITIVE_INFINITY;
   private isClosed = false;
@@ -38,6 +40,7 @@ export class Upkeep {
 
   constructor(options: UpkeepOptions) {
     this.options = options;
+    this.keyKeepMs = options.keyKeepMs ?? DAY_MS;
     this.plan(PAUSE_MS);
   }
 
@@ -76,7 +79,7 @@ export class Upkeep {
     const { ageMs, topics, keys } = tables;
     const times = [
       tables.order.hasDue ? ageMs : never(topics.nextDueMs),
-      never(keys.oldestMs) + KEY_MS,
+      never(keys.oldestMs) + this.keyKeepMs,
       ageMs + this.mostUnsavedMs - tables.unsavedAgeMs,
     ];
     this.plan(Math.max(journal.shortage === null ? 0 : PAUSE_MS, Math.min(...times) - ageMs));
@@ -93,7 +96,7 @@ export class Upkeep {
   private step(): boolean {
     const { tables, deliveries, clock } = this.options;
     const { topics, keys, ageMs } = tables;
-    const oldMs = Math.floor(ageMs - KEY_MS);
+    const oldMs = Math.floor(ageMs - this.keyKeepMs);
     const taken = deliveries.taken().find(({ topic, through }) => topics.has(topic, through));
     const isDue = never(topics.nextDueMs) <= ageMs;
     const hasOldKeys = never(keys.oldestMs) <= oldMs;

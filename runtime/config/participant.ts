@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { databaseKindOf, limits } from "../values/index.ts";
-import { addresses, bytes, count, databaseAddress, milliseconds, oneOf } from "./kinds.ts";
+import { addresses, bytes, count, databaseAddress, milliseconds, oneOf, retentionMilliseconds } from "./kinds.ts";
 import {
   cluster,
   common,
@@ -81,14 +81,19 @@ const messages = z
 
 const keys = z
   .strictObject({
+    keepMs: retentionMilliseconds()
+      .default(86_400_000)
+      .describe(
+        "How long an idempotency key is kept, such as 7d. Only time in which the participant runs is counted. A change also applies to the keys that are stored already.",
+      ),
     maxBytes: bytes(0, 1024 * GiB)
       .default(4 * GiB)
       .describe(
-        "Space for the idempotency keys of the last 24 hours and their stored results. When the space is full, transactions with a new key abort with STORE_FULL.",
+        "Space for idempotency keys and their stored results, which are kept for keys.keepMs. When the space is full, transactions with a new key abort with STORE_FULL.",
       ),
   })
   .prefault({})
-  .describe("Idempotency keys (docs/use/messaging.md).");
+  .describe("Idempotency keys (docs/use/keys.md).");
 
 const names = z
   .strictObject({

@@ -457,6 +457,23 @@ describe("idempotency keys", () => {
     expect(shop.run(work, "order-1")).toHaveLength(1);
   });
 
+  test.each([DAY_MS / 24, 3 * DAY_MS])("are kept for a set time of %d ms", async (keyKeepMs) => {
+    shop.close();
+    const startMs = Date.parse("2030-01-01");
+    shop = new Shop({
+      keyKeepMs,
+      clock: { nowMs: () => shop.timeline.nowMs, calendarMs: () => startMs + shop.timeline.nowMs },
+    });
+    const dated = keyOf(startMs);
+    for (const key of ["order-1", dated]) expect(shop.run(work, key)).toHaveLength(1);
+    await shop.pass(keyKeepMs - 5_000);
+    expect([shop.run(work, "order-1"), shop.run(work, dated)]).toEqual(["KEY_USED", "KEY_USED"]);
+    await shop.pass(10_000);
+    expect(shop.run(work, "order-1")).toHaveLength(1);
+    // A key with a date stays for twelve hours, since clocks differ.
+    expect(shop.run(work, dated)).toBe(keyKeepMs < DAY_MS ? "KEY_USED" : "KEY_EXPIRED");
+  });
+
   test("that say when they were made are refused once such keys were deleted", async () => {
     const startMs = Date.parse("2030-01-01");
     shop.close();

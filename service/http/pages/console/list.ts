@@ -43,7 +43,7 @@ export function TransactionList({
         ? h(
             "p",
             {},
-            "No such transaction is known. A key is kept for a day after a commit, and otherwise only while its transaction is recent.",
+            "No such transaction is known. A key is kept after a commit, by default for a day, and otherwise only while its transaction is recent.",
           )
         : h(Table, {
             head: ["transaction", "state", "started", "ended", "participants", "key", "why"],
