@@ -28,6 +28,11 @@ export const BAD_TICKET = responseOf(
   "The request has no ticket that is valid here. Check that the caller names the participant of this service's database.",
 );
 
+export const handlerFailed = (): Error =>
+  new NemconError("NOT_ACTIVE", "The service's handler has answered with a 5xx status, so its request is rolled back.");
+export const callerGone = (): Error =>
+  new NemconError("NOT_ACTIVE", "The caller has disconnected, so its request is rolled back.");
+
 export function failureResponse(failure: unknown): FailureResponse {
   const [reason, detail] = causeOf(failure);
   if (reason !== "CONFLICT" && reason !== "TICKET_REFUSED" && !isCancelled(failure))
@@ -52,7 +57,7 @@ function responseOf(status: number, reason: string, detail: string): FailureResp
 }
 
 /** A driver's message may have data or addresses, so only the service's own log gets it. */
-function causeOf(failure: unknown): [reason: string, detail: string] {
+export function causeOf(failure: unknown): [reason: string, detail: string] {
   if (NemconError.is(failure) && failure.message.endsWith("not for this database"))
     return [
       failure.reason,

@@ -3,11 +3,16 @@
  * if it were being sent. The replaced methods stay in place, since that middleware wraps them.
  */
 
-import { STATUS_CODES, validateHeaderName, validateHeaderValue, type ServerResponse } from "node:http";
+import {
+  STATUS_CODES,
+  validateHeaderName,
+  validateHeaderValue,
+  type OutgoingHttpHeaders,
+  type ServerResponse,
+} from "node:http";
 import { Socket } from "node:net";
 
 import type { OrmMethod } from "../endings.ts";
-import type { FailureResponse } from "./failure-response.ts";
 import type { EncodedResponse } from "./rollback-if.ts";
 
 export const HELD_BYTES = 2 ** 20;
@@ -17,8 +22,21 @@ export const TOO_LONG =
 const METHODS = ["writeHead", "flushHeaders", "write", "end", "setHeader", "appendHeader", "removeHeader"] as const;
 type Method = (typeof METHODS)[number];
 
+/** The names are in lower case, and may repeat. */
+export type HeaderList = readonly (readonly [name: string, value: string])[];
+
+export interface HandlerResponse extends EncodedResponse {
+  headers(): HeaderList;
+}
+
+interface Replacement {
+  readonly status: number;
+  readonly headers: OutgoingHttpHeaders;
+  readonly body: string | Buffer;
+}
+
 export interface HeldResponseListener {
-  onEnd(response: EncodedResponse): void;
+  onEnd(response: HandlerResponse): void;
   onTooLong(): void;
 }
 
@@ -59,7 +77,7 @@ export class HeldResponse {
     for (const [name, given] of this.calls.splice(0)) this.call(name, given);
   }
 
-  replace({ status, headers, body }: FailureResponse): void {
+  replace({ status, headers, body }: Replacement): void {
     if (this.state !== "held") return;
     const ending = this.calls.splice(0).at(-1)?.[1].at(-1);
     this.state = "sent";
@@ -119,15 +137,28 @@ export class HeldResponse {
     if (!this.isEnded) return;
     this.keepSocket();
     const status = this.status ?? this.response.statusCode;
-    this.listener.onEnd({ status, header: (wanted) => this.header(wanted), bytes: () => this.body() });
+    this.listener.onEnd({
+      status,
+      header: (wanted) => this.header(wanted),
+      headers: () => this.headers(),
+      bytes: () => this.body(),
+    });
   }
 
   /** The headers that were given to `writeHead`, as an object or a list, have not reached the response yet. */
-  private header(name: string): string {
+  private headers(): HeaderList {
     const given = this.calls.find(([method]) => method === "writeHead")?.[1].at(-1);
-    const list: unknown[] = (Array.isArray(given) ? given : Object.entries(given ?? {})).flat();
-    const at = list.findIndex((each, index) => index % 2 === 0 && String(each).toLowerCase() === name);
-    return String(at === -1 ? (this.response.getHeader(name) ?? "") : list[at + 1]);
+    const list: unknown[] = typeof given !== "object" ? [] : Array.isArray(given) ? given : Object.entries(given ?? {});
+    const flat = Array.isArray(list[0]) ? list.flat() : list;
+    const ofHead = flat.flatMap((name, at) => (at % 2 === 0 ? linesOf(String(name), flat[at + 1]) : []));
+    const others = Object.entries(this.response.getHeaders()).filter(([name]) => !ofHead.some(([own]) => own === name));
+    return [...others.flatMap(([name, value]) => linesOf(name, value)), ...ofHead];
+  }
+
+  private header(wanted: string): string {
+    return this.headers()
+      .flatMap(([name, value]) => (name === wanted ? value : []))
+      .join();
   }
 
   private body(): Buffer {
@@ -154,4 +185,8 @@ export class HeldResponse {
       if (isOwed) socket.destroySoon();
     });
   }
+}
+
+function linesOf(name: string, value: unknown): HeaderList {
+  return [value].flat().map((each) => [name.toLowerCase(), String(each)]);
 }

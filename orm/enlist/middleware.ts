@@ -3,27 +3,24 @@
  * existing callers handle a 404 and go on. A 5xx or a closed connection rolls back.
  */
 
-import type { EventEmitter } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Readable } from "node:stream";
 
-import { NemconError } from "../../runtime/errors/index.ts";
 import { propertyOf } from "../endings.ts";
 import { ticketIn, type TicketHeader } from "../join.ts";
-import { awaitedWithin, currentScope, within, type Unjoined, type WorkContext } from "./context.ts";
-import { BAD_TICKET, failureResponse } from "./failure-response.ts";
-import { HELD_BYTES, HeldResponse, TOO_LONG } from "./held-response.ts";
+import { warnOnce } from "../warnings.ts";
+import { awaitedWithin, currentScope, within, type Unjoined } from "./context.ts";
+import { bindEvents, replaceResponse, scopes, wholeResponse, type FetchContext } from "./exchange.ts";
+import { BAD_TICKET, callerGone, failureResponse, handlerFailed } from "./failure-response.ts";
+import { HeldResponse, TOO_LONG } from "./held-response.ts";
+import { KeyedRequests } from "./keys/answer-once.ts";
+import { KEY_HEADER, takesKey } from "./keys/request.ts";
+import { serveKeyedFetch, serveKeyedNode, type NodeExchange } from "./keys/serve.ts";
 import { bindStream } from "./lazy-results.ts";
 import { invalid } from "./options.ts";
 import { examineResponse } from "./rollback-if.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
 import { RunningScope } from "./scope.ts";
-
-/** What is used of Hono's context. */
-interface FetchContext {
-  readonly req: { readonly raw: Request };
-  res: Response | undefined;
-}
 
 /** What is used of Koa's context. */
 interface KoaContext {
@@ -41,27 +38,34 @@ export interface ServiceMiddleware {
 
 const HEADER = "nemcon-ticket";
 const CALL = "nemcon-call";
-/** The scope of each request, for a second middleware on its way. */
-const scopes = new WeakMap<object, RunningScope>();
+const KEY_IGNORED =
+  "A request has both a ticket and an Idempotency-Key. It joins its caller's transaction, and the header is ignored: give the key to the caller's transact.";
 
-const handlerFailed = (): Error =>
-  new NemconError("NOT_ACTIVE", "The service's handler has answered with a 5xx status, so its request is rolled back.");
-const callerGone = (): Error =>
-  new NemconError("NOT_ACTIVE", "The caller has disconnected, so its request is rolled back.");
+interface Served {
+  readonly pool: EnlistedPool;
+  /** null: the service does not honour the header Idempotency-Key. */
+  readonly keyed: KeyedRequests | null;
+}
 
 export function middlewareOf(pool: EnlistedPool): ServiceMiddleware {
+  const { idempotency } = pool.options;
+  const served = { pool, keyed: idempotency === undefined ? null : new KeyedRequests(pool, idempotency) };
   return ((first: object, second: object, next?: () => unknown) => {
     if (typeof second === "function" && propertyOf(propertyOf(first, "req"), "raw") !== undefined)
-      return serveFetch(pool, first as FetchContext, second as () => Promise<void>);
+      return serveFetch(served, first as FetchContext, second as () => Promise<void>);
     if (typeof second === "function" && propertyOf(propertyOf(first, "res"), "writeHead") !== undefined)
-      return serveKoa(pool, first as KoaContext, second as () => Promise<void>);
+      return serveKoa(served, first as KoaContext, second as () => Promise<void>);
     if (typeof next !== "function")
       throw invalid(
         "The middleware takes (request, response, next), or (context, next) of Hono or Koa (docs/use/orms.md).",
       );
     // Fastify wraps the request and the response.
     const [request, response] = "writeHead" in second ? [first, second] : [first, second].map(rawOf);
-    return serveNode(pool, request as IncomingMessage, response as ServerResponse, next);
+    return serveNode(
+      served,
+      { request: request as IncomingMessage, response: response as ServerResponse, subject: first },
+      next,
+    );
   }) as ServiceMiddleware;
 }
 
@@ -79,7 +83,7 @@ function scopeFor(pool: EnlistedPool, header: TicketHeader, call: unknown): Runn
 }
 
 /** Koa writes the response after its middleware has returned, and turns errors into responses, such as a 404. */
-function serveKoa(pool: EnlistedPool, context: KoaContext, next: () => Promise<void>): Promise<void> {
+function serveKoa(served: Served, context: KoaContext, next: () => Promise<void>): Promise<void> {
   const handle = async (): Promise<void> => {
     await next();
     const scope = currentScope();
@@ -92,15 +96,25 @@ function serveKoa(pool: EnlistedPool, context: KoaContext, next: () => Promise<v
     // A request that can't join is answered without its handler.
     if (context.res.destroyed) setImmediate(resolve);
     else context.res.once("close", resolve);
-    serveNode(pool, context.req, context.res, () => resolve(handle()));
+    serveNode(served, { request: context.req, response: context.res, subject: context }, () => resolve(handle()));
   });
 }
 
-function serveNode(pool: EnlistedPool, request: IncomingMessage, response: ServerResponse, next: () => unknown): void {
+/** Says whether a request with an Idempotency-Key runs under that key. */
+function runsUnderKey(pool: EnlistedPool, method: string, hasTicket: boolean): boolean {
+  if (!takesKey(method)) return false;
+  if (hasTicket) warnOnce("NEMCON_KEY_IGNORED", KEY_IGNORED);
+  return !hasTicket && pool.options.required !== true;
+}
+
+function serveNode({ pool, keyed }: Served, exchange: NodeExchange, next: () => unknown): void {
+  const { request, response } = exchange;
   const header = request.headers[HEADER];
   const { required = false, strict = false } = pool.options;
+  if (scopes.has(request) && (header !== undefined || !required)) return void within(scopes.get(request), next);
+  if (keyed !== null && KEY_HEADER in request.headers && runsUnderKey(pool, request.method ?? "", header !== undefined))
+    return void serveKeyedNode(keyed, exchange, next).catch((thrown: unknown) => response.destroy(thrown as Error));
   if (header === undefined && !required) return void within(strict ? plainRequest(request, response) : undefined, next);
-  if (scopes.has(request)) return void within(scopes.get(request), next);
   const scope = scopeFor(pool, header, request.headers[CALL]);
   if (scope === null) return void response.writeHead(BAD_TICKET.status, BAD_TICKET.headers).end(BAD_TICKET.body);
   scopes.set(request, scope);
@@ -150,27 +164,20 @@ function plainRequest(request: IncomingMessage, response: ServerResponse): Unjoi
   return context;
 }
 
-/** Listeners would run in the context of the socket. */
-function bindEvents(context: WorkContext, ...emitters: EventEmitter[]): void {
-  for (const emitter of emitters) {
-    const emit = emitter.emit.bind(emitter);
-    emitter.emit = (name, ...given: unknown[]) => within(context, () => emit(name, ...given));
-  }
-}
-
-async function serveFetch(pool: EnlistedPool, context: FetchContext, next: () => Promise<void>): Promise<void> {
+async function serveFetch({ pool, keyed }: Served, context: FetchContext, next: () => Promise<void>): Promise<void> {
   const request = context.req.raw;
   const header = request.headers.get(HEADER);
+  if (scopes.has(context) && pool.options.required !== true) return awaitedWithin(scopes.get(context), next);
+  if (keyed !== null && request.headers.has(KEY_HEADER) && runsUnderKey(pool, request.method, header !== null))
+    return serveKeyedFetch(keyed, context, next);
   if (header === null && pool.options.required !== true) {
     const plain: Unjoined = { kind: "unjoined", isOver: false };
     return awaitedWithin(pool.options.strict === true ? plain : undefined, next).finally(() => (plain.isOver = true));
   }
   const outer = currentScope();
   if (header !== null && outer?.ticket === header && !outer.isClosed) return next();
-  // Hono would merge the headers of the response that it has.
-  const answer = (response: Response): void => void ((context.res = undefined), (context.res = response));
   const scope = scopeFor(pool, header, request.headers.get(CALL));
-  if (scope === null) return answer(new Response(BAD_TICKET.body, BAD_TICKET));
+  if (scope === null) return replaceResponse(context, new Response(BAD_TICKET.body, BAD_TICKET));
   let ownFailure: Error | null = null;
   try {
     request.signal.addEventListener("abort", () => scope.isClosed || scope.fail(callerGone()), { once: true });
@@ -180,30 +187,11 @@ async function serveFetch(pool: EnlistedPool, context: FetchContext, next: () =>
       await next();
       const response = context.res as Response;
       if (response.status >= 500) throw (ownFailure = handlerFailed());
-      const body = response.body && (await wholeOf(response.body));
-      if (body !== null) answer(new Response(body, response));
-      const { status, headers } = response;
-      examineResponse(scope, {
-        status,
-        header: (name) => headers.get(name) ?? "",
-        bytes: () => body ?? Buffer.alloc(0),
-      });
+      examineResponse(scope, await wholeResponse(context));
     });
   } catch (failure) {
     if (failure === ownFailure || failure === scope.rollbackMark) return;
     const { body, ...head } = failureResponse(failure);
-    answer(new Response(body, head));
+    replaceResponse(context, new Response(body, head));
   }
-}
-
-/** A stream may still run statements. A body in one piece has no limit. */
-async function wholeOf(body: AsyncIterable<Uint8Array>): Promise<Buffer<ArrayBuffer>> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of body) {
-    if (bytes > HELD_BYTES) throw invalid(TOO_LONG);
-    chunks.push(chunk);
-    bytes += chunk.length;
-  }
-  return Buffer.concat(chunks);
 }

@@ -13,6 +13,21 @@ export interface JoinedResponse {
   readonly body: string;
 }
 
+export interface IdempotencyOptions {
+  /**
+   * Says whose request this is: a verified identity, or the credential itself. A replay passes no later authentication.
+   * Without a user the request gets a 401.
+   *
+   * @param request the middleware's first argument: the framework's request, or the context of Koa or Hono
+   */
+  // oxlint-disable-next-line typescript/no-explicit-any -- Each framework has its own type.
+  readonly user: (request: any) => string | null | undefined | PromiseLike<string | null | undefined>;
+  /** How long the request's transaction may take, in milliseconds. Default: the client's. */
+  readonly timeoutMs?: number | undefined;
+  /** The longest body of a request, which is held in memory. Default: 1 MiB. */
+  readonly maxBodyBytes?: number | undefined;
+}
+
 export interface EnlistOptions {
   /** From `connect`. Needed for `transact`, `services`, a second pool and the route `branch`. */
   readonly client?: Client | undefined;
@@ -28,6 +43,8 @@ export interface EnlistOptions {
   readonly guard?: boolean | undefined;
   /** Says whether a response with a status below 500 rolls its joined request back. See `hasGraphqlErrors`. */
   readonly rollbackIf?: ((response: JoinedResponse) => boolean) | undefined;
+  /** Makes the middleware honour the header Idempotency-Key (docs/use/keys.md). */
+  readonly idempotency?: IdempotencyOptions | undefined;
   /** true: a request without a ticket is refused. */
   readonly required?: boolean | undefined;
   /** For tests. true: a write that belongs to no request under way is refused. */
@@ -54,6 +71,10 @@ const CHECKS: Readonly<Record<keyof EnlistOptions, Check>> = {
   isolation: oneOf(...ISOLATIONS),
   guard: oneOf(true, false),
   rollbackIf: ["a function", (value) => typeof value === "function"],
+  idempotency: [
+    "an object with a function that tells users apart, such as { user: (request) => request.headers.authorization }",
+    (value) => typeof (value as IdempotencyOptions | null)?.user === "function",
+  ],
   required: oneOf(true, false),
   strict: oneOf(true, false),
   independentCalls: oneOf(true, false),
@@ -61,18 +82,33 @@ const CHECKS: Readonly<Record<keyof EnlistOptions, Check>> = {
   waitMs: ["a number of milliseconds above 0", (value) => typeof value === "number" && value > 0 && value < 2 ** 31],
 };
 
-/** A misspelled option could let work escape, so it is an error. @throws NemconError INVALID_REQUEST */
-export function checkOptions(options: EnlistOptions): void {
-  const names = Object.keys(CHECKS);
+const IDEMPOTENCY_CHECKS: Readonly<Record<keyof IdempotencyOptions, Check>> = {
+  user: CHECKS.rollbackIf,
+  timeoutMs: CHECKS.waitMs,
+  maxBodyBytes: CHECKS.connections,
+};
+
+function checkEach(owner: string, options: object, checks: Readonly<Record<string, Check>>): void {
+  const names = Object.keys(checks);
   for (const [name, value] of Object.entries(options)) {
     if (!names.includes(name)) {
       const meant = suggestion(name, names);
       const hint = meant === null ? `It has ${names.join(", ")}.` : `Did you mean ${meant}?`;
-      throw invalid(`enlist has no option ${name}. ${hint}`);
+      throw invalid(`${owner} has no option ${name}. ${hint}`);
     }
-    const [expected, holds] = CHECKS[name as keyof EnlistOptions];
-    if (value !== undefined && !holds(value)) throw invalid(`The option ${name} of enlist must be ${expected}.`);
+    const [expected, holds] = checks[name] as Check;
+    if (value !== undefined && !holds(value)) throw invalid(`The option ${name} of ${owner} must be ${expected}.`);
   }
+}
+
+/** A misspelled option could let work escape, so it is an error. @throws NemconError INVALID_REQUEST */
+export function checkOptions(options: EnlistOptions): void {
+  checkEach("enlist", options, CHECKS);
+  checkEach("idempotency", options.idempotency ?? {}, IDEMPOTENCY_CHECKS);
+  if (options.idempotency !== undefined && (options.client === undefined || options.participant === undefined))
+    throw invalid(
+      "The option idempotency needs the options client and participant, since the participant stores the keys.",
+    );
   if (options.participant !== undefined) checkName(options.participant, "The option participant");
   if (options.services !== undefined && options.client === undefined)
     throw invalid("The option services needs the option client, which gets the tickets for the calls.");

@@ -1,0 +1,38 @@
+/** What identifies a request with the header Idempotency-Key: its key and user, and a fingerprint of its content. */
+
+import { createHash } from "node:crypto";
+
+export const KEY_HEADER = "idempotency-key";
+
+export interface RequestContent {
+  readonly method: string;
+  /** The path with the query. */
+  readonly target: string;
+  readonly contentType: string;
+}
+
+const SAFE_METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS", "TRACE"]);
+
+/** A safe method needs no key, and its caller expects current data. */
+export function takesKey(method: string): boolean {
+  return !SAFE_METHODS.has(method);
+}
+
+/** The IETF's draft quotes the key, and most clients do not. @returns null: the header is malformed */
+export function keyIn(header: string): string | null {
+  const key = /^"((?:[^"\\]|\\["\\])*)"$/.exec(header)?.[1]?.replaceAll(/\\(.)/g, "$1") ?? header;
+  return /^[ -~]{1,255}$/.test(key) ? key : null;
+}
+
+/** The user may be a credential, so only a hash leaves the process. A key has no line break, so no two pairs look alike. */
+export function storedKeyOf(key: string, user: string): string {
+  return `http:${createHash("sha256").update(`${key}\n${user}`).digest("hex")}`;
+}
+
+export function fingerprintOf({ method, target, contentType }: RequestContent, body: Buffer): string {
+  const hash = createHash("sha256").update(`${method} ${target}\n`);
+  const boundary = /^multipart\/.*;\s*boundary="?([^";]+)/i.exec(contentType)?.[1];
+  if (boundary === undefined) return hash.update(body).digest("hex");
+  // Clients draw a new boundary each time that they send a form.
+  return hash.update(body.toString("latin1").replaceAll(boundary, ""), "latin1").digest("hex");
+}
