@@ -64,6 +64,8 @@ def each(request: Any) -> Iterator[Stack]:
 
 
 stack = pytest.fixture(each, name="stack", params=DRIVERS + INTERFACES if IN_SOAK else ["psycopg2", "asyncpg", "wsgi"])
+# For rules whose code all stacks share.
+any_stack = pytest.fixture(each, name="any_stack", params=DRIVERS + INTERFACES if IN_SOAK else ["psycopg"])
 threaded = pytest.fixture(each, name="threaded", params=["psycopg", "psycopg2", *INTERFACES])
 alchemy = pytest.fixture(each, name="alchemy", params=DRIVERS)
 sync_api = pytest.fixture(each, name="sync_api", params=["psycopg"])

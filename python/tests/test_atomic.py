@@ -15,6 +15,7 @@ from stacks import NEVER_S, Alchemy, Regret, Stack, sell, sold, url_for
 from topics import Topic
 
 import nemcon
+from nemcon._client import _Api
 from nemcon.sqlalchemy import enlist
 
 CONFLICT = "DO $$ BEGIN RAISE serialization_failure; END $$"
@@ -31,17 +32,17 @@ def test_one_handler_serves_requests_with_and_without_a_ticket(stack: Stack, top
     assert topic.news() == ["a", "a"]
 
 
-def test_an_error_is_raised_again_and_leaves_nothing(stack: Stack, topic: Topic) -> None:
+def test_an_error_is_raised_again_and_leaves_nothing(any_stack: Stack, topic: Topic) -> None:
     def work() -> None:
-        stack.auto(sell("a"))
+        any_stack.auto(sell("a"))
         topic.send("a")
         raise Regret
 
     def handler() -> None:
         with suppress(Regret):
-            stack.atomic(work)
+            any_stack.atomic(work)
 
-    assert (stack.call(handler)[0], stack.order(handler)[0], topic.news(), sold()) == (200, 200, [], [])
+    assert (any_stack.call(handler)[0], any_stack.order(handler)[0], topic.news(), sold()) == (200, 200, [], [])
 
 
 def test_work_runs_again_after_a_conflict_and_a_lost_connection(stack: Stack, topic: Topic) -> None:
@@ -86,6 +87,29 @@ def test_atomic_does_not_commit_apart_from_the_transaction_around_it(sync_api: A
         late[0]()
     late[1]()
     assert sold() == ["a"]
+
+
+def test_transact_within_a_transaction_needs_outside(sync_api: Alchemy) -> None:
+    def handler() -> None:
+        with pytest.raises(nemcon.NemconError, match="running already"):
+            sync_api.service.transact(lambda _: sync_api.auto(sell("a")))
+        with nemcon.outside():
+            sync_api.service.transact(lambda _: sync_api.auto(sell("b")))
+
+    assert (sync_api.order(handler, commits=False)[0], sold()) == (200, ["b"])
+
+
+def test_a_begin_that_may_wait_for_its_key_holds_no_place(sync_api: Alchemy, monkeypatch: pytest.MonkeyPatch) -> None:
+    post = _Api.post
+    taken = {}
+
+    def watched(api: _Api, path: str, *rest: Any) -> Any:
+        taken[path] = sync_api.source.gate._taken
+        return post(api, path, *rest)
+
+    monkeypatch.setattr(_Api, "post", watched)
+    sync_api.service.transact(lambda _: None, key=str(uuid.uuid4()))
+    assert taken["begin"] == 0
 
 
 def test_a_request_does_not_prepare_half_of_an_atomic(sync_api: Alchemy) -> None:

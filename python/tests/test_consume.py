@@ -96,6 +96,7 @@ def test_an_outage_is_no_attempt(sync_api: Alchemy, topic: Topic, monkeypatch: p
 
     faults: list[Any] = [cancel, cancel, lambda _: sync_api.auto("SELECT pg_terminate_backend(pg_backend_pid())")]
     faults.append(lambda _: sync_api.auto("DO $$ BEGIN RAISE disk_full; END $$"))
+    faults.append(lambda _: sync_api.auto("SELECT pg_cancel_backend(pg_backend_pid()), pg_sleep(200)"))
     monkeypatch.setattr(sync_api.source, "borrow", connect)
     sync_api.configure(url=serve_wsgi(proxy))
     topic.publish("a", "b")

@@ -29,18 +29,18 @@ def job_table() -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("job_table")
-def test_only_committed_notifications_arrive(stack: Stack, heard: Any) -> None:
+def test_only_committed_notifications_arrive(any_stack: Stack, heard: Any) -> None:
     def handler() -> None:
-        with suppress(Regret), stack.transaction() as run:
+        with suppress(Regret), any_stack.transaction() as run:
             run("SELECT pg_notify('jobs', 'rolled back')")
             raise Regret
-        stack.auto("INSERT INTO job VALUES ('a')")
-        stack.auto("SELECT pg_notify('jobs', 'b')")
-        assert stack.auto("NOTIFY Jobs;") == []
-        stack.auto("""NOTIFY "Jobs", 'It''s \\ C' -- a comment""")
+        any_stack.auto("INSERT INTO job VALUES ('a')")
+        any_stack.auto("SELECT pg_notify('jobs', 'b')")
+        assert any_stack.auto("NOTIFY Jobs;") == []
+        any_stack.auto("""NOTIFY "Jobs", 'It''s \\ C' -- a comment""")
 
-    stack.order(partial(stack.auto, "NOTIFY jobs, 'aborted'"), commits=False)
-    assert stack.order(handler)[0] == 200
+    any_stack.order(partial(any_stack.auto, "NOTIFY jobs, 'aborted'"), commits=False)
+    assert any_stack.order(handler)[0] == 200
     assert heard(4) == [("jobs", "a"), ("jobs", "b"), ("jobs", ""), ("Jobs", "It's \\ C")]
 
 

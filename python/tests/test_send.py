@@ -29,21 +29,21 @@ def as_callee(work: Any) -> Any:
     return nemcon.transact(lambda tx: tx.on("stock").invite(work))
 
 
-def test_messages_follow_local_transactions_and_the_decision(stack: Stack, topic: Topic) -> None:
+def test_messages_follow_local_transactions_and_the_decision(any_stack: Stack, topic: Topic) -> None:
     def handler() -> None:
         body = [1]
         topic.send(body)
         body.clear()
-        with suppress(Regret), stack.transaction():
+        with suppress(Regret), any_stack.transaction():
             topic.send("before any statement")
             raise Regret
-        with suppress(Exception), stack.transaction() as run:
+        with suppress(Exception), any_stack.transaction() as run:
             run("INSERT INTO sale_line (sale) VALUES ('missing')")
             topic.send("its commit fails")
-        with stack.transaction() as run, suppress(Exception):
+        with any_stack.transaction() as run, suppress(Exception):
             topic.send("its commit is a rollback")
             run("SELECT 1 / 0")
-        with stack.transaction() as run:
+        with any_stack.transaction() as run:
             for number, sql in enumerate([sell("a"), "SAVEPOINT s", "SAVEPOINT s", "RELEASE s", "ROLLBACK TO s"]):
                 topic.send(number)
                 run(sql)
@@ -51,8 +51,8 @@ def test_messages_follow_local_transactions_and_the_decision(stack: Stack, topic
             run('ROLLBACK TO "s"')
             topic.send(2**70)
 
-    assert (stack.order(handler, commits=False)[0], topic.news(), sold()) == (200, [], [])
-    assert (stack.order(handler)[0], topic.news(), sold()) == (200, [[1], 0, 1, 2**70], ["a"])
+    assert (any_stack.order(handler, commits=False)[0], topic.news(), sold()) == (200, [], [])
+    assert (any_stack.order(handler)[0], topic.news(), sold()) == (200, [[1], 0, 1, 2**70], ["a"])
 
 
 def test_messages_follow_a_session_that_has_sent_no_sql(sync_api: Alchemy, topic: Topic) -> None:
@@ -130,6 +130,21 @@ def test_two_transactions_of_a_thread_that_end_differently_abort(sync_api: Alche
             raise Regret
 
     sync_api.aborts(handler, "it is unclear")
+
+
+def test_a_message_belongs_to_the_only_writer_if_that_is_innermost(sync_api: Alchemy, topic: Topic) -> None:
+    def handler(inner_sql: str, outer_sql: str) -> None:
+        with suppress(Regret), sync_api.transaction() as outer:
+            with sync_api.transaction() as inner:
+                inner(inner_sql)
+                inner("SELECT 1")
+                topic.send("a")
+            outer(outer_sql)
+            raise Regret
+
+    assert (sync_api.order(partial(handler, sell("a"), "SELECT 1"))[0], topic.news(), sold()) == (200, ["a"], ["a"])
+    for inner_sql in (sell("a"), "SELECT 1"):
+        sync_api.aborts(partial(handler, inner_sql, sell("b")), "it is unclear")
 
 
 def test_a_session_may_pass_from_thread_to_thread(sync_api: Alchemy, topic: Topic) -> None:
@@ -213,7 +228,7 @@ def test_half_a_block_of_join_never_commits(sync_api: Alchemy) -> None:
         assert sold() == []
 
 
-def test_hooks_follow_local_rollbacks_in_their_order(stack: Stack) -> None:
+def test_hooks_follow_local_rollbacks_in_their_order(any_stack: Stack) -> None:
     ran: queue.Queue[str] = queue.Queue()
 
     def register(name: str) -> None:
@@ -222,14 +237,14 @@ def test_hooks_follow_local_rollbacks_in_their_order(stack: Stack) -> None:
 
     def handler() -> None:
         register("a")
-        with suppress(Regret), stack.transaction():
+        with suppress(Regret), any_stack.transaction():
             register("b")
             raise Regret
-        with stack.transaction():
+        with any_stack.transaction():
             register("c")
 
     for outcome in ("committed", "aborted"):
-        stack.order(handler, commits=outcome == "committed", then=partial(ran.put, "undecided"))
+        any_stack.order(handler, commits=outcome == "committed", then=partial(ran.put, "undecided"))
         assert [ran.get(timeout=NEVER_S) for _ in range(4)] == [
             "undecided",
             f"a {outcome}",

@@ -3,11 +3,13 @@
 from ._client import Branch, Result, Transaction, join, transact
 from ._context import Outcome, after_commit, after_decision, bind, on_abort, outside, set_rollback_only, transaction_id
 from ._errors import NemconError, OutcomeUnknown, TransactionAborted
+from ._idempotency import Idempotency
 from ._messages import Message, send
 from ._response import Response, has_graphql_errors
 
 __all__ = [
     "Branch",
+    "Idempotency",
     "Message",
     "NemconError",
     "Outcome",

@@ -41,7 +41,9 @@ class Claimant:
         self.users = {_thread_or_task()}
         self.effects: list[Effect] = []
         self.ending: Ending | None = None
+        # Whether closing it loses changes, and whether it has sent a statement that is no query.
         self.has_changes = False
+        self.may_have_written = False
         # A session's transaction is that of its connection. It is None if no rollback there undoes joined work.
         self.transaction: Claimant | None = self
         self._savepoints: list[tuple[str, int]] = []
@@ -109,7 +111,12 @@ def _is_rolled_back(effect: Effect) -> bool:
         return False
     committed = {each.transaction for each in claimants if each.ending == "committed"}
     used = {each.transaction for each in claimants if effect.author in each.users}
-    answers = {each in undone for each in used & (undone | committed)}
+    candidates = [each for each in claimants if each.transaction in used & (undone | committed)]
+    writers = {each.transaction for each in candidates if each.may_have_written or each.has_changes}
+    if candidates and writers == {candidates[-1].transaction}:
+        # The innermost transaction is the only one that writes, as beside a session that has read the request's user.
+        candidates = candidates[-1:]
+    answers = {each.transaction in undone for each in candidates}
     if len(answers) != 1:
         raise NemconError("INVALID_REQUEST", UNCLEAR)
     return answers.pop()

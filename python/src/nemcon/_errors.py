@@ -7,6 +7,11 @@ from http import HTTPStatus
 
 TICKET_HEADER = "Nemcon-Ticket"
 FAILURE_HEADER = "Nemcon-Failure"
+# These reasons say nothing about the work, although `transact` does not retry them.
+PASSING = (
+    *("TIMEOUT", "DEADLINE_EXCEEDED", "CANCELLED", "PRESUMED", "OVERLOADED", "LOCK_HELD"),
+    *("RESOURCE_FAILED", "DISK_FULL", "STORE_FULL"),
+)
 
 
 class NemconError(Exception):
@@ -70,6 +75,18 @@ def is_cancellation(error: BaseException | None) -> bool:
         seen.add(id(error))
         error = error.__cause__
     return False
+
+
+def is_passing(error: Exception) -> bool:
+    """Whether the same work may commit later."""
+    # The states of class 53 mean that the database lacks disk space, memory or connections.
+    if sql_state(error.__cause__ or error).startswith("53"):
+        return True
+    if not isinstance(error, NemconError):
+        return False
+    if error.reason == "OPERATION_FAILED":
+        return error._abort_reason in ("DISK_FULL", "STORE_FULL", "RESOURCE_FAILED")
+    return error.retryable or error.reason in PASSING or isinstance(error, OutcomeUnknown)
 
 
 def database_failure(what: str, error: BaseException) -> NemconError:

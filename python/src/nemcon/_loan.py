@@ -94,6 +94,7 @@ class Loan:
             self.note_use()
             self._send(statement)
             if self.claimant is not None:
+                self.claimant.may_have_written |= not facts.is_query
                 for verb, name in facts.savepoints:
                     self.claimant.note_savepoint(verb, name)
 

@@ -3,10 +3,14 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import AbstractAsyncContextManager
+from functools import partial
+from http.client import responses
 from typing import Any, TypeVar
 
 from ._context import outside, without_ticket
 from ._errors import NemconError, failure_response
+from ._keyed_middleware import answer_asgi, answer_wsgi, asgi_header
+from ._keyed_request import Answer, is_keyed
 from ._lazy import evaluated, finished
 from ._scope import Scope
 from ._source import Source
@@ -53,28 +57,34 @@ async def _draining(source: Source, receive: Any) -> Any:
     return message
 
 
-def _header(request: Any, wanted: bytes) -> str | None:
-    values = [value.decode("latin-1") for name, value in request["headers"] if name.lower() == wanted]
-    return ",".join(values) if values else None
-
-
 def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
     async def middleware(request: Any, receive: Any, send: Any) -> None:
         if request["type"] == "lifespan":
             await app(request, lambda: _draining(source, receive), send)
             return
-        ticket = _header(request, b"nemcon-ticket")
-        if is_plain(source, ticket):
+        ticket = asgi_header(request, b"nemcon-ticket")
+        if is_keyed(source, request.get("method", "GET"), asgi_header(request, b"idempotency-key"), ticket):
+            with outside():
+                answer = await answer_asgi(source, request, receive, partial(handle, request))
+            await _send_asgi(answer, send)
+        elif is_plain(source, ticket):
             with without_ticket():
                 await app(request, receive, send)
         elif request["type"] == "http":
-            for message in await respond(ticket, request, receive):
-                await send(message)
+            await _send_asgi(await respond(ticket, request, receive), send)
         else:
             await send({"type": "websocket.close", "code": 1008, "reason": "A WebSocket can't join a transaction."})
 
-    async def respond(ticket: str | None, request: Any, receive: Any) -> list[Any]:
-        scope = Scope(source, _header(request, b"nemcon-call") or "")
+    async def respond(ticket: str | None, request: Any, receive: Any) -> Answer:
+        scope = Scope(source, asgi_header(request, b"nemcon-call") or "")
+        try:
+            return await handle(request, scope, ticket, receive)
+        except Exception:
+            if scope.failure is None:
+                raise
+            return Answer(*failure_response(scope.failure))
+
+    async def handle(request: Any, scope: Scope, ticket: str | None, receive: Any) -> Answer:
         held: list[Any] = []
 
         async def listen() -> Any:
@@ -87,7 +97,8 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
 
         async def hold(message: Any) -> None:
             scope.hold(message.get("body", b""))
-            held.append(message)
+            # The headers may be an iterator, and are read twice.
+            held.append({**message, "headers": list(message["headers"])} if "headers" in message else message)
 
         def status() -> int:
             return next((each["status"] for each in held if each["type"] == "http.response.start"), 500)
@@ -96,39 +107,60 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
             is_whole = bool(held) and "status" not in held[-1] and not held[-1].get("more_body")
             return is_whole and scope.accepts(status(), b"".join(each.get("body", b"") for each in held))
 
-        try:
-            # FastAPI's dependencies may commit after the response, so the part lasts until the application returns.
-            async with enter(scope, ticket, prepares):
-                try:
-                    await app(request, listen, hold)
-                except Exception as error:
-                    if status() < 500:
-                        scope.fail_after_response(error)
-                    raise
-                # A task that the handler has just created gets to start within the scope.
-                await asyncio.sleep(0)
-        except Exception:
-            if scope.failure is None:
+        # FastAPI's dependencies may commit after the response, so the part lasts until the application returns.
+        async with enter(scope, ticket, prepares):
+            try:
+                await app(request, listen, hold)
+            except Exception as error:
+                if status() < 500:
+                    scope.fail_after_response(error)
                 raise
-            code, headers, body = failure_response(scope.failure)
-            encoded = [(name.lower().encode(), value.encode()) for name, value in headers]
-            return [
-                {"type": "http.response.start", "status": code.value, "headers": encoded},
-                {"type": "http.response.body", "body": body},
-            ]
-        return held
+            # A task that the handler has just created gets to start within the scope.
+            await asyncio.sleep(0)
+        given: Any = next((each.get("headers", []) for each in held if "status" in each), [])
+        headers = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in given]
+        return Answer(status(), headers, b"".join(each.get("body", b"") for each in held), held)
 
     return middleware
+
+
+async def _send_asgi(answer: Answer, send: Any) -> None:
+    if answer.original is not None:
+        for message in answer.original:
+            await send(message)
+        return
+    headers = [(name.lower().encode("latin-1"), value.encode("latin-1")) for name, value in answer.headers]
+    await send({"type": "http.response.start", "status": int(answer.status), "headers": headers})
+    await send({"type": "http.response.body", "body": answer.body})
 
 
 def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
     def middleware(environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
         ticket = environ.get("HTTP_NEMCON_TICKET")
-        if is_plain(source, ticket):
+        if is_keyed(source, environ.get("REQUEST_METHOD", "GET"), environ.get("HTTP_IDEMPOTENCY_KEY"), ticket):
+            with outside():
+                answer = answer_wsgi(source, environ, partial(handle, environ))
+        elif is_plain(source, ticket):
             with without_ticket():
                 body = app(environ, start_response)
             return _PlainBody(body) if source.options.strict else body
+        else:
+            answer = respond(ticket, environ)
+        start_response(
+            answer.original or f"{answer.status:d} {responses.get(answer.status, 'Unknown')}", answer.headers
+        )
+        return [answer.body]
+
+    def respond(ticket: str | None, environ: dict[str, Any]) -> Answer:
         scope = Scope(source, environ.get("HTTP_NEMCON_CALL", ""))
+        try:
+            return handle(environ, scope, ticket)
+        except Exception:
+            if scope.failure is None:
+                raise
+            return Answer(*failure_response(scope.failure))
+
+    def handle(environ: dict[str, Any], scope: Scope, ticket: str | None) -> Answer:
         head: list[Any] = ["500 Internal Server Error", []]
         chunks: list[bytes] = []
 
@@ -141,22 +173,14 @@ def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
             chunks.clear()
             return write
 
-        try:
-            with scope.entered(ticket, lambda: scope.accepts(int(head[0][:3]), b"".join(chunks))):
-                body = app(environ, start)
-                try:
-                    for chunk in body:
-                        write(chunk)
-                finally:
-                    _close(body)
-        except Exception:
-            if scope.failure is None:
-                raise
-            status, headers, text = failure_response(scope.failure)
-            start_response(f"{status.value} {status.phrase}", headers)
-            return [text]
-        start_response(*head)
-        return chunks
+        with scope.entered(ticket, lambda: scope.accepts(int(head[0][:3]), b"".join(chunks))):
+            body = app(environ, start)
+            try:
+                for chunk in body:
+                    write(chunk)
+            finally:
+                _close(body)
+        return Answer(int(head[0][:3]), head[1], b"".join(chunks), head[0])
 
     return middleware
 

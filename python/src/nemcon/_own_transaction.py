@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from ._client import Transaction, _Api, run_transaction
-from ._errors import NemconError, TransactionAborted
+from ._errors import NemconError, TransactionAborted, is_cancellation
 from ._gate.admission import Admission
 from ._lazy import evaluated, finished
 from ._scope import Scope
@@ -56,10 +56,13 @@ def transact_own(
             ending = branch._report_failed_call(ticket, error)
             if ending.reason == "NOT_JOINED" and scope.has_lost_connection:
                 ending = TransactionAborted("BRANCH_LOST", "The service has lost its database connection.", True)
+            elif ending.reason == "NOT_JOINED" and is_cancellation(error):
+                # A participant also cancels lock waits when the coordinator is down, and can't tell of the abort.
+                ending = TransactionAborted("CONFLICT", "A statement of the service was cancelled.", True)
             transaction._ending = ending
             if ending.reason == "NOT_JOINED":
                 raise
             raise ending from error
 
-    admission = Admission(run, timeout_s, source)
+    admission = Admission(run, timeout_s, source, has_key=key is not None)
     return run_transaction(_Api(source.options.url, timeout_s), admission, run, key, participant)

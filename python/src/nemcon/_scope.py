@@ -46,6 +46,7 @@ class Scope(JoinedRequest):
         self.has_met_lock = False
         self._call = call
         self._place: ScopePlace | None = None
+        self.is_prepared = False
         self.is_answered = False
         self.failure: NemconError | None = None
         # Django keeps its connection objects here.
@@ -199,6 +200,7 @@ class Scope(JoinedRequest):
         if prepared is None:
             route.session.abandon()
         self.outbox.seal()
+        self.is_prepared = prepared is not None
         self._decision.close(prepared)
         self.is_open = False
         self.has_lost_connection = not route.database.release()

@@ -37,7 +37,7 @@ class BlockingService:
     def transact(self, work: Callable[[Transaction], T], *, key: str | None = None, timeout_s: float = 30.0) -> T:
         """As `nemcon.transact`, with the ORM's statements in the transaction, and the key at the own participant."""
         self._require_sync("transact_async")
-        self._refuse_local_transaction()
+        self._refuse_open_transaction()
         await_ended_request()
         return transact_own(self._source, scoped(work), timeout_s, key)
 
@@ -78,7 +78,10 @@ class BlockingService:
         if self._source.is_async:
             raise NemconError("INVALID_REQUEST", f"An async engine needs {other}.")
 
-    def _refuse_local_transaction(self) -> None:
+    def _refuse_open_transaction(self) -> None:
+        if transaction_id() is not None:
+            detail = "A transaction is running already. Join it with service.atomic, or leave it with nemcon.outside()."
+            raise NemconError("INVALID_REQUEST", detail)
         if self._source.is_in_plain_transaction():
             raise NemconError(
                 "INVALID_REQUEST",

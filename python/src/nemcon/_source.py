@@ -15,6 +15,7 @@ from ._context import Outcome
 from ._errors import NemconError
 from ._gate.admission import enlisted_pools
 from ._gate.gate import Gate, Limits
+from ._idempotency import Idempotency
 from ._response import Response
 from ._sql import LEVELS, Facts
 
@@ -35,6 +36,7 @@ class Options:
     waiting_threads: int | None = None
     participant: str | None = None
     url: str | None = None
+    idempotency: Idempotency | None = None
 
     def __post_init__(self) -> None:
         for name in ("connections", "waiting_threads"):
@@ -43,6 +45,8 @@ class Options:
                 raise NemconError("INVALID_REQUEST", f"{name} must be a whole number above 0, not {count!r}.")
         if self.isolation not in (None, *LEVELS[1:]):
             raise NemconError("INVALID_REQUEST", f"isolation must be one of {LEVELS[1:]}, not {self.isolation!r}.")
+        if not isinstance(self.idempotency, Idempotency | None):
+            raise NemconError("INVALID_REQUEST", "idempotency must be a nemcon.Idempotency.")
         if self.rollback_if is not None and not callable(self.rollback_if):
             raise NemconError("INVALID_REQUEST", "rollback_if must be a function, such as nemcon.has_graphql_errors.")
 

@@ -1,26 +1,32 @@
 """In a request with a ticket, `django.db.connections` gives each thread a stand-in for one joined connection."""
 
+import asyncio
 import functools
+import inspect
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from contextvars import ContextVar
 from typing import Any, TypeVar
+from urllib.parse import quote
 
 from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
 from django.conf import settings
+from django.core.exceptions import RequestDataTooBig
 from django.core.handlers.asgi import ASGIHandler, ASGIRequest
 from django.core.handlers.wsgi import WSGIHandler
 from django.core.signals import request_finished
 from django.db import close_old_connections, connections
 from django.db.backends.signals import connection_created
 from django.db.models import QuerySet
-from django.http import HttpResponse
+from django.http import HttpResponse, RawPostDataException
 
 from . import _django_private as private
 from . import _middleware
 from ._context import outside, without_ticket
 from ._dbapi import StandIn
 from ._errors import NemconError, database_failure, failure_response
+from ._keyed_middleware import incomplete, user_of
+from ._keyed_request import Answer, KeyedRequest, Refusal, fingerprint_of, is_keyed, too_large
 from ._lazy import replayed
 from ._loan import Loan
 from ._patch import method_of
@@ -74,6 +80,8 @@ class Middleware:
 
     def __call__(self, request: Any) -> Any:
         ticket = request.META.get("HTTP_NEMCON_TICKET")
+        if is_keyed(self._source, request.method, request.META.get("HTTP_IDEMPOTENCY_KEY"), ticket):
+            return (self._keyed_async if self._is_async else self._keyed)(request)
         if not _middleware.is_plain(self._source, ticket):
             scope = Scope(self._source, request.META.get("HTTP_NEMCON_CALL", ""))
             return (self._joined_async if self._is_async else self._joined)(scope, request, ticket)
@@ -107,8 +115,7 @@ class Middleware:
         try:
             with scope.entered(ticket, lambda: scope.accepts(response.status_code, body)):
                 try:
-                    response = (async_to_sync(self._get_response) if self._is_async else self._get_response)(request)
-                    body = _read_stream(scope, response) if response.streaming else response.content
+                    response, body = self._whole_response(scope, request)
                 finally:
                     _send_finished(scope, request)
         except Exception:
@@ -118,6 +125,56 @@ class Middleware:
             response = HttpResponse(body, status=status, headers=dict(headers))
         response.close = functools.partial(_close_response, response.close)
         return response
+
+    def _whole_response(self, scope: Scope, request: Any) -> tuple[Any, bytes]:
+        response = (async_to_sync(self._get_response) if self._is_async else self._get_response)(request)
+        return response, _read_stream(scope, response) if response.streaming else response.content
+
+    async def _keyed_async(self, request: Any) -> Any:
+        """Django cancels a request whose caller has gone. This one goes on, so that a retry finds its response."""
+        running = asyncio.ensure_future(sync_to_async(self._keyed)(request))
+        try:
+            return await asyncio.shield(running)
+        finally:
+            await asyncio.wait([running])
+
+    def _keyed(self, request: Any) -> Any:
+        def handle(scope: Scope, ticket: str) -> Answer:
+            response: Any = None
+            body = b""
+            with scope.entered(ticket, lambda: scope.accepts(response.status_code, body)):
+                response, body = self._whole_response(scope, request)
+            return Answer(response.status_code, list(response.items()), body, response)
+
+        try:
+            with outside():
+                user = user_of(self._source, request)
+                if inspect.isawaitable(user):
+                    user = async_to_sync(asyncio.wait_for)(user, None)
+                keyed = KeyedRequest(self._source, request.META["HTTP_IDEMPOTENCY_KEY"], user)
+                answer = keyed.answer(_fingerprint_of(keyed, request), handle)
+        except Refusal as refusal:
+            answer = refusal.answer
+        if answer.original is not None:
+            return answer.original
+        return HttpResponse(answer.body, status=answer.status, headers=dict(answer.headers))
+
+
+def _fingerprint_of(keyed: KeyedRequest, request: Any) -> str:
+    meta = request.META
+    length = int(meta.get("CONTENT_LENGTH") or 0)
+    keyed.check_size(length)
+    try:
+        body = request.body
+    except RequestDataTooBig:
+        raise too_large() from None
+    except RawPostDataException:
+        raise incomplete() from None
+    keyed.check_size(len(body))
+    if len(body) < length:
+        raise incomplete()
+    query = meta.get("QUERY_STRING", "")
+    return fingerprint_of(request.method, quote(request.path), query, meta.get("CONTENT_TYPE", ""), body)
 
 
 def _send_finished(scope: Scope, request: Any) -> None:

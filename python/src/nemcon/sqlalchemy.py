@@ -20,6 +20,7 @@ from ._consume.consumer import ConsumeOptions, Consumer, Stop
 from ._context import Outcome, within, without_ticket
 from ._dbapi import Cursor, StandIn
 from ._errors import NemconError
+from ._idempotency import Idempotency
 from ._lazy import evaluated_async
 from ._loan import Loan
 from ._messages import Message
@@ -59,6 +60,7 @@ def enlist(
     waiting_threads: int | None = None,
     participant: str | None = None,
     url: str | None = None,
+    idempotency: Idempotency | None = None,
 ) -> Service:
     """Lets requests with a ticket run all their statements on this engine in their caller's transaction."""
     options = Options(
@@ -73,6 +75,7 @@ def enlist(
         waiting_threads,
         participant,
         url,
+        idempotency,
     )
     engine = engine if isinstance(engine, Engine) else engine.sync_engine
     private.check(engine)
@@ -117,7 +120,7 @@ class Service(BlockingService):
     async def transact_async(
         self, work: Callable[[Transaction], Awaitable[T]], *, key: str | None = None, timeout_s: float = 30.0
     ) -> T:
-        self._refuse_local_transaction()
+        self._refuse_open_transaction()
         if scope := current_scope():
             await (private.in_greenlet if scope.source.is_async else in_own_thread)(await_ended_request)
         bridge = Bridge()

@@ -70,9 +70,11 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const PATH = [dirname(python), process.env["PATH"]].join(delimiter);
     await runIn(folder, ["sh", "-c", `${take("pip install").trim()} --target installed`], { PATH });
     writeFileSync(join(folder, "test_page.py"), programOf("python_page.py", take));
+    const messaging = programOf("python_messaging_page.py", pageOf("docs/use/python-messaging.md"));
+    writeFileSync(join(folder, "test_messaging_page.py"), messaging);
     const { cluster, url, orders, sidecar } = await withOrders();
     const flags = ["--quiet", "--exitfirst", "--tb=short", "-p", "no:cacheprovider"];
-    await runIn(folder, [python, "-B", "-m", "pytest", ...flags, tests, "test_page.py"], {
+    await runIn(folder, [python, "-B", "-m", "pytest", ...flags, tests, "test_messaging_page.py", "test_page.py"], {
       ...sidecar,
       DATABASE_URL: url,
       ORDERS_URL: orders.url,

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any, Literal
 
 from .._client import Transaction
-from .._errors import NemconError, OutcomeUnknown, sql_state
+from .._errors import NemconError, is_passing
 from .._messages import Message, received
 from .._own_transaction import ScopedWork, transact_own
 from .._scope import Scope
@@ -20,11 +20,6 @@ EXCUSED_SHARE = 1 / 4
 # Servers end a transaction a little before its client's time is over.
 TIMED_OUT_SHARE = 0.9
 REASON_LENGTH = 500
-# These reasons say nothing about the messages, although `transact` does not retry them.
-PASSING = (
-    *("TIMEOUT", "DEADLINE_EXCEEDED", "CANCELLED", "PRESUMED", "OVERLOADED", "LOCK_HELD"),
-    *("RESOURCE_FAILED", "DISK_FULL", "STORE_FULL"),
-)
 
 
 @dataclass(frozen=True)
@@ -80,24 +75,13 @@ class Attempt:
         if self._began_at_share is not None:
             if self._was_too_slow:
                 return Handled("failed", f"The messages were not handled within {self._timeout_s:g} s (timeout_s).")
-            if not _is_passing(error):
+            if not is_passing(error):
                 return Handled("failed", _reason_of(error), error)
         return Handled("again", _reason_of(error), is_late=self._used_share() >= 1 / 2)
 
 
 def _has_moved(error: Exception) -> bool:
     return isinstance(error, NemconError) and "CURSOR_MOVED" in (error.reason, error._abort_reason)
-
-
-def _is_passing(error: Exception) -> bool:
-    # The states of class 53 mean that the database lacks disk space, memory or connections.
-    if sql_state(error.__cause__ or error).startswith("53"):
-        return True
-    if not isinstance(error, NemconError):
-        return False
-    if error.reason == "OPERATION_FAILED":
-        return error._abort_reason in ("DISK_FULL", "STORE_FULL", "RESOURCE_FAILED")
-    return error.retryable or error.reason in PASSING or isinstance(error, OutcomeUnknown)
 
 
 def _reason_of(error: Exception) -> str:

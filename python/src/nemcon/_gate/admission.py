@@ -45,7 +45,7 @@ def _code_of(work: object) -> object:
 
 
 class Admission:
-    def __init__(self, work: object, timeout_s: float, pool: GatedPool | None = None) -> None:
+    def __init__(self, work: object, timeout_s: float, pool: GatedPool | None = None, has_key: bool = False) -> None:
         """`pool` is given if the work is known to begin with a join there."""
         self.deadline = time.monotonic() + timeout_s
         # Whether a callee has refused a call as OVERLOADED.
@@ -54,6 +54,7 @@ class Admission:
         only_pool = next(iter(enlisted_pools), None) if len(enlisted_pools) == 1 else None
         self._pool = self._last_run.pool or only_pool
         self._applicant = Applicant("begin", 0, timeout_s)
+        self._has_key = has_key
         self._keeps_place = True
         self._has_joined = False
         self._operations = 0
@@ -70,6 +71,9 @@ class Admission:
         failure = None
         try:
             enter(self._pool, self._applicant)
+            if self._has_key:
+                # A repeat waits for the run that has its key, and that run may need a place.
+                self.free_place()
             yield
         except BaseException as error:
             failure = error

@@ -1,0 +1,28 @@
+"""The option `idempotency`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Any
+
+from ._errors import NemconError
+
+
+@dataclass(frozen=True)
+class Idempotency:
+    """
+    `user` gets the WSGI environ, the ASGI scope or Django's request. A replay never reaches the application's
+    authentication, so it returns a verified identity or the credential itself.
+    """
+
+    user: Callable[[Any], str | Awaitable[str | None] | None]
+    timeout_s: float = 30.0
+    max_body_bytes: int = 1 << 20
+
+    def __post_init__(self) -> None:
+        if not callable(self.user):
+            raise NemconError("INVALID_REQUEST", "user must be a function that returns the user of a request.")
+        if not 0 < self.timeout_s < math.inf or type(self.max_body_bytes) is not int or self.max_body_bytes < 0:
+            raise NemconError("INVALID_REQUEST", "timeout_s must be above 0, and max_body_bytes a whole number.")

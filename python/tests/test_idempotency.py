@@ -1,0 +1,171 @@
+"""The header Idempotency-Key under WSGI, ASGI and Django."""
+
+import json
+import os
+import threading
+import uuid
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from hashlib import sha256
+from http.client import HTTPConnection
+from typing import Any, NamedTuple
+from urllib.error import HTTPError
+
+import fastapi
+import flask
+import pytest
+from conftest import IN_SOAK, each
+from django import http, urls
+from stacks import NEVER_S, Alchemy, Handler, Stack, sell, serve_wsgi, sold, urlopen, urlpatterns
+from topics import Topic
+
+import nemcon
+
+interface = pytest.fixture(
+    each, name="interface", params=["psycopg2", "asyncpg", "asgi", *(["wsgi"] if IN_SOAK else [])]
+)
+
+
+class Reply(NamedTuple):
+    status: int
+    is_replayed: bool
+    body: bytes
+    headers: Any
+
+
+def user_of(request: Any) -> Any:
+    if isinstance(request, dict) and "asgi" in request:
+        return dict(request["headers"])[b"user"].decode()
+    return getattr(request, "META", request).get("HTTP_USER")
+
+
+class Caller:
+    def __init__(self, stack: Stack, **options: Any) -> None:
+        stack.configure(idempotency=nemcon.Idempotency(user_of, NEVER_S, max_body_bytes=100), **options)
+        self.stack = stack
+        self.key = str(uuid.uuid4())
+
+    def post(self, handler: Handler | str, body: Any = b"", query: str = "", **headers: str) -> Reply:
+        request = self.stack.request(handler)
+        request.full_url += query
+        for name, value in {"idempotency_key": self.key, "user": "ann", **headers}.items():
+            request.add_header(name.replace("_", "-"), value)
+        try:
+            response = urlopen(request, body)
+        except HTTPError as error:
+            response = error
+        with response:
+            return Reply(response.status, "Idempotent-Replayed" in response.headers, response.read(), response.headers)
+
+
+def selling(stack: Stack, *results: Any) -> Handler:
+    """Its runs sell 0, 1 and so on, and each returns the next result, or what that returns if it is a function."""
+    runs = enumerate(results)
+
+    def handler() -> Any:
+        number, result = next(runs)
+        stack.auto(sell(number))
+        return result() if callable(result) else result
+
+    return handler
+
+
+def test_a_repeat_gets_the_first_response_of_its_user(interface: Stack, topic: Topic) -> None:
+    def first() -> Iterator[str]:
+        topic.send("once")
+        return iter("ann")
+
+    caller = Caller(interface)
+    post = partial(caller.post, selling(interface, first, 404))
+    with ThreadPoolExecutor(2) as threads:
+        assert sorted(each[:3] for each in threads.map(post, [b"a"] * 2)) == [(200, False, b"ann"), (200, True, b"ann")]
+    assert post(b"a", idempotency_key=f'"{caller.key}"')[:2] == (200, True)
+    assert [post(b"a", user="bob")[:2] for _ in range(2)] == [(404, False), (404, True)]
+    refused = [post(b"b"), post(b"a", "?b"), post(user=""), post(idempotency_key='"a'), post(b"a" * 101)]
+    assert [each.status for each in refused] == [422, 422, 401, 400, 413]
+    assert (sold(), topic.news()) == (["0", "1"], ["once"])
+
+
+def test_a_failure_frees_the_key_and_a_refusal_keeps_its_writes(any_stack: Stack) -> None:
+    conflict = partial(any_stack.auto, "DO $$ BEGIN RAISE serialization_failure; END $$")
+    lasting = partial(any_stack.auto, "RESET ALL")
+    handler = selling(any_stack, 502, lambda: 1 / 0, nemcon.set_rollback_only, conflict, lasting, 429, 201)
+    caller = Caller(any_stack)
+    replies = [caller.post(handler) for _ in range(8)]
+    assert ([each.status for each in replies], sold()) == ([502, 500, 200, 503, 500, 429, 201, 201], ["5", "6"])
+    assert (replies[3].headers["Retry-After"], json.loads(replies[3].body)["reason"]) == ("1", "CONFLICT")
+    assert b"RESET" not in replies[4].body
+
+
+def test_the_application_reads_the_body_and_no_cookie_is_replayed(interface: Stack, monkeypatch: Any) -> None:
+    headers = {"Location": "/1", "Set-Cookie": "a=b"}
+
+    async def echo(request: fastapi.Request) -> Any:
+        return fastapi.Response(await request.body(), headers=headers)
+
+    if not isinstance(interface, Alchemy):
+        urlpatterns.append(urls.path("echo", lambda request: http.HttpResponse(request.read(), headers=headers)))
+    elif interface.is_async:
+        interface.app.post("/echo")(echo)
+    else:
+        app = flask.Flask(__name__)
+        app.post("/echo")(lambda: (flask.request.get_data(), headers))
+        monkeypatch.setattr(interface, "url", serve_wsgi(interface.service.wsgi(app)))
+        assert Caller(interface).post("/echo", iter([b"in ", b"chunks"])).body == b"in chunks"
+    caller = Caller(interface)
+    for boundary, cookie in (("first", "a=b"), ("second", None)):
+        kind = f"multipart/form-data; boundary={boundary}"
+        reply = caller.post("/echo", b"\xff--" + boundary.encode(), content_type=kind)
+        assert (reply.body, reply.headers["Location"], reply.headers["Set-Cookie"]) == (b"\xff--first", "/1", cookie)
+
+
+def test_a_caller_that_has_gone_finds_its_response(any_stack: Stack) -> None:
+    begun = threading.Event()
+    gone = threading.Event()
+
+    def outlast_caller() -> int:
+        begun.set()
+        any_stack.wait(gone)
+        return 201
+
+    caller = Caller(any_stack)
+    handler = selling(any_stack, outlast_caller)
+    request = any_stack.request(handler)
+    connection = HTTPConnection(request.host)
+    connection.request("POST", request.selector, headers={"Idempotency-Key": caller.key, "User": "ann"})
+    begun.wait(NEVER_S)
+    connection.close()
+    # The server has seen the disconnect once it has answered a later request.
+    any_stack.call(lambda: None)
+    gone.set()
+    assert (caller.post(handler)[:2], sold()) == ((201, True), ["0"])
+
+
+def test_a_response_that_is_too_large_to_store_commits_once(sync_api: Alchemy) -> None:
+    caller = Caller(sync_api)
+    handler = selling(sync_api, os.urandom(60_000).hex())
+    assert ([caller.post(handler)[:2] for _ in range(2)], sold()) == ([(200, False), (410, True)], ["0"])
+
+
+def test_the_last_round_stores_a_refusal(sync_api: Alchemy, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("nemcon._keyed_request.LAST_ROUND", 1)
+    caller = Caller(sync_api)
+    handler = selling(sync_api, 403, 403)
+    assert [caller.post(handler)[:2] for _ in range(3)] == [(403, False), (403, False), (403, True)]
+
+
+def test_a_value_of_a_later_version_is_not_replayed(sync_api: Alchemy) -> None:
+    caller = Caller(sync_api)
+    digest = sha256(f"{caller.key}\nann".encode()).hexdigest()
+    nemcon.transact(lambda _: {"version": 2, "kind": "refused"}, key=f"http:{digest}:0", key_at="stock")
+    assert (caller.post(selling(sync_api, 200)).status, sold()) == (500, [])
+
+
+def test_a_key_replaces_no_ticket(sync_api: Alchemy, caplog: pytest.LogCaptureFixture) -> None:
+    caller = Caller(sync_api, required=True)
+    handler = selling(sync_api, 200, 200)
+    assert caller.post(handler).body.startswith(b"TICKET_REFUSED")
+    for _ in range(2):
+        nemcon.transact(lambda tx: tx.on("stock").invite(lambda ticket: caller.post(handler, nemcon_ticket=ticket)))
+    assert (sold(), "NEMCON_KEY_IGNORED" in caplog.text) == (["0", "1"], True)
