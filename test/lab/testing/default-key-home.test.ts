@@ -123,13 +123,14 @@ test("a participant that is down stops only the runs that use it, and those can'
 
 test("repeats outwait a slow first run, whatever the retry budget, and their work does not begin", async () => {
   const { cluster, begin, runs } = await started();
-  const { promise: after, resolve } = Promise.withResolvers<void>();
-  const first = begin("one", "billing", ofService("billing"), { after });
-  await cluster.run(1_000);
-  const all = [first, ...Array.from({ length: 8 }, () => begin("two", "billing", ofService("billing")))];
-  await cluster.run(12_000);
-  resolve();
-  expect([new Set(await cluster.until(Promise.all(all))), runs]).toEqual([new Set(["one"]), ["one"]]);
+  const first = await cluster.until(cluster.client.begin(ofService("billing")));
+  const repeats = Array.from({ length: 8 }, () => begin("repeat", "billing", ofService("billing")));
+  for (let second = 0; second < 12; second += 1) {
+    await cluster.until(first.on("billing").sql("SELECT 1"));
+    await cluster.run(1_000);
+  }
+  await cluster.until(first.commit({ value: "first" }));
+  expect([new Set(await cluster.until(Promise.all(repeats))), runs]).toEqual([new Set(["first"]), []]);
 });
 
 test("a home that is down gives an outcome, and no error", async () => {
