@@ -28,6 +28,20 @@ const packages = process.env["ORM_PACKAGES"] ?? join(root, "test", "orm", "packa
 /** A program and its first arguments. */
 export type CommandLine = readonly [program: string, ...rest: string[]];
 
+export const NPM_INSTALL: CommandLine = [
+  "npm",
+  "ci",
+  "--ignore-scripts",
+  "--no-audit",
+  "--no-fund",
+  "--prefer-offline",
+];
+export const PIP_INSTALL: CommandLine = [
+  "sh",
+  "-c",
+  "python3 -m venv venv && venv/bin/python -m pip install --quiet --requirement requirements.txt",
+];
+
 /** @throws with all that the program printed */
 export async function runIn(cwd: string, [program, ...rest]: CommandLine, env = {}): Promise<void> {
   await promisify(execFile)(program, rest, { cwd, env: { ...process.env, ...env } }).catch((error: unknown) => {
@@ -36,14 +50,19 @@ export async function runIn(cwd: string, [program, ...rest]: CommandLine, env = 
 }
 
 /** The folder's name follows from the files, and it appears whole, so that runs can share it. */
-async function installed(name: string, files: readonly string[], command: CommandLine): Promise<string> {
-  const content = files.map((file) => readFileSync(join(packages, file), "utf8")).join();
+export async function installed(
+  name: string,
+  files: readonly string[],
+  command: CommandLine,
+  from = packages,
+): Promise<string> {
+  const content = files.map((file) => readFileSync(join(from, file), "utf8")).join();
   const kept = join(serversFolder, `orms-${name}-${hash("sha256", content).slice(0, 12)}`);
   if (existsSync(kept)) return kept;
   mkdirSync(serversFolder, { recursive: true });
   const own = mkdtempSync(`${kept}-`);
   try {
-    for (const file of files) cpSync(join(packages, file), join(own, file));
+    for (const file of files) cpSync(join(from, file), join(own, file));
     await runIn(own, command);
     renameSync(own, kept);
   } catch (error) {
@@ -60,8 +79,7 @@ async function installed(name: string, files: readonly string[], command: Comman
  * @returns what runs a module of that folder
  */
 export async function nodeOrms(folder: string, prismaModels?: string, provider = "postgresql"): Promise<CommandLine> {
-  const install = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"] as const;
-  const modules = join(await installed("node", ["package.json", "package-lock.json"], install), "node_modules");
+  const modules = join(await installed("node", ["package.json", "package-lock.json"], NPM_INSTALL), "node_modules");
   const { dependencies } = JSON.parse(readFileSync(join(packages, "package.json"), "utf8")) as { dependencies: object };
   for (const scope of ["@hono", "@nestjs", "@prisma", "@sentry", "@trpc", "@types"])
     mkdirSync(join(folder, "node_modules", scope), { recursive: true });
@@ -90,8 +108,7 @@ datasource db {
 
 /** @returns a Python that has SQLAlchemy, Django and psycopg */
 export async function pythonOrms(): Promise<CommandLine> {
-  const install = "python3 -m venv venv && venv/bin/python -m pip install --quiet --requirement requirements.txt";
-  return [join(await installed("python", ["requirements.txt"], ["sh", "-c", install]), "venv", "bin", "python")];
+  return [join(await installed("python", ["requirements.txt"], PIP_INSTALL), "venv", "bin", "python")];
 }
 
 /** Builds the folder's Go files, which may import GORM and its driver for PostgreSQL. @returns the program */
