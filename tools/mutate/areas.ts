@@ -24,7 +24,7 @@ export const tooLong = ["test/coordinator/ids/ids.test.ts", "test/coordinator/ad
 
 const unit = (...names: string[]): string[] => names.map((name) => `test/orm/${name}.test.ts`);
 const served = (...names: string[]): string[] => names.map((name) => `${databases}/enlist/${name}.test.ts`);
-const ofOwnRoute = [...served("statements", "isolation"), `${databases}/contract/postgres.test.ts`];
+const ofOwnRoute = [...served("statements", "isolation", "notifications"), `${databases}/contract/postgres.test.ts`];
 
 /** Nearly every test of orm/ reaches its core, so a survivor would otherwise cost the time of all of them. */
 const nearestToOrm = {
@@ -42,9 +42,10 @@ const nearestToOrm = {
   "orm/enlist/mysql/": served("mysql"),
   "orm/enlist/postgres/meaning": unit("texts"),
   "orm/enlist/postgres/used-tables": served("isolation"),
+  "orm/enlist/postgres/notifications": served("notifications"),
   "orm/enlist/postgres/own-route": ofOwnRoute,
   "orm/enlist/postgres/session-locks": ofOwnRoute,
-  "orm/enlist/postgres/branch-route": served("branch", "isolation"),
+  "orm/enlist/postgres/branch-route": served("branch", "isolation", "notifications"),
   "orm/enlist/postgres/sample": served("branch", "isolation"),
   "orm/enlist/postgres/session-state": unit("session-state"),
   "orm/enlist/postgres/driver": [...unit("pg-driver"), ...served("libraries")],
@@ -102,6 +103,7 @@ const nearestToSqlCommon = {
   "lock-look": pure("lock-watch"),
   "wait-graph": pure("lock-watch"),
   "lock-watch": pure("lock-watch"),
+  "notification-sender": pure("notification-sender"),
   locks: ofTranslation,
   ownership: onServer("claims", "ownership"),
   pool: pure("pool"),
@@ -133,6 +135,7 @@ const nearestToSql = {
   "runtime/sql/control": ofReader("control"),
   "runtime/sql/guard": [...pure("enlisted-branch"), ...onServer("guarded-writes")],
   "runtime/sql/level-request": pure("enlisted-branch"),
+  "runtime/sql/notify": served("notifications"),
   "runtime/sql/tables": ofReader("tables"),
   "runtime/sql/": ofReader("tokens", "effects", "tables"),
 };
