@@ -194,8 +194,9 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   transactions: {
     sources: ["coordinator/transactions", "coordinator/convoys", "runtime/timers/commit-groups.ts"],
-    tests: ["test/coordinator"],
+    tests: ["test/coordinator", "test/lab/testing/default-key-home.test.ts"],
     nearest: {
+      "coordinator/transactions/homeless-keys": ["test/lab/testing/default-key-home.test.ts"],
       "coordinator/transactions/deadlocks": ["test/coordinator/transactions/deadlocks.test.ts"],
       "runtime/timers/commit-groups": ["test/coordinator/transactions/group-commit.test.ts"],
       "coordinator/transactions/group-commit": ["test/coordinator/transactions/group-commit.test.ts"],
