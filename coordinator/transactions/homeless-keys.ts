@@ -17,7 +17,7 @@ import { isAtHome, type Session, type Sessions } from "./sessions.ts";
 
 export interface HomelessKeysOptions {
   readonly sessions: Pick<Sessions, "all">;
-  readonly services: Pick<Engine["services"], "names" | "nodeOf">;
+  readonly services: Pick<Engine["services"], "names">;
   readonly keyed: Pick<KeyedSubmits, "ask">;
   readonly scheduler: Pick<Scheduler, "after">;
 }
@@ -41,8 +41,13 @@ export class HomelessKeys {
     this.options = options;
   }
 
-  /** Notes that the session holds its key at its default home. */
-  add(session: Session, home: NodeId): void {
+  /**
+   * Notes that the session has just taken its key at its default home, so no key is stored there. That also answers the
+   * question of other services that hold the same key already. Otherwise two services could wait for each other.
+   */
+  add(session: Session, { caller, key }: TransactionKey, home: NodeId): void {
+    for (const other of this.options.sessions.all())
+      if (other.key?.key === key && other.key.caller === caller) this.cleared.get(other)?.add(home);
     this.cleared.set(session, new Set([home]));
     this.homes.add(home);
   }
@@ -100,21 +105,7 @@ export class HomelessKeys {
 
   private uncleared(session: Session, participants: readonly NodeId[]): NodeId[] {
     const cleared = this.cleared.get(session) ?? new Set();
-    for (const each of participants) if (!cleared.has(each) && this.isHeldAtHome(session, each)) cleared.add(each);
     return [...new Set(participants)].filter((each) => !cleared.has(each));
-  }
-
-  /**
-   * Another service that holds the key at its home has found no key there. A question would wait for that service, which
-   * may be waiting for this one.
-   */
-  private isHeldAtHome({ key }: Session, participant: NodeId): boolean {
-    const node = this.options.services.nodeOf(participant);
-    for (const other of this.options.sessions.all()) {
-      const isSame = other.keyAt === node && other.key?.key === key?.key && other.key?.caller === key?.caller;
-      if (isSame && this.cleared.has(other)) return true;
-    }
-    return false;
   }
 
   private async ask(session: Session, key: TransactionKey, participants: readonly NodeId[]): Promise<Recalled> {

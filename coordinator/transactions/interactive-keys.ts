@@ -44,7 +44,7 @@ export interface KeyPlace {
 export interface InteractiveKeysOptions {
   readonly sessions: Pick<Sessions, "get" | "all">;
   readonly runner: Pick<TransactionRunner, "abandon">;
-  readonly services: Pick<Engine["services"], "names" | "nodeOf" | "serviceOf">;
+  readonly services: Pick<Engine["services"], "names" | "serviceOf">;
   readonly interactive: Pick<InteractiveTransactions, "execute" | "abort">;
   readonly keyed: Pick<KeyedSubmits, "ask" | "recall">;
   readonly applied: Pick<AppliedAnswers, "passAgain">;
@@ -138,7 +138,7 @@ export class InteractiveKeys {
       const earlier = await this.insteadOfAbort({ transaction, key, participants: [home] }, reason, caller);
       return earlier ?? abortedBy(transaction, { reason, detail, participant: home });
     }
-    this.homeless.add(session, home);
+    this.homeless.add(session, key, home);
     return this.endAtObstacle(session, this.homeless.atBegin(session, key, likely), caller);
   }
 

@@ -97,10 +97,14 @@ test("a homeless key is found where only the holder of a ticket works", async ()
 });
 
 test("a homeless key is found while the participant's own service holds another key", async () => {
-  const { cluster, run } = await started();
+  const { cluster, begin, run } = await started();
   await run("old", "stock", HOMELESS);
+  const { promise: before, resolve } = Promise.withResolvers<void>();
+  const repeat = begin("new", "stock", ofService("billing"), { before });
+  await cluster.run(1_000);
   await cluster.until(cluster.client.begin(ofService("stock", [], { key: "other" })));
-  expect(await run("new", "stock", ofService("billing"))).toBe("old");
+  resolve();
+  expect(await cluster.until(repeat)).toBe("old");
 });
 
 test("a homeless key does not count at an unused participant, or beside an explicit keyAt", async () => {
@@ -143,11 +147,11 @@ test("a dated key is refused where its homeless row may have been deleted", asyn
   const session = { key: { caller: "", key: "k" }, branches: new Map() } as Session;
   const keys = new HomelessKeys({
     sessions: { all: () => [].values() },
-    services: { names: (nodes) => [...nodes], nodeOf: (name) => name },
+    services: { names: (nodes) => [...nodes] },
     keyed: { ask: async () => ({ used: null, unused: ["mail"], missing: null }) },
     scheduler: { after: () => expect.unreachable() },
   });
-  keys.add(session, "billing");
+  keys.add(session, session.key!, "billing");
   expect(await keys.beforeWork(session, ["mail", "stock"])).toMatchObject({
     cause: { reason: "KEY_EXPIRED", participant: "stock" },
   });
