@@ -63,6 +63,18 @@ def test_on_commit_waits_for_the_caller(site: Django) -> None:
     assert (seen, sold()) == ([1], ["a"])
 
 
+def test_on_commit_does_not_follow_another_threads_rollback(site: Django) -> None:
+    ran = threading.Event()
+
+    def handler() -> None:
+        with suppress(Regret), transaction.atomic():
+            site.start(lambda: transaction.on_commit(ran.set))()
+            raise Regret
+
+    assert site.order(handler)[0] == 200
+    site.wait(ran)
+
+
 def test_async_views_and_streams(site: Django) -> None:
     async def chunks() -> AsyncIterator[str]:
         yield (await Sale.objects.acreate(id="b")).id

@@ -123,6 +123,71 @@ def test_calls_that_have_waited_behind_own_work_get_half_of_the_places_for_a_whi
     assert sum(placed(*later)) == 5
 
 
+def after_crowding(waited_s: float) -> Pool:
+    """An empty pool with four places, in which a call has just waited behind the service's own work."""
+    pool = Pool(5)
+    pool.now = 100
+    own = pool.crowd(4, "begin")
+    calls = pool.crowd(2)
+    pool.now += waited_s
+    for each in [*reversed(calls), *own]:
+        pool.gate.leave(each)
+    return pool
+
+
+def test_a_short_wait_of_a_call_halves_nothing() -> None:
+    assert all(placed(*after_crowding(0.05).crowd(4, "begin")))
+
+
+@pytest.mark.parametrize(("calls", "pause_s"), [(1, 0.25), (2, 0.5)])
+def test_only_calls_that_overlap_prolong_the_halving_and_a_waiter_wakes_at_its_end(calls: int, pause_s: float) -> None:
+    pool = after_crowding(1)
+    pool.now += 0.25
+    pool.crowd(calls)
+    later = pool.crowd(3, "begin")
+    assert (placed(*later), pool.gate.pause_s(later[2])) == ([True, True, False], pause_s)
+
+
+def test_a_second_call_of_a_transaction_passes_the_queue_and_a_refusal_may_be_retried() -> None:
+    pool = Pool(2)
+    pool.arrive(id="a")
+    waiter = pool.arrive(id="b")
+    assert placed(waiter, pool.arrive(id="a")) == [False, True]
+    pool.now = 12
+    with pytest.raises(NemconError, match="is rolled back") as refusal:
+        pool.gate.pause_s(waiter)
+    assert refusal.value.retryable
+
+
+def test_slow_transactions_are_refused_earlier() -> None:
+    pool = Pool(2)
+    for _ in range(200):
+        holder = pool.arrive("begin", left_s=10)
+        pool.now += 2
+        pool.gate.leave(holder)
+        pool.gate.note_end("committed", False, holder)
+    assert pool.gate.pause_s(pool.crowd(2, "begin", left_s=10)[1]) == pytest.approx(6.5, abs=0.01)
+
+
+@pytest.mark.parametrize(("count", "waited_s", "is_paced"), [(6, 2, True), (6, 1, False), (5, 2, False)])
+def test_after_a_long_backlog_of_late_joins_each_end_lets_one_begin(count: int, waited_s: int, is_paced: bool) -> None:
+    pool = Pool(3)
+    pool.now = 100
+    for _ in range(count):
+        pool.gate.leave(pool.arrive("begin"))
+    joins = pool.crowd(count, "own")
+    later = pool.crowd(2, "begin")
+    pool.now += waited_s
+    for each in joins[:2]:
+        pool.gate.leave(each)
+        pool.gate.note_end("committed", False)
+    assert ([each.admitted_at is not None for each in later], any(placed(*later))) == ([is_paced, False], False)
+    for each in joins[2:]:
+        pool.gate.leave(each)
+    pool.gate.note_end("committed", False)
+    assert (later[1].admitted_at is not None, pool.arrive("begin").admitted_at is not None) == (True, is_paced)
+
+
 def test_a_caller_without_a_limit_runs_fewer_transactions_after_failures_for_load() -> None:
     pool = Pool(math.inf)
     assert all(placed(*pool.crowd(100, "begin")))

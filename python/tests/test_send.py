@@ -48,6 +48,8 @@ def test_messages_follow_local_transactions_and_the_decision(any_stack: Stack, t
                 topic.send(number)
                 run(sql)
             topic.send("the savepoint remains")
+            for sql in ("SAVEPOINT t", "SAVEPOINT s", "ROLLBACK TO t"):
+                run(sql)
             run('ROLLBACK TO "s"')
             topic.send(2**70)
 
@@ -158,6 +160,27 @@ def test_a_session_may_pass_from_thread_to_thread(sync_api: Alchemy, topic: Topi
             raise Regret
 
     assert (sync_api.order(dependency)[0], topic.news()) == (200, [])
+
+
+def test_a_session_keeps_its_thread_when_another_one_connects_it(sync_api: Alchemy, topic: Topic) -> None:
+    def handler() -> None:
+        with suppress(Regret), Session(sync_api.engine) as session, session.begin():
+            topic.send("a")
+            sync_api.start(session.connection)()
+            raise Regret
+
+    assert (sync_api.order(handler)[0], topic.news()) == (200, [])
+
+
+def test_a_callers_message_needs_no_join(sync_api: Alchemy, topic: Topic, monkeypatch: pytest.MonkeyPatch) -> None:
+    def work(tx: nemcon.Transaction) -> None:
+        stock = tx.on("stock")
+        with monkeypatch.context() as patch:
+            patch.delenv("NEMCON_URL")
+            stock.invite(lambda ticket: sync_api.service.join(ticket, lambda: stock.send(topic.name, "a")))
+
+    nemcon.transact(work)
+    assert topic.news() == ["a"]
 
 
 def test_send_is_refused_without_a_transaction(sync_api: Alchemy, topic: Topic) -> None:
