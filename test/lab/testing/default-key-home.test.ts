@@ -146,12 +146,14 @@ test("a home that is down gives an outcome, and no error", async () => {
 test("a dated key is refused where its homeless row may have been deleted", async () => {
   const session = { key: { caller: "", key: "k" }, branches: new Map() } as Session;
   const keys = new HomelessKeys({
-    sessions: { all: () => [].values() },
+    sessions: { all: () => [session, { ...session, key: null }].values() },
     services: { names: (nodes) => [...nodes] },
     keyed: { ask: async () => ({ used: null, unused: ["mail"], missing: null }) },
     scheduler: { after: () => expect.unreachable() },
   });
   keys.add(session, session.key!, "billing");
+  // Another caller's key says nothing about this one.
+  keys.add({ ...session }, { caller: "other", key: "k" }, "stock");
   expect(await keys.beforeWork(session, ["mail", "stock"])).toMatchObject({
     cause: { reason: "KEY_EXPIRED", participant: "stock" },
   });
@@ -173,9 +175,10 @@ test.each([
   const [first, second] = slow === "homeless" ? [HOMELESS, ofService("billing")] : [ofService("billing"), HOMELESS];
   const { promise, resolve } = Promise.withResolvers<void>();
   const paused = begin("first", "stock", first, { [when]: promise });
-  await cluster.run(1_000);
+  await cluster.run(500);
   const other = begin("second", "stock", second);
-  await cluster.run(5_000);
+  // The pause outlasts a wait for a lock, and ends before the idle timeout would abort the first run.
+  await cluster.run(2_800);
   resolve();
   const values = await cluster.until(Promise.all([paused, other]));
   const committed = await entries("stock");
