@@ -7,6 +7,7 @@
 
 import assert from "node:assert/strict";
 
+import type { Aborted } from "../../../client/index.ts";
 import { aborts, NemconError } from "../../../runtime/errors/index.ts";
 import { warnOnce } from "../../warnings.ts";
 import { currentScope, outside, unjoined } from "../context.ts";
@@ -51,7 +52,7 @@ const CONSUMED =
 export class KeyedRequests {
   private readonly pool: EnlistedPool;
   private readonly options: IdempotencyOptions;
-  /** The keys of this process's requests. Their repeats would only take room at the gate while they wait. */
+  /** The keys whose handlers run in this process. Their repeats would only take room at the gate while they wait. */
   private readonly running = new Set<string>();
 
   constructor(pool: EnlistedPool, options: IdempotencyOptions) {
@@ -86,10 +87,11 @@ export class KeyedRequests {
     if (user === "") return refusal(401, "UNAUTHENTICATED", "A request with an Idempotency-Key needs a known user.");
     const storedKey = storedKeyOf(key, user);
     if (this.running.has(storedKey)) return IN_PROGRESS;
-    this.running.add(storedKey);
-    return this.run(exchange, storedKey, fingerprintOf(exchange, body), 0).finally(() =>
-      this.running.delete(storedKey),
-    );
+    const handle: KeyedExchange["handle"] = (scope) => {
+      this.running.add(storedKey);
+      return exchange.handle(scope).finally(() => this.running.delete(storedKey));
+    };
+    return this.run({ ...exchange, handle }, storedKey, fingerprintOf(exchange, body), 0);
   }
 
   private async run(exchange: KeyedExchange, key: string, fingerprint: string, round: number): Promise<KeyedAnswer> {
@@ -105,9 +107,7 @@ export class KeyedRequests {
     if (outcome.kind === "aborted") {
       const { reason, detail } = outcome;
       if (run.hasRolledItselfBack) return "held";
-      return reason === "KEY_IN_PROGRESS"
-        ? IN_PROGRESS
-        : failed(reason, detail, aborts[reason]?.retryable === true || "isOverloaded" in outcome);
+      return reason === "KEY_IN_PROGRESS" ? IN_PROGRESS : failed(reason, detail, isPassing(outcome));
     }
     if (outcome.kind !== "committed") return failed("DEADLINE_EXCEEDED", "its outcome is not known", true);
     if (outcome.transaction === run.scope?.transactionId) return "held";
@@ -152,6 +152,11 @@ class HandlerRun {
     if (REFUSALS.has(response.status) && !this.isLastRound) return { version: 1, kind: "refused" };
     return toStored(this.fingerprint, response);
   }
+}
+
+/** The client cancels a transaction whose coordinator it has lost. */
+function isPassing({ reason, isOverloaded }: Aborted): boolean {
+  return aborts[reason]?.retryable === true || reason === "CANCELLED" || isOverloaded === true;
 }
 
 /** The caller may be a stranger, so only the service's log gets the detail. */

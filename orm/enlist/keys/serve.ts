@@ -107,6 +107,7 @@ export async function serveKeyedFetch(
     peekBody: (maxBytes) => peekFetchBody(request, maxBytes),
     handle: async (scope) => {
       scopes.set(context, scope);
+      // A later response would replace the middleware's, so the handler is awaited even after a failure.
       await next();
       const response = await wholeResponse(context);
       if (request.signal.aborted) throw callerGone();

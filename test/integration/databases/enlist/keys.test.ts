@@ -12,6 +12,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { embed } from "../../../../embedded/index.ts";
 import { storedKeyOf } from "../../../../orm/enlist/keys/request.ts";
 import { enlist, enlistSqlite, type EnlistedService, type EnlistOptions } from "../../../../orm/index.ts";
+import { loadConfig } from "../../../../runtime/config/index.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { temporaryDirectory } from "../../../runtime/journal/journals.ts";
 import { byTier } from "../../../support/counts.ts";
@@ -81,6 +82,16 @@ test("on SQLite a response is replayed until keys.keepMs is over", async () => {
   });
 });
 
+test("keys.keepMs is a day, or what the manual's flag or variable says", () => {
+  const keepMs = (more: Record<string, string>, environment = {}) => {
+    const flags = { node: "a", database: "a.db", coordinators: "127.0.0.1:7410", ...more };
+    return loadConfig("participant", { file: null, environment, flags }).keys.keepMs;
+  };
+  expect([keepMs({}), keepMs({ "keys.keepMs": "7d" }), keepMs({}, { NEMCON_KEYS_KEEP_MS: "7d" })]).toEqual([
+    86_400_000, 604_800_000, 604_800_000,
+  ]);
+});
+
 const need = sharedOrms("express", "compression", "fastify", "koa", "@hono/node-server");
 
 describe.skipIf(byTier({ quick: true, ci: true, soak: false }) || isMissing("mariadb"))("on MariaDB", () => {
@@ -111,7 +122,8 @@ const frameworks: Record<string, (service: EnlistedService, echo: Echo) => Promi
     ),
   Express: ({ middleware }, echo) => {
     const express = need("express");
-    const waiting = (_request: unknown, _response: unknown, next: () => void) => void setTimeout(next, 5);
+    const waiting = (request: IncomingMessage, _response: unknown, next: () => void) =>
+      until("the body begins", () => request.readableLength > 0).then(next);
     const app = express().use(
       waiting,
       middleware,
@@ -120,11 +132,8 @@ const frameworks: Record<string, (service: EnlistedService, echo: Echo) => Promi
       express.json({ limit: "1mb" }),
     );
     return serveHttp(
-      app.post("/", async (request: Untyped, response: Untyped) =>
-        response
-          .status(201)
-          .location("/a")
-          .send(await echo(request.body)),
+      app.post("/", (request: Untyped, response: Untyped) =>
+        echo(request.body).then((id) => response.status(201).location("/a").send(id)),
       ),
     );
   },
@@ -251,9 +260,9 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   });
 
   test("a repeat that waits for its key leaves the last connection to the key's holder", async () => {
-    const { service, put, items } = open({ connections: 1 });
+    const { service, client, put, items } = open({ connections: 1 });
     const key = randomUUID();
-    const work = () => new Promise((resolve) => void setTimeout(resolve, 20)).then(() => put("a"));
+    const work = () => client.query("shop", "SELECT 1").then(() => put("a"));
     const [first, second] = await Promise.all([service.transact(work, { key }), service.transact(work, { key })]);
     expect([second, await items()]).toMatchObject([{ kind: "committed", transaction: first.transaction }, "a"]);
   });
@@ -411,6 +420,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     expect(await post()).toBe("409 KEY_IN_PROGRESS");
     released.resolve();
     expect([await first, await elsewhere, await items()]).toEqual(["200 1", "200 1 again", "1"]);
+    expect(await Promise.all([post(), post()])).toEqual(["200 1 again", "200 1 again"]);
   });
 
   test("a request whose caller has left is rolled back", async () => {
