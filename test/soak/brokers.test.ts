@@ -65,7 +65,7 @@ async function startAll() {
   await cluster.start(cluster.servers, main);
   // Messages are kept only for consumers that have asked for some, and the workers start at different times.
   for (const name of CONSUMERS) {
-    const url = `http://${cluster.addresses[0]}/v1/messages/placed?at=shop&as=${name}&waitMs=0`;
+    const url = `http://${cluster.addresses[0]}/v1/messages/placed?at=shop&consumer=${name}&waitMs=0`;
     await cluster.until(`${name} is registered`, async () => (await fetch(url)).ok);
   }
   const addresses = {

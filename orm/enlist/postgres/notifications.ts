@@ -37,8 +37,11 @@ export class NotificationRecording {
     const given = statement.facts.verb === "NOTIFY" ? notifyArgumentsIn(statement.text) : null;
     if (given === null) return statement;
     const runOn = async (connection: object): Promise<unknown> => {
-      await (connection as PgConnection).query(`SELECT nemcon_notify.pg_notify(${given})`, statement.values);
-      return statement.resultOf("NOTIFY");
+      const result = await (connection as PgConnection).query(
+        `SELECT nemcon_notify.pg_notify(${given})`,
+        statement.values,
+      );
+      return Object.assign(result, { command: "NOTIFY", rowCount: null, rows: [], fields: [] });
     };
     return { ...statement, runOn };
   }

@@ -37,7 +37,7 @@ elsewhere:
     in: [own, branch, mysql, sqlalchemy, django]
     test: test/integration/databases/enlist/handlers.ts
   - request: "calls `service.transact`"
-    remedy: "call the work directly when the request has a ticket"
+    remedy: "use `service.atomic`"
     in: [own, branch, mysql]
     test: test/orm/scope.test.ts
   - request: "uses a connection from before the request, or writes through another engine or alias"

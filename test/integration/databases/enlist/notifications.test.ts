@@ -3,11 +3,14 @@
 import { readFileSync } from "node:fs";
 import { Client } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { inSoak } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { examplesOf } from "../../../system/manual/page.ts";
 import { ExternalCluster, until } from "../cluster.ts";
 import { sharedServer } from "./servers.ts";
 import { enlistedShop, sharedShops } from "./shop.ts";
+
+const KIND = inSoak ? "newest-postgres" : "postgres";
 
 const advice = (words: string): string => examplesOf("docs/use/job-queues.md").find((each) => each.includes(words))!;
 const procedure = (head: string, body: string, more = ""): string =>
@@ -20,6 +23,7 @@ const SCHEMA = [
   procedure("wake_workers()", "PERFORM pg_notify('jobs', 'workers')"),
   "CREATE FUNCTION on_change() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM wake(TG_OP); RETURN NULL; END $$",
   "CREATE TABLE queue (id int PRIMARY KEY); CREATE TABLE task (id int REFERENCES queue ON DELETE CASCADE)",
+  "CREATE VIEW waking AS SELECT 1 FROM wake('view')",
   "CREATE VIEW front AS TABLE task",
   "CREATE TRIGGER at_once AFTER DELETE ON task FOR EACH ROW EXECUTE FUNCTION on_change()",
   "CREATE CONSTRAINT TRIGGER at_end AFTER INSERT ON task INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION on_change()",
@@ -45,11 +49,11 @@ async function listen(url: string): Promise<() => Promise<string[]>> {
   };
 }
 
-describe.skipIf(isMissing("postgres"))("notifications", () => {
-  const shops = sharedShops();
+describe.skipIf(isMissing(KIND))("notifications", () => {
+  const shops = sharedShops(KIND);
   const shop = shops("notifying", SCHEMA);
   const other = shops("silent");
-  const server = sharedServer("postgres");
+  const server = sharedServer(KIND);
 
   describe.for(["own", "branch"] as const)("on the route %s", (route) => {
     async function open() {
@@ -154,6 +158,7 @@ describe.skipIf(isMissing("postgres"))("notifications", () => {
       ["NOTIFY 'jobs'", /syntax error/],
       ["NOTIFY jobs, 'a' 'b'", /syntax error/],
       ["NOTIFY jobs; SELECT 1", /cannot PREPARE|Several statements/],
+      ["TABLE waking", UNRECORDED],
       ["SELECT by_statement()", UNRECORDED],
       ["SELECT pg_catalog.pg_notify('jobs', '')", UNRECORDED],
     ] as const)("%s aborts with its cause", async ([text, cause]) => {
