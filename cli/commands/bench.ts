@@ -24,6 +24,7 @@ interface Options {
   readonly databases: "sqlite" | "postgres";
   readonly replicas?: true;
   readonly shop?: true;
+  readonly events?: true;
   readonly overloadSeconds?: number;
   readonly openSnapshot?: true;
   readonly keys?: number;
@@ -72,6 +73,12 @@ export function define(command: Command, shell: Shell): void {
           `by default ${SHOP_DEFAULTS.rounds} rounds of ${SHOP_DEFAULTS.seconds} s on ${SHOP_DEFAULTS.rows} rows`,
       ).conflicts(["databases", "replicas", "keys", "transactions", "openSnapshot", "plant"]),
     )
+    .addOption(
+      new Option(
+        "--events",
+        "start PostgreSQL, and measure the CPU time of applying an event once: the parts keyed and consume, and their baselines inbox and inbox-batches",
+      ).conflicts(["databases", "replicas", "shop", "keys", "transactions", "openSnapshot", "plant"]),
+    )
     .option(
       "--overload-seconds <number>",
       `with --shop: length of each overload in the parts overload and gateway (default: ${OVERLOAD_SECONDS.usual})`,
@@ -108,7 +115,7 @@ export function define(command: Command, shell: Shell): void {
     )
     .option(
       "--profile",
-      "at the end, run one more measurement under V8's profiler and show where the time goes: of streamed; with --replicas of rate; with --shop of the first part; with --databases postgres of tickets, or of the last way in an --only without it",
+      "at the end, run one more measurement under V8's profiler and show where the time goes: of streamed; with --replicas of rate; with --shop of the first part; with --events of keyed, or else of consume; with --databases postgres of tickets, or of the last way in an --only without it",
     )
     .addOption(
       new Option(
@@ -131,6 +138,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --shop", "enlisted services under hot rows, deadlocks and overload; about six minutes"],
     ["nemcon bench --shop --only hot --rounds 1 --profile", "where the time goes on one hot row"],
     ["nemcon bench --shop --only overload --rounds 1 --overload-seconds 300", "memory over ten minutes of overload"],
+    ["nemcon bench --events", "keyed transactions and consumers, beside an inbox table; three minutes"],
     ["nemcon bench --json --directory /data > bench.json", "on another disk, as JSON"],
     ["nemcon bench --only streamed --rounds 1 --profile", "where the time goes"],
     ["nemcon bench --profile --write report.md", "all tables, also in a file"],
@@ -184,6 +192,7 @@ async function run(options: Options, shell: Shell): Promise<void> {
   };
   try {
     if (shop) await measure(lab.shopBenchmark(overloadSeconds));
+    else if (options.events === true) await measure(lab.eventsBenchmark);
     else if (options.replicas === true) await measure(lab.replicasBenchmark({ keys, transactions }));
     else if (options.databases === "postgres") await measure(lab.postgresBenchmark({ openSnapshot }));
     else await measure(lab.sqliteBenchmark(plant));
@@ -196,8 +205,9 @@ async function run(options: Options, shell: Shell): Promise<void> {
 }
 
 /** @throws NemconError USAGE */
-function checkOptions({ databases, replicas, keys, transactions, openSnapshot, write }: Options): void {
+function checkOptions({ databases, replicas, events, keys, transactions, openSnapshot, write }: Options): void {
   if (write !== undefined) checkWritable(write);
+  if (events === true) checkDriver("--events");
   if (databases === "postgres") checkDriver("--databases postgres");
   else if (openSnapshot === true) throw usage("--open-snapshot needs --databases postgres.");
   if (replicas === true) checkDriver("--replicas");
@@ -260,6 +270,7 @@ function commandLine({
   databases,
   replicas,
   shop,
+  events,
   overloadSeconds,
   openSnapshot,
   keys,
@@ -278,6 +289,7 @@ function commandLine({
     ...(databases === "sqlite" ? [] : [`--databases ${databases}`]),
     ...(replicas === true ? ["--replicas"] : []),
     ...(shop === true ? ["--shop"] : []),
+    ...(events === true ? ["--events"] : []),
     ...(overloadSeconds === undefined ? [] : [`--overload-seconds ${overloadSeconds}`]),
     ...(openSnapshot === true ? ["--open-snapshot"] : []),
     ...(keys === undefined ? [] : [`--keys ${keys}`]),

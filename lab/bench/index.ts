@@ -1,5 +1,6 @@
-/** Public API of the benchmarks. `sqlite/`, `postgres/`, `replicas/` and `shop/` each define one, and share the other folders. */
+/** Public API of the benchmarks. `sqlite/`, `postgres/`, `replicas/`, `shop/` and `events/` each define one, and share the other folders. */
 
+export { eventsBenchmark } from "./events/benchmark.ts";
 export { runBenchmark, type Benchmark } from "./harness/run.ts";
 export { postgresBenchmark } from "./postgres/benchmark.ts";
 export { replicasBenchmark } from "./replicas/benchmark.ts";

@@ -9,6 +9,7 @@ const roles = {
   service: () => import("./postgres/service.ts"),
   shop: () => import("./shop/load.ts"),
   "shop-service": () => import("./shop/service.ts"),
+  events: () => import("./events/service.ts"),
   "fan-out": () => import("./sqlite/baselines/fan-out-server.ts"),
   storage: () => import("./sqlite/baselines/storage.ts"),
   echo: () => import("./sqlite/baselines/echo.ts"),

@@ -20,6 +20,7 @@ export type WorkerRole =
   | "service"
   | "shop"
   | "shop-service"
+  | "events"
   | "fan-out"
   | "storage"
   | "echo"

@@ -1,0 +1,85 @@
+/** What `nemcon bench --events` has measured, its figures and its table. */
+
+import {
+  atMost,
+  byRound,
+  judged,
+  ratios,
+  type AnswerCheck,
+  type FigureDraft,
+  type NamedCheck,
+} from "../report/figures.ts";
+import type { Reporter, ReportOutline } from "../report/report.ts";
+import { median, ranged } from "../report/tables.ts";
+import { BATCH, EVENTS_IN_FLIGHT, eventWays, type EventWay } from "./ways.ts";
+
+export const PROCESSES = ["service", "coordinator", "participant", "database"] as const;
+export type CpuByProcess = Record<(typeof PROCESSES)[number], number>;
+
+export interface EventMeasurement extends AnswerCheck {
+  readonly way: EventWay;
+  readonly round: number;
+  readonly perSecond: number;
+  readonly cpuMsPerEvent: Readonly<CpuByProcess>;
+}
+
+export interface EventResults {
+  readonly measurements: readonly EventMeasurement[];
+}
+
+export const eventReporter: Reporter<EventResults> = {
+  checks,
+  figures: (results) => {
+    const drafts = [overInbox(results, "keyed", 2.5), overInbox(results, "consume", 1)];
+    return judged(
+      drafts.filter(({ rounds }) => rounds.length > 0),
+      checks(results),
+    );
+  },
+  outline,
+};
+
+function checks({ measurements }: EventResults): NamedCheck[] {
+  return measurements.map((each) => ({ ...each, name: each.way }));
+}
+
+function totalMs({ cpuMsPerEvent }: EventMeasurement): number {
+  return PROCESSES.reduce((sum, name) => sum + cpuMsPerEvent[name], 0);
+}
+
+function cpuRatios({ measurements }: EventResults, way: EventWay, baseline: EventWay): number[] {
+  return ratios(byRound(measurements, { way }, totalMs), byRound(measurements, { way: baseline }, totalMs));
+}
+
+function overInbox(results: EventResults, way: EventWay, target: number): FigureDraft {
+  return {
+    name: `events-${way}`,
+    meaning: `CPU time of all processes for an event under ${eventWays[way].title}, divided by that under ${eventWays.inbox.title}`,
+    goal: atMost(target),
+    rounds: cpuRatios(results, way, "inbox"),
+  };
+}
+
+function outline(results: EventResults): ReportOutline {
+  const rows = Array.from(
+    Map.groupBy(results.measurements, ({ way }) => way),
+    ([way, all]) => [
+      way,
+      ...ranged(all.map(({ perSecond }) => perSecond)),
+      median(all, 2, totalMs),
+      ...PROCESSES.map((name) => median(all, 2, ({ cpuMsPerEvent }) => cpuMsPerEvent[name])),
+    ],
+  );
+  const [ofBatches] = ranged(cpuRatios(results, "consume", "inbox-batches"), "", 2);
+  return {
+    title: "Benchmarks of events",
+    about: `Each event updates a row and inserts a row in PostgreSQL. ${EVENTS_IN_FLIGHT} events are in flight, or ${BATCH.inFlight} batches of up to ${BATCH.events}.`,
+    sections: [
+      {
+        title: "What an event costs",
+        tables: [{ head: ["way", "events/s", "min – max", "ms of CPU", ...PROCESSES], rows }],
+      },
+    ],
+    lessons: { "events-consume": `Against an inbox table that also works in batches, the ratio is ${ofBatches}.` },
+  };
+}

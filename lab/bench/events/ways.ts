@@ -1,0 +1,26 @@
+/** The ways in which a service applies each event once. */
+
+export const EVENTS_IN_FLIGHT = 16;
+/** The defaults of `consume`: its `most` and its `atOnce`. */
+export const BATCH = { events: 100, inFlight: 4 } as const;
+
+/** `perSecond` sets how many events a turn has. A slower way gets fewer. */
+export const eventWays = {
+  inbox: { title: "an inbox table, with a local transaction for each event", isEnlisted: false, perSecond: 2_000 },
+  keyed: { title: "service.transact, with the event's id as its key", isEnlisted: true, perSecond: 600 },
+  "inbox-batches": {
+    title: "an inbox table, with a local transaction for each batch",
+    isEnlisted: false,
+    perSecond: 4_000,
+  },
+  consume: { title: "service.consume", isEnlisted: true, perSecond: 4_000 },
+} as const;
+
+export type EventWay = keyof typeof eventWays;
+
+export interface EventTurn {
+  readonly way: EventWay;
+  /** The number of the first event. */
+  readonly first: number;
+  readonly count: number;
+}
