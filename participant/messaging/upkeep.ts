@@ -16,7 +16,7 @@ export interface UpkeepOptions {
   readonly clock: Pick<Clock, "calendarMs">;
   readonly scheduler: Pick<Scheduler, "after">;
   /** How long a key is kept, in milliseconds in which the participant runs. Default: a day. */
-  readonly keyKeepMs?: number;
+  readonly keyKeepMs?: number | undefined;
 }
 
 const DAY_MS = 86_400_000;

@@ -81,10 +81,11 @@ const messages = z
 
 const keys = z
   .strictObject({
+    // A default here would make it a required member of the released type.
     keepMs: retentionMilliseconds()
-      .default(86_400_000)
+      .optional()
       .describe(
-        "How long an idempotency key is kept, such as 7d. Only time in which the participant runs is counted. A change also applies to the keys that are stored already.",
+        "How long an idempotency key is kept, such as 7d; by default 24 hours. Only time in which the participant runs is counted. A change also applies to the keys that are stored already.",
       ),
     maxBytes: bytes(0, 1024 * GiB)
       .default(4 * GiB)

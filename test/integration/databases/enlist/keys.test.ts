@@ -82,13 +82,13 @@ test("on SQLite a response is replayed until keys.keepMs is over", async () => {
   });
 });
 
-test("keys.keepMs is a day, or what the manual's flag or variable says", () => {
+test("keys.keepMs is what the manual's flag or variable says", () => {
   const keepMs = (more: Record<string, string>, environment = {}) => {
     const flags = { node: "a", database: "a.db", coordinators: "127.0.0.1:7410", ...more };
     return loadConfig("participant", { file: null, environment, flags }).keys.keepMs;
   };
-  expect([keepMs({}), keepMs({ "keys.keepMs": "7d" }), keepMs({}, { NEMCON_KEYS_KEEP_MS: "7d" })]).toEqual([
-    86_400_000, 604_800_000, 604_800_000,
+  expect([keepMs({ "keys.keepMs": "7d" }), keepMs({}, { NEMCON_KEYS_KEEP_MS: "7d" })]).toEqual([
+    604_800_000, 604_800_000,
   ]);
 });
 
