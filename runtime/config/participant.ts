@@ -79,14 +79,16 @@ const messages = z
   .prefault({})
   .describe("Messages of transactions (docs/use/messaging.md).");
 
+const keyRetention = retentionMilliseconds()
+  .default(86_400_000)
+  .describe(
+    "How long an idempotency key is kept, such as 7d. Only time in which the participant runs is counted. A change also applies to the keys that are stored already.",
+  );
+
 const keys = z
   .strictObject({
-    // A default here would make it a required member of the released type.
-    keepMs: retentionMilliseconds()
-      .optional()
-      .describe(
-        "How long an idempotency key is kept, such as 7d; by default 24 hours. Only time in which the participant runs is counted. A change also applies to the keys that are stored already.",
-      ),
+    // Programs may build the released type of a whole configuration, so the type gains no required member.
+    keepMs: keyRetention as z.ZodType as z.ZodOptional<z.ZodNumber>,
     maxBytes: bytes(0, 1024 * GiB)
       .default(4 * GiB)
       .describe(

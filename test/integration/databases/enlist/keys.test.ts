@@ -92,9 +92,10 @@ test("keys.keepMs is what the manual's flag or variable says", () => {
   ]);
 });
 
+const isSoak = byTier({ quick: false, ci: false, soak: true });
 const need = sharedOrms("express", "compression", "fastify", "koa", "@hono/node-server");
 
-describe.skipIf(byTier({ quick: true, ci: true, soak: false }) || isMissing("mariadb"))("on MariaDB", () => {
+describe.skipIf(!isSoak || isMissing("mariadb"))("on MariaDB", () => {
   const server = sharedServer("mariadb");
 
   test("a response is replayed until keys.keepMs is over", async () => {
@@ -122,10 +123,12 @@ const frameworks: Record<string, (service: EnlistedService, echo: Echo) => Promi
     ),
   Express: ({ middleware }, echo) => {
     const express = need("express");
-    const waiting = (request: IncomingMessage, _response: unknown, next: () => void) =>
-      until("the body begins", () => request.readableLength > 0).then(next);
+    const waiting = async (request: IncomingMessage, _response: unknown, next: () => void) => {
+      await until("the body begins", () => request.readableLength > 0);
+      next();
+    };
     const app = express().use(
-      waiting,
+      [waiting],
       middleware,
       middleware,
       need("compression")({ threshold: 0 }),
@@ -267,7 +270,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     expect([second, await items()]).toMatchObject([{ kind: "committed", transaction: first.transaction }, "a"]);
   });
 
-  test.each(Object.entries(frameworks))(
+  test.each(Object.entries(frameworks).filter(([name]) => isSoak || name !== "NestJS"))(
     "%s parses the body, and a repeat gets the first response",
     async (_, start) => {
       const { service, put, items } = open();
@@ -347,7 +350,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     },
   );
 
-  test("the 16th refusal is stored", async () => {
+  test.runIf(isSoak)("the 16th refusal is stored", async () => {
     const { post } = await counting();
     for (let run = 1; run <= 16; run += 1) expect(await post({ headers: { status: "403" } })).toBe(`403 ${run}`);
     expect(await post()).toBe("403 16 again");
