@@ -112,6 +112,13 @@ describe.skipIf(isMissing(KIND))("notifications", () => {
       expect((await heard()).toSorted()).toEqual(["a", "b"]);
     });
 
+    test("NOTIFY has its usual result", async () => {
+      const { joined, pool } = await open();
+      const { command, rowCount, rows, fields } = await pool.query("NOTIFY jobs");
+      const answers = await joined("abort", () => pool.query("NOTIFY jobs"));
+      expect(answers).toMatchObject(["aborted", { command, rowCount, rows, fields }]);
+    });
+
     test("a query beside an open local transaction keeps its notification", async () => {
       const { joined, local, value, put, heard } = await open();
       const work = async (): Promise<void> => {
