@@ -38,6 +38,8 @@ const fromSoakOn = [
   "test/system/{protocols/kill-at-random,load/million,recovery/old-copies,messaging/pipeline}.test.ts",
   "test/system/kill-at-write/{2pc-*,3pc,paxos-commit*}.test.ts",
   "test/system/{replicas/faults,replicas/handovers,messaging/messages-everywhere,messaging/lock-holders}.test.ts",
+  "test/system/{replicas/moving,replicas/rewinds,recovery/second-loss,recovery/way-back,messaging/lock-owners}.test.ts",
+  "test/system/{neighbours/chores,neighbours/same-process,console/lost,console/protocols,lab/dev-supervisor}.test.ts",
   "test/system/lab/bench-{replicas,shop}.test.ts",
 ];
 

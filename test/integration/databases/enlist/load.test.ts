@@ -7,6 +7,7 @@ import { enlist, NemconError, type EnlistOptions } from "../../../../orm/index.t
 import { CommitGroups } from "../../../../runtime/timers/index.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { TICKET } from "../../../orm/recording.ts";
+import { inSoak } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 import { examplesOf } from "../../../system/manual/page.ts";
@@ -84,10 +85,12 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
 
     test("a burst on one row needs no rerun, though its holder calls again while the waiters fill the pool", async () => {
       const [caller, callee] = await two({ route }, 3);
+      const buyers = inSoak ? 500 : 24;
       const buy = () => callee.call(TAKE).then(() => callee.call("SELECT 1"));
-      expect(kindsOf(await several(24, () => caller.service.transact(buy)))).toEqual(["committed"]);
+      expect(kindsOf(await several(buyers, () => caller.service.transact(buy)))).toEqual(["committed"]);
       expect([caller.metric("reruns_total"), caller.metric('transactions_total{outcome="committed"}')]).toEqual([
-        0, 24,
+        0,
+        buyers,
       ]);
     });
 
