@@ -432,7 +432,7 @@ export class ClientTransaction {
   private async toStore(value: unknown): Promise<string> {
     if (!this.context.isKeyed || value === undefined) return "";
     try {
-      const text = jsonOf(value, `what ${this.id} returns`);
+      const text = jsonOf(value, "a transaction with a key");
       if (text.length <= limits.keyValueLength) return text;
       throw new NemconError(
         "MESSAGE_TOO_LARGE",

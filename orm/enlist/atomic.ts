@@ -1,10 +1,11 @@
 /** `service.atomic`: joins the running transaction, or else begins one. */
 
 import type { Aborted, TransactOptions } from "../../client/index.ts";
-import { checkFunction, NemconError, shareAcrossCopies } from "../../runtime/errors/index.ts";
+import { checkFunction, isError, NemconError, shareAcrossCopies } from "../../runtime/errors/index.ts";
 import { currentScope } from "./context.ts";
 import { checkResult } from "./lazy-results.ts";
 import { invalid } from "./options.ts";
+import { refuseWithinPlainTransaction } from "./plain-transactions.ts";
 import type { EnlistedPool, TransactionScope } from "./scope-ports.ts";
 import { transact } from "./transact.ts";
 
@@ -36,10 +37,11 @@ export async function atomic<T>(
   const refused = OF_OWN_TRANSACTION.find((name) => options[name] !== undefined);
   if (refused !== undefined)
     throw invalid(
-      `atomic has no option ${refused}, since it may join a transaction that has begun. Call service.transact.`,
+      `atomic has no option ${refused}, since it may join a transaction that has begun. Call service.transact, outside any transaction.`,
     );
   const scope = currentScope();
   if (scope?.isClosed === false) return joining(scope, work);
+  refuseWithinPlainTransaction("atomic", "call it in service.outside if it is meant to commit alone");
   const outcome = await transact(pool, () => work(), options);
   if (outcome.kind === "committed") return outcome.value;
   if (outcome.kind === "aborted") throw new TransactionAborted(outcome);
@@ -55,7 +57,9 @@ export async function joining<T>(scope: TransactionScope, work: () => T | Promis
   try {
     return checkResult(scope, await work());
   } catch (thrown) {
-    scope.setRollbackOnly();
+    const what = isError(thrown) ? thrown.name : "an error";
+    const why = `The work of atomic or client.join has thrown ${what}, so its whole transaction rolls back. Use a local transaction for work that may fail alone.`;
+    scope.setRollbackOnly(new NemconError("NOT_ACTIVE", why, { cause: thrown ?? null }));
     throw thrown;
   } finally {
     endHold();

@@ -8,6 +8,8 @@ import type { TransactionScope } from "./scope-ports.ts";
 export interface Unjoined {
   readonly kind: "unjoined";
   isOver: boolean;
+  /** Only in a request without a ticket: the connections on which it has a transaction open. */
+  readonly openTransactions?: Set<object>;
   /** The scope that has started it, and may be waiting for it. */
   readonly parent?: WeakRef<TransactionScope> | undefined;
 }

@@ -18,6 +18,7 @@ import { KEY_HEADER, takesKey } from "./keys/request.ts";
 import { serveKeyedFetch, serveKeyedNode, type NodeExchange } from "./keys/serve.ts";
 import { bindStream } from "./lazy-results.ts";
 import { invalid } from "./options.ts";
+import { plainContext } from "./plain-transactions.ts";
 import { examineResponse } from "./rollback-if.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
 import { RunningScope } from "./scope.ts";
@@ -110,11 +111,14 @@ function runsUnderKey(pool: EnlistedPool, method: string, hasTicket: boolean): b
 function serveNode({ pool, keyed }: Served, exchange: NodeExchange, next: () => unknown): void {
   const { request, response } = exchange;
   const header = request.headers[HEADER];
-  const { required = false, strict = false } = pool.options;
+  const { required = false } = pool.options;
+  const servePlain = (): void => void within(followsPlain(pool) ? plainRequest(pool, exchange) : undefined, next);
   if (scopes.has(request) && (header !== undefined || !required)) return void within(scopes.get(request), next);
   if (keyed !== null && KEY_HEADER in request.headers && runsUnderKey(pool, request.method ?? "", header !== undefined))
-    return void serveKeyedNode(keyed, exchange, next).catch((thrown: unknown) => response.destroy(thrown as Error));
-  if (header === undefined && !required) return void within(strict ? plainRequest(request, response) : undefined, next);
+    return void serveKeyedNode(keyed, exchange, next, servePlain).catch((thrown: unknown) =>
+      response.destroy(thrown as Error),
+    );
+  if (header === undefined && !required) return servePlain();
   const scope = scopeFor(pool, header, request.headers[CALL]);
   if (scope === null) return void response.writeHead(BAD_TICKET.status, BAD_TICKET.headers).end(BAD_TICKET.body);
   scopes.set(request, scope);
@@ -157,8 +161,13 @@ function holdUntilClosed(scope: RunningScope, response: ServerResponse): void {
   response.once("close", () => scope.isClosed || scope.fail(callerGone()));
 }
 
-function plainRequest(request: IncomingMessage, response: ServerResponse): Unjoined {
-  const context: Unjoined = { kind: "unjoined", isOver: false };
+/** Whether a request without a ticket needs a context. */
+function followsPlain({ options }: EnlistedPool): boolean {
+  return options.strict === true || options.client !== undefined;
+}
+
+function plainRequest(pool: EnlistedPool, { request, response }: NodeExchange): Unjoined {
+  const context = plainContext(pool.options);
   bindEvents(context, request);
   response.once("close", () => (context.isOver = true));
   return context;
@@ -167,13 +176,14 @@ function plainRequest(request: IncomingMessage, response: ServerResponse): Unjoi
 async function serveFetch({ pool, keyed }: Served, context: FetchContext, next: () => Promise<void>): Promise<void> {
   const request = context.req.raw;
   const header = request.headers.get(HEADER);
+  const servePlain = (): Promise<void> => {
+    const plain = plainContext(pool.options);
+    return awaitedWithin(followsPlain(pool) ? plain : undefined, next).finally(() => (plain.isOver = true));
+  };
   if (scopes.has(context) && pool.options.required !== true) return awaitedWithin(scopes.get(context), next);
   if (keyed !== null && request.headers.has(KEY_HEADER) && runsUnderKey(pool, request.method, header !== null))
-    return serveKeyedFetch(keyed, context, next);
-  if (header === null && pool.options.required !== true) {
-    const plain: Unjoined = { kind: "unjoined", isOver: false };
-    return awaitedWithin(pool.options.strict === true ? plain : undefined, next).finally(() => (plain.isOver = true));
-  }
+    return serveKeyedFetch(keyed, context, next, servePlain);
+  if (header === null && pool.options.required !== true) return servePlain();
   const outer = currentScope();
   if (header !== null && outer?.ticket === header && !outer.isClosed) return next();
   const scope = scopeFor(pool, header, request.headers.get(CALL));

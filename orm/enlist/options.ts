@@ -16,12 +16,12 @@ export interface JoinedResponse {
 export interface IdempotencyOptions {
   /**
    * Says whose request this is: a verified identity, or the credential itself. A replay passes no later authentication.
-   * Without a user the request gets a 401.
+   * Without a user the request gets a 401. false: this request ignores its header.
    *
    * @param request the middleware's first argument: the framework's request, or the context of Koa or Hono
    */
   // oxlint-disable-next-line typescript/no-explicit-any -- Each framework has its own type.
-  readonly user: (request: any) => string | null | undefined | PromiseLike<string | null | undefined>;
+  readonly user: (request: any) => string | false | null | undefined | PromiseLike<string | false | null | undefined>;
   /** How long the request's transaction may take, in milliseconds. Default: the client's. */
   readonly timeoutMs?: number | undefined;
   /** The longest body of a request, which is held in memory. Default: 1 MiB. */

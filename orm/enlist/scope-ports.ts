@@ -3,7 +3,7 @@
 import type { CallOptions, Client, JoinedTransaction } from "../../client/index.ts";
 import type { CallProgress } from "../../runtime/values/index.ts";
 import type { PendingEffect } from "./effects/local-effects.ts";
-import type { Outbox } from "./effects/outbox.ts";
+import type { ScopeOutbox } from "./effects/outbox.ts";
 import type { Gate } from "./gate/gate.ts";
 import type { EnlistOptions } from "./options.ts";
 import type { Loan, PartRoute } from "./ports.ts";
@@ -32,7 +32,7 @@ export interface TransactionScope {
   readonly timeout: Pick<CallOptions, "timeoutMs">;
   /** Whether `afterDecision` was called, as for the release of a lock outside the database. */
   isAwaited: boolean;
-  readonly outbox: Outbox;
+  readonly outbox: ScopeOutbox;
   /** The longest time for which statements or calls were under way and none finished. */
   readonly longestWaitMs: number;
   /** Whether it takes no more work. */
@@ -47,8 +47,13 @@ export interface TransactionScope {
   fail(thrown: unknown): Error;
   /** Fails for what can't keep its meaning in a joined request. @param why has no data, since the caller gets it */
   refuse(why: string): Error;
-  /** Lets the work go on, and rolls it back at its end. @throws NemconError NOT_ACTIVE if it is prepared already */
-  setRollbackOnly(): void;
+  /**
+   * Lets the work go on, and rolls it back at its end.
+   *
+   * @param mark says why, if the service has not asked for it. It has a `cause`
+   * @throws NemconError NOT_ACTIVE if it is prepared already
+   */
+  setRollbackOnly(mark?: Error): void;
   /** @returns what removes the listener */
   onFailure(listener: (failure: Error) => void): () => void;
   /** Keeps the scope from closing until the returned function is called. */

@@ -10,7 +10,7 @@ import { checkTicket, FailedCall, progressIn, type CallProgress } from "../../ru
 import { warnOnce } from "../warnings.ts";
 import { awaitedWithin, outside } from "./context.ts";
 import type { PendingEffect } from "./effects/local-effects.ts";
-import { Outbox } from "./effects/outbox.ts";
+import { ScopeOutbox } from "./effects/outbox.ts";
 import type { TransactAdmission } from "./gate/admission.ts";
 import { ScopePlaces } from "./gate/scope-places.ts";
 import { checkResult } from "./lazy-results.ts";
@@ -44,7 +44,7 @@ export class RunningScope implements TransactionScope {
   readonly kind = "scope";
   readonly home: EnlistedPool;
   readonly ticket: string | null;
-  readonly outbox = new Outbox();
+  readonly outbox = new ScopeOutbox();
   failure: Error | null = null;
   rollbackMark: Error | null = null;
   isClosed = false;
@@ -128,10 +128,12 @@ export class RunningScope implements TransactionScope {
     return this.fail(invalid(why));
   }
 
-  setRollbackOnly(): void {
+  setRollbackOnly(mark?: Error): void {
     if (this.isClosed && this.failure === null)
       throw new NemconError("NOT_ACTIVE", "setRollbackOnly comes too late: the request has answered, and is prepared.");
-    this.rollbackMark ??= new NemconError("NOT_ACTIVE", "The service has marked its work for rollback.");
+    // A service that asks for the rollback knows of it, whatever has marked it before.
+    if (mark === undefined && this.failure === null) this.rollbackMark = null;
+    this.rollbackMark ??= mark ?? new NemconError("NOT_ACTIVE", "The service has marked its work for rollback.");
   }
 
   onFailure(listener: (failure: Error) => void): () => void {

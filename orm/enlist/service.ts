@@ -12,6 +12,7 @@ import { afterDecision, afterOutcome, type AfterDecision } from "./effects/after
 import { send, type ServiceSendOptions } from "./effects/send.ts";
 import { gateMetrics } from "./gate/metrics.ts";
 import { middlewareOf, type ServiceMiddleware } from "./middleware.ts";
+import { plainContext } from "./plain-transactions.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
 import { RunningScope } from "./scope.ts";
 import { transact } from "./transact.ts";
@@ -119,7 +120,7 @@ async function join<T>(pool: EnlistedPool, header: TicketHeader, work: () => T |
   checkFunction(work, "The work of a transaction");
   const ticket = ticketIn(header, pool.options.required ?? false);
   if (ticket === null) {
-    const context = { kind: "unjoined" as const, isOver: false };
+    const context = plainContext(pool.options);
     return awaitedWithin(context, work).finally(() => (context.isOver = true));
   }
   const outer = currentScope();

@@ -23,7 +23,7 @@ export async function transact<T>(
   const outer = currentScope();
   if (outer?.isClosed === false)
     throw outer.refuse(
-      "transact is refused within a transaction, since it would commit alone. Call its work directly.",
+      "transact is refused within a transaction, since it would commit alone. Call service.atomic instead. If the header Idempotency-Key has begun this one, let idempotency.user return false for this request.",
     );
   await outer?.afterCommit();
   const parent = enclosingScope();

@@ -15,10 +15,11 @@ test("a test reads each page that has examples", () => {
   expect(withExamples.filter((page) => !new RegExp(`${page.slice("docs/".length)}"`).test(tests))).toEqual([]);
 });
 
-test("the tests of enlist run each example of the page that they share", () => {
+test("the tests of enlist run each example of the pages that they share", () => {
   const tests = globSync("test/integration/databases/enlist/**/*.test.ts", { cwd: root }).map(read).join("\n");
   const taken = [...tests.matchAll(/(?:runExample|exampleWith)\("([^"]+)"/g)].map(([, words = ""]) => words);
-  const examples = examplesOf("docs/use/beside-enlist.md");
+  const ofServices = examplesOf("docs/use/messaging.md").filter((each) => each.includes("service."));
+  const examples = [...examplesOf("docs/use/beside-enlist.md"), ...ofServices];
   expect(new Set(taken.map((words) => examples.find((each) => each.includes(words))))).toEqual(new Set(examples));
 });
 

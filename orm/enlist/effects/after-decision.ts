@@ -3,6 +3,7 @@
 import { checkFunction } from "../../../runtime/errors/index.ts";
 import { warnOnce } from "../../warnings.ts";
 import { currentScope, unjoined } from "../context.ts";
+import { refuseWithinPlainTransaction } from "../plain-transactions.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
 import { delayShutdown } from "../waiting-work.ts";
 
@@ -23,6 +24,7 @@ export function afterDecision(pool: EnlistedPool, work: AfterDecision): void {
 export function afterOutcome(pool: EnlistedPool, wanted: WorkOutcome, work: () => unknown): void {
   const name = wanted === "committed" ? "afterCommit" : "onAbort";
   checkFunction(work, `The work of ${name}`);
+  refuseWithinPlainTransaction(name, "call it after that transaction");
   const scope = currentScope();
   const effect = scope?.newEffect();
   addHook(pool, scope, name, (outcome) => (effect?.isUndone ? "aborted" : outcome) === wanted && work());

@@ -31,8 +31,8 @@ export interface KeyedExchange extends RequestContent {
   handle(scope: TransactionScope): Promise<HandlerResponse>;
 }
 
-/** `held`: the application's own response is sent. */
-export type KeyedAnswer = WholeResponse | "held";
+/** `held`: the application's own response is sent. `exempt`: the request runs as if it had no key. */
+export type KeyedAnswer = WholeResponse | "held" | "exempt";
 
 const MAX_BODY_BYTES = 2 ** 20;
 /** After these statuses a client may send the same request again, and expects a new answer. */
@@ -73,6 +73,8 @@ export class KeyedRequests {
 
   private async checkAndRun(exchange: KeyedExchange): Promise<KeyedAnswer> {
     const { maxBodyBytes = MAX_BODY_BYTES } = this.options;
+    const user: unknown = (await unjoined(() => this.options.user(exchange.subject))) ?? "";
+    if (user === false) return "exempt";
     const key = keyIn(exchange.header);
     if (key === null)
       return refusal(400, "INVALID_REQUEST", "An Idempotency-Key has 1 to 255 printable ASCII characters.");
@@ -81,7 +83,6 @@ export class KeyedRequests {
     if (body === "cut-off") return refusal(400, "INVALID_REQUEST", "The request's body is incomplete.");
     if (body === "too-large")
       return refusal(413, "MESSAGE_TOO_LARGE", `A request with an Idempotency-Key may have ${maxBodyBytes} bytes.`);
-    const user: unknown = (await unjoined(() => this.options.user(exchange.subject))) ?? "";
     // All objects would have the same text, and so share their responses.
     if (typeof user !== "string") throw invalid("The function idempotency.user must return a string.");
     if (user === "") return refusal(401, "UNAUTHENTICATED", "A request with an Idempotency-Key needs a known user.");
@@ -149,6 +150,8 @@ class HandlerRun {
       throw this.serverError;
     }
     examineResponse(scope, response);
+    // Unlike a caller with a ticket, this client would not learn of the rollback.
+    if (response.status < 400 && scope.rollbackMark?.cause !== undefined) throw invalid(scope.rollbackMark.message);
     if (REFUSALS.has(response.status) && !this.isLastRound) return { version: 1, kind: "refused" };
     return toStored(this.fingerprint, response);
   }

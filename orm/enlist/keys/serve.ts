@@ -22,6 +22,7 @@ export async function serveKeyedNode(
   requests: KeyedRequests,
   exchange: NodeExchange,
   next: () => unknown,
+  servePlain: () => void,
 ): Promise<void> {
   const { request, response, subject } = exchange;
   const earlierHeaders = response.getHeaders();
@@ -40,6 +41,7 @@ export async function serveKeyedNode(
         void runHandler(scope, next);
       }),
   });
+  if (answer === "exempt") return servePlain();
   if (answer === "held") return run.held?.send();
   const headers = byName(answer.headers);
   if (run.held !== undefined) return run.held.replace({ ...answer, headers: { ...earlierHeaders, ...headers } });
@@ -95,6 +97,7 @@ export async function serveKeyedFetch(
   requests: KeyedRequests,
   context: FetchContext,
   next: () => Promise<void>,
+  servePlain: () => Promise<void>,
 ): Promise<void> {
   const request = context.req.raw;
   const { pathname, search } = new URL(request.url);
@@ -114,6 +117,7 @@ export async function serveKeyedFetch(
       return response;
     },
   });
+  if (answer === "exempt") return servePlain();
   if (answer === "held") return;
   const body = answer.body.length === 0 ? null : new Uint8Array(answer.body);
   const response = new Response(body, {

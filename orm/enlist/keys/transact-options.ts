@@ -1,6 +1,7 @@
 /** What a service adds to the options of a keyed transaction: the key's home, and the ticket for its own pool. */
 
 import type { TransactOptions } from "../../../client/index.ts";
+import { warnOnce } from "../../warnings.ts";
 import type { EnlistedPool } from "../scope-ports.ts";
 import type { RunningScope } from "../scope.ts";
 
@@ -28,6 +29,11 @@ export function noteKeyedRun(pool: EnlistedPool, { finished, failure }: RunningS
 
 export function keyedOptions(pool: EnlistedPool, options: TransactOptions | undefined): TransactOptions | undefined {
   const { participant, services = {} } = pool.options;
+  if (Object.hasOwn(options ?? {}, "key") && /\bundefined$/.test(String(options?.key)))
+    warnOnce(
+      "NEMCON_KEY_IGNORED",
+      "The key of service.transact is undefined or ends with that word, so it identifies no event. Check the event's id, or leave the option out.",
+    );
   if (options?.key === undefined || participant === undefined) return options;
   const bringsTicket =
     expectingStatements.has(pool) && options.tickets === undefined && options.initiator === undefined;

@@ -5,6 +5,7 @@
 
 import { currentContext, currentScope, outside } from "../context.ts";
 import { addHook, type AfterDecision } from "../effects/after-decision.ts";
+import { noteRelease, watchTransactions } from "../plain-transactions.ts";
 import type { Lender, Loan, PoolDriver } from "../ports.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
 import { readOnlyLoan, refusesWrites } from "../strict.ts";
@@ -36,6 +37,8 @@ export class Lending {
     const context = currentContext();
     if (refusesWrites(this.pool.options, context))
       return readOnlyLoan(this.lender, this.driver).then((loan) => this.standIn(loan, hooks));
+    const open = context?.kind === "unjoined" ? context.openTransactions : undefined;
+    if (open !== undefined) return take().then((connection) => watchTransactions(connection, open));
     if (context?.kind !== "scope") return null;
     const lent = context
       .borrow(this.pool)
@@ -56,6 +59,7 @@ export class Lending {
 
   /** @returns false: it is a real connection, which has to go back to its pool */
   release(connection: object, isDestroyed: boolean): boolean {
+    noteRelease(connection);
     this.late.get(connection)?.();
     this.loans.get(connection)?.release(isDestroyed);
     return this.isStandIn(connection);

@@ -7,6 +7,7 @@ import { branchOptions, BranchSession, type BranchOptions, type BranchPool } fro
 import { carryOnTo } from "../calls/services.ts";
 import { currentContext } from "../context.ts";
 import { checkOptions, invalid } from "../options.ts";
+import { noteStatement } from "../plain-transactions.ts";
 import type { PartRoute } from "../ports.ts";
 import type { TransactionScope } from "../scope-ports.ts";
 import { Gate } from "../gate/gate.ts";
@@ -50,9 +51,14 @@ export function enlistSqlite(given: BranchOptions): SqliteService {
     const joined = context?.kind === "scope" && !isRefused ? await context.borrow(pool) : null;
     const loan = joined ?? unjoined.borrow(isRefused);
     const endHold = context?.kind === "scope" && joined === null ? holdShutdown(pool) : null;
+    const open = context?.kind === "unjoined" ? context.openTransactions : undefined;
     return {
-      run: async (text, values = []) => (await loan.run(sqliteStatement(text, values))) as SqliteResult,
+      run: async (text, values = []) => {
+        noteStatement(open, loan, text);
+        return (await loan.run(sqliteStatement(text, values))) as SqliteResult;
+      },
       release: () => {
+        open?.delete(loan);
         loan.release(false);
         endHold?.();
       },

@@ -57,6 +57,6 @@ cases:
     sent: []
 elsewhere:
   - request: rolls a local transaction back, after a `send`, `afterCommit` or `onAbort` that may belong to other work beside it
-    remedy: run the local transactions one after another, and await each statement before these calls
+    remedy: use a loop in place of `Promise.all` or threads, or make these calls afterwards
     in: [own, branch, mysql, sqlalchemy, django]
     test: test/integration/databases/enlist/effects.test.ts

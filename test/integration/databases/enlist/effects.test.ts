@@ -2,10 +2,11 @@
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { TransactionAborted } from "../../../../client/index.ts";
-import { enlist, enlistSqlite, kyselyDialect } from "../../../../orm/index.ts";
+import { enlist, enlistSqlite, kyselyDialect, type MessagingService } from "../../../../orm/index.ts";
 import { watchWarnings } from "../../../orm/globals.ts";
 import { refuse } from "../../../orm/recording.ts";
 import { isMissing } from "../../../support/database-servers.ts";
+import { serveHttp } from "../../../support/http-server.ts";
 import { runExample } from "./examples.ts";
 import { sharedRoutes } from "./routes.ts";
 import { sharedOrms, takeMessages, type Untyped } from "./servers.ts";
@@ -101,6 +102,64 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
     for (const work of works) await expect(service.atomic(() => work().catch(String))).rejects.toThrow("ran beside it");
     await service.atomic(() => Promise.all([local(send), local(send)]));
     expect(await endOf(own)).toEqual(["", 1, 1]);
+  });
+
+  test.for(["pg", "knex", "sequelize", "sqlite"])(
+    "without a ticket, %s takes atomic and hooks only outside its transaction",
+    async (orm) => {
+      const { service, transaction } = plainly(orm);
+      const calls = () =>
+        Promise.all(
+          [service.atomic(() => "done"), (async () => service.afterCommit(String))()].map((each) => each.catch(String)),
+        );
+      await service.join(undefined, async () => {
+        const refusal = expect.stringContaining("has a local transaction open");
+        await transaction(async () => {
+          expect(await calls()).toEqual([refusal, refusal]);
+          expect(await service.outside(calls)).toEqual(["done", undefined]);
+        });
+        await transaction(refuse).catch(String);
+        expect(await calls()).toEqual(["done", undefined]);
+      });
+    },
+  );
+
+  function plainly(orm: string): { service: MessagingService; transaction: Untyped } {
+    if (orm === "sqlite") {
+      const { service } = open("sqlite");
+      const db = new (need("kysely").Kysely)({ dialect: kyselyDialect(service, need("kysely")) });
+      return { service, transaction: (work: unknown) => db.transaction().execute(work) };
+    }
+    const { service, local, url, asCaller } = enlisted();
+    if (orm === "pg") return { service, transaction: local };
+    const db =
+      orm === "knex"
+        ? need("knex")({ client: "pg", connection: url })
+        : new (need("sequelize").Sequelize)(url, { logging: false });
+    onTestFinished(() => (db.destroy ?? db.close).call(db));
+    return { service: enlist(db, asCaller), transaction: (work: unknown) => db.transaction(work) };
+  }
+
+  test("under an Idempotency-Key no success hides a rollback, and a route can ignore the header", async () => {
+    const user = ({ url }: { url: string }) => url !== "/exempt" && "ann";
+    const { service, put, items } = enlisted({ idempotency: { user } });
+    const warnings = watchWarnings();
+    const origin = await serveHttp((request, response) =>
+      service.middleware(request, response, async () => {
+        if (request.url === "/exempt") await service.transact(() => put("hook"), { key: undefined as Untyped });
+        else await put("order").then(() => service.atomic(refuse).catch(String));
+        if (request.url === "/meant") service.setRollbackOnly();
+        response.writeHead(request.url === "/declined" ? 402 : 201).end();
+      }),
+    );
+    const statuses = [];
+    for (const path of ["/hidden", "/declined", "/meant", "/exempt"])
+      statuses.push((await fetch(origin + path, { method: "POST", headers: { "idempotency-key": path } })).status);
+    expect([statuses, await items()]).toEqual([[500, 402, 201, 201], "hook"]);
+    expect(warnings()).toEqual([
+      expect.stringContaining("work of atomic"),
+      expect.stringContaining("identifies no event"),
+    ]);
   });
 
   test("send is refused outside a transaction", async () => {

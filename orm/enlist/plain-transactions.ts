@@ -1,0 +1,62 @@
+/**
+ * Notices the local transactions of a request without a ticket. A message or a hook from within one would not follow its
+ * rollback, though the same code is right with a ticket.
+ */
+
+import { propertyOf, type OrmMethod } from "../endings.ts";
+import { currentContext, type Unjoined } from "./context.ts";
+import { invalid, type EnlistOptions } from "./options.ts";
+
+/** The connections on which one request has a transaction open. */
+type OpenTransactions = Set<object>;
+
+/** Every statement of a plain request passes here, so only its first words are read. */
+const BEGIN = /^\s*(BEGIN(?!\s+NOT\b)|START\s+TRANSACTION)\b[^;]*;?\s*$/i;
+const END = /^\s*(COMMIT|END|ABORT|ROLLBACK(?!(\s+\w+)?\s+TO\b))\b/i;
+
+/** null: the connection is watched, and no such request has it now. */
+const borrowers = new WeakMap<object, OpenTransactions | null>();
+
+/** A service without a client can neither send nor begin a transaction, so its plain requests are left alone. */
+export function plainContext({ client }: EnlistOptions): Unjoined {
+  return { kind: "unjoined", isOver: false, ...(client !== undefined && { openTransactions: new Set() }) };
+}
+
+/** @returns the same connection */
+export function watchTransactions(connection: object, open: OpenTransactions): object {
+  if (!borrowers.has(connection)) wrapQuery(connection as { query: OrmMethod });
+  borrowers.set(connection, open);
+  return connection;
+}
+
+export function noteRelease(connection: object): void {
+  if (!borrowers.has(connection)) return;
+  borrowers.get(connection)?.delete(connection);
+  borrowers.set(connection, null);
+}
+
+export function noteStatement(open: OpenTransactions | null | undefined, connection: object, text: unknown): void {
+  if (!open || typeof text !== "string") return;
+  if (BEGIN.test(text)) open.add(connection);
+  else if (END.test(text)) open.delete(connection);
+}
+
+/** @param remedy what else the code can do @throws NemconError INVALID_REQUEST */
+export function refuseWithinPlainTransaction(call: string, remedy: string): void {
+  const context = currentContext();
+  if (context?.kind === "unjoined" && (context.openTransactions?.size ?? 0) > 0)
+    throw invalid(
+      `${call} is refused while the request has a local transaction open, whose rollback it could not follow. Put service.atomic around that transaction, or ${remedy}.`,
+    );
+}
+
+function wrapQuery(connection: { query: OrmMethod }): void {
+  const own = Object.hasOwn(connection, "query") ? connection.query : null;
+  connection.query = function (...given) {
+    const [first] = given;
+    const text = typeof first === "string" ? first : (propertyOf(first, "text") ?? propertyOf(first, "sql"));
+    noteStatement(borrowers.get(connection), connection, text);
+    // Instrumentation may patch the driver's class later.
+    return (own ?? (Reflect.getPrototypeOf(connection) as typeof connection).query).apply(this, given);
+  };
+}
