@@ -3,15 +3,18 @@
 import asyncio
 import threading
 import uuid
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import Annotated, Any
 
+import fastapi
 import pytest
 from sqlalchemy import NullPool, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
 from stacks import NEVER_S, Alchemy, Regret, Stack, sell, sold, url_for
+from test_send import Sale
 from topics import Topic
 
 import nemcon
@@ -66,12 +69,97 @@ def test_nothing_begins_within_a_plain_local_transaction(stack: Stack) -> None:
     assert (stack.call(handler)[0], sold()) == (200, ["a", "b"])
 
 
-def test_a_session_that_has_only_read_is_no_obstacle(sync_api: Alchemy) -> None:
+def test_a_session_that_has_read_must_return_its_connection_first(sync_api: Alchemy) -> None:
     with Session(sync_api.engine) as session:
         with session.begin(), pytest.raises(nemcon.NemconError, match="A local transaction is open"):
             sync_api.atomic(lambda: 7)
         session.execute(text("SELECT 1"))
-        assert sync_api.atomic(lambda: 7) == 7
+        with pytest.raises(nemcon.NemconError, match=r"Call close\(\)"):
+            sync_api.atomic(lambda: 7)
+        session.close()
+        assert sync_api.atomic(lambda: session.scalar(text("SELECT 7"))) == 7
+
+
+def test_the_read_of_a_dependency_is_seen_from_the_handlers_thread(sync_api: Alchemy) -> None:
+    def authenticated() -> Iterator[Session]:
+        with Session(sync_api.engine) as session:
+            session.get(Sale, "a")
+            yield session
+
+    @sync_api.app.post("/read-first")
+    def handler(session: Annotated[Session, fastapi.Depends(authenticated)]) -> Any:
+        with pytest.raises(nemcon.NemconError, match=r"Call close\(\)"):
+            sync_api.atomic(lambda: 7)
+        session.close()
+        return sync_api.atomic(lambda: 7)
+
+    assert sync_api.call("/read-first") == (200, "7")
+
+
+@pytest.mark.parametrize("change", ["add", "add and send", "update", "delete", "add to an older transaction"])
+def test_unflushed_changes_never_commit_after_the_work(
+    sync_api: Alchemy, topic: Topic, change: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    def work() -> None:
+        if change == "update":
+            session.get_one(Sale, "a").id = "b"
+        elif change == "delete":
+            session.delete(session.get_one(Sale, "a"))
+        else:
+            session.add(Sale(id="b"))
+        if change != "add":
+            topic.send(change)
+
+    sync_api.configure(wait_s=0.01)
+    sync_api.auto(sell("a"))
+    with Session(sync_api.engine) as session:
+        if "older" in change:
+            sync_api.atomic(lambda: session.get(Sale, "a"))
+        with pytest.raises(nemcon.NemconError, match="left a local transaction open"):
+            sync_api.atomic(work)
+        with pytest.raises(nemcon.NemconError, match="was rolled back"):
+            session.commit()
+    assert (topic.news(), sold()) == ([], ["a"])
+    assert "A transaction that this service has begun is rolled back" in caplog.text
+
+
+def test_a_read_after_the_commit_may_stay_open(sync_api: Alchemy, topic: Topic) -> None:
+    def work() -> None:
+        session.add(sale := Sale(id="a"))
+        session.commit()
+        topic.send(sale.id)
+
+    with Session(sync_api.engine) as session:
+        sync_api.atomic(work)
+    assert (topic.news(), sold()) == (["a"], ["a"])
+
+
+def test_a_caught_error_of_an_inner_atomic_is_named(sync_api: Alchemy) -> None:
+    def work() -> None:
+        with suppress(ZeroDivisionError):
+            sync_api.atomic(lambda: 1 / 0)
+
+    with pytest.raises(nemcon.NemconError, match="atomic has raised ZeroDivisionError"):
+        sync_api.atomic(work)
+
+
+def test_mistaken_calls_are_named(sync_api: Alchemy, caplog: pytest.LogCaptureFixture) -> None:
+    service = sync_api.service
+    for call in (service.atomic, service.transact):
+        with pytest.raises(TypeError, match="neither a context manager"):
+            call()
+        with pytest.raises(TypeError, match="nor a decorator"):
+
+            @call  # type: ignore[untyped-decorator]
+            def work() -> None:
+                raise Regret
+
+    with pytest.raises(nemcon.NemconError, match="a str, not UUID"):
+        service.transact(print, key=uuid.uuid4())
+    service.atomic(lambda: None)
+    assert "NEMCON_KEY_IGNORED" not in caplog.text
+    service.transact(lambda _: None, key=None)
+    assert "NEMCON_KEY_IGNORED" in caplog.text
 
 
 def test_atomic_does_not_commit_apart_from_the_transaction_around_it(sync_api: Alchemy) -> None:
@@ -91,7 +179,7 @@ def test_atomic_does_not_commit_apart_from_the_transaction_around_it(sync_api: A
 
 def test_transact_within_a_transaction_needs_outside(sync_api: Alchemy) -> None:
     def handler() -> None:
-        with pytest.raises(nemcon.NemconError, match="running already"):
+        with pytest.raises(nemcon.NemconError, match=r"running already.*atomic.*return False"):
             sync_api.service.transact(lambda _: sync_api.auto(sell("a")))
         with nemcon.outside():
             sync_api.service.transact(lambda _: sync_api.auto(sell("b")))

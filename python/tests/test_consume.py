@@ -25,6 +25,13 @@ from nemcon.sqlalchemy import enlist
 Check = Callable[[list[Message], nemcon.Transaction], object]
 
 
+class Clock:
+    now = 0.0
+
+    def monotonic(self) -> float:
+        return self.now
+
+
 @contextmanager
 def selling(stack: Stack, topic: Topic, check: Check, workers: int = 1, **options: Any) -> Iterator[Callable[[], Any]]:
     """Runs a consumer that sells each body. Gives a function that waits for the bodies of the next committed batch."""
@@ -125,12 +132,6 @@ def test_lanes_are_handled_at_once(sync_api: Alchemy, topic: Topic) -> None:
 def test_a_handler_that_uses_up_its_time_has_failed(
     sync_api: Alchemy, topic: Topic, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    class Clock:
-        now = 0.0
-
-        def monotonic(self) -> float:
-            return self.now
-
     def check(messages: list[Message], tx: nemcon.Transaction) -> None:
         if messages[0].body == "a":
             clock.now += 30
@@ -141,6 +142,22 @@ def test_a_handler_that_uses_up_its_time_has_failed(
     with selling(sync_api, topic, check, attempts=1) as next_batch:
         assert next_batch() == ["b"]
     assert (sold(), "within 30 s" in caplog.text, "has parked message 1" in caplog.text) == (["b"], True, True)
+
+
+def test_a_timeout_after_a_long_wait_shrinks_the_batch_and_parks_nothing(
+    sync_api: Alchemy, topic: Topic, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    def check(messages: list[Message], tx: nemcon.Transaction) -> None:
+        if len(messages) == 4:
+            clock.now += 30
+            tx._longest_wait_s = 7.5
+            tx._api.deadline = 0
+
+    monkeypatch.setattr("nemcon._consume.attempt.time", clock := Clock())
+    topic.publish(*"abcd")
+    with selling(sync_api, topic, check, attempts=1) as next_batch:
+        assert sorted(next_batch() for _ in range(3)) == [["a"], ["b", "c"], ["d"]]
+    assert (sold(), "NEMCON_CONSUMER_FAILURE" in caplog.text) == ([*"abcd"], False)
 
 
 def test_a_consumer_that_can_not_work_says_so(sync_api: Alchemy) -> None:

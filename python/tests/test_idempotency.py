@@ -6,11 +6,13 @@ import threading
 import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from hashlib import sha256
 from http.client import HTTPConnection
 from typing import Any, NamedTuple
 from urllib.error import HTTPError
+from urllib.request import Request
 
 import fastapi
 import flask
@@ -169,3 +171,45 @@ def test_a_key_replaces_no_ticket(sync_api: Alchemy, caplog: pytest.LogCaptureFi
     for _ in range(2):
         nemcon.transact(lambda tx: tx.on("stock").invite(lambda ticket: caller.post(handler, nemcon_ticket=ticket)))
     assert (sold(), "NEMCON_KEY_IGNORED" in caplog.text) == (["0", "1"], True)
+
+
+def test_no_success_is_reported_after_a_caught_error_of_atomic(any_stack: Stack) -> None:
+    def catching(status: int) -> int:
+        with suppress(ZeroDivisionError):
+            any_stack.atomic(lambda: 1 / 0)
+        if status == 202:
+            nemcon.set_rollback_only()
+        return status
+
+    caller = Caller(any_stack, rollback_if=lambda response: response.status == 203)
+    handler = selling(any_stack, *(partial(catching, status) for status in (201, 399, 400, 202, 203)))
+    assert ([caller.post(handler).status for _ in range(5)], sold()) == ([500, 500, 400, 202, 203], [])
+
+
+def test_a_route_can_ignore_the_header(interface: Stack) -> None:
+    caller = Caller(interface)
+    interface.configure(idempotency=nemcon.Idempotency(lambda _: False))
+    handler = selling(interface, nemcon.transaction_id, nemcon.transaction_id)
+    replies = [caller.post(handler, idempotency_key='"malformed')[:3] for _ in range(2)]
+    assert (replies, sold()) == ([(200, False, b"null")] * 2, ["0", "1"])
+
+
+def test_a_database_that_is_down_asks_for_a_retry(sync_api: Alchemy, monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse() -> None:
+        raise ConnectionRefusedError
+
+    caller = Caller(sync_api)
+    handler = selling(sync_api, 201)
+    with monkeypatch.context() as patch:
+        patch.setattr(sync_api.source, "borrow", refuse)
+        assert caller.post(handler).status == 503
+    assert (caller.post(handler, b"a" * 100)[:2], sold()) == ((201, False), ["0"])
+
+
+def test_only_false_and_a_safe_method_ignore_the_header(sync_api: Alchemy) -> None:
+    caller = Caller(sync_api)
+    users: list[Any] = [None, 0, True]
+    sync_api.configure(idempotency=nemcon.Idempotency(lambda _: users.pop(0)))
+    assert ([caller.post(selling(sync_api, 200)).status for _ in range(3)], sold()) == ([401, 500, 500], [])
+    sync_api.app.get("/id")(lambda: nemcon.transaction_id() is None)
+    assert json.load(urlopen(Request(f"{sync_api.url}/id", headers={"Idempotency-Key": "a"}))) is True

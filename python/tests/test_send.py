@@ -80,14 +80,27 @@ def test_messages_follow_a_session_that_has_sent_no_sql(sync_api: Alchemy, topic
             sale = session.get_one(Sale, "a")
             topic.send("changed and closed")
             sale.id = "b"
-        forgotten = Session(sync_api.engine)
-        forgotten.add(Sale(id="c"))
-        topic.send("never committed")
 
     assert (sync_api.order(handler)[0], topic.news(), sold()) == (200, ["commit", "after the failure", "outer"], ["a"])
 
 
-def test_closing_drops_a_message_only_together_with_writes(sync_api: Alchemy, topic: Topic) -> None:
+def test_a_transaction_that_owns_an_effect_must_end(sync_api: Alchemy, topic: Topic) -> None:
+    def handler(begin: Any, effect: Any) -> None:
+        begin(sessions.enter_context(Session(sync_api.engine)))
+        effect()
+
+    sync_api.configure(wait_s=0.01)
+    for begin in (Session.begin, lambda session: session.add(Sale(id="a"))):
+        for effect in (partial(topic.send, "a"), partial(nemcon.after_commit, print)):
+            with ExitStack() as sessions:
+                sync_api.aborts(partial(handler, begin, effect), "left a local transaction open")
+        with ExitStack() as sessions:
+            assert sync_api.order(partial(handler, begin, lambda: None))[0] == 200
+
+
+def test_closing_drops_a_message_only_together_with_writes(
+    sync_api: Alchemy, topic: Topic, caplog: pytest.LogCaptureFixture
+) -> None:
     def handler() -> None:
         with Session(sync_api.engine) as session:
             session.add(sale := Sale(id="a"))
@@ -101,6 +114,8 @@ def test_closing_drops_a_message_only_together_with_writes(sync_api: Alchemy, to
             other.execute(text("SELECT 1"))
             topic.send("beside another database")
             other.rollback()
+            other.add(Sale(id="c"))
+            topic.send("beside its changes")
         with sync_api.engine.connect() as reader:
             run_on(reader, "SELECT 1")
             with suppress(Regret), sync_api.transaction():
@@ -108,7 +123,8 @@ def test_closing_drops_a_message_only_together_with_writes(sync_api: Alchemy, to
                 raise Regret
 
     assert sync_api.order(handler)[0] == 200
-    assert (topic.news(), sold()) == (["a", "SELECT 1", "beside another database"], ["a"])
+    assert (topic.news(), sold()) == (["a", "SELECT 1", "beside another database", "beside its changes"], ["a"])
+    assert "closed with uncommitted changes" in caplog.text
 
 
 def test_a_message_belongs_to_the_transaction_of_its_thread(stack: Stack, topic: Topic) -> None:
@@ -186,7 +202,7 @@ def test_a_callers_message_needs_no_join(sync_api: Alchemy, topic: Topic, monkey
 def test_send_is_refused_without_a_transaction(sync_api: Alchemy, topic: Topic) -> None:
     late = as_callee(lambda ticket: sync_api.service.join(ticket, lambda: nemcon.bind(topic.send)))
     for send in (topic.send, late):
-        with pytest.raises(nemcon.NemconError, match=r"INVALID_REQUEST.*atomic"):
+        with pytest.raises(nemcon.NemconError, match=r"INVALID_REQUEST.*atomic.*send before the commit"):
             send(1)
 
 

@@ -1,8 +1,9 @@
 """Atomic commit across services (docs/use/python.md). `nemcon.sqlalchemy` and `nemcon.django` have the middleware."""
 
 from ._client import Branch, Result, Transaction, join, transact
-from ._context import Outcome, after_commit, after_decision, bind, on_abort, outside, set_rollback_only, transaction_id
+from ._context import Outcome, after_decision, bind, outside, set_rollback_only, transaction_id
 from ._errors import NemconError, OutcomeUnknown, TransactionAborted
+from ._hooks import after_commit, on_abort
 from ._idempotency import Idempotency
 from ._messages import Message, send
 from ._response import Response, has_graphql_errors

@@ -313,6 +313,8 @@ def transact(
 def run_transaction(
     api: _Api, admission: Admission, work: Callable[[Transaction], T], key: str | None, key_at: str | None
 ) -> T:
+    if key is not None and not isinstance(key, str):
+        raise NemconError("INVALID_REQUEST", f"An idempotency key is a str, not {type(key).__name__}. Pass str(key).")
     if key is not None and not (key.isascii() and key.isprintable()):
         raise NemconError("INVALID_REQUEST", "An idempotency key consists of printable ASCII characters.")
     key_at = key_at or os.environ.get("NEMCON_PARTICIPANT")
@@ -382,9 +384,9 @@ def join(ticket: str | None, *, timeout_s: float = 30.0, url: str | None = None)
             try:
                 with _reporting_failure(branch.transaction):
                     yield branch
-            except BaseException:
+            except BaseException as error:
                 # If the report is lost, the request's own leave must not let half of the block commit.
-                request.is_rollback_only = True
+                request.note_failed_block("nemcon.join", error)
                 raise
         return
     api = _Api(url, timeout_s)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import weakref
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -27,8 +28,19 @@ class JoinedRequest(ABC):
     outbox: Outbox
     is_open = False
     is_rollback_only = False
+    # Why the request rolls back although the application has not asked for that.
+    rollback_cause: NemconError | None = None
     # Whether other parts of the transaction may have run within this one.
     may_have_invited = False
+
+    def note_failed_block(self, name: str, error: BaseException) -> None:
+        if self.rollback_cause is None:
+            self.rollback_cause = NemconError(
+                "NOT_ACTIVE",
+                f"The work of {name} has raised {type(error).__name__}, so its whole transaction rolls back. "
+                "Use a local transaction for work that may fail alone.",
+            )
+            self.rollback_cause.__cause__ = error
 
     @abstractmethod
     def fail(self, failure: NemconError) -> NemconError: ...
@@ -58,6 +70,7 @@ if TYPE_CHECKING:
     P = ParamSpec("P")
 
 place: ContextVar[Place] = ContextVar("nemcon", default=None)
+request_transactions: ContextVar[set[weakref.ref[Any]] | None] = ContextVar("nemcon_transactions", default=None)
 
 
 def current_request() -> JoinedRequest | None:
@@ -83,6 +96,16 @@ def without_ticket() -> AbstractContextManager[None]:
     """A server may start a request in the context of an earlier one. Only a scope that is still open carries on."""
     scope = current_request()
     return within(scope if scope is not None and scope.is_open else "plain")
+
+
+@contextmanager
+def sharing_transactions() -> Iterator[None]:
+    """FastAPI runs each sync dependency in a copy of the context, which hides its transactions from the handler."""
+    token = request_transactions.set(set())
+    try:
+        yield
+    finally:
+        request_transactions.reset(token)
 
 
 def bind(job: Callable[P, T]) -> Callable[P, T]:
@@ -111,26 +134,6 @@ def client_attempt() -> Iterator[None]:
             yield
     finally:
         attempt.is_over = True
-
-
-def after_commit(hook: Callable[[], object]) -> None:
-    """Calls `hook` in a thread after the commit, unless its local transaction rolls back. Without a ticket: now."""
-    if inspect.iscoroutinefunction(hook):
-        raise TypeError("after_commit takes a plain function, which it calls in a thread.")
-    scope = current_request()
-    if scope is None:
-        hook()
-    else:
-        scope.add_hook("committed", hook)
-
-
-def on_abort(hook: Callable[[], object]) -> None:
-    """Calls `hook` in a thread after the decision, if that is an abort or its local transaction has rolled back."""
-    if inspect.iscoroutinefunction(hook):
-        raise TypeError("on_abort takes a plain function, which it calls in a thread.")
-    scope = current_request()
-    if scope is not None:
-        scope.add_hook("aborted", hook)
 
 
 def after_decision(work: Callable[[Outcome], object]) -> None:

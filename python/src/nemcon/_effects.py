@@ -9,14 +9,20 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal
 
 from ._errors import NemconError
 from ._gate.waiting import is_on_event_loop
+from ._warnings import warn
 
 Ending = Literal["committed", "rolled back", "closed"]
 
+DROPPED_BY_CLOSE = (
+    "A session or connection was closed with uncommitted changes or row locks, so its messages and after_commit hooks "
+    "are dropped. Commit it, or call rollback() if that is intended."
+)
 UNCLEAR = (
     "A local transaction has rolled back, and it is unclear whether a message or a hook belongs to it. "
     "Call send, after_commit and on_abort in the thread or task of their transaction, with no other one open there."
@@ -44,6 +50,11 @@ class Claimant:
         # Whether closing it loses changes, and whether it has sent a statement that is no query.
         self.has_changes = False
         self.may_have_written = False
+        self.has_unflushed: Callable[[], bool] = lambda: False
+        # Whether the application has begun it, as opposed to SQLAlchemy for a read.
+        self.is_explicit = False
+        # Whether it was still open when its request rolled back.
+        self.is_abandoned = False
         # A session's transaction is that of its connection. It is None if no rollback there undoes joined work.
         self.transaction: Claimant | None = self
         self._savepoints: list[tuple[str, int]] = []
@@ -68,14 +79,25 @@ class Claimant:
     def end(self, ending: Ending) -> None:
         self.ending = self.ending or ending
 
+    def must_end(self, is_own_transaction: bool) -> bool:
+        """Whether its changes would otherwise commit apart from its effects, or from the work that has made them."""
+        if self.transaction is None or not (self.effects or is_own_transaction):
+            return False
+        owns_effect = self.is_explicit and any(effect.author in self.users for effect in self.effects)
+        return owns_effect or self.has_changes or self.has_unflushed()
+
     def has_undone(self, effect: Effect) -> bool:
         """SQLAlchemy begins a transaction for every read, so closing one that has changed nothing is no rollback."""
         has_lost_changes = self.has_changes and self.ending != "committed"
-        return effect in self._undone or self.ending == "rolled back" or has_lost_changes
+        return self.has_rolled_back(effect) or has_lost_changes
+
+    def has_rolled_back(self, effect: Effect) -> bool:
+        return effect in self._undone or self.ending == "rolled back"
 
 
 class Effects:
-    def __init__(self) -> None:
+    def __init__(self, is_own_transaction: bool) -> None:
+        self._is_own_transaction = is_own_transaction
         self._open: list[Claimant] = []
         self._effects: list[Effect] = []
         self._lock = threading.RLock()
@@ -88,6 +110,16 @@ class Effects:
 
     def _still_open(self) -> list[Claimant]:
         return [each for each in self._open if each.ending is None]
+
+    def knows(self, claimant: Claimant) -> bool:
+        return claimant in self._open
+
+    def left_open(self) -> list[Claimant]:
+        return [each for each in self._still_open() if each.must_end(self._is_own_transaction)]
+
+    def abandon(self) -> None:
+        for claimant in self.left_open():
+            claimant.is_abandoned = True
 
     def add(self) -> Effect:
         with self._lock:
@@ -119,4 +151,7 @@ def _is_rolled_back(effect: Effect) -> bool:
     answers = {each.transaction in undone for each in candidates}
     if len(answers) != 1:
         raise NemconError("INVALID_REQUEST", UNCLEAR)
-    return answers.pop()
+    is_undone = answers.pop()
+    if is_undone and not any(each.has_rolled_back(effect) for each in claimants):
+        warn("NEMCON_ROLLED_BACK", DROPPED_BY_CLOSE, cause="closed")
+    return is_undone

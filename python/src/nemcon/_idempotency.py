@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal
 
 from ._errors import NemconError
 
@@ -14,10 +14,11 @@ from ._errors import NemconError
 class Idempotency:
     """
     `user` gets the WSGI environ, the ASGI scope or Django's request. A replay never reaches the application's
-    authentication, so it returns a verified identity or the credential itself.
+    authentication, so it returns a verified identity or the credential itself, as a str. With False the request
+    ignores the header.
     """
 
-    user: Callable[[Any], str | Awaitable[str | None] | None]
+    user: Callable[[Any], str | Literal[False] | Awaitable[str | Literal[False] | None] | None]
     timeout_s: float = 30.0
     max_body_bytes: int = 1 << 20
 

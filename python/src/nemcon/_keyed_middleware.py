@@ -31,9 +31,13 @@ def incomplete() -> Refusal:
     return Refusal(500, "INVALID_REQUEST", "The body was cut off, or read before nemcon's middleware.")
 
 
-def answer_wsgi(source: Source, environ: dict[str, Any], handle: Callable[[Scope, str], Answer]) -> Answer:
+def answer_wsgi(source: Source, environ: dict[str, Any], handle: Callable[[Scope, str], Answer]) -> Answer | None:
+    """Returns None if the request ignores its header, as `answer_asgi` does."""
+    user = user_of(source, environ)
+    if user is False:
+        return None
     try:
-        keyed = KeyedRequest(source, environ["HTTP_IDEMPOTENCY_KEY"], user_of(source, environ))
+        keyed = KeyedRequest(source, environ["HTTP_IDEMPOTENCY_KEY"], user)
         body = _wsgi_body(keyed, environ)
         environ["wsgi.input"] = BytesIO(body)
         path = quote(environ.get("SCRIPT_NAME", "") + environ.get("PATH_INFO", ""), encoding="latin-1")
@@ -60,7 +64,7 @@ def _wsgi_body(keyed: KeyedRequest, environ: dict[str, Any]) -> bytes:
 
 async def answer_asgi(
     source: Source, request: Any, receive: Any, handle: Callable[[Scope, str, Any], Awaitable[Answer]]
-) -> Answer:
+) -> Answer | None:
     """`handle` gets a `receive` that reports no disconnect, so that a caller's retry finds the response."""
     bridge = Bridge()
     unread: asyncio.Queue[Any] = asyncio.Queue()
@@ -68,10 +72,14 @@ async def answer_asgi(
     def handle_on_loop(scope: Scope, ticket: str) -> Answer:
         return bridge.on_loop(lambda: asyncio.wait_for(handle(scope, ticket, unread.get), keyed.options.timeout_s))
 
+    user = user_of(source, request)
+    if inspect.isawaitable(user):
+        user = await user
+    if user is False:
+        return None
     try:
-        user = user_of(source, request)
         header = asgi_header(request, b"idempotency-key") or ""
-        keyed = KeyedRequest(source, header, await user if inspect.isawaitable(user) else user)
+        keyed = KeyedRequest(source, header, user)
         body = await _asgi_body(keyed, receive)
         unread.put_nowait({"type": "http.request", "body": body, "more_body": False})
         offered = request.get("extensions") or {}

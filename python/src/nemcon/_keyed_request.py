@@ -71,7 +71,7 @@ class KeyedRequest:
         if user is None or user == "":
             raise Refusal(401, "UNAUTHENTICATED", "A request with an Idempotency-Key needs a user.")
         if not isinstance(user, str):
-            raise TypeError(f"The function user of the option idempotency must return a str, not {type(user)}.")
+            raise TypeError(f"The function user of the option idempotency returns a str or False, not {type(user)}.")
         self._key = "http:" + sha256(f"{key}\n{user}".encode(errors="surrogatepass")).hexdigest()
 
     def check_size(self, body_bytes: int) -> None:
@@ -123,6 +123,9 @@ class _Run:
             scope.check()
             raise
         if not scope.is_prepared:
+            if scope.rollback_cause is not None and not scope.is_rollback_only and self.answer.status < 400:
+                # Unlike a caller with a ticket, this client would not learn of the rollback.
+                raise scope.rollback_cause
             raise _RolledBack
         self.value = self._to_store(self.answer)
         return self.value

@@ -60,6 +60,7 @@ class Loan:
         if self._local.is_explicit or not self.autocommit:
             self.claimant = self.claimant or self.scope.effects.begin()
             self.claimant.note_use()
+            self.claimant.is_explicit = self._local.is_explicit or self._database.was_autocommit
         elif not self._has_turn():
             self._end_claims("closed")
 

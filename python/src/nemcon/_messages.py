@@ -12,7 +12,10 @@ from ._context import current_request
 from ._errors import NemconError
 
 NAME_LENGTH = 256
-NO_TRANSACTION = "send needs a running transaction. Run it and its writes in service.atomic(work)."
+NO_TRANSACTION = (
+    "send needs a running transaction. Run it and its writes in service.atomic(work). "
+    "A hook of on_commit or after_commit is too late: send before the commit."
+)
 
 
 @dataclass(frozen=True)

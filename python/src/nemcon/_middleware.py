@@ -7,7 +7,7 @@ from functools import partial
 from http.client import responses
 from typing import Any, TypeVar
 
-from ._context import outside, without_ticket
+from ._context import outside, sharing_transactions, without_ticket
 from ._errors import NemconError, failure_response
 from ._keyed_middleware import answer_asgi, answer_wsgi, asgi_header
 from ._keyed_request import Answer, is_keyed
@@ -63,12 +63,14 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
             await app(request, lambda: _draining(source, receive), send)
             return
         ticket = asgi_header(request, b"nemcon-ticket")
+        answer = None
         if is_keyed(source, request.get("method", "GET"), asgi_header(request, b"idempotency-key"), ticket):
             with outside():
                 answer = await answer_asgi(source, request, receive, partial(handle, request))
+        if answer is not None:
             await _send_asgi(answer, send)
         elif is_plain(source, ticket):
-            with without_ticket():
+            with without_ticket(), sharing_transactions():
                 await app(request, receive, send)
         elif request["type"] == "http":
             await _send_asgi(await respond(ticket, request, receive), send)
@@ -137,15 +139,15 @@ async def _send_asgi(answer: Answer, send: Any) -> None:
 def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
     def middleware(environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
         ticket = environ.get("HTTP_NEMCON_TICKET")
+        answer = None
         if is_keyed(source, environ.get("REQUEST_METHOD", "GET"), environ.get("HTTP_IDEMPOTENCY_KEY"), ticket):
             with outside():
                 answer = answer_wsgi(source, environ, partial(handle, environ))
-        elif is_plain(source, ticket):
+        if answer is None and is_plain(source, ticket):
             with without_ticket():
                 body = app(environ, start_response)
             return _PlainBody(body) if source.options.strict else body
-        else:
-            answer = respond(ticket, environ)
+        answer = answer or respond(ticket, environ)
         start_response(
             answer.original or f"{answer.status:d} {responses.get(answer.status, 'Unknown')}", answer.headers
         )

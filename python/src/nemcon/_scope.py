@@ -26,6 +26,10 @@ GRAPHQL_ERRORS = (
     "A response with GraphQL errors has a status below 500, so its writes commit unless the caller aborts. "
     "To roll them back, set the option rollback_if=nemcon.has_graphql_errors."
 )
+LEFT_OPEN = (
+    "The request left a local transaction open. Commit it, or close its session. "
+    "The work of atomic, transact or consume must do so before it returns."
+)
 RESPONSE_BYTES = 1 << 20
 
 
@@ -38,13 +42,14 @@ class Scope(JoinedRequest):
         `own` is the service's branch, if the service has begun the transaction.
         """
         self.source = source
-        self.effects = Effects()
+        self.effects = Effects(is_own_transaction=own is not None)
         self.outbox = Outbox(self.effects, source.options.url, own)
         self.atomic_blocks: set[object] = set()
         self.has_lost_connection = False
         # Whether a statement has failed in its wait for a lock.
         self.has_met_lock = False
         self._call = call
+        self._title = "A request with a ticket" if own is None else "A transaction that this service has begun"
         self._place: ScopePlace | None = None
         self.is_prepared = False
         self.is_answered = False
@@ -62,7 +67,7 @@ class Scope(JoinedRequest):
         """Makes the request fail with its first cause, even if the application catches the returned error."""
         if self.failure is None and not self.is_answered:
             self.failure = failure
-            text = f"A request with a ticket is rolled back: {failure}"
+            text = f"{self._title} is rolled back: {failure}"
             if failure.reason == "CONFLICT" or is_cancellation(failure):
                 log.debug("%s", text, exc_info=failure.__cause__)
             else:
@@ -92,7 +97,8 @@ class Scope(JoinedRequest):
             return False
         response = response_of(status, body)
         if self.source.options.rollback_if is not None:
-            return not finished(self.source.options.rollback_if(response))
+            self.is_rollback_only |= bool(finished(self.source.options.rollback_if(response)))
+            return not self.is_rollback_only
         if has_graphql_errors(response):
             warn("NEMCON_GRAPHQL_ERRORS", GRAPHQL_ERRORS)
         return True
@@ -182,17 +188,17 @@ class Scope(JoinedRequest):
         prepared = None
         self._note_deadline()
         try:
-            if prepares and self.failure is None and not self.is_rollback_only:
+            if prepares and self.failure is None and self.rollback_cause is None and not self.is_rollback_only:
                 if self.atomic_blocks:
                     if not is_overdue:
                         return False
                     self.refuse("The request has ended while its service.atomic was running. Wait for that work.")
-                elif self.part.free_turn():
+                elif self.part.free_turn() and not self.effects.left_open():
                     self._deliver_effects()
                     route.prepare(self.may_have_invited)
                     prepared = route.number
                 elif is_overdue:
-                    self.refuse("The request left a local transaction open. Commit it, or close its session.")
+                    self.refuse(LEFT_OPEN)
                 else:
                     return False
         except Exception as error:
@@ -206,6 +212,8 @@ class Scope(JoinedRequest):
         self.has_lost_connection = not route.database.release()
         if prepared is None and self.outbox.has_work:
             self.source.run_blocking(self.outbox.abandon)
+        if prepared is None:
+            self.effects.abandon()
         return True
 
     def _deliver_effects(self) -> None:
@@ -247,6 +255,8 @@ class Scope(JoinedRequest):
             raise
         if self.is_rollback_only:
             raise NemconError("NOT_ACTIVE", "The work has called set_rollback_only, so it is rolled back.")
+        if self.rollback_cause is not None:
+            raise self.rollback_cause
 
     @contextmanager
     def entered(self, ticket: str | None, prepares: Callable[[], bool] = lambda: True) -> Iterator[None]:

@@ -5,10 +5,12 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TypeVar
 
+from ._arguments import NOT_GIVEN, check_work, given_key
 from ._client import Transaction
 from ._consume.consumer import ConsumeOptions, Consumer, Stop
-from ._context import ClientAttempt, after_commit, after_decision, on_abort, place, set_rollback_only, transaction_id
+from ._context import ClientAttempt, after_decision, place, set_rollback_only, transaction_id
 from ._errors import NemconError
+from ._hooks import checked_after_commit, on_abort
 from ._lazy import evaluated, finished
 from ._messages import Message, send
 from ._own_transaction import participant_of, scoped, transact_own
@@ -19,7 +21,7 @@ T = TypeVar("T")
 
 
 class BlockingService:
-    after_commit = staticmethod(after_commit)
+    after_commit = staticmethod(checked_after_commit)
     after_decision = staticmethod(after_decision)
     on_abort = staticmethod(on_abort)
     send = staticmethod(send)
@@ -34,15 +36,19 @@ class BlockingService:
     def _source(self) -> Source:
         return self._get_source()
 
-    def transact(self, work: Callable[[Transaction], T], *, key: str | None = None, timeout_s: float = 30.0) -> T:
+    def transact(
+        self, work: Callable[[Transaction], T] = NOT_GIVEN, *, key: str | None = NOT_GIVEN, timeout_s: float = 30.0
+    ) -> T:
         """As `nemcon.transact`, with the ORM's statements in the transaction, and the key at the own participant."""
+        check_work("transact", work)
         self._require_sync("transact_async")
         self._refuse_open_transaction()
         await_ended_request()
-        return transact_own(self._source, scoped(work), timeout_s, key)
+        return transact_own(self._source, scoped(work), timeout_s, given_key(key))
 
-    def atomic(self, work: Callable[[], T], *, timeout_s: float = 30.0) -> T:
+    def atomic(self, work: Callable[[], T] = NOT_GIVEN, *, timeout_s: float = 30.0) -> T:
         """Runs `work` in the running transaction, or else in a new one, where it may run again after a conflict."""
+        check_work("atomic", work)
         self._require_sync("atomic_async")
         scope = scope_to_join()
         if scope is None:
@@ -80,13 +86,23 @@ class BlockingService:
 
     def _refuse_open_transaction(self) -> None:
         if transaction_id() is not None:
-            detail = "A transaction is running already. Join it with service.atomic, or leave it with nemcon.outside()."
-            raise NemconError("INVALID_REQUEST", detail)
+            raise NemconError(
+                "INVALID_REQUEST",
+                "A transaction is running already. Join it with service.atomic, or leave it with nemcon.outside(). "
+                "If an Idempotency-Key has begun it, let the function user of Idempotency return False for this route.",
+            )
         if self._source.is_in_plain_transaction():
             raise NemconError(
                 "INVALID_REQUEST",
                 "A local transaction is open, and would commit apart from the one that begins here. "
                 "Put service.atomic or service.transact around the local transaction.",
+            )
+        if self._source.holds_plain_connection():
+            raise NemconError(
+                "INVALID_REQUEST",
+                "A session or connection has read, and still holds a connection that can't join. Waiting for a second "
+                "one could exhaust the pool. Call close() on it before service.atomic or service.transact. "
+                "The work can then use the same session.",
             )
 
 
@@ -111,8 +127,8 @@ def all_or_nothing(scope: Scope) -> Iterator[None]:
     scope.atomic_blocks.add(block)
     try:
         yield
-    except BaseException:
-        scope.is_rollback_only = True
+    except BaseException as error:
+        scope.note_failed_block("atomic", error)
         raise
     finally:
         scope.atomic_blocks.remove(block)

@@ -140,6 +140,10 @@ class Source(ABC):
         """Whether the running code is known to have a local transaction open that belongs to no scope."""
         return False
 
+    def holds_plain_connection(self) -> bool:
+        """Whether the running code is known to hold a connection of the pool that a scope can't use."""
+        return False
+
     @abstractmethod
     def pool_settings(self) -> PoolSettings: ...
 

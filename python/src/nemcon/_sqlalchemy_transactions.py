@@ -6,7 +6,6 @@ holds changes that it has not sent, and a close looks like a rollback.
 import functools
 import weakref
 from collections.abc import Callable
-from contextvars import ContextVar
 from typing import Any
 
 from sqlalchemy import Connection, RootTransaction, event
@@ -14,13 +13,12 @@ from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin
 
 from ._dbapi import StandIn
 from ._effects import Claimant
+from ._errors import NemconError
 from ._loan import Loan
-from ._scope import current_scope
-from ._sql import begins_with_write
+from ._scope import Scope, current_scope
+from ._sqlalchemy_plain import has_unflushed, note_plain, source_of
 
 _claimants: weakref.WeakKeyDictionary[Session, Claimant] = weakref.WeakKeyDictionary()
-# The transactions outside any scope that the running code has begun in a session, or has written in.
-_plain: ContextVar[tuple[weakref.ref[Any], ...]] = ContextVar("nemcon_plain_transactions", default=())
 
 
 @functools.cache
@@ -28,6 +26,7 @@ def follow_transactions() -> None:
     event.listen(Session, "after_transaction_create", _on_session_begin)
     event.listen(Session, "after_begin", _on_session_connection)
     event.listen(Session, "transient_to_pending", _on_add)
+    event.listen(Session, "before_flush", _refuse_abandoned)
     event.listen(Session, "after_commit", _on_session_commit, insert=True)
     event.listen(Session, "after_rollback", _on_session_rollback, insert=True)
     event.listen(Session, "after_transaction_end", _on_session_end, insert=True)
@@ -64,12 +63,29 @@ def _on_close(transaction: RootTransaction) -> None:
         loan.note_closing()
 
 
+def _claim(scope: Scope, session: Session) -> Claimant:
+    claimant = scope.effects.begin()
+    reference = weakref.ref(session)
+    claimant.has_unflushed = lambda: (alive := reference()) is not None and has_unflushed(alive)
+    if session.bind is not None and source_of(session.bind.dialect) is not scope.source:
+        claimant.transaction = None
+    _claimants[session] = claimant
+    return claimant
+
+
+def _refuse_abandoned(session: Session, *_: object) -> None:
+    """Changes that were never sent outlive a rollback, and a dependency would commit them without their messages."""
+    if (claimant := _claimants.get(session)) and claimant.is_abandoned:
+        detail = "This session has changes of a transaction that was rolled back. Make them in `with session.begin():`."
+        raise NemconError("NOT_ACTIVE", detail)
+
+
 def _on_session_begin(session: Session, transaction: SessionTransaction) -> None:
     scope = current_scope()
     if scope is None or not scope.is_open:
-        _note_plain(transaction)
+        note_plain(transaction)
     elif transaction.parent is None:
-        _claimants[session] = scope.effects.begin()
+        _claim(scope, session).is_explicit = transaction.origin is not SessionTransactionOrigin.AUTOBEGIN
     elif transaction.nested and (claimant := _claimants.get(session)):
         claimant.note_use()
         claimant.note_savepoint("savepoint", str(id(transaction)))
@@ -86,11 +102,17 @@ def _on_session_connection(session: Session, _: SessionTransaction, connection: 
 
 
 def _on_add(session: Session, _: object) -> None:
-    if claimant := _claimants.get(session):
+    claimant = _claimants.get(session)
+    scope = current_scope()
+    if scope is not None and scope.is_open:
+        if claimant is None or not (claimant.ending or claimant.is_abandoned or scope.effects.knows(claimant)):
+            # The session's transaction is older than the scope.
+            claimant = _claim(scope, session)
+    elif transaction := session.get_transaction():
+        note_plain(transaction)
+    if claimant is not None:
         claimant.note_use()
         claimant.has_changes = True
-    elif transaction := session.get_transaction():
-        _note_plain(transaction)
 
 
 def _on_session_commit(session: Session) -> None:
@@ -114,39 +136,4 @@ def _on_session_end(session: Session, transaction: SessionTransaction) -> None:
 def _note_unflushed(session: Session) -> None:
     """A session that closes forgets its objects before it ends its transaction."""
     if (claimant := _claimants.get(session)) and claimant.effects:
-        claimant.has_changes |= _has_unflushed(session)
-
-
-def _has_unflushed(session: Session) -> bool:
-    return bool(session.new or session.deleted) or any(map(session.is_modified, session.dirty))
-
-
-def _open_plain() -> list[Any]:
-    return [each for each in (reference() for reference in _plain.get()) if each is not None and each.is_active]
-
-
-def _note_plain(transaction: object) -> None:
-    known = _open_plain()
-    if transaction not in known:
-        _plain.set(tuple(map(weakref.ref, [*known, transaction])))
-
-
-def note_plain_statement(connection: Connection, statement: str) -> None:
-    if begins_with_write(statement) and not getattr(connection.connection.dbapi_connection, "autocommit", False):
-        transaction = connection.get_transaction()
-        if transaction is not None:
-            _note_plain(transaction)
-
-
-def is_in_plain_transaction(dialect: object) -> bool:
-    """A transaction that SQLAlchemy has begun for a read has nothing to commit, and does not count."""
-
-    def counts(transaction: RootTransaction | SessionTransaction) -> bool:
-        if isinstance(transaction, RootTransaction):
-            return transaction.connection.dialect is dialect
-        session = transaction.session
-        if session.bind is not None and session.bind.dialect is not dialect:
-            return False
-        return transaction.origin is not SessionTransactionOrigin.AUTOBEGIN or _has_unflushed(session)
-
-    return any(map(counts, _open_plain()))
+        claimant.has_changes |= has_unflushed(session)

@@ -10,6 +10,10 @@ from ._source import Source
 from ._sql import Facts, facts_of, text_of
 from ._warnings import warn
 
+FOREIGN_CONNECTION = (
+    "A connection that was opened outside this request, or before this run of atomic or transact, can't join. "
+    "Call close() on its session first, and use the session again within the request or the work."
+)
 CLIENT_TRANSACT = (
     "A write on an enlisted database within nemcon.transact commits by itself. "
     "Run it in tx.on(name).invite(lambda ticket: service.join(ticket, work)), or in nemcon.outside()."
@@ -32,7 +36,7 @@ def check_unjoined(source: Source | None, query: Any, connection: Any, postgres:
 
 
 def refuse_foreign_connection(scope: Scope) -> None:
-    _only_after_commit(scope, "A connection that was opened outside this request can't join. Open it in the request.")
+    _only_after_commit(scope, FOREIGN_CONNECTION)
 
 
 def _check_without_scope(source: Source, query: Any, connection: Any) -> None:

@@ -22,9 +22,10 @@ from django.http import HttpResponse, RawPostDataException
 
 from . import _django_private as private
 from . import _middleware
-from ._context import outside, without_ticket
+from ._context import Outcome, outside, without_ticket
 from ._dbapi import StandIn
 from ._errors import NemconError, database_failure, failure_response
+from ._hooks import Follower, Hook, follower_finders
 from ._keyed_middleware import incomplete, user_of
 from ._keyed_request import Answer, KeyedRequest, Refusal, fingerprint_of, is_keyed, too_large
 from ._lazy import replayed
@@ -81,7 +82,10 @@ class Middleware:
     def __call__(self, request: Any) -> Any:
         ticket = request.META.get("HTTP_NEMCON_TICKET")
         if is_keyed(self._source, request.method, request.META.get("HTTP_IDEMPOTENCY_KEY"), ticket):
-            return (self._keyed_async if self._is_async else self._keyed)(request)
+            if self._is_async:
+                return self._keyed_async(request)
+            if (response := self._keyed(request)) is not None:
+                return response
         if not _middleware.is_plain(self._source, ticket):
             scope = Scope(self._source, request.META.get("HTTP_NEMCON_CALL", ""))
             return (self._joined_async if self._is_async else self._joined)(scope, request, ticket)
@@ -134,11 +138,14 @@ class Middleware:
         """Django cancels a request whose caller has gone. This one goes on, so that a retry finds its response."""
         running = asyncio.ensure_future(sync_to_async(self._keyed)(request))
         try:
-            return await asyncio.shield(running)
+            response = await asyncio.shield(running)
         finally:
             await asyncio.wait([running])
+        return await self._plain_async(request) if response is None else response
 
     def _keyed(self, request: Any) -> Any:
+        """Returns None if the request ignores its header."""
+
         def handle(scope: Scope, ticket: str) -> Answer:
             response: Any = None
             body = b""
@@ -151,6 +158,8 @@ class Middleware:
                 user = user_of(self._source, request)
                 if inspect.isawaitable(user):
                     user = async_to_sync(asyncio.wait_for)(user, None)
+                if user is False:
+                    return None
                 keyed = KeyedRequest(self._source, request.META["HTTP_IDEMPOTENCY_KEY"], user)
                 answer = keyed.answer(_fingerprint_of(keyed, request), handle)
         except Refusal as refusal:
@@ -401,6 +410,22 @@ def _enlisted() -> _AliasSource:
     return source
 
 
+def _followers() -> list[Follower]:
+    """A management command has loaded no middleware, so this does not depend on the source."""
+    alias = getattr(settings, "NEMCON", {}).get("database", "default") if settings.configured else None
+    if alias is None or not private.is_in_atomic_block(connections[alias]):
+        return []
+
+    def follow(outcome: Outcome, hook: Hook) -> bool:
+        """Django has no hook for a rollback."""
+        if outcome == "committed":
+            connections[alias].on_commit(hook)
+        return outcome == "committed"
+
+    return [follow]
+
+
+follower_finders.append(_followers)
 service = BlockingService(_enlisted)
 
 

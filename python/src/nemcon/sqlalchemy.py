@@ -14,6 +14,7 @@ from sqlalchemy import Engine, NullPool, QueuePool, SingletonThreadPool, StaticP
 
 from . import _middleware
 from . import _sqlalchemy_private as private
+from ._arguments import NOT_GIVEN, given_key
 from ._bridge import Bridge, in_own_thread
 from ._client import Transaction
 from ._consume.consumer import ConsumeOptions, Consumer, Stop
@@ -31,7 +32,14 @@ from ._response import Response
 from ._scope import Scope, current_scope
 from ._service import BlockingService, all_or_nothing, await_ended_request, scope_to_join
 from ._source import Borrowed, Isolation, Options, PoolSettings, Source
-from ._sqlalchemy_transactions import follow_transactions, is_in_plain_transaction, note_plain_statement
+from ._sqlalchemy_plain import (
+    follow_plain_transactions,
+    holds_plain_connection,
+    is_in_plain_transaction,
+    note_plain_statement,
+    source_of,
+)
+from ._sqlalchemy_transactions import follow_transactions
 from ._threads import follow_threads
 from ._unjoined import check_unjoined
 
@@ -79,11 +87,12 @@ def enlist(
     )
     engine = engine if isinstance(engine, Engine) else engine.sync_engine
     private.check(engine)
-    source = _source_of(engine.dialect) or _EngineSource(engine, options)
+    source = source_of(engine.dialect) or _EngineSource(engine, options)
     if source.options != options:
         raise NemconError("INVALID_REQUEST", "This engine is already enlisted with other options.")
     follow_threads()
     follow_transactions()
+    follow_plain_transactions()
     _watch_all_engines()
     return Service(source)
 
@@ -118,13 +127,13 @@ class Service(BlockingService):
         return await _run_in(Scope(self._source), ticket, work)
 
     async def transact_async(
-        self, work: Callable[[Transaction], Awaitable[T]], *, key: str | None = None, timeout_s: float = 30.0
+        self, work: Callable[[Transaction], Awaitable[T]], *, key: str | None = NOT_GIVEN, timeout_s: float = 30.0
     ) -> T:
         self._refuse_open_transaction()
         if scope := current_scope():
             await (private.in_greenlet if scope.source.is_async else in_own_thread)(await_ended_request)
         bridge = Bridge()
-        return await bridge.run(lambda: transact_own(self._source, _scoped(bridge, work), timeout_s, key))
+        return await bridge.run(lambda: transact_own(self._source, _scoped(bridge, work), timeout_s, given_key(key)))
 
     async def atomic_async(self, work: Callable[[], Awaitable[T]], *, timeout_s: float = 30.0) -> T:
         scope = scope_to_join()
@@ -207,11 +216,6 @@ def _spawn(work: Awaitable[None]) -> asyncio.Future[None]:
     return task
 
 
-def _source_of(dialect: Any) -> Source | None:
-    """An engine shares its dialect only with the copies that `execution_options` makes."""
-    return getattr(dialect, "_nemcon_source", None)
-
-
 @functools.cache
 def _watch_all_engines() -> None:
     def check(cursor: Any, statement: str, *rest: Any) -> None:
@@ -219,9 +223,9 @@ def _watch_all_engines() -> None:
             dialect = getattr(rest[-1], "dialect", None)
             is_postgres = getattr(dialect, "name", None) == "postgresql"
             check_unjoined(
-                _source_of(dialect), statement, None, rest[-1].root_connection.connection if is_postgres else None
+                source_of(dialect), statement, None, rest[-1].root_connection.connection if is_postgres else None
             )
-            if _source_of(dialect) is not None:
+            if source_of(dialect) is not None:
                 note_plain_statement(rest[-1].root_connection, statement)
 
     for name in ("do_execute", "do_executemany", "do_execute_no_params"):
@@ -349,6 +353,9 @@ class _EngineSource(Source):
 
     def is_in_plain_transaction(self) -> bool:
         return is_in_plain_transaction(self._engine.dialect)
+
+    def holds_plain_connection(self) -> bool:
+        return holds_plain_connection(self._engine.dialect)
 
     def run_blocking(self, work: Callable[[], None]) -> None:
         if self.is_async:
