@@ -17,15 +17,17 @@ export interface EndOfTransaction {
 
 /** Objects below this number are PostgreSQL's own. */
 const OF_USERS = "o.oid >= 16384 AND n.nspname NOT IN ('nemcon', 'nemcon_notify') AND n.nspname !~ '^pg_'";
+/** A function with BEGIN ATOMIC has no prosrc. Built-in ones are spared the slow call. */
+const CODE = "CASE WHEN prosrc = '' AND o.oid >= 16384 THEN pg_get_functiondef(o.oid) ELSE prosrc END";
 const CATALOG = `
 SELECT CASE WHEN condeferred THEN 'deferred' ELSE 'immediate' END, format('%I.%I', nspname, conname)
   FROM pg_constraint o JOIN pg_namespace n ON n.oid = connamespace
   WHERE ${OF_USERS} AND condeferrable AND has_schema_privilege(n.oid, 'USAGE')
 UNION ALL
-SELECT 'function', prosrc FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace
-  WHERE ${OF_USERS} AND prosrc ~* 'set_config|set[[:space:]]+local'
+SELECT 'function', ${CODE} FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace
+  WHERE ${OF_USERS} AND ${CODE} ~* 'set_config|set[[:space:]]+local'
 UNION ALL
-(SELECT 'notifier', '' FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace WHERE ${OF_USERS} AND prosrc ~* 'notify' LIMIT 1)
+(SELECT 'notifier', '' FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace WHERE ${OF_USERS} AND ${CODE} ~* 'notify' LIMIT 1)
 UNION ALL
 SELECT 'recording', '' FROM pg_proc WHERE proname = 'notification_survey' AND pronamespace = to_regnamespace('nemcon_notify')
   AND has_schema_privilege(pronamespace, 'USAGE') AND has_function_privilege(oid, 'EXECUTE')

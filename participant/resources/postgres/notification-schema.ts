@@ -88,7 +88,8 @@ CREATE OR REPLACE FUNCTION nemcon_notify.notification_survey() RETURNS TABLE (ki
 -- version ${VERSION}
 WITH RECURSIVE spaces AS (SELECT oid, nspname FROM pg_namespace WHERE nspname NOT IN ('nemcon', 'nemcon_notify', 'pg_catalog')),
   uses (name, code) AS (
-    SELECT proname, lower(prosrc) FROM pg_proc JOIN spaces ON spaces.oid = pronamespace WHERE pg_proc.oid >= 16384
+    SELECT proname, lower(coalesce(nullif(prosrc, ''), pg_get_functiondef(pg_proc.oid)))
+      FROM pg_proc JOIN spaces ON spaces.oid = pronamespace WHERE pg_proc.oid >= 16384
     UNION ALL SELECT relname, lower(proname) FROM pg_trigger JOIN pg_class ON pg_class.oid = tgrelid
       JOIN pg_proc ON pg_proc.oid = tgfoid WHERE NOT tgisinternal
     UNION ALL SELECT written.relname, lower(reached.relname) FROM (${PASSED_WRITES}) passed (source, target)

@@ -17,7 +17,8 @@ SURVEY_LASTS_S = 1.0
 CAN_RECORD = """SELECT EXISTS (SELECT FROM pg_proc WHERE proname = 'notification_survey'
   AND pronamespace = to_regnamespace('nemcon_notify')
   AND has_schema_privilege(pronamespace, 'USAGE') AND has_function_privilege(oid, 'EXECUTE'))"""
-HAS_NOTIFIERS = """SELECT EXISTS (SELECT FROM pg_proc WHERE oid >= 16384 AND prosrc ~* 'notify'
+HAS_NOTIFIERS = """SELECT EXISTS (SELECT FROM pg_proc WHERE oid >= 16384
+  AND coalesce(nullif(prosrc, ''), pg_get_functiondef(oid)) ~* 'notify'
   AND pronamespace NOT IN ('nemcon'::regnamespace, to_regnamespace('nemcon_notify')))"""
 
 

@@ -24,6 +24,7 @@ const SCHEMA = [
   "CREATE FUNCTION on_change() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM wake(TG_OP); RETURN NULL; END $$",
   "CREATE TABLE queue (id int PRIMARY KEY); CREATE TABLE task (id int REFERENCES queue ON DELETE CASCADE)",
   "CREATE VIEW waking AS SELECT 1 FROM wake('view')",
+  "CREATE FUNCTION parsed() RETURNS void BEGIN ATOMIC SELECT pg_notify('jobs', ''); END",
   "CREATE VIEW front AS TABLE task",
   "CREATE TRIGGER at_once AFTER DELETE ON task FOR EACH ROW EXECUTE FUNCTION on_change()",
   "CREATE CONSTRAINT TRIGGER at_end AFTER INSERT ON task INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION on_change()",
@@ -72,6 +73,23 @@ describe.skipIf(isMissing(KIND))("notifications", () => {
       };
       return { ...own, ...enlisted, request, heard: await listen(own.url) };
     }
+
+    test("a function with a parsed body is not undone in silence beside a local transaction", async () => {
+      const { request, service, local, value } = await open();
+      expect(await request("SELECT parsed()")).toMatch(UNRECORDED);
+      const beside = service.transact(async (tx) => {
+        await tx.on(other().asCaller.participant).sql("UPDATE account SET balance = 100");
+        const begun = Promise.withResolvers<void>();
+        const sleeping = local((db) =>
+          db
+            .query("SELECT 1")
+            .then(() => begun.resolve())
+            .then(() => db.query("SELECT pg_sleep(0.05)")),
+        );
+        await Promise.all([sleeping, begun.promise.then(() => value("SELECT parsed()"))]);
+      });
+      expect(await beside.then(JSON.stringify, String)).toMatch(UNRECORDED);
+    });
 
     test.for(
       Object.entries({
