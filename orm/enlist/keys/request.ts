@@ -30,9 +30,18 @@ export function storedKeyOf(key: string, user: string): string {
 }
 
 export function fingerprintOf({ method, target, contentType }: RequestContent, body: Buffer): string {
-  const hash = createHash("sha256").update(`${method} ${target}\n`);
+  const hash = createHash("sha256").update(`${method} ${target.replace(/^[^?]*/, normalPath)}\n`);
   const boundary = /^multipart\/.*;\s*boundary="?([^";]+)/i.exec(contentType)?.[1];
   if (boundary === undefined) return hash.update(body).digest("hex");
   // Clients draw a new boundary each time that they send a form.
   return hash.update(body.toString("latin1").replaceAll(boundary, ""), "latin1").digest("hex");
+}
+
+/** Python's servers only tell the decoded path, so both libraries escape it anew, in the same way. */
+function normalPath(path: string): string {
+  return path.replaceAll(/%([\da-f]{2})|[^\w.~/-]/gi, (found, escaped?: string) => {
+    const code = escaped === undefined ? found.charCodeAt(0) : Number.parseInt(escaped, 16);
+    const letter = String.fromCharCode(code);
+    return /[\w.~/-]/.test(letter) ? letter : `%${code.toString(16).toUpperCase().padStart(2, "0")}`;
+  });
 }
