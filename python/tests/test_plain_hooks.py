@@ -23,7 +23,7 @@ def test_hooks_follow_a_session(alchemy: Alchemy) -> None:
     def handler() -> None:
         with Session(alchemy.engine) as session:
             with session.begin():
-                nemcon.after_commit(lambda: 1 / 0)
+                alchemy.service.after_commit(lambda: 1 / 0)
                 with session.begin_nested():
                     register("released")
                 with suppress(Regret), session.begin_nested():
@@ -48,12 +48,13 @@ def test_after_commit_follows_a_block_of_django() -> None:
         with site.transaction():
             site.service.after_commit(partial(ran.append, "committed"))
             with suppress(Regret), site.transaction():
-                nemcon.after_commit(partial(ran.append, "rolled back"))
+                site.service.after_commit(partial(ran.append, "rolled back"))
+                nemcon.after_commit(partial(ran.append, "at once"))
                 raise Regret
             ran.append("open")
 
     site.configure()
-    assert (site.call(handler)[0], ran) == (200, ["open", "committed"])
+    assert (site.call(handler)[0], ran) == (200, ["at once", "open", "committed"])
 
 
 def test_on_abort_needs_atomic_where_no_rollback_is_reported(stack: Stack) -> None:

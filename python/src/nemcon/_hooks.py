@@ -17,13 +17,16 @@ follower_finders: list[Callable[[], list[Follower]]] = []
 
 
 def after_commit(hook: Hook) -> None:
-    """Calls `hook` after the commit, unless its local transaction rolls back. With no transaction to follow: now."""
-    if not _try_add("after_commit", "committed", hook):
+    """Calls `hook` after the commit, unless its local transaction rolls back. Without a ticket it runs now."""
+    _check_plain("after_commit", hook)
+    if request := current_request():
+        request.add_hook("committed", hook)
+    else:
         hook()
 
 
 def checked_after_commit(hook: Hook) -> None:
-    """As `nemcon.after_commit`, but it is refused within a local transaction that it can't follow."""
+    """As `nemcon.after_commit`, but without a ticket it follows the local transaction, or is refused."""
     if not _try_add("after_commit", "committed", hook):
         raise _refusal("after_commit")
 
@@ -34,9 +37,13 @@ def on_abort(hook: Hook) -> None:
         raise _refusal("on_abort")
 
 
-def _try_add(name: str, outcome: Outcome, hook: Hook) -> bool:
+def _check_plain(name: str, hook: Hook) -> None:
     if inspect.iscoroutinefunction(hook):
         raise TypeError(f"{name} takes a plain function, which it calls in a thread.")
+
+
+def _try_add(name: str, outcome: Outcome, hook: Hook) -> bool:
+    _check_plain(name, hook)
     if request := current_request():
         request.add_hook(outcome, hook)
     elif followers := [follower for find in follower_finders for follower in find()]:
