@@ -164,6 +164,7 @@ export class ClientTransaction {
       const execute = (): Promise<Result> => this.execute(participant, [converted], deadline, last);
       const before = this.tails.get(participant);
       const result = last ? this.endWith(execute, deadline) : (before ?? Promise.resolve()).then(execute);
+      enlistedRequest()?.noteWait(result);
       this.tails.set(participant, this.track(result));
       return result;
     };
@@ -310,6 +311,7 @@ export class ClientTransaction {
         const said = withoutTickets(failure);
         if (!detail.includes(said) && (blamed ?? participant) === participant)
           this.over = { ...this.over, detail: `${detail} ${said}` };
+        if (thrown.isUnavailable) this.over = { ...this.over, isUnavailable: true };
         // The participant would add that nobody has joined, which reads like a mistake in the set-up.
         if (thrown.isOverloaded)
           this.over = {

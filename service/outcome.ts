@@ -26,6 +26,8 @@ export interface CommittedOutcome<R = readonly OperationResult[]> {
 export interface Aborted extends SqlFailure {
   /** Set by the library if a service that it has called was overloaded (docs/use/load.md). */
   readonly isOverloaded?: true;
+  /** Set by the library if a service that it has called, or the database of that service, was down. */
+  readonly isUnavailable?: true;
   readonly kind: "aborted";
   readonly transaction: string;
   /** docs/reference/errors.md explains each reason and what to do. */

@@ -83,8 +83,9 @@ export async function runBatch(
     const { reason, detail } = outcome;
     if (reason === "CURSOR_MOVED") return { kind: "moved" };
     if (reason === "TIMEOUT") return timedOut(`${reason}: ${detail}`);
-    // A transaction that somebody has cancelled, or that a busy service has refused, says nothing about its messages.
-    const isPassing = reason === "CANCELLED" || outcome.isOverloaded === true || aborts[reason]?.retryable !== false;
+    // A transaction that somebody has cancelled, or whose callee is busy or down, says nothing about its messages.
+    const isPassing =
+      reason === "CANCELLED" || outcome.isOverloaded || outcome.isUnavailable || aborts[reason]?.retryable !== false;
     return isPassing ? again(`${reason}: ${detail}`) : { kind: "failed", reason: `${reason}: ${detail}` };
   } catch (thrown) {
     if (thrown === tooLate) return timedOut("A node is down, or rows are locked.");

@@ -21,6 +21,7 @@ function requestOf(scope: TransactionScope): EnlistedRequest<Client, JoinedTrans
   return {
     ticket: scope.ticket,
     join: (client, work) => joining(scope, async () => work((await scope.transaction(client)) as JoinedTransaction)),
+    noteWait: (operation) => scope.waits.time(operation),
     checkCommit: (transaction) => {
       if (transaction === scope.transactionId && !scope.outbox.isEmpty)
         throw scope.refuse(

@@ -5,6 +5,7 @@ import { checkFunction, NemconError } from "../../runtime/errors/index.ts";
 import { BATCH_TRANSACT, type WorkWaits } from "../../runtime/values/index.ts";
 import { currentScope, outside } from "./context.ts";
 import { invalid } from "./options.ts";
+import { isOutage } from "./outage.ts";
 import type { EnlistedPool, TransactionScope } from "./scope-ports.ts";
 import { transact } from "./transact.ts";
 
@@ -47,10 +48,10 @@ async function runBatch(pool: EnlistedPool, work: ScopedBatch, options: Transact
     return work(transaction, waitsOf(currentScope()));
   };
   const outcome = await transact(pool, attempt, options).catch((thrown: unknown) => {
-    throw wasHandled() ? thrown : notBegun(String(thrown));
+    throw wasHandled() && !isOutage(thrown) ? thrown : passingFailure(String(thrown));
   });
   if (outcome.kind !== "aborted" || outcome.reason === "CURSOR_MOVED" || wasHandled()) return outcome;
-  throw notBegun(`${outcome.reason}: ${outcome.detail}`);
+  throw passingFailure(`${outcome.reason}: ${outcome.detail}`);
 }
 
 /** To the client a part is one call that lasts as long as the handler, so only the scope knows what was a wait. */
@@ -58,11 +59,11 @@ function waitsOf(scope: TransactionScope | undefined): WorkWaits {
   return {
     isBusy: false,
     get longestWaitMs() {
-      return scope?.longestWaitMs ?? 0;
+      return scope?.waits.longestMs ?? 0;
     },
   };
 }
 
-function notBegun(why: string): NemconError {
-  return new NemconError("PARTICIPANT_UNREACHABLE", `Its batch could not begin. ${why}`);
+function passingFailure(why: string): NemconError {
+  return new NemconError("PARTICIPANT_UNREACHABLE", `Its batch could not run. ${why}`);
 }

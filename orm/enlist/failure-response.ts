@@ -3,6 +3,7 @@
 import { NemconError } from "../../runtime/errors/index.ts";
 import { propertyOf } from "../endings.ts";
 import { warnOnce } from "../warnings.ts";
+import { isOutage } from "./outage.ts";
 import { isUnverified } from "./unverified.ts";
 
 export interface FailureResponse {
@@ -66,9 +67,13 @@ export function causeOf(failure: unknown): [reason: string, detail: string] {
   if (NemconError.is(failure)) return [failure.reason, failure.message];
   const outcome = propertyOf(failure, "outcome") as { readonly reason: string; readonly detail: string } | undefined;
   if (propertyOf(outcome, "isOverloaded") === true) return ["OVERLOADED", outcome?.detail ?? ""];
+  if (propertyOf(outcome, "isUnavailable") === true) return ["RESOURCE_FAILED", outcome?.detail ?? ""];
   if (outcome !== undefined) return [outcome.reason === "CONFLICT" ? "CONFLICT" : "NOT_ACTIVE", outcome.detail];
   const code = propertyOf(failure, "code");
   if (code === "40001" || code === "40P01") return ["CONFLICT", `The service has lost a conflict (SQLSTATE ${code}).`];
   const known = typeof code === "string" ? ` with ${code}` : "";
-  return ["OPERATION_FAILED", `The service's part has failed${known}. Its log has the error.`];
+  return [
+    isOutage(failure) ? "RESOURCE_FAILED" : "OPERATION_FAILED",
+    `The service's part has failed${known}. Its log has the error.`,
+  ];
 }

@@ -8,6 +8,7 @@ import { isStronger, type IsolationName } from "../../runtime/sql/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { outside } from "./context.ts";
 import { AMBIGUOUS_EFFECT, LocalEffects } from "./effects/local-effects.ts";
+import { SurvivorWatch } from "./effects/survivors.ts";
 import { hasSnapshot, oldSnapshot, SnapshotWatch, tooWeak, type StaleRead } from "./isolation.ts";
 import { invalid, type EnlistOptions } from "./options.ts";
 import type { Characteristics, Loan, DriverStatement, PartRoute } from "./ports.ts";
@@ -41,6 +42,8 @@ export class PoolPart {
   private loans = 0;
   /** The loans that are not released, each with whether it was borrowed beside another. */
   private readonly lent = new Map<Loan, boolean>();
+  /** One for each loan that has rolled something back. */
+  private readonly watches = new Set<SurvivorWatch>();
   private unfinishedSteps = 0;
   private local: LocalTransaction | null = null;
   private localEnded = Promise.withResolvers<void>();
@@ -63,10 +66,16 @@ export class PoolPart {
       return result;
     };
     const period = { from: (this.loans += 1), to: Number.POSITIVE_INFINITY, isDestroyed: false };
+    const watch = new SurvivorWatch();
     const loan: Loan = {
       period,
       connection: this.route.connection,
-      run: (statement) => inOrder(() => this.run(statement, loan)),
+      run: (statement) => {
+        const result = inOrder(() => this.run(statement, loan));
+        watch.note(statement, result);
+        if (watch.mayHaveSurvivors) this.watches.add(watch);
+        return result;
+      },
       release: (isDestroyed) => {
         this.lent.delete(loan);
         Object.assign(period, { to: this.loans, isDestroyed });
@@ -85,6 +94,10 @@ export class PoolPart {
     if (this.local === null) return null;
     const { effects, loan } = this.local;
     return { effects, isAlone: this.lent.size === 1 && this.lent.get(loan) === false && this.unfinishedSteps === 0 };
+  }
+
+  get mayHaveSurvivors(): boolean {
+    return this.watches.values().some((watch) => watch.mayHaveSurvivors);
   }
 
   async end(): Promise<void> {

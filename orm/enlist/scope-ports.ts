@@ -7,6 +7,7 @@ import type { ScopeOutbox } from "./effects/outbox.ts";
 import type { Gate } from "./gate/gate.ts";
 import type { EnlistOptions } from "./options.ts";
 import type { Loan, PartRoute } from "./ports.ts";
+import type { WaitClock } from "./wait-clock.ts";
 
 /** A pool that was given to `enlist`. */
 export interface EnlistedPool {
@@ -33,8 +34,9 @@ export interface TransactionScope {
   /** Whether `afterDecision` was called, as for the release of a lock outside the database. */
   isAwaited: boolean;
   readonly outbox: ScopeOutbox;
-  /** The longest time for which statements or calls were under way and none finished. */
-  readonly longestWaitMs: number;
+  readonly waits: WaitClock;
+  /** Whether the running code may belong to a local transaction that was rolled back (effects/survivors.ts). */
+  readonly mayHaveSurvivors: boolean;
   /** Whether it takes no more work. */
   readonly isClosed: boolean;
   /** Whether other parts of the transaction may have been begun from here. */

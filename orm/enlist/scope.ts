@@ -15,10 +15,12 @@ import type { TransactAdmission } from "./gate/admission.ts";
 import { ScopePlaces } from "./gate/scope-places.ts";
 import { checkResult } from "./lazy-results.ts";
 import { invalid } from "./options.ts";
+import { markOutage } from "./outage.ts";
 import { PoolPart } from "./part.ts";
 import type { Loan } from "./ports.ts";
 import type { EnlistedPool, ScopeTransaction, TransactionScope } from "./scope-ports.ts";
 import { expectUnhandled } from "./rejections.ts";
+import { WaitClock } from "./wait-clock.ts";
 import { delayShutdown } from "./waiting-work.ts";
 
 /** One attempt of `transact`. */
@@ -45,6 +47,7 @@ export class RunningScope implements TransactionScope {
   readonly home: EnlistedPool;
   readonly ticket: string | null;
   readonly outbox = new ScopeOutbox();
+  readonly waits = new WaitClock();
   failure: Error | null = null;
   rollbackMark: Error | null = null;
   isClosed = false;
@@ -64,8 +67,6 @@ export class RunningScope implements TransactionScope {
   /** Whether the first failure is the work's own error, which `transact` owes to its caller. */
   private hasWorkThrown = false;
   private running = 0;
-  private waitsSinceMs = 0;
-  private waitedMs = 0;
   private joined: Promise<ScopeTransaction> | null = null;
   private closing: Promise<void> | null = null;
   private decision: Promise<boolean> | null = null;
@@ -86,8 +87,8 @@ export class RunningScope implements TransactionScope {
     return "ticket" in origin || origin.timeoutMs === undefined ? {} : { timeoutMs: origin.timeoutMs };
   }
 
-  get longestWaitMs(): number {
-    return Math.max(this.waitedMs, this.running > 0 ? performance.now() - this.waitsSinceMs : 0);
+  get mayHaveSurvivors(): boolean {
+    return !this.isClosed && this.openParts.some((part) => part.mayHaveSurvivors);
   }
 
   get mayHaveInvited(): boolean {
@@ -150,13 +151,11 @@ export class RunningScope implements TransactionScope {
 
   async track<T>(work: Promise<T>): Promise<T> {
     const release = this.hold();
-    if (this.running === 0) this.waitsSinceMs = performance.now();
+    this.waits.time(work);
     this.running += 1;
     try {
       return await work;
     } finally {
-      this.waitedMs = this.longestWaitMs;
-      this.waitsSinceMs = performance.now();
       this.running -= 1;
       this.finished += 1;
       release();
@@ -246,7 +245,7 @@ export class RunningScope implements TransactionScope {
           this.openParts.push(opened);
           return opened;
         },
-        (thrown: unknown) => Promise.reject(this.fail(thrown)),
+        (thrown: unknown) => Promise.reject(this.fail(markOutage(thrown))),
       );
       this.parts.set(pool, part);
     }

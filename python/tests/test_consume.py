@@ -3,6 +3,7 @@
 import asyncio
 import os
 import queue
+import socket
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -104,6 +105,18 @@ def test_an_outage_is_no_attempt(sync_api: Alchemy, topic: Topic, monkeypatch: p
     faults: list[Any] = [cancel, cancel, lambda _: sync_api.auto("SELECT pg_terminate_backend(pg_backend_pid())")]
     faults.append(lambda _: sync_api.auto("DO $$ BEGIN RAISE disk_full; END $$"))
     faults.append(lambda _: sync_api.auto("SELECT pg_cancel_backend(pg_backend_pid()), pg_sleep(200)"))
+
+    def unavailable(_: object, start: Any) -> list[bytes]:
+        start("503 Service Unavailable", [])
+        return []
+
+    def call_closed_port(tx: nemcon.Transaction) -> None:
+        with socket.socket() as closed:
+            closed.bind(("127.0.0.1", 0))
+            tx.on("stock").fetch(Request(f"http://127.0.0.1:{closed.getsockname()[1]}"))
+
+    gateway = serve_wsgi(unavailable)
+    faults += [call_closed_port, lambda tx: tx.on("stock").fetch(Request(gateway))]
     monkeypatch.setattr(sync_api.source, "borrow", connect)
     sync_api.configure(url=serve_wsgi(proxy))
     topic.publish("a", "b")

@@ -10,6 +10,8 @@ export const FAILURE_HEADER = "Nemcon-Failure";
 const HEADER_LENGTH = 300;
 /** Serialization failure and deadlock as SQLSTATE, and Prisma's code for both. */
 const CONFLICT_CODES: ReadonlySet<unknown> = new Set(["40001", "40P01", "P2034"]);
+const OF_OUTAGE = /^(RESOURCE_FAILED|COORDINATOR_UNREACHABLE|PARTICIPANT_UNREACHABLE) /;
+const UNREACHED = /^(ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
 const CODE_FIELDS = ["code", "sqlState", "originalCode"];
 /** The fields in which Drizzle, Sequelize, TypeORM and Prisma keep their driver's error. */
 const WRAPPER_FIELDS = ["cause", "original", "driverError", "meta", "driverAdapterError"];
@@ -23,6 +25,8 @@ export class FailedCall extends Error {
   override readonly name = "FailedCall";
   /** Whether the callee has refused the call for its load. */
   isOverloaded = false;
+  /** Whether the callee or its database is down. A request that it has dropped may itself be the cause, and does not count. */
+  isUnavailable = false;
 
   /** @param header the response's Nemcon-Failure */
   static answered(call: string, status: number, header: unknown, cause?: unknown): FailedCall {
@@ -30,12 +34,15 @@ export class FailedCall extends Error {
     const text = `${call} answered ${status}${said === "" ? "." : `: ${said}`}`;
     const failure = new FailedCall(reportsConflict(said) ? `CONFLICT ${text}` : text, { cause });
     failure.isOverloaded = said.startsWith("OVERLOADED ");
+    failure.isUnavailable = status === 502 || status === 503 || OF_OUTAGE.test(said);
     return failure;
   }
 
   static unanswered(call: string, cause: unknown): FailedCall {
     const code = [...wrappedIn(cause)].map((error) => error["code"]).find((each) => typeof each === "string");
-    return new FailedCall(`${call} gave no answer${code === undefined ? "" : ` (${code})`}.`, { cause });
+    const failure = new FailedCall(`${call} gave no answer${code === undefined ? "" : ` (${code})`}.`, { cause });
+    failure.isUnavailable = UNREACHED.test(String(code));
+    return failure;
   }
 }
 

@@ -12,6 +12,7 @@ export interface EnlistedRequest<Client = unknown, Joined = unknown> {
   keepsMessage(transaction: string, participant: string, message: MessageOperation): boolean;
   /** @throws NemconError INVALID_REQUEST if a commit from within the work would leave such messages out */
   checkCommit(transaction: string): void;
+  noteWait(operation: Promise<unknown>): void;
 }
 
 export interface RequestLookup {

@@ -6,6 +6,7 @@ import { currentScope, unjoined } from "../context.ts";
 import { refuseWithinPlainTransaction } from "../plain-transactions.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
 import { delayShutdown } from "../waiting-work.ts";
+import { AMBIGUOUS_EFFECT } from "./local-effects.ts";
 
 type WorkOutcome = "committed" | "aborted";
 export type AfterDecision = (outcome: WorkOutcome) => unknown;
@@ -26,6 +27,8 @@ export function afterOutcome(pool: EnlistedPool, wanted: WorkOutcome, work: () =
   checkFunction(work, `The work of ${name}`);
   refuseWithinPlainTransaction(name, "call it after that transaction");
   const scope = currentScope();
+  // The work is still added, since an abort has to run that of onAbort.
+  if (scope?.mayHaveSurvivors === true) scope.refuse(AMBIGUOUS_EFFECT);
   const effect = scope?.newEffect();
   addHook(pool, scope, name, (outcome) => (effect?.isUndone ? "aborted" : outcome) === wanted && work());
 }

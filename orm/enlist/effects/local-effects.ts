@@ -14,7 +14,7 @@ export interface PendingEffect {
 }
 
 export const AMBIGUOUS_EFFECT =
-  "A local transaction rolls back, and a message or after-commit work may belong to it or to other work that ran beside it. Don't call send, afterCommit or onAbort while other statements run, as in a Promise.all: call them after it, or use a loop.";
+  "A local transaction rolls back, and a message or after-commit work may belong to it or to other work that ran beside it. Around send, afterCommit and onAbort, run statements one at a time: use a loop in place of Promise.all.";
 
 export class LocalEffects {
   private readonly effects: PendingEffect[] = [];

@@ -6,6 +6,7 @@ import { toMessageOperation } from "../../../runtime/values/index.ts";
 import { currentScope } from "../context.ts";
 import { invalid } from "../options.ts";
 import type { EnlistedPool } from "../scope-ports.ts";
+import { AMBIGUOUS_EFFECT } from "./local-effects.ts";
 
 export interface ServiceSendOptions extends MessageOptions {
   /** The participant that has the topic. Default: the service's own. */
@@ -31,6 +32,7 @@ export async function send(
     if (unknown !== undefined) throw invalid(`send has no option ${unknown}. It has key, delayMs and at.`);
     if (client === undefined || at === undefined)
       throw invalid('send needs two options: enlist(pool, { client: connect(), participant: "name" }).');
+    if (scope.mayHaveSurvivors) throw invalid(AMBIGUOUS_EFFECT);
     checkName(at, "The option at");
     const message = toMessageOperation({ topic, body, key, delayMs });
     scope.outbox.add({ effect: scope.newEffect(), at, message, client });

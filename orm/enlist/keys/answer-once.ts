@@ -158,8 +158,10 @@ class HandlerRun {
 }
 
 /** The client cancels a transaction whose coordinator it has lost. */
-function isPassing({ reason, isOverloaded }: Aborted): boolean {
-  return aborts[reason]?.retryable === true || reason === "CANCELLED" || isOverloaded === true;
+function isPassing({ reason, isOverloaded, isUnavailable }: Aborted): boolean {
+  return (
+    aborts[reason]?.retryable === true || reason === "CANCELLED" || isOverloaded === true || isUnavailable === true
+  );
 }
 
 /** The caller may be a stranger, so only the service's log gets the detail. */

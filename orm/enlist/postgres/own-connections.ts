@@ -5,6 +5,7 @@ import { propertyOf } from "../../endings.ts";
 import { OtherParts, unseenChanges, type TextQuery } from "../../other-parts.ts";
 import { EXHAUSTED_MS, Gate } from "../gate/gate.ts";
 import { invalid, type EnlistOptions, type IsolationName } from "../options.ts";
+import { markOutage } from "../outage.ts";
 import type { Lender, PartRoute } from "../ports.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
 import { EndOfTransactionCache } from "./catalog.ts";
@@ -37,7 +38,7 @@ export class OwnConnections implements EnlistedPool {
   async openRoute(scope: TransactionScope): Promise<PartRoute> {
     const ticket = await scope.ticketFor(this);
     const connection = await this.take(scope);
-    const give = this.listening(connection, (error) => void scope.fail(error));
+    const give = this.listening(connection, (error) => void scope.fail(markOutage(error)));
     const rollBack = (): Promise<void> =>
       connection.query("ROLLBACK").then(
         () => give(false),

@@ -3,6 +3,7 @@
 import { isStronger, lostUpdateIn, WITHOUT_WAITING } from "../../../runtime/sql/index.ts";
 import { propertyOf } from "../../endings.ts";
 import { idleWireOf } from "../../packages/pg.ts";
+import { markOutage } from "../outage.ts";
 import type { Loan, DriverStatement, PartRoute } from "../ports.ts";
 import type { TransactionScope } from "../scope-ports.ts";
 import type { EndOfTransaction } from "./catalog.ts";
@@ -235,7 +236,7 @@ export class OwnRoute implements PartRoute {
     if (propertyOf(error, "message") === "Query read timeout")
       this.options.scope.refuse("A statement has exceeded the pool's query_timeout, so its result is unknown.");
     const code = String(propertyOf(error, "code"));
-    if (/^(40|57)/.test(code) || isLockTimeout(error, statement)) this.options.scope.fail(error);
+    if (/^(40|57)/.test(code) || isLockTimeout(error, statement)) this.options.scope.fail(markOutage(error));
   }
 
   /** Sends what is owed, and then these statements. */

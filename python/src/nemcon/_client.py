@@ -19,7 +19,15 @@ from urllib.parse import quote, urlsplit
 from urllib.request import HTTPHandler, HTTPSHandler, OpenerDirector, Request, UnknownHandler
 
 from ._context import client_attempt, current_request
-from ._errors import FAILURE_HEADER, TICKET_HEADER, NemconError, OutcomeUnknown, TransactionAborted, checked_ticket
+from ._errors import (
+    FAILURE_HEADER,
+    TICKET_HEADER,
+    NemconError,
+    OutcomeUnknown,
+    TransactionAborted,
+    checked_ticket,
+    is_unavailable,
+)
 from ._gate.admission import Admission, running
 from ._gate.progress import CALL_HEADER, Progress
 from ._lazy import finished
@@ -268,6 +276,7 @@ class Branch:
         ending = self.transaction._report(path, {"operations": [{"ticket": {"failed": detail}}]})
         if is_conflict or not isinstance(ending, TransactionAborted):
             ending = TransactionAborted("CONFLICT" if is_conflict else "NOT_JOINED", detail, is_conflict)
+        ending._is_unavailable = is_unavailable(error, reason)
         return ending
 
     def _run(self, operation: Mapping[str, Any]) -> Result:

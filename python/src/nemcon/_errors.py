@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import socket
 from http import HTTPStatus
 
 TICKET_HEADER = "Nemcon-Ticket"
@@ -17,6 +18,8 @@ PASSING = (
 class NemconError(Exception):
     # For OPERATION_FAILED: the reason with which that operation would have aborted a whole transaction.
     _abort_reason = ""
+    # For NOT_JOINED: whether the called service, or its database, was busy or down.
+    _is_unavailable = False
 
     def __init__(self, reason: str, detail: str, retryable: bool = False) -> None:
         super().__init__(reason, detail)
@@ -86,15 +89,29 @@ def is_passing(error: Exception) -> bool:
         return False
     if error.reason == "OPERATION_FAILED":
         return error._abort_reason in ("DISK_FULL", "STORE_FULL", "RESOURCE_FAILED")
-    return error.retryable or error.reason in PASSING or isinstance(error, OutcomeUnknown)
+    return error.retryable or error._is_unavailable or error.reason in PASSING or isinstance(error, OutcomeUnknown)
 
 
-def database_failure(what: str, error: BaseException) -> NemconError:
+def is_unavailable(error: BaseException | None, reason: str) -> bool:
+    """Whether a call has failed for its callee's outage or load. `reason` is what the callee has reported, if any."""
+    response = getattr(error, "response", error)
+    if (getattr(response, "status_code", None) or getattr(response, "status", None)) in (502, 503):
+        return True
+    seen = set()
+    while error is not None and id(error) not in seen:
+        if isinstance(error, (ConnectionRefusedError, socket.gaierror)):
+            return True
+        seen.add(id(error))
+        error = error.__cause__ or error.__context__
+    return reason in ("OVERLOADED", "RESOURCE_FAILED", "COORDINATOR_UNREACHABLE", "PARTICIPANT_UNREACHABLE")
+
+
+def database_failure(what: str, error: BaseException, usual_reason: str = "OPERATION_FAILED") -> NemconError:
     """Leaves out the server's message, which may quote rows."""
     if isinstance(error, NemconError):
         return error
     state = sql_state(error)
-    reason = "CONFLICT" if state in ("40001", "40P01") else "OPERATION_FAILED"
+    reason = "CONFLICT" if state in ("40001", "40P01") else usual_reason
     failure = NemconError(reason, f"{what} failed with {f'SQLSTATE {state}' if state else type(error).__name__}.")
     failure.__cause__ = error
     return failure

@@ -152,7 +152,7 @@ class Scope(JoinedRequest):
                 self.part = Part(self._join(checked_ticket(ticket), may_retry=True), self.source.options)
             self.is_open = True
         except Exception as error:
-            self.fail(database_failure("Connecting to the database", error))
+            self.fail(database_failure("Connecting to the database", error, "RESOURCE_FAILED"))
             self.check()
         finally:
             if not self.is_open:

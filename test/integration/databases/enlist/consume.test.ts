@@ -3,7 +3,10 @@
 import { randomUUID } from "node:crypto";
 import { describe, expect, test, vi } from "vitest";
 import type { MessagingService } from "../../../../orm/index.ts";
+import { freePorts } from "../../../../runtime/process/ports.ts";
+import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { isMissing } from "../../../support/database-servers.ts";
+import { serveHttp } from "../../../support/http-server.ts";
 import { until } from "../cluster.ts";
 import { runExample } from "./examples.ts";
 import { sharedRoutes } from "./routes.ts";
@@ -67,6 +70,36 @@ describe.skipIf(isMissing("postgres"))("service.consume", () => {
     pool.options.connectionString = own.url;
     await consuming;
     expect(await own.items()).toBe("a");
+  });
+
+  test("no outage within the handler counts as an attempt, and under an Idempotency-Key each is a 503", async () => {
+    const own = shop();
+    watchWarnings();
+    const down = `127.0.0.1:${(await freePorts(1))[0]}`;
+    const without = own.enlisted(own.asCaller, { connectionString: `postgres://nobody@${down}/shop` });
+    const callee = await serveHttp((request, response) =>
+      without.service.middleware(request, response, () => response.end()),
+    );
+    const services = { [`http://${down}`]: "shop", [callee]: "shop" };
+    const { service, put, value } = patchingHttp(() =>
+      own.enlisted({ ...own.asCaller, services, idempotency: { user: () => "ann" } }),
+    );
+    const outages = [
+      () => without.put("b"),
+      () => fetch(`http://${down}`),
+      () => fetch(callee),
+      () => value("SELECT pg_terminate_backend(pg_backend_pid())"),
+    ];
+    for (const outage of outages) {
+      const origin = await serveHttp((request, response) =>
+        service.middleware(request, response, () => outage().catch(() => response.writeHead(500).end())),
+      );
+      expect((await fetch(origin, { method: "POST", headers: { "idempotency-key": "1" } })).status).toBe(503);
+    }
+    const { topic, stop, options } = await topicWith(service, "a");
+    options.onFailure.mockImplementation(() => stop.abort());
+    await service.consume(topic, options, () => outages.shift()?.() ?? put("a").then(() => stop.abort()));
+    expect([options.onFailure.mock.calls, await own.items()]).toEqual([[], "a"]);
   });
 
   test("a handler that hangs gets its signal, and its message is parked", async () => {

@@ -66,7 +66,7 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
     onTestFinished(() => db.destroy());
     const service = orm === "knex" ? enlist(db, own.asCaller) : own.service;
     await service.transact(async (tx) => {
-      for (const id of ["first", "invalid", "last"]) {
+      for (const id of ["invalid", "first", "invalid", "last"]) {
         const work = async () => {
           await tx.on(own.asCaller.participant).send("events", id);
           await service.send("events", id.length);
@@ -160,6 +160,20 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
       expect.stringContaining("work of atomic"),
       expect.stringContaining("identifies no event"),
     ]);
+  });
+
+  test.for(["send", "afterCommit"])("the %s of a branch that outlives its local rollback aborts", async (call) => {
+    const own = enlisted();
+    const { service, local, put } = own;
+    const hook = vi.fn();
+    const effect = () => (call === "send" ? service.send("events", 1) : service.afterCommit(hook));
+    const during = () => local((db) => Promise.all([put("a", db).then(refuse), put("b", db).then(effect)]));
+    const after = () => local((db) => Promise.all([put("a", db), put("b", db).then(refuse)])).catch(effect);
+    for (const work of [during, after])
+      await expect(service.atomic(() => work().catch(String))).rejects.toThrow("use a loop");
+    await service.atomic(() => local((db) => put("a", db).then(refuse)).catch(effect));
+    await service.drain();
+    expect([(await endOf(own)).length - 1, hook.mock.calls.length]).toEqual(call === "send" ? [1, 0] : [0, 1]);
   });
 
   test("send is refused outside a transaction", async () => {
