@@ -2,6 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { describe, expect, test, vi } from "vitest";
+import type { ConsumerNotice, HandlingFailure } from "../../../../client/index.ts";
 import type { MessagingService } from "../../../../orm/index.ts";
 import { freePorts } from "../../../../runtime/process/ports.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
@@ -19,7 +20,13 @@ async function topicWith(service: MessagingService, ...bodies: string[]) {
   return {
     topic,
     stop,
-    options: { as: "packer", signal: stop.signal, attempts: 1, onFailure: vi.fn(), onNotice: vi.fn() },
+    options: {
+      as: "packer",
+      signal: stop.signal,
+      attempts: 1,
+      onFailure: vi.fn<(failure: HandlingFailure) => void>(),
+      onNotice: vi.fn<(notice: ConsumerNotice) => void>(),
+    },
   };
 }
 

@@ -165,7 +165,7 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
   test.for(["send", "afterCommit"])("the %s of a branch that outlives its local rollback aborts", async (call) => {
     const own = enlisted();
     const { service, local, put } = own;
-    const hook = vi.fn();
+    const hook = vi.fn<(...given: unknown[]) => void>();
     const effect = () => (call === "send" ? service.send("events", 1) : service.afterCommit(hook));
     const during = () => local((db) => Promise.all([put("a", db).then(refuse), put("b", db).then(effect)]));
     const after = () => local((db) => Promise.all([put("a", db), put("b", db).then(refuse)])).catch(effect);
@@ -292,7 +292,7 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
     const sequelize = new (need("sequelize").Sequelize)(url, { logging: false });
     onTestFinished(() => sequelize.close());
     const service = enlist(sequelize);
-    const hook = vi.fn();
+    const hook = vi.fn<(...given: unknown[]) => void>();
     const work = (name: string) =>
       sequelize
         .transaction(async (own: Untyped) => own.afterCommit((given: unknown) => hook(name, given === own)))

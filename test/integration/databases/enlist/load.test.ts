@@ -72,7 +72,7 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
       const group = Promise.withResolvers<void>();
       using join = vi.spyOn(CommitGroups.prototype, "join").mockReturnValue(group.promise);
       using suspend = vi.spyOn(CommitGroups.prototype, "suspend");
-      const onOutcome = vi.fn();
+      const onOutcome = vi.fn<(...given: unknown[]) => void>();
       const ending = service.transact(() => put("lamp")).then(onOutcome);
       await until("the commit waits", () => join.mock.calls.length > 0);
       expect(onOutcome).not.toHaveBeenCalled();
