@@ -24,7 +24,7 @@ export interface CallFacts {
 
 /** What may stand before a parenthesis in a query that is sure not to write. */
 const PURE =
-  /^(select|from|join|lateral|on|using|where|having|by|and|or|not|in|exists|any|all|as|distinct|union|over|filter|when|then|else|values|count|sum|min|max|avg|coalesce|cast|lower|upper|now|current_setting|current_database|has_schema_privilege|format|unnest|nullif|least|greatest|length|round|extract|date_trunc|to_char|array_agg|string_agg|concat|row_number|jsonb?_(agg|array|arrayagg|object|build_array|build_object))$/;
+  /^(select|from|join|lateral|on|using|where|having|by|and|or|not|in|exists|any|all|as|distinct|union|over|filter|when|then|else|values|count|sum|min|max|avg|coalesce|cast|lower|upper|now|notification_survey|current_setting|current_database|has_schema_privilege|format|unnest|nullif|least|greatest|length|round|extract|date_trunc|to_char|array_agg|string_agg|concat|row_number|jsonb?_(agg|array|arrayagg|object|build_array|build_object))$/;
 const ADVISORY = /^pg_(?:try_)?advisory_(xact_)?(un)?lock(_shared)?(?:_all)?$/;
 const LAST_ID = new Set(["last_insert_id", "last_insert_rowid", "lastval"]);
 const LAST_RESULT = new Set(["row_count", "found_rows", "changes"]);

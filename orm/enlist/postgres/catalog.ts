@@ -17,20 +17,21 @@ export interface EndOfTransaction {
 
 /** Objects below this number are PostgreSQL's own. */
 const OF_USERS = "o.oid >= 16384 AND n.nspname NOT IN ('nemcon', 'nemcon_notify') AND n.nspname !~ '^pg_'";
-/** A function with BEGIN ATOMIC has no prosrc. Built-in ones are spared the slow call. */
-const CODE = "CASE WHEN prosrc = '' AND o.oid >= 16384 THEN pg_get_functiondef(o.oid) ELSE prosrc END";
+/** A function with BEGIN ATOMIC has no prosrc, but a parsed body in which 3036 is pg_notify. */
+const NOTIFIES = "CASE prosrc WHEN '' THEN o::text ~ ':funcid 3036 ' ELSE prosrc ~* 'notify' END";
+/** It may call only what every released participant knows not to write, or a branch could no longer change its level. */
 const CATALOG = `
 SELECT CASE WHEN condeferred THEN 'deferred' ELSE 'immediate' END, format('%I.%I', nspname, conname)
   FROM pg_constraint o JOIN pg_namespace n ON n.oid = connamespace
   WHERE ${OF_USERS} AND condeferrable AND has_schema_privilege(n.oid, 'USAGE')
 UNION ALL
-SELECT 'function', ${CODE} FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace
-  WHERE ${OF_USERS} AND ${CODE} ~* 'set_config|set[[:space:]]+local'
+SELECT 'function', prosrc FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace
+  WHERE ${OF_USERS} AND prosrc ~* 'set_config|set[[:space:]]+local'
 UNION ALL
-(SELECT 'notifier', '' FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace WHERE ${OF_USERS} AND ${CODE} ~* 'notify' LIMIT 1)
+(SELECT 'notifier', '' FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace WHERE ${OF_USERS} AND ${NOTIFIES} LIMIT 1)
 UNION ALL
-SELECT 'recording', '' FROM pg_proc WHERE proname = 'notification_survey' AND pronamespace = to_regnamespace('nemcon_notify')
-  AND has_schema_privilege(pronamespace, 'USAGE') AND has_function_privilege(oid, 'EXECUTE')
+SELECT 'recording', '' FROM pg_proc JOIN pg_namespace n ON n.oid = pronamespace WHERE proname = 'notification_survey'
+  AND nspname = 'nemcon_notify' AND has_schema_privilege(n.oid, 'USAGE') AND proacl::text ~ '[{,]=X'
 UNION ALL
 SELECT 'database', concat(current_database(), ' ', oid, ' ', xmin) FROM pg_namespace WHERE nspname = 'nemcon'`;
 

@@ -56,6 +56,13 @@ describe.skipIf(isMissing(KIND))("notifications", () => {
   const other = shops("silent");
   const server = sharedServer(KIND);
 
+  test("the survey of the schema does not fix a branch's isolation level", async () => {
+    const own = shop();
+    const { joined, local } = own.enlisted({ ...own.asCaller, route: "branch" });
+    const read = () => local((db) => db.query("TABLE item"), "BEGIN ISOLATION LEVEL SERIALIZABLE");
+    expect(await joined("commit", read)).toEqual(["committed", "COMMIT"]);
+  });
+
   describe.for(["own", "branch"] as const)("on the route %s", (route) => {
     async function open() {
       const own = shop();
