@@ -178,6 +178,18 @@ export const notSimulated = [
     files: ["coordinator/transactions/local-turns.ts", "runtime/values/mysql-packets.ts", "runtime/values/native.ts"],
     tests: ["test/coordinator/transactions/shared-branch.test.ts", "test/integration/databases/enlist/branch.test.ts"],
   },
+  {
+    files: [
+      "runtime/sql/assignments.ts",
+      "runtime/sql/guard.ts",
+      "runtime/sql/level-request.ts",
+      "runtime/sql/notify.ts",
+      "runtime/values/call-header.ts",
+      "runtime/values/program-json.ts",
+      "runtime/values/request-channel.ts",
+    ],
+    tests: ["test/integration/databases/contract/", "test/integration/databases/enlist/"],
+  },
   { files: ["cli/", "trace/"], tests: ["test/cli/", "test/trace/"] },
   {
     files: [
