@@ -232,7 +232,7 @@ test("a shutdown lasts until calls are answered, and ends streams that have no e
   expect(fromServiceError(error)).toMatchObject({ reason: "SHUTTING_DOWN" });
   expect(isOver).toBe(false);
   finish();
-  expect(await committed).toEqual({ outcome: null });
+  expect(await committed).toEqual({ outcome: null, mayGroup: false });
   await over;
 });
 

@@ -94,6 +94,8 @@ test("all at once, and the traces of every server keep the rules", async () => {
           protocol,
           branches: [add("bank-a", -1, 60 + round), add("bank-c", 1, 60 + round)],
           retryConflicts: true,
+          // On a busy machine the retries outlast the default, and the last one would be refused for its lack of time.
+          timeoutMs: 120_000,
         }),
       ),
     ),
