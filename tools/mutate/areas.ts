@@ -64,7 +64,7 @@ const nearestToOrm = {
   "orm/enlist/client-transact": served("frameworks"),
   "orm/enlist/decision": served("decision", "after-decision"),
   "orm/enlist/isolation": unit("snapshot-watch"),
-  "orm/enlist/keys/": served("keys"),
+  "orm/enlist/keys/": served("keys", "effects"),
   "orm/enlist/exchange": unit("middleware"),
   "orm/enlist/meaning": unit("texts"),
   "orm/enlist/lazy-results": served("frameworks"),
