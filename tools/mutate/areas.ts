@@ -56,6 +56,7 @@ const nearestToOrm = {
   "orm/enlist/sqlite/prisma-values": unit("prisma-values"),
   "orm/enlist/sqlite/": [...unit("texts"), ...served("sqlite")],
   "orm/enlist/effects/local-effects": unit("local-effects"),
+  "orm/enlist/effects/survivors": unit("survivors"),
   "orm/enlist/effects/after-decision": served("effects", "after-decision"),
   "orm/enlist/effects/": served("effects"),
   "orm/enlist/atomic": served("effects"),

@@ -176,6 +176,22 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
     expect([(await endOf(own)).length - 1, hook.mock.calls.length]).toEqual(call === "send" ? [1, 0] : [0, 1]);
   });
 
+  test("a keyed request with an unknown outcome gets a 503, and its repeat the response without a second message", async () => {
+    const own = enlisted({ idempotency: { user: () => "ann" } });
+    const { service, client } = own;
+    watchWarnings();
+    const transact = client.transact.bind(client);
+    vi.spyOn(client, "transact").mockImplementationOnce(
+      async (...given) => ({ ...(await transact(...given)), kind: "unknown" }) as Untyped,
+    );
+    const origin = await serveHttp((request, response) =>
+      service.middleware(request, response, () => service.send("events", 1).then(() => response.writeHead(201).end())),
+    );
+    const init = { method: "POST", headers: { "idempotency-key": crypto.randomUUID() } };
+    const post = async () => (await fetch(origin, init)).status;
+    expect([await post(), await post(), ...(await endOf(own))]).toEqual([503, 201, "", 1]);
+  });
+
   test("send is refused outside a transaction", async () => {
     const { service, local, joined } = enlisted();
     const send = () => service.send("events", 1).catch(String);
