@@ -238,10 +238,12 @@ test(
        for (let id = 1; id <= rows; id += 1) database.prepare("INSERT INTO stock VALUES (?, 0)").run(id);
        const counts = { own: 0, refused: 0, committed: 0, aborted: 0, other: 0 };
        const endMs = Date.now() + ${SECONDS * 1_000};
+       // Either side can keep the other from the file for a while, so the load also lasts until both have written.
+       const goesOn = () => Date.now() < endMs || counts.own === 0 || counts.committed === 0;
        const item = () => 1 + Math.floor(Math.random() * rows);
        const write = async () => {
          const add = database.prepare("UPDATE stock SET n = n + 1 WHERE id = ?");
-         for (; Date.now() < endMs; await setImmediate()) {
+         for (; goesOn(); await setImmediate()) {
            try {
              add.run(item());
              counts.own += 1;
@@ -251,7 +253,7 @@ test(
          }
        };
        const submit = async () => {
-         while (Date.now() < endMs) {
+         while (goesOn()) {
            const branches = [
              { participant: "stock", operations: [{ sql: "UPDATE stock SET n = n + 1 WHERE id = ?", parameters: [item()] }] },
              { participant: "bank-b", operations: [{ sql: "UPDATE checking SET balance = balance + 1 WHERE customer = ?", parameters: [item()] }] },
