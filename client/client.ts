@@ -1,5 +1,6 @@
 /** A client of one or several coordinators. */
 
+import { warnOfSharedRerun } from "./shared-rerun.ts";
 import { checkArray, checkFunction, checkName, checkTime, NemconError } from "../runtime/errors/index.ts";
 import {
   admissionIn,
@@ -433,7 +434,7 @@ export class ConnectedClient {
     { since, forUpdate }: Earlier,
   ): Promise<{ readonly transaction: Transaction; readonly began: number; readonly before: Outcome | null }> {
     const { coordinators, defaultTimeoutMs, read, time } = this;
-    const { protocol = this.protocol, initiator = "", key: given, keyAt, tickets } = options;
+    const { protocol = this.protocol, initiator = "", key: given, keyAt, tickets, shared = [] } = options;
     if (given !== undefined) checkName(given, "An idempotency key");
     if (keyAt !== undefined) checkName(keyAt, "The option keyAt");
     const key = given ?? "";
@@ -446,6 +447,7 @@ export class ConnectedClient {
       keyAt: keyAt ?? "",
       ...defaultHomeIn(options),
       tickets: invited,
+      ...(shared.length > 0 && { shared }),
       client: "",
       timeoutMs: timeForServer(deadline.leftMs),
       openTimeoutMs: whole === null ? 0 : timeForServer(whole.leftMs),
@@ -460,7 +462,7 @@ export class ConnectedClient {
       answer,
       from,
       isSpare = false,
-    } = await (whole !== null && isPlain && invited.length > 0
+    } = await (whole !== null && isPlain && invited.length > 0 && shared.length === 0
       ? this.spares.takeOr({ protocol, timeoutMs: timeForServer(whole.timeoutMs), tickets: invited }, begin)
       : begin());
     if (answer.used === null) coordinators.learn(answer.transaction, from);
@@ -475,6 +477,7 @@ export class ConnectedClient {
       initiator,
       isKeyed: key !== "",
       isSpare,
+      onTicket: (participant: string, ticket: string) => warnOfSharedRerun(participant, ticket, shared),
       tickets: (answer.tickets ?? []).map((ticket, at) => ({ participant: invited[at] ?? "", ticket })),
     };
     const { used, began } = answer;

@@ -47,6 +47,7 @@ const checks: ReadonlyMap<string, Check> = new Map(
     protocol: text,
     initiator: text,
     tickets: names,
+    shared: names,
     retryConflicts: flag,
     forUpdate: flag,
     bigint: flag,

@@ -70,6 +70,11 @@ export interface BeginOptions extends CallOptions {
    * which saves a round trip for each. A participant that is named and not called still has to vote.
    */
   readonly tickets?: readonly string[];
+  /**
+   * The participants at which a call must see the writes of earlier calls. Without this option, `transact` finds them
+   * out by a run that aborts (docs/use/flows.md).
+   */
+  readonly shared?: readonly string[];
 }
 
 export interface TransactOptions extends BeginOptions {
@@ -124,11 +129,12 @@ export const warnOfUnknown = {
     answerWhen: true,
   }),
   branch: optionNames<SubmitOptions["branches"][number]>("A branch", { participant: true, operations: true }),
-  begin: optionNames<BeginOptions>("begin", { ...ofTransaction, initiator: true, tickets: true }),
+  begin: optionNames<BeginOptions>("begin", { ...ofTransaction, initiator: true, tickets: true, shared: true }),
   transact: optionNames<TransactOptions>("transact", {
     ...ofTransaction,
     initiator: true,
     tickets: true,
+    shared: true,
     attempts: true,
     retryConflicts: true,
   }),

@@ -59,6 +59,8 @@ export interface TransactionContext {
   readonly ticket?: string;
   /** The tickets that came with the begin. */
   readonly tickets?: readonly BroughtTicket[];
+  /** Called with each ticket before it is sent. */
+  readonly onTicket?: (participant: string, ticket: string) => void;
   /** It was begun ahead, so its coordinator does not know its deadline. */
   readonly isSpare?: boolean;
 }
@@ -286,6 +288,7 @@ export class ClientTransaction {
     hasAllTime: boolean,
   ): Promise<T> {
     const ticket = await given;
+    this.context.onTicket?.(participant, ticket);
     this.hasInvited = true;
     const underWay = { participant };
     this.calls.add(underWay);

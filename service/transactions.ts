@@ -71,6 +71,8 @@ export interface BeginRequest {
   readonly formerKeyAt?: readonly string[];
   /** The participants whose services will be called. The answer brings a ticket for each entry. */
   readonly tickets?: readonly string[];
+  /** The participants at which all calls share one database session. Coordinators before 0.17.0 ignore it. */
+  readonly shared?: readonly string[];
   /** The client begins it ahead, and uses it or returns it by `leave` within a second (client/spares.ts). */
   readonly spare?: boolean;
   /** The client that keeps it open (coordinator/transactions/client-presence.ts); empty: if its client dies, only a timeout aborts it. */

@@ -42,6 +42,8 @@ export interface BeginCall {
   readonly keyAt?: NodeId;
   /** Present if `keyAt` is a default home: the participants that are likely to have the key without one (homeless-keys.ts). */
   readonly formerKeyAt?: readonly NodeId[];
+  /** The participants at which all calls share one database session (sharing.ts). */
+  readonly shared?: readonly string[];
   /** Its client begins it ahead (client/spares.ts). */
   readonly spare?: boolean;
   /** The client that keeps it open (client-presence.ts); empty: not known. */

@@ -61,6 +61,7 @@ export class InteractiveTransactions {
       traceContext,
       caller = "",
       spare = false,
+      shared = [],
     }: BeginCall = {},
   ): {
     readonly id: TransactionId;
@@ -75,6 +76,8 @@ export class InteractiveTransactions {
       this.checks.branches([initiator]);
       this.checks.notRetired([initiator]);
     }
+    const sharing = [...new Set(shared.map((service) => this.engine.services.nodeOf(service)))];
+    if (sharing.length > 0) this.checks.branches(sharing);
     this.runner.checkServing();
     this.runner.checkNeeds(protocol, []);
     if (spare) this.admission.checkSpare(this.runner.underway, caller);
@@ -88,7 +91,7 @@ export class InteractiveTransactions {
     const id = this.ids.next(this.protocolSelector.groupNameFor(protocol));
     const now = this.engine.startClock.next();
     const began = since === 0 ? now : Math.min(since, now);
-    this.sessions.begin(id, protocol, {
+    const session = this.sessions.begin(id, protocol, {
       timeoutMs,
       began,
       isRetry: since !== 0,
@@ -100,6 +103,7 @@ export class InteractiveTransactions {
       caller,
       initiator: initiator === "" ? null : initiator,
     });
+    this.tickets.sharing.begin(session, sharing);
     this.options.recent.begun(id, caller, key?.key ?? "");
     this.options.spans?.begun(id, protocol, traceContext);
     if (!spare) this.options.queries.changed([id]);

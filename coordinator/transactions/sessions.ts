@@ -75,6 +75,8 @@ export interface Session {
   readonly client: string;
   /** The last work is running. No other work may start, since the commit would not include it. */
   isEnding: boolean;
+  /** Changes the cause with which a participant ends the transaction (sharing.ts). */
+  recast?: (cause: Cause) => Cause;
   idle: { cancel(): void };
   /** The timer that aborts a transaction that stays open for too long. */
   readonly expiry: { cancel(): void };
@@ -304,8 +306,8 @@ export class Sessions {
     if (session === undefined || branch === undefined || item === undefined || item.number !== body.item) return;
     if (branch.token !== null && body.kind === "worked" && !same(branch.token, body.token)) return;
     if (body.kind === "work-failed" && !body.usable) {
-      const { reason, detail } = body;
-      this.ports.abandon(session, { reason, detail, participant: from });
+      const cause = { reason: body.reason, detail: body.detail, participant: from };
+      this.ports.abandon(session, session.recast?.(cause) ?? cause);
       return;
     }
     branch.token ??= body.token;

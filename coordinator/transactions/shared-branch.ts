@@ -7,6 +7,7 @@ import type { Cause } from "../../protocols/index.ts";
 import {
   factsOf,
   isHarmlessSetting,
+  levelRequestIn,
   likelyDialectOf,
   postgres,
   settingChanges,
@@ -46,6 +47,7 @@ export class SharedBranch {
   private settings = new Map<string, Assignment>();
   /** The settings at the start of the latest local transaction of an enlisted service. */
   private beforeLocal: ReadonlyMap<string, Assignment> = new Map();
+  private wantedBeforeLocal: readonly [string, string][] = [];
   /** The text of each party's latest assignment, by `PARTY NAME`. */
   private readonly wanted = new Map<string, string>();
 
@@ -64,6 +66,8 @@ export class SharedBranch {
   }
 
   private addStatement(party: Party, { statement, parameters, native }: SqlOperation): Interference | null {
+    // By this query an enlisted service learns which settings it has to set.
+    if (native !== undefined && levelRequestIn(statement) !== null) return null;
     if (native !== undefined) this.followLocalTransaction(party, statement);
     const facts = factsOf(statement, likelyDialectOf(statement));
     if (facts.savepoint !== null) return this.addSavepoint(facts.savepoint);
@@ -87,9 +91,13 @@ export class SharedBranch {
 
   /** An enlisted service sets its local settings back before its local transaction ends. */
   private followLocalTransaction(party: Party, statement: string): void {
-    if (statement === LOCAL_TRANSACTION.begin) this.beforeLocal = new Map(this.settings);
+    if (statement === LOCAL_TRANSACTION.begin) {
+      this.beforeLocal = new Map(this.settings);
+      this.wantedBeforeLocal = [...this.wanted].filter(([key]) => key.startsWith(`${party} `));
+    }
     if (statement !== LOCAL_TRANSACTION.end) return;
     for (const key of this.wanted.keys()) if (key.startsWith(`${party} `)) this.wanted.delete(key);
+    for (const [key, text] of this.wantedBeforeLocal) this.wanted.set(key, text);
     for (const [name, assignment] of this.settings) {
       if (assignment.party !== party) continue;
       const before = this.beforeLocal.get(name);

@@ -8,6 +8,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import {
   checkTicket,
   hashOfTicket,
+  isSharingRequest,
   limits,
   newTicket,
   packResults,
@@ -21,6 +22,7 @@ import {
 import { LocalTurns, STUCK_TURN } from "./local-turns.ts";
 import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
 import { CALLER, SharedBranch } from "./shared-branch.ts";
+import { Sharing } from "./sharing.ts";
 import { UNUSED_SPARE } from "./status.ts";
 
 export interface GivenTicket {
@@ -58,6 +60,7 @@ export interface TicketsOptions {
 const FAILURE_LENGTH = 600;
 
 export class Tickets {
+  readonly sharing = new Sharing();
   private readonly options: TicketsOptions;
   /** By hash, so that the time of a lookup says nothing about a ticket. */
   private readonly bySession = new WeakMap<Session, Map<string, GivenTicket>>();
@@ -77,19 +80,29 @@ export class Tickets {
     this.bySession.set(session, all);
     if (all.size >= limits.ticketsPerTransaction)
       throw new NemconError("TOO_MANY_OPERATIONS", `${session.id} has ${all.size} tickets, and may have no more.`);
-    const text = newTicket(session.id);
+    // A transaction whose last work is in flight takes no ticket, which only the request to the participant finds.
+    const isShared = this.sharing.has(session, participant) && !session.isEnding;
+    const text = newTicket(session.id, isShared);
     const hash = hashOfTicket(text);
     const number = 1 + [...all.values()].filter((other) => other.participant === participant).length;
     const unused = { state: "given", holder: "", joinsInSql: false, hasWorked: false } as const;
     const ticket: GivenTicket = { hash, number, participant, giver, ...unused };
     all.set(hash, ticket);
+    const given = {
+      kind: "done",
+      result: packResults([{ rowsAffected: 1, columns: ["ticket"], rows: [[text]] }]),
+    } as const;
+    if (isShared) {
+      this.options.sessions.touch(session);
+      return given;
+    }
     const told = await this.tell(session, ticket, { act: "give", failure: "" }, timeoutMs).catch((thrown: unknown) => {
       all.delete(hash);
       throw thrown;
     });
     if (told.kind !== "done") return told;
     ticket.joinsInSql = unpackResults(told.result)[0]?.rows[0]?.[0] === 1n;
-    return { kind: "done", result: packResults([{ rowsAffected: 1, columns: ["ticket"], rows: [[text]] }]) };
+    return given;
   }
 
   /**
@@ -137,6 +150,11 @@ export class Tickets {
     const all = [...(this.bySession.get(session)?.values() ?? [])];
     const last = all.findLast((each) => each.participant === participant);
     const hash = last === undefined || last.state === "given" ? "" : last.hash;
+    if (isSharingRequest(failure) && !this.sharing.has(session, participant))
+      session.recast = (said) =>
+        said.participant === participant && (last?.number !== 1 || said.reason === "STATEMENT_REFUSED")
+          ? this.sharing.request(session, said, this.options.serviceOf(participant))
+          : said;
     const told = await this.tell(session, { ...about, hash }, { act: "fail", failure }, 0).catch((thrown: unknown) =>
       NemconError.is(thrown) ? null : Promise.reject(thrown as Error),
     );

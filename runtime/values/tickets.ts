@@ -12,8 +12,27 @@ export const SPARE_MS = 1_000;
 const TICKET = /^([\w.-]+)~[\w-]{22}$/;
 const SECRETS = /(?<=\.[0-9a-z]{8}(?:-[0-9a-z]{8})?)(?:~|%7[Ee])[\w-]{22}/g;
 
-export function newTicket(transaction: string): string {
-  return `${transaction}~${randomBytes(16).toString("base64url")}`;
+/** 16 bytes in base64url never end with this letter, and every release accepts it in a ticket. */
+const SHARED = "S";
+const UNSHARED = "UNSHARED ";
+
+export function newTicket(transaction: string, isShared = false): string {
+  const secret = randomBytes(16).toString("base64url");
+  return `${transaction}~${isShared ? secret.slice(0, -1) + SHARED : secret}`;
+}
+
+/** The holder of a shared ticket sends its statements through the coordinator. No database knows such a ticket. */
+export function isSharedTicket(ticket: string): boolean {
+  return ticket.endsWith(SHARED);
+}
+
+/** The account of a failure by which a holder asks for shared tickets in the transaction's next attempt. */
+export function sharingRequest(why: string): string {
+  return UNSHARED + why;
+}
+
+export function isSharingRequest(failure: string): boolean {
+  return failure.startsWith(UNSHARED);
 }
 
 /** @returns the id of its transaction @throws NemconError TICKET_REFUSED if it does not have the form of a ticket */

@@ -352,8 +352,22 @@ const begin = fields({
     .array(text, expected("a list of participants"))
     .optional()
     .describe("The participants whose services will be called. The response brings a ticket for each entry."),
+  shared: z
+    .array(text, expected("a list of participants"))
+    .optional()
+    .describe("The participants at which all calls share one database session."),
 }).transform(
-  ({ protocol = "", timeoutMs: votes = 0, openTimeoutMs = 0, initiator = "", keyAt: home, tickets, since }) => ({
+  ({
+    protocol = "",
+    timeoutMs: votes = 0,
+    openTimeoutMs = 0,
+    initiator = "",
+    keyAt: home,
+    tickets,
+    shared,
+    since,
+  }) => ({
+    ...(shared !== undefined && { shared }),
     ...(since !== undefined && { since }),
     ...(tickets !== undefined && { tickets }),
     ...(home !== undefined && { keyAt: home }),

@@ -81,6 +81,7 @@ export class RemoteTransactions implements TransactionService {
     const message = {
       ...request,
       tickets: [...(request.tickets ?? [])],
+      shared: [...(request.shared ?? [])],
       formerKeyAt: [...(request.formerKeyAt ?? [])],
     };
     const { began, used, ...begun } = await this.connection.call(coordinator.Begin, message, caller);
