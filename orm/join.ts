@@ -1,7 +1,7 @@
 /** The two statements around a service's work, by which its transaction in PostgreSQL joins the caller's. */
 
 import { checkFunction, NemconError } from "../runtime/errors/index.ts";
-import { checkTicket } from "../runtime/values/index.ts";
+import { isSharedTicket, checkTicket } from "../runtime/values/index.ts";
 import { EndingGuard } from "./endings.ts";
 import { JOINED, OtherParts, unseenChanges, type TextQuery } from "./other-parts.ts";
 import { warnIfUnwritten } from "./unwritten.ts";
@@ -59,6 +59,11 @@ export async function joinThrough<Db, Options, T>(
 ): Promise<T> {
   checkFunction(work, "The work of a transaction");
   const ticket = ticketIn(header, required);
+  if (ticket !== null && isSharedTicket(ticket))
+    throw new NemconError(
+      "TICKET_REFUSED",
+      "The calls of this transaction share a database session, which only an enlisted service can join (docs/use/flows.md).",
+    );
   // Knex resolves its transaction if the work rolls it back, so the value and the error are taken from the work itself.
   let running: Promise<T> | undefined;
   const body = async (db: Db): Promise<T> => {

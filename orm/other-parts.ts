@@ -27,6 +27,19 @@ FROM pg_prepared_xacts p
   JOIN pg_class c ON c.oid = held.relation
 WHERE gid = ANY (string_to_array($1, ' ')) AND relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace GROUP BY c.oid`;
 
+/**
+ * The tables that the running parts whose names begin with $1 have written. A part has deleted its ticket's row, and
+ * so is the row's xmax.
+ */
+const WRITTEN_BY_RUNNING = `
+WITH locks AS (SELECT * FROM pg_locks)
+SELECT DISTINCT c.oid::text AS id, c.oid::regclass::text AS name, true AS "isWritten"
+FROM nemcon.tickets t
+  JOIN locks own ON own.transactionid = t.xmax AND own.mode = 'ExclusiveLock' AND own.pid <> pg_backend_pid()
+  JOIN locks held ON held.pid = own.pid AND held.mode = 'RowExclusiveLock'
+  JOIN pg_class c ON c.oid = held.relation
+WHERE starts_with('nc1:' || t.owner || ':' || t.id, $1) AND relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace`;
+
 /** A rollback to a savepoint releases locks, and leaves the counts of scans. An INSERT alone scans nothing. */
 const OWN_USE = `
 SELECT t::text AS id, t::regclass::text AS name,
@@ -50,6 +63,8 @@ export function unseenChanges(table: string): string {
 }
 
 export class OtherParts {
+  /** A table that an earlier part has written; null: none. */
+  firstWritten: string | null = null;
   private readonly query: TextQuery;
   private readonly name: string;
   /** The names of a transaction's parts differ in the number after this. */
@@ -67,11 +82,19 @@ export class OtherParts {
     this.isFirst = last.endsWith(FIRST_PART);
   }
 
-  /** To be called before the part's first statement. */
-  async noteEarlier(): Promise<void> {
-    if (this.isFirst) return;
-    this.earlier = await this.prepared();
-    const written = writtenOf(await this.rows<TableUse>(THEIR_USE, this.earlier));
+  /**
+   * To be called before the part's first statement.
+   *
+   * @param withRunning whether parts count that are not prepared yet, such as that of a service which is called back
+   */
+  async noteEarlier(withRunning = false): Promise<void> {
+    if (!this.isFirst) this.earlier = await this.prepared();
+    const hasRunning = withRunning && Number(this.name.slice(this.prefix.length)) > this.earlier.length + 1;
+    if (this.isFirst && !hasRunning) return;
+    const used = await this.rows<TableUse>(THEIR_USE, this.earlier);
+    if (hasRunning) used.push(...(await this.rows<TableUse>(WRITTEN_BY_RUNNING, [this.prefix])));
+    this.firstWritten = used.find(({ isWritten }) => isWritten)?.name ?? null;
+    const written = writtenOf(used);
     for (const { id, scans } of await this.rows<OwnUse>(OWN_USE, written)) this.scansBefore.set(id, scans);
   }
 
@@ -79,6 +102,12 @@ export class OtherParts {
   async sharedWithEarlier(): Promise<string | null> {
     const own = await this.rows<OwnUse>(OWN_USE, [...this.scansBefore.keys()]);
     return own.find(({ id, isRead, scans }) => isRead || scans !== this.scansBefore.get(id))?.name ?? null;
+  }
+
+  /** For a part that will not be prepared. @returns a table that it has read, and that a part within it has changed */
+  async changedByLater(): Promise<string | null> {
+    const written = writtenOf(await this.rows<TableUse>(THEIR_USE, await this.later()));
+    return (await this.rows<OwnUse>(OWN_USE, written)).find(({ isRead }) => isRead)?.name ?? null;
   }
 
   /** Has a row for each prepared part. It travels behind the PREPARE, so the usual part needs no further round trip. */
@@ -89,12 +118,15 @@ export class OtherParts {
   /** @param listed the rows of `listing` @returns a table that the prepared part shares with one that ran within it */
   async sharedWithLater(listed: number | undefined): Promise<string | null> {
     if (listed === this.earlier.length + 1) return null;
-    const later = (await this.prepared()).filter((name) => name !== this.name && !this.earlier.includes(name));
-    const theirs = await this.rows<TableUse>(THEIR_USE, later);
+    const theirs = await this.rows<TableUse>(THEIR_USE, await this.later());
     const own = await this.rows<TableUse>(THEIR_USE, [this.name]);
     const isShared = ({ id, isWritten }: TableUse): boolean =>
       theirs.some((other) => other.id === id && (isWritten === true || other.isWritten === true));
     return own.find(isShared)?.name ?? null;
+  }
+
+  private async later(): Promise<string[]> {
+    return (await this.prepared()).filter((name) => name !== this.name && !this.earlier.includes(name));
   }
 
   private async prepared(): Promise<string[]> {

@@ -14,7 +14,7 @@ import type { FoundPool } from "./pools/ports.ts";
 import type { PoolDriver } from "./ports.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
 import { pgDriver } from "./postgres/driver.ts";
-import { OwnConnections } from "./postgres/own-connections.ts";
+import { PgRoutes } from "./postgres/routes.ts";
 import { serviceOf, type MessagingService } from "./service.ts";
 
 const ENLISTED = Symbol.for("nemcon.enlisted");
@@ -44,7 +44,7 @@ async function sampleCheckedMysql(connection: object): Promise<PoolSample> {
 }
 
 function routesOf(found: FoundPool, options: EnlistOptions): [PoolDriver, EnlistedPool] {
-  if (found.dialect === "pg" && options.route !== "branch") return [pgDriver, new OwnConnections(found, options)];
+  if (found.dialect === "pg" && options.route !== "branch") return [pgDriver, new PgRoutes(found, options)];
   if (found.dialect === "pg") return [pgDriver, new ComparedPool(found, branchOptions(options), samplePg)];
   if (found.dialect === "mysql2")
     return [mysqlDriver, new ComparedPool(found, branchOptions(options), sampleCheckedMysql)];

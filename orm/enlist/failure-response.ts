@@ -44,7 +44,7 @@ export function failureResponse(failure: unknown): FailureResponse {
 }
 
 /** The participant cancels the lock wait of an aborted transaction. A statement_timeout differs only in its text. */
-function isCancelled(failure: unknown): boolean {
+export function isCancelled(failure: unknown): boolean {
   return propertyOf(failure, "code") === "57014" && String(failure).endsWith("due to user request");
 }
 

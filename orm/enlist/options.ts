@@ -35,7 +35,7 @@ export interface EnlistOptions {
   readonly participant?: string | undefined;
   /** The origins to which calls carry the transaction on, each with its participant. */
   readonly services?: Readonly<Record<string, string>> | undefined;
-  /** `own`: statements run on a connection of the pool. `branch`: they run at the participant. Default for pg: `own`. */
+  /** `own`: statements run on a connection of the pool. `branch`: they run at the participant. Default for pg: as the ticket says. */
   readonly route?: "own" | "branch" | undefined;
   /** The isolation level of joined requests. Default: the connection's. */
   readonly isolation?: IsolationName | undefined;

@@ -47,6 +47,10 @@ export interface TransactionScope {
   prismaOperations: number;
   /** @returns the first failure, to be thrown */
   fail(thrown: unknown): Error;
+  /** Fails with an error that accounts for the first failure, if there is one, and takes its place. */
+  explain(failure: Error): void;
+  /** Aborts a failed scope's transaction, with this account for the coordinator, under the ticket of that pool. */
+  report(pool: EnlistedPool, account: string): Promise<void>;
   /** Fails for what can't keep its meaning in a joined request. @param why has no data, since the caller gets it */
   refuse(why: string): Error;
   /**

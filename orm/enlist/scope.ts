@@ -59,8 +59,8 @@ export class RunningScope implements TransactionScope {
   private readonly parts = new Map<EnlistedPool, Promise<PoolPart>>();
   private readonly openParts: PoolPart[] = [];
   private readonly failureListeners = new Set<(failure: Error) => void>();
-  /** End the calls of `client.join` and `invite` that last as long as the scope. */
-  private readonly endings: (() => Promise<unknown>)[] = [];
+  /** End the calls of `client.join` and `invite` that last as long as the scope, by the pool that has their ticket. */
+  private readonly endings = new Map<EnlistedPool, (account?: string) => Promise<unknown>>();
   private readonly holds = new Set<Promise<void>>();
   /** Resolves when the scope has closed, with whether all its parts are prepared. */
   private readonly prepared = Promise.withResolvers<boolean>();
@@ -123,6 +123,17 @@ export class RunningScope implements TransactionScope {
     for (const listener of this.failureListeners) listener(failure);
     this.close().catch(() => undefined);
     return failure;
+  }
+
+  explain(failure: Error): void {
+    this.fail(failure);
+    this.failure = failure;
+  }
+
+  async report(pool: EnlistedPool, account: string): Promise<void> {
+    // A coordinator that refuses the join has aborted the transaction already.
+    await this.transaction(pool.options.client).catch(() => undefined);
+    await this.endings.get(pool)?.(account);
   }
 
   refuse(why: string): Error {
@@ -198,7 +209,7 @@ export class RunningScope implements TransactionScope {
     if ("transaction" in origin) return origin.transaction;
     if (client === undefined)
       throw this.refuse("This call needs a connection to the coordinator: give enlist the option client.");
-    return (this.joined ??= this.untilClosed((body) => client.join(origin.ticket, body)));
+    return (this.joined ??= this.untilClosed(this.home, (body) => client.join(origin.ticket, body)));
   }
 
   async ticketFor(pool: EnlistedPool): Promise<string | null> {
@@ -206,7 +217,7 @@ export class RunningScope implements TransactionScope {
     const { participant, client = this.home.options.client } = pool.options;
     if (participant === undefined || client === undefined) return null;
     const transaction = await this.transaction(client);
-    return this.untilClosed((body) => transaction.on(participant).invite(body));
+    return this.untilClosed(pool, (body) => transaction.on(participant).invite(body));
   }
 
   /** Waits for work that nobody has awaited, and prepares the parts. @throws the failure, after the rollback */
@@ -253,12 +264,16 @@ export class RunningScope implements TransactionScope {
   }
 
   /** Calls `wrap` with a function that returns, or throws the failure, when the scope closes. @returns its argument */
-  private untilClosed<Given>(wrap: (body: (given: Given) => Promise<void>) => Promise<unknown>): Promise<Given> {
-    const [entered, closed] = [Promise.withResolvers<Given>(), Promise.withResolvers<void>()];
+  private untilClosed<Given>(
+    pool: EnlistedPool,
+    wrap: (body: (given: Given) => Promise<void>) => Promise<unknown>,
+  ): Promise<Given> {
+    const [entered, closed] = [Promise.withResolvers<Given>(), Promise.withResolvers<string | undefined>()];
     const whole = outside(() =>
       wrap(async (given) => {
         entered.resolve(given);
-        await closed.promise;
+        const account = await closed.promise;
+        if (account !== undefined) throw new FailedCall(account);
         if (this.failure !== null) throw forCoordinator(this.failure);
       }),
     ).catch((thrown: unknown) => {
@@ -266,7 +281,10 @@ export class RunningScope implements TransactionScope {
       // The coordinator may know that the failure was a conflict, a restart or the deadline, which `transact` then handles.
       if (this.ticket === null && isTheCause(thrown, this.hasWorkThrown)) this.failure = thrown as Error;
     });
-    this.endings.push(() => (closed.resolve(), whole));
+    this.endings.set(pool, (account) => {
+      closed.resolve(account);
+      return whole;
+    });
     return entered.promise;
   }
 
@@ -290,7 +308,7 @@ export class RunningScope implements TransactionScope {
     // The first part comes last, so that the ticket is not served unless all others are prepared.
     for (const part of [...this.parts.values()].toReversed()) await part.then((each) => each.end()).catch(fail);
     this.places.free();
-    for (const end of this.endings.toReversed()) await end();
+    for (const end of [...this.endings.values()].toReversed()) await end();
     this.failureListeners.clear();
     this.prepared.resolve(this.failure === null);
     if (this.failure !== null) throw this.failure;

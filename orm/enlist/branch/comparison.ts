@@ -1,4 +1,4 @@
-/** Statements run in the participant's session, so a request fails unless that is set up like the pool's. */
+/** Statements run in the participant's session, which has to be set up like the pool's. */
 
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { isStronger, levelComment, type IsolationName } from "../../../runtime/sql/index.ts";
@@ -17,11 +17,15 @@ export interface PoolSample {
   readonly settings: SessionSettings;
   /** Reads the same settings at the participant, by a query that begins with the comment. */
   readAt(session: BranchSession, comment: string): Promise<SessionSettings>;
+  /** Gives the participant's session the pool's settings, as far as that is possible. @returns its settings then */
+  adoptAt?(session: BranchSession, theirs: SessionSettings): Promise<SessionSettings>;
   routeOver(session: BranchSession, level: BranchLevel): Promise<PartRoute>;
 }
 
 /** The default of a participant's setting `connections`. */
 const PARTICIPANT_CONNECTIONS = 16;
+/** Adopted settings would hide that the pool's have changed, so their sample lasts only this long, in milliseconds. */
+const ADOPTED_SAMPLE_MS = 5_000;
 
 export class ComparedPool implements BranchPool {
   readonly options: BranchOptions;
@@ -29,6 +33,8 @@ export class ComparedPool implements BranchPool {
   private readonly lender: Lender;
   private readonly sampleOf: (connection: object) => Promise<PoolSample>;
   private sample: Promise<PoolSample> | null = null;
+  private sampledMs = 0;
+  private hasAdopted = false;
 
   constructor(lender: Lender, options: BranchOptions, sampleOf: (connection: object) => Promise<PoolSample>) {
     // The connections are the participant's, and all parts of a transaction share one.
@@ -41,11 +47,16 @@ export class ComparedPool implements BranchPool {
     this.sampleOf = sampleOf;
   }
 
-  /** The participant is asked in each request, since it may have restarted, or the caller may have set something. */
   async openRoute(scope: TransactionScope): Promise<PartRoute> {
-    const session = await BranchSession.open(scope, this);
+    return this.open(scope, await scope.ticketFor(this));
+  }
+
+  /** The participant is asked in each request, since it may have restarted, or the caller may have set something. */
+  async open(scope: TransactionScope, ticket: string | null): Promise<PartRoute> {
+    const session = await BranchSession.open(scope, this.options, ticket);
     // The remedy for a refusal may be a change of the schema.
     scope.onFailure((failure) => NemconError.is(failure, "INVALID_REQUEST") && (this.sample = null));
+    if (this.hasAdopted && performance.now() > this.sampledMs + ADOPTED_SAMPLE_MS) this.sample = null;
     try {
       const sample = await (this.sample ??= this.takeSample());
       return await sample.routeOver(session, await this.agreeOnLevel(sample, session));
@@ -58,6 +69,8 @@ export class ComparedPool implements BranchPool {
   }
 
   private async takeSample(): Promise<PoolSample> {
+    this.sampledMs = performance.now();
+    this.hasAdopted = false;
     const connection = await this.lender.take();
     const sampling = this.sampleOf(connection);
     await sampling.then(
@@ -74,7 +87,9 @@ export class ComparedPool implements BranchPool {
     const ask = (kind: "join" | "change", isolation: IsolationName): Promise<SessionSettings> =>
       sample.readAt(session, levelComment({ kind, isolation, hasGuard }));
     const theirs = await ask("join", wanted);
-    this.compare(ours, theirs);
+    const adopted = (await sample.adoptAt?.(session, theirs)) ?? theirs;
+    this.hasAdopted ||= adopted !== theirs;
+    this.compare(ours, adopted);
     const level = theirs["isolation"] as IsolationName;
     if (isStronger(wanted, level))
       throw invalid(

@@ -58,9 +58,7 @@ export class BranchSession {
   }
 
   /** Each part has a ticket of its own, by which the coordinator keeps it from undoing the work of others. */
-  static async open(scope: TransactionScope, pool: BranchPool): Promise<BranchSession> {
-    const { options } = pool;
-    const ticket = await scope.ticketFor(pool);
+  static async open(scope: TransactionScope, options: BranchOptions, ticket: string | null): Promise<BranchSession> {
     if (ticket === scope.ticket) {
       const joined = await scope.transaction().catch((thrown: unknown) => Promise.reject(markUnverified(thrown)));
       return new BranchSession(scope, options, joined, () => Promise.resolve());

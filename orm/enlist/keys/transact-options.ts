@@ -15,6 +15,7 @@ const NAMES = [
   "protocol",
   "initiator",
   "tickets",
+  "shared",
   "attempts",
   "retryConflicts",
 ] as const;

@@ -6,6 +6,7 @@ import type { Loan, DriverStatement } from "../ports.ts";
 import type { EndOfTransaction } from "./catalog.ts";
 import { textRows } from "./driver.ts";
 import { SessionState } from "./session-state.ts";
+import { UsedTables } from "./used-tables.ts";
 import type { BranchPgConnection } from "./branch-connection.ts";
 import { BranchRoute, type BranchRouteOptions } from "../branch/route.ts";
 
@@ -100,7 +101,8 @@ export class PgBranchRoute extends BranchRoute {
     const refusal = refusalOf(statement);
     if (refusal !== null) throw scope.refuse(refusal);
     await this.state.note(statement, loan).catch((thrown: unknown) => Promise.reject(scope.fail(thrown)));
-    const { notifications } = this.schema;
+    const { database, notifications } = this.schema;
+    UsedTables.of(scope).noteWrites(database, statement.facts);
     if (notifications?.mayNotify(statement.facts)) await this.session.control(await notifications.survey(this.pg));
     return super.send(notifications?.recorded(statement) ?? statement, loan).catch((thrown: unknown) => {
       // These come from the branch's transaction or the participant's time limit, so the service does not expect them.

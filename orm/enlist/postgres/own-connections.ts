@@ -2,24 +2,25 @@
 
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { propertyOf } from "../../endings.ts";
-import { OtherParts, unseenChanges, type TextQuery } from "../../other-parts.ts";
+import { OtherParts, type TextQuery } from "../../other-parts.ts";
 import { EXHAUSTED_MS, Gate } from "../gate/gate.ts";
 import { invalid, type EnlistOptions, type IsolationName } from "../options.ts";
 import { markOutage } from "../outage.ts";
 import type { Lender, PartRoute } from "../ports.ts";
-import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
+import type { TransactionScope } from "../scope-ports.ts";
 import { EndOfTransactionCache } from "./catalog.ts";
 import { PgDecisions } from "./decisions.ts";
 import { textRows, type PgConnection } from "./driver.ts";
 import { join } from "./join.ts";
 import { OwnRoute } from "./own-route.ts";
+import type { SecondCall } from "./second-call.ts";
 
 /** The end of a part's last statement, for the COMMIT of an ORM. No service has the connection after that statement here. */
 const FOR_COMMIT = "; BEGIN READ ONLY";
 
-export class OwnConnections implements EnlistedPool {
-  readonly options: EnlistOptions;
+export class OwnConnections {
   readonly gate: Gate;
+  private readonly options: EnlistOptions;
   private readonly lender: Lender;
   private readonly catalog = new EndOfTransactionCache();
   private readonly decisions: PgDecisions;
@@ -35,8 +36,7 @@ export class OwnConnections implements EnlistedPool {
   }
 
   /** A pool that can't get a ticket has a read-only part. */
-  async openRoute(scope: TransactionScope): Promise<PartRoute> {
-    const ticket = await scope.ticketFor(this);
+  async open(scope: TransactionScope, ticket: string | null, secondCall: SecondCall): Promise<PartRoute> {
     const connection = await this.take(scope);
     const give = this.listening(connection, (error) => void scope.fail(markOutage(error)));
     const rollBack = (): Promise<void> =>
@@ -50,17 +50,25 @@ export class OwnConnections implements EnlistedPool {
       const [level, number = "", last = ""] = await join(connection, ticket, isolation);
       const query: TextQuery = async (sql, value) => String(await textRows(connection, sql, [value]));
       const others = ticket === null || independentCalls ? null : new OtherParts(query, last);
-      await others?.noteEarlier();
+      await others?.noteEarlier(secondCall.canShare);
+      const endFailed = async (): Promise<void> => {
+        const unseen = others && (await secondCall.unseenInFailure(others));
+        await rollBack();
+        if (unseen !== null) await secondCall.refuse(unseen);
+        else if (others !== null) await secondCall.reportCancelledWait();
+      };
       const end = async (owed: readonly string[], isDiscarded: boolean): Promise<void> => {
-        if (scope.failure !== null) return rollBack();
-        try {
-          const ending = last.includes(FOR_COMMIT) ? [last.replace(FOR_COMMIT, "")] : [last, "COMMIT"];
-          await prepare(connection, [...owed, ...ending], others, scope.mayHaveInvited);
-          give(isDiscarded);
-        } catch (thrown) {
-          await rollBack();
-          throw propertyOf(thrown, "code") === "0A000" ? cannotPrepare(thrown as Error) : thrown;
-        }
+        if (scope.failure !== null) return endFailed();
+        const ending = last.includes(FOR_COMMIT) ? [last.replace(FOR_COMMIT, "")] : [last, "COMMIT"];
+        const unseen = await prepare(connection, [...owed, ...ending], others, scope.mayHaveInvited).catch(
+          async (thrown: unknown) => {
+            await rollBack();
+            throw propertyOf(thrown, "code") === "0A000" ? cannotPrepare(thrown as Error) : thrown;
+          },
+        );
+        if (unseen === null) return give(isDiscarded);
+        await rollBack();
+        await secondCall.refuse(unseen);
       };
       const hasCommitted = ticket === null ? null : (): Promise<boolean> => this.decisions.hasCommitted(number);
       return new OwnRoute({
@@ -112,24 +120,22 @@ export class OwnConnections implements EnlistedPool {
   }
 }
 
-/** A scope that may have invited others ends at the coordinator, so its failure still aborts after the PREPARE. */
+/**
+ * A scope that may have invited others ends at the coordinator, so its failure still aborts after the PREPARE.
+ *
+ * @returns a table in which it has missed another part's changes, or the reverse; null: it is prepared
+ */
 async function prepare(
   connection: PgConnection,
   statements: readonly string[],
   others: OtherParts | null,
   mayHaveInvited: boolean,
-): Promise<void> {
-  refuseSharedTable((await others?.sharedWithEarlier()) ?? null);
-  if (others === null || !mayHaveInvited) return void (await connection.query(statements.join("; ")));
+): Promise<string | null> {
+  const unseen = (await others?.sharedWithEarlier()) ?? null;
+  if (unseen !== null) return unseen;
+  if (others === null || !mayHaveInvited) return connection.query(statements.join("; ")).then(() => null);
   const results = [await connection.query([...statements, others.listing].join("; "))].flat();
-  refuseSharedTable(await others.sharedWithLater(results.at(-1)?.rows.length));
-}
-
-function refuseSharedTable(table: string | null): void {
-  if (table !== null)
-    throw invalid(
-      `${unseenChanges(table)} Give enlist route: "branch", or independentCalls: true if they use different rows.`,
-    );
+  return others.sharedWithLater(results.at(-1)?.rows.length);
 }
 
 function cannotPrepare({ message }: Error): NemconError {

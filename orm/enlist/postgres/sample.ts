@@ -1,6 +1,7 @@
 /** What the route `branch` learns from a connection of a PostgreSQL pool. */
 
 import { propertyOf } from "../../endings.ts";
+import { adopt, ADOPTED } from "./adoption.ts";
 import { EndOfTransactionCache } from "./catalog.ts";
 import { textRows, type PgConnection } from "./driver.ts";
 import type { PoolSample, SessionSettings } from "../branch/comparison.ts";
@@ -38,16 +39,17 @@ export async function samplePg(client: object): Promise<PoolSample> {
   // A pool does not listen to a lent client, whose error would end the process. The query fails with it too.
   real.on("error", ignore);
   const own = [...(await textRows(real, READ_BY_SCHEMA)).flat(), ...(options?.match(/\w+(\.\w+)+(?==)/g) ?? [])];
-  const names = [...COMPARED, ...own.filter((name) => !name.startsWith("nemcon."))];
+  const names = [ADOPTED, ...COMPARED, ...own.filter((name) => !name.startsWith("nemcon."))];
   const read = async (from: PgConnection, comment = ""): Promise<SessionSettings> =>
     Object.fromEntries(await textRows(from, comment + SETTINGS, [names])) as SessionSettings;
-  const settings = await read(real);
+  const { [ADOPTED]: _, ...settings } = await read(real);
   real.off("error", ignore);
   // Knex cancels a query by this number, and the real client serves other requests.
   const connection = Object.assign(Object.create(client) as object, { processID: null });
   return {
     settings,
     readAt: (session, comment) => read(new BranchPgConnection(session, classes), comment),
+    adoptAt: (session, theirs) => adopt(new BranchPgConnection(session, classes), settings, theirs),
     routeOver: async (session, level) => {
       const target = new BranchPgConnection(session, classes);
       return new PgBranchRoute({ ...level, session, connection, target }, await catalog.get(target));

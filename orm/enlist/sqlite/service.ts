@@ -74,7 +74,7 @@ export function enlistSqlite(given: BranchOptions): SqliteService {
 }
 
 async function openRoute(scope: TransactionScope, pool: BranchPool): Promise<PartRoute> {
-  const session = await BranchSession.open(scope, pool);
+  const session = await BranchSession.open(scope, pool.options, await scope.ticketFor(pool));
   // Another database, or an earlier release, would run the service's first write before its answer showed that.
   try {
     await sqliteStatement("SELECT 1", []).runOn(session);

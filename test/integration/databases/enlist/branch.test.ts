@@ -169,16 +169,11 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       await expectKept(replica({}, config), "answers", handler);
   });
 
-  test("a pool whose settings, role or database differ from the participant's is refused", async () => {
+  test("a pool whose role, database or reading of strings differ from the participant's is refused", async () => {
     const { replica, expectRefused, calling, asCaller, url } = branchShop();
-    const hooked = replica();
-    hooked.pool.on("connect", (db) => void db.query("SET app.owner = 'secret'"));
     const different = {
-      "search_path (other here": replica({}, { options: "-c search_path=other" }),
-      "TimeZone (Asia/Tokyo here": replica({}, { options: "-c timezone=Asia/Tokyo" }),
+      "standard_conforming_strings (off here": replica({}, { options: "-c standard_conforming_strings=off" }),
       "role (pg_monitor here": replica({}, { options: "-c role=pg_monitor" }),
-      "differ in app.tenant. ": replica({}, { options: "-c app.tenant=secret" }),
-      "differ in app.owner. ": hooked,
       "database (postgres here": replica({}, { connectionString: new URL("postgres", url).href }),
       "option binary": replica({}, { binary: true } as PoolConfig),
     };
@@ -269,12 +264,12 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   test("the pool is sampled once, and again after a refusal", async () => {
     const { pool, joined, value, borrowing } = branchShop().replica({}, { max: 1 });
     const pid = await value("SELECT pg_backend_pid()");
-    await value("SET search_path = other");
+    await value("SET standard_conforming_strings = off");
     expect(await joined("commit", String)).toEqual([
       "aborted",
       saying("there). Put the pool's values into the participant's address (docs"),
     ]);
-    await value("RESET search_path");
+    await value("RESET ALL");
     let samples = 0;
     pool.on("acquire", () => (samples += 1));
     for (const work of [String, refuse]) await joined("commit", work);
@@ -300,13 +295,13 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     ]);
   });
 
-  test("only the application's own settings among the pool's options are compared, by their whole names", async () => {
-    const { replica, expectRefused } = branchShop();
-    await expectRefused(
-      replica({}, { options: "-c app.own.id=1 -c nemcon.own=1" }),
-      "differ in app.own.id. ",
-      async () => 1,
-    );
+  test("the branch adopts the pool's settings, and of its options only the application's own", async () => {
+    const options = "-c search_path=other -c timezone=Asia/Tokyo -c app.own.id=1 -c nemcon.own=1";
+    const { pool, joined, value } = branchShop().replica({}, { options });
+    pool.on("connect", (db) => void db.query("SET app.owner = 'hooked'"));
+    const names = ["search_path", "timezone", "app.own.id", "app.owner", "nemcon.own"];
+    const read = () => Promise.all(names.map((name) => value(`SELECT current_setting('${name}', true)`)));
+    expect(await joined("commit", read)).toEqual(["committed", ["other", "Asia/Tokyo", "1", "hooked", null]]);
   });
 
   test.for([

@@ -1,0 +1,246 @@
+/** Transactions whose calls depend on each other (docs/use/flows.md). Each enlisted pool stands for one worker. */
+
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { Pool } from "pg";
+import { compileFunction } from "node:vm";
+import { examplesOf } from "../../../system/manual/page.ts";
+import type { Transaction, TransactOptions } from "../../../../client/index.ts";
+import { enlist, joinPg, type EnlistOptions } from "../../../../orm/index.ts";
+import { isMissing } from "../../../support/database-servers.ts";
+import { takeMessages } from "./servers.ts";
+import { sharedShops, type Enlisted } from "./shop.ts";
+
+const saying = (text: string) => expect.stringContaining(text);
+const RAISE = "UPDATE account SET balance = balance + 1 WHERE id = 1 RETURNING balance";
+
+describe.skipIf(isMissing("postgres"))("flows", () => {
+  const shops = sharedShops();
+  const shop = shops("carts", ["CREATE TABLE line (item text REFERENCES item ON DELETE CASCADE)"]);
+  const other = shops("elsewhere");
+
+  function open(options?: EnlistOptions) {
+    const own = shop();
+    const [a, b] = [own.enlisted(options ?? own.asCaller), own.enlisted(options ?? own.asCaller)];
+    type Call = <T>(worker: Enlisted, work: () => Promise<T>) => Promise<T>;
+    async function flow(work: (call: Call, tx: Transaction) => Promise<unknown>, given: TransactOptions = {}) {
+      let runs = 0;
+      const attempt = (tx: Transaction) => {
+        runs += 1;
+        return work(({ service }, handle) => tx.on("carts").invite((ticket) => service.join(ticket, handle)), tx);
+      };
+      const ended = await own.client.transact(attempt, given).catch((error) => ({ error: String(error) }));
+      return { ...ended, runs };
+    }
+    const cartThenRead = async (call: Call) => {
+      await call(a, () => a.put("cart"));
+      return call(b, () => b.value("SELECT id FROM item"));
+    };
+    return { ...own, a, b, flow, cartThenRead };
+  }
+
+  async function served({ service }: Pick<Enlisted, "service">, handle: (path?: string) => Promise<unknown>) {
+    const server = createServer((request, response) =>
+      service.middleware(request, response, () =>
+        handle(request.url).then(
+          () => response.end(),
+          () => response.writeHead(500).end(),
+        ),
+      ),
+    );
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    onTestFinished(() => server.close().closeAllConnections());
+    return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  }
+
+  test("a second call sees the first one's writes in a second run, and the warning's advice saves that run", async () => {
+    const { flow, cartThenRead, items } = open();
+    const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
+    onTestFinished(() => warn.mockRestore());
+    const warnings = () => warn.mock.calls.filter(([text]) => String(text).includes('shared: ["carts"]'));
+    expect(await flow(cartThenRead, { shared: ["carts"] })).toMatchObject({ value: "cart", runs: 1 });
+    expect([await items(), warnings().length]).toEqual(["cart", 0]);
+    for (const options of [{}, { tickets: ["carts", "carts", "carts"] }, { key: "one", keyAt: "carts" }]) {
+      expect(await flow(cartThenRead, options)).toMatchObject({ kind: "committed", value: "cart", runs: 2 });
+      expect([await items(), warnings().length]).toEqual(["cart", 1]);
+    }
+  });
+
+  test("the page's example commits", async () => {
+    const { url, client, items, sql } = open();
+    const [callee, caller] = examplesOf("docs/use/flows.md");
+    const pool = new Pool({ connectionString: url });
+    onTestFinished(() => pool.end());
+    const service = compileFunction(`${callee}; return carts`, ["enlist", "pool", "client"])(enlist, pool, client);
+    const cartsUrl = await served({ service }, (path) =>
+      pool.query(`INSERT INTO ${path === "/cart" ? "item" : "line"} VALUES ('cart')`),
+    );
+    const orders = other().enlisted({ ...other().asCaller, services: { [cartsUrl]: "carts" } }).service;
+    const run = compileFunction(`return (async () => { ${caller}; return outcome.kind; })()`, ["orders", "cartsUrl"]);
+    expect([await run(orders, cartsUrl), await sql("TABLE line"), await items()]).toEqual([
+      "committed",
+      [["cart"]],
+      "cart",
+    ]);
+  });
+
+  test("without retries the abort names the option", async () => {
+    const { flow, cartThenRead, items } = open();
+    const ended = await flow(cartThenRead, { attempts: 1 });
+    expect(ended).toMatchObject({ reason: "CONFLICT", detail: saying('shared: ["carts"]') });
+    expect(await flow(cartThenRead, { shared: ["cart"], timeoutMs: 100 })).toMatchObject({ runs: 0 });
+    expect(await items()).toBe("");
+  });
+
+  test("independent calls, and calls that fail for themselves, run once on their own connections", async () => {
+    const { flow, a, b, items } = open();
+    const second = (query: string) =>
+      flow((call) => call(a, () => a.put("one")).then(() => call(b, () => b.value(query))));
+    expect(await second("SELECT 1 / 0")).toEqual({ error: saying("division by zero"), runs: 1 });
+    expect(await second("SELECT current_setting('nemcon.joined')")).toMatchObject({ value: "on", runs: 1 });
+    expect(await items()).toBe("one");
+  });
+
+  test("a handler that fails for a row that it can't see runs again, however it reports that", async () => {
+    const { flow, a, b, items } = open();
+    const add = "INSERT INTO line VALUES ('cart')";
+    const handlers = [
+      () => b.value(add),
+      () => b.value(add).catch(() => b.service.setRollbackOnly()),
+      () => b.borrowing((db) => db.query("BEGIN").then(() => db.query(add).then(() => db.query("COMMIT")))),
+    ];
+    for (const handler of handlers) {
+      const url = await served(b, handler);
+      const ended = await flow((call, tx) => call(a, () => a.put("cart")).then(() => tx.on("carts").fetch(url)));
+      expect([ended, await items()]).toMatchObject([{ kind: "committed", runs: 2 }, "cart"]);
+    }
+  });
+
+  test("calls that change one row commit, one after the other or at once", async () => {
+    const { flow, a, b } = open();
+    const before = Number(await a.value(RAISE));
+    const inTurn = await flow((call) => call(a, () => a.value(RAISE)).then(() => call(b, () => b.value(RAISE))));
+    const atOnce = await flow((call) => Promise.all([a, b, a, b].map((each) => call(each, () => each.value(RAISE)))));
+    const afterCaller = await flow((call, tx) =>
+      tx
+        .on("carts")
+        .sql(RAISE)
+        .then(() => call(b, () => b.value(RAISE))),
+    );
+    for (const ended of [inTurn, atOnce, afterCaller]) expect(ended).toMatchObject({ kind: "committed", runs: 2 });
+    expect(Number(await a.value(RAISE))).toBe(before + 9);
+  });
+
+  test("a service that is called back sees its own writes, and so does a caller after its call", async () => {
+    const { a, b, items } = open();
+    const url = await served(b, () => b.value("INSERT INTO line VALUES ('order')"));
+    const calledBack = await a.service.transact((tx) => a.put("order").then(() => tx.on("carts").fetch(url)));
+    expect([calledBack.kind, await items()]).toEqual(["committed", "order"]);
+    for (const before of [() => Promise.resolve(), () => a.value("SELECT 1")]) {
+      const readBack = await a.service.transact(async (tx) => {
+        await before();
+        await tx.on("carts").invite((ticket) => b.service.join(ticket, () => b.put("theirs")));
+        return (await a.pool.query("SELECT id FROM item")).rows[0].id;
+      });
+      expect([readBack, await items()]).toMatchObject([{ value: "theirs" }, "theirs"]);
+    }
+  });
+
+  test("the flow of a nested service is shared, and that service keeps its own connection", async () => {
+    const { flow, a, b, items, client } = open();
+    const elsewhere = other();
+    const middle = elsewhere.enlisted(elsewhere.asCaller);
+    const nested = (ticket: string) =>
+      middle.service.join(ticket, () =>
+        client.join(ticket, async (tx) => {
+          await tx.on("carts").invite((own) => a.service.join(own, () => a.put("cart")));
+          await tx.on("carts").invite((own) => b.service.join(own, () => b.value("UPDATE item SET n = 1")));
+          return middle.value("SELECT current_setting('nemcon.joined')");
+        }),
+      );
+    expect(await flow((_, tx) => tx.on("elsewhere").invite(nested))).toMatchObject({ value: "on", runs: 2 });
+    expect(await items()).toBe("cart=1");
+  });
+
+  test("an abort undoes all calls, and messages and after-commit work count only in the run that commits", async () => {
+    const { flow, a, cartThenRead, items, client } = open();
+    const done: boolean[] = [];
+    for (const commits of [false, true]) {
+      await flow(async (call) => {
+        await call(a, () =>
+          a.service.send("events", commits).then(() => a.service.afterCommit(() => done.push(commits))),
+        );
+        await cartThenRead(call);
+        if (!commits) throw new Error("no");
+      });
+      expect(await items()).toBe(commits ? "cart" : "");
+    }
+    await a.service.drain();
+    expect([done, await takeMessages(client, "carts")]).toEqual([[true], [true]]);
+  });
+
+  test.for([
+    [{ client: undefined }, "options client and participant"],
+    [{ participant: undefined }, "options client and participant"],
+    [{ route: "own" }, 'Remove route: "own"'],
+  ] as const)("a service with %o aborts with its remedy", async ([options, remedy]) => {
+    const { flow, cartThenRead, a, b, items } = open({ ...shop().asCaller, ...options });
+    for (const given of [{}, { shared: ["carts"] }])
+      expect(await flow(cartThenRead, given)).toEqual({ error: saying(remedy), runs: 1 });
+    const url = await served(b, () => b.value("INSERT INTO line VALUES ('cart')"));
+    const failed = await flow((call, tx) => call(a, () => a.put("cart")).then(() => tx.on("carts").fetch(url)));
+    expect([failed, await items()]).toMatchObject([{ detail: saying(remedy), runs: 1 }, ""]);
+  });
+
+  test("independentCalls asks for no shared session, and joins one that the caller has named", async () => {
+    const { flow, cartThenRead, items } = open({ ...shop().asCaller, independentCalls: true });
+    expect([await flow(cartThenRead), await items()]).toMatchObject([{ value: undefined, runs: 1 }, "cart"]);
+    expect(await flow(cartThenRead, { shared: ["carts"] })).toMatchObject({ value: "cart", runs: 1 });
+  });
+
+  test("a shared ticket joins only the shared session, and somebody has to use it", async () => {
+    const { flow, a } = open();
+    const stranger = other().enlisted(other().asCaller);
+    const using = (use: (ticket: string) => unknown) =>
+      flow((_, tx) => tx.on("carts").invite(use), { shared: ["carts"] });
+    expect(await using((ticket) => joinPg(a.pool, ticket, String))).toMatchObject({
+      error: saying("only an enlisted"),
+    });
+    expect(await using((ticket) => a.pool.query("SELECT nemcon.join($1)", [ticket]))).toHaveProperty("error");
+    expect(await using((ticket) => stranger.service.join(ticket, String))).toMatchObject({
+      error: saying("is for carts"),
+    });
+    expect(await using(String)).toMatchObject({ reason: "NOT_JOINED" });
+  });
+
+  test("a pool without a ticket does not miss the writes of a shared call", async () => {
+    const { flow, a, enlisted } = open();
+    const replica = enlisted();
+    const work = () => a.put("cart").then(() => replica.value("SELECT id FROM item"));
+    expect(await flow((call) => call(a, work), { shared: ["carts"] })).toMatchObject({ error: saying("second pool") });
+  });
+
+  test("each call has its own pool's settings, and nobody runs under those of another", async () => {
+    const { flow, a, enlisted, asCaller } = open();
+    const tokyo = enlisted(asCaller, { options: "-c timezone=Asia/Tokyo -c app.tenant=one" });
+    const SETTINGS = "SELECT concat(current_setting('timezone') = 'Asia/Tokyo', current_setting('app.tenant', true))";
+    const read = (worker: Enlisted) => () => worker.local(async () => 1).then(() => worker.value(SETTINGS));
+    const options = { shared: ["carts"] };
+    const ended = await flow(
+      async (call) => [
+        await Promise.all([1, 2, 3].map(() => call(tokyo, read(tokyo)))),
+        await call(a, read(a)),
+        await call(tokyo, read(tokyo)),
+      ],
+      options,
+    );
+    expect(ended).toMatchObject({ value: [["tone", "tone", "tone"], "f", "tone"] });
+    const callers = await flow(
+      (call, tx) => call(tokyo, read(tokyo)).then(() => tx.on("carts").sql(SETTINGS)),
+      options,
+    );
+    expect(callers).toMatchObject({ reason: "STATEMENT_REFUSED" });
+    expect(await flow((call) => call(a, read(a)), options)).toMatchObject({ value: "f" });
+  });
+});
