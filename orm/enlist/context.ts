@@ -53,5 +53,10 @@ export function unjoined<T>(work: () => T | PromiseLike<T>): Promise<T> {
 
 /** The queries of Prisma, Knex and Drizzle start only when they are awaited, so that happens within the context. */
 export function awaitedWithin<T>(context: WorkContext, work: () => T | PromiseLike<T>): Promise<T> {
-  return storage.run(context, async () => await work());
+  return storage.run(context, awaitWork, work);
+}
+
+/** In an async stack trace, the frames beyond this function belong to another context. */
+export async function awaitWork<T>(work: () => T | PromiseLike<T>): Promise<T> {
+  return await work();
 }

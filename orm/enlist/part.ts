@@ -7,7 +7,9 @@
 import { isStronger, type IsolationName } from "../../runtime/sql/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { outside } from "./context.ts";
+import { enclosingMarks, startingMark, type LocalMark } from "./effects/local-context.ts";
 import { AMBIGUOUS_EFFECT, LocalEffects } from "./effects/local-effects.ts";
+import { currentBranch } from "./effects/promise-branch.ts";
 import { SurvivorWatch } from "./effects/survivors.ts";
 import { hasSnapshot, oldSnapshot, SnapshotWatch, tooWeak, type StaleRead } from "./isolation.ts";
 import { invalid, type EnlistOptions } from "./options.ts";
@@ -18,6 +20,7 @@ import type { TransactionScope } from "./scope-ports.ts";
 const STUCK_MS = 2_000;
 /** How long a read of a table that the local transaction has changed waits for it, before it runs beside it. */
 const READ_WAITS_MS = 100;
+const CONTROLS: ReadonlySet<string> = new Set(["commit", "rollback", "savepoint"]);
 const SCHEMA_CHANGE =
   "A joined request changes the schema, and an abort undoes that. Code that creates its tables once, at its first use, would not create them again: run it before the first request.";
 
@@ -44,6 +47,10 @@ export class PoolPart {
   private readonly lent = new Map<Loan, boolean>();
   /** One for each loan that has rolled something back. */
   private readonly watches = new Set<SurvivorWatch>();
+  /** The loans that an ORM has borrowed for a transaction's callback. */
+  private readonly marks = new WeakMap<Loan, LocalMark>();
+  /** Whether work was rolled back whose code has no mark. */
+  private hasUndoneUnmarked = false;
   private unfinishedSteps = 0;
   private local: LocalTransaction | null = null;
   private localEnded = Promise.withResolvers<void>();
@@ -71,6 +78,7 @@ export class PoolPart {
       period,
       connection: this.route.connection,
       run: (statement) => {
+        if (this.local?.loan === loan && CONTROLS.has(statement.meaning.kind)) this.local.effects.noteController();
         const result = inOrder(() => this.run(statement, loan));
         watch.note(statement, result);
         if (watch.mayHaveSurvivors) this.watches.add(watch);
@@ -82,22 +90,32 @@ export class PoolPart {
         void inOrder(() => this.release(loan, isDestroyed).finally(endHold));
       },
     };
+    const mark = startingMark();
+    if (mark?.state === "unused") this.marks.set(loan, mark);
     this.lent.set(loan, this.lent.size > 0);
     return loan;
   }
 
   /**
-   * Nothing tells whether the running code is inside the open local transaction. It is taken to be, unless there is a
-   * sign of other work: a second loan, or a statement for which the transaction's own code is waiting.
+   * To be called for each new effect. Without a mark, the running code is taken to be inside the open local transaction,
+   * unless there is a sign of other work: a second loan, or a statement for which the transaction's own code is waiting.
    */
   openLocal(): { readonly effects: LocalEffects; readonly isAlone: boolean } | null {
+    if (this.outlivesRollback) this.refuse(AMBIGUOUS_EFFECT);
     if (this.local === null) return null;
     const { effects, loan } = this.local;
+    if (effects.place !== "unknown") return { effects, isAlone: effects.place === "inside" };
     return { effects, isAlone: this.lent.size === 1 && this.lent.get(loan) === false && this.unfinishedSteps === 0 };
   }
 
   get mayHaveSurvivors(): boolean {
     return this.watches.values().some((watch) => watch.mayHaveSurvivors);
+  }
+
+  /** Whether the running code began within work that has been rolled back since. */
+  private get outlivesRollback(): boolean {
+    if (enclosingMarks().some(({ state }) => state === "undone")) return true;
+    return this.hasUndoneUnmarked && currentBranch().isAbandoned;
   }
 
   async end(): Promise<void> {
@@ -153,7 +171,10 @@ export class PoolPart {
 
   private async savepoint(statement: DriverStatement, local: LocalTransaction): Promise<unknown> {
     const { savepoint } = statement.facts;
-    if (savepoint?.action === "rollback") this.refuseIfWritesWereRead(local);
+    if (savepoint?.action === "rollback") {
+      this.refuseIfWritesWereRead(local);
+      this.hasUndoneUnmarked = true;
+    }
     const result = await this.step(() => this.route.within(statement, local.loan));
     if (savepoint && !local.effects.noteSavepoint(savepoint)) throw this.refuse(AMBIGUOUS_EFFECT);
     return result;
@@ -185,7 +206,9 @@ export class PoolPart {
   }
 
   private async begin(loan: Loan, asked: Characteristics): Promise<void> {
-    this.local = { loan, effects: new LocalEffects(), written: new Set(), seen: null, isolation: asked.isolation };
+    const mark = this.marks.get(loan);
+    if (mark !== undefined) mark.state = "open";
+    this.local = { loan, effects: new LocalEffects(mark), written: new Set(), seen: null, isolation: asked.isolation };
     if (asked.isolation !== null) await this.reachIsolation(asked);
     return this.step(() => this.route.begin());
   }
@@ -196,7 +219,11 @@ export class PoolPart {
     this.local = null;
     this.localEnded.resolve();
     this.localEnded = Promise.withResolvers();
-    if (await ending.catch(() => false)) return true;
+    const hasCommitted = await ending.catch(() => false);
+    const mark = this.marks.get(local.loan);
+    if (mark !== undefined) mark.state = hasCommitted || !mark.hasCallback ? "ended" : "undone";
+    if (hasCommitted) return true;
+    this.hasUndoneUnmarked ||= mark?.state !== "undone";
     this.refuseIfWritesWereRead(local);
     if (!local.effects.undo()) throw this.refuse(AMBIGUOUS_EFFECT);
     return ending;

@@ -1,10 +1,11 @@
 /**
- * Notices the local transactions of a request without a ticket. A message or a hook from within one would not follow its
+ * Notices the local transactions of work without a ticket. A message or a hook from within one would not follow its
  * rollback, though the same code is right with a ticket.
  */
 
 import { propertyOf, type OrmMethod } from "../endings.ts";
 import { currentContext, type Unjoined } from "./context.ts";
+import { enclosingMarks, markSender, startingMark, type LocalMark } from "./effects/local-context.ts";
 import { invalid, type EnlistOptions } from "./options.ts";
 
 /** The connections on which one request has a transaction open. */
@@ -14,8 +15,10 @@ type OpenTransactions = Set<object>;
 const BEGIN = /^\s*(BEGIN(?!\s+NOT\b)|START\s+TRANSACTION)\b[^;]*;?\s*$/i;
 const END = /^\s*(COMMIT|END|ABORT|ROLLBACK(?!(\s+\w+)?\s+TO\b))\b/i;
 
-/** null: the connection is watched, and no such request has it now. */
-const borrowers = new WeakMap<object, OpenTransactions | null>();
+/** null: the connection is watched, and no such work has it now. */
+const borrowers = new WeakMap<object, OpenTransactions | null | undefined>();
+/** The open transaction of each connection. Outside a request, only its mark tells which code belongs to it. */
+const marks = new WeakMap<object, LocalMark>();
 
 /** A service without a client can neither send nor begin a transaction, so its plain requests are left alone. */
 export function plainContext({ client }: EnlistOptions): Unjoined {
@@ -23,30 +26,51 @@ export function plainContext({ client }: EnlistOptions): Unjoined {
 }
 
 /** @returns the same connection */
-export function watchTransactions(connection: object, open: OpenTransactions): object {
+export function watchTransactions(connection: object, open: OpenTransactions | undefined): object {
   if (!borrowers.has(connection)) wrapQuery(connection as { query: OrmMethod });
   borrowers.set(connection, open);
   return connection;
 }
 
 export function noteRelease(connection: object): void {
+  endMark(connection);
   if (!borrowers.has(connection)) return;
   borrowers.get(connection)?.delete(connection);
   borrowers.set(connection, null);
 }
 
+/** @param open undefined: the work is in no request; null: the connection is not lent to plain work */
 export function noteStatement(open: OpenTransactions | null | undefined, connection: object, text: unknown): void {
-  if (!open || typeof text !== "string") return;
-  if (BEGIN.test(text)) open.add(connection);
-  else if (END.test(text)) open.delete(connection);
+  if (open === null || typeof text !== "string") return;
+  if (BEGIN.test(text)) {
+    if (open === undefined) beginMark(connection);
+    else open.add(connection);
+  } else if (END.test(text)) {
+    open?.delete(connection);
+    endMark(connection);
+  }
+}
+
+function beginMark(connection: object): void {
+  if (marks.has(connection) || currentContext()?.kind === "scope") return;
+  const mark = startingMark() ?? markSender();
+  mark.state = "open";
+  marks.set(connection, mark);
+}
+
+function endMark(connection: object): void {
+  const mark = marks.get(connection);
+  if (mark !== undefined) mark.state = "ended";
+  marks.delete(connection);
 }
 
 /** @param remedy what else the code can do @throws NemconError INVALID_REQUEST */
 export function refuseWithinPlainTransaction(call: string, remedy: string): void {
   const context = currentContext();
-  if (context?.kind === "unjoined" && (context.openTransactions?.size ?? 0) > 0)
+  if (context?.kind === "scope") return;
+  if ((context?.openTransactions?.size ?? 0) > 0 || enclosingMarks().some(({ state }) => state === "open"))
     throw invalid(
-      `${call} is refused while the request has a local transaction open, whose rollback it could not follow. Put service.atomic around that transaction, or ${remedy}.`,
+      `${call} is refused while its request or job has a local transaction open, whose rollback it could not follow. Put service.atomic around that transaction, or ${remedy}.`,
     );
 }
 

@@ -9,8 +9,10 @@ import { watchClientTransact } from "./client-transact.ts";
 import { consume, type ServiceConsumeOptions } from "./consume.ts";
 import { awaitedWithin, currentContext, currentScope, unjoined } from "./context.ts";
 import { afterDecision, afterOutcome, type AfterDecision } from "./effects/after-decision.ts";
+import { keepingMarks } from "./effects/local-context.ts";
 import { send, type ServiceSendOptions } from "./effects/send.ts";
 import { gateMetrics } from "./gate/metrics.ts";
+import { grpcInterceptorOf, type GrpcInterceptor } from "./grpc/server.ts";
 import { middlewareOf, type ServiceMiddleware } from "./middleware.ts";
 import { plainContext } from "./plain-transactions.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
@@ -64,7 +66,6 @@ export interface MeteredService extends FullService {
   readonly metrics: () => string;
 }
 
-/** What `enlist` returns. Programs may implement the three types above, so those gain no members. */
 export interface MessagingService extends MeteredService {
   /**
    * Runs `work` in the running transaction, or else in a new one, to which the options apply. If `work` throws, that
@@ -91,16 +92,23 @@ export interface MessagingService extends MeteredService {
   readonly onAbort: (work: () => unknown) => void;
 }
 
-export function serviceOf(pool: EnlistedPool): MessagingService {
+/** What `enlist` returns. Programs may implement the types above, so those gain no members. */
+export interface GrpcService extends MessagingService {
+  /** Joins each gRPC call that has a ticket. It comes first in the option `interceptors` of a server of grpc-js. */
+  readonly grpcInterceptor: GrpcInterceptor;
+}
+
+export function serviceOf(pool: EnlistedPool): GrpcService {
   answerClientCalls();
   watchClientTransact();
   return {
     middleware: middlewareOf(pool),
+    grpcInterceptor: grpcInterceptorOf(pool),
     join: (header, work) => join(pool, header, work),
     transact: (work, options) => transact(pool, work, options),
     bind: (job) => {
       const context = currentContext();
-      return (...given) => awaitedWithin(context, () => job(...given));
+      return keepingMarks((...given) => awaitedWithin(context, () => job(...given)));
     },
     outside: unjoined,
     afterDecision: (work) => afterDecision(pool, work),

@@ -6,6 +6,7 @@ import { currentScope, unjoined } from "../context.ts";
 import { refuseWithinPlainTransaction } from "../plain-transactions.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
 import { delayShutdown } from "../waiting-work.ts";
+import { enclosingMarks } from "./local-context.ts";
 import { AMBIGUOUS_EFFECT } from "./local-effects.ts";
 
 type WorkOutcome = "committed" | "aborted";
@@ -29,8 +30,10 @@ export function afterOutcome(pool: EnlistedPool, wanted: WorkOutcome, work: () =
   const scope = currentScope();
   // The work is still added, since an abort has to run that of onAbort.
   if (scope?.mayHaveSurvivors === true) scope.refuse(AMBIGUOUS_EFFECT);
+  // A scope that has closed can no longer abort for code that outlives its local rollback.
+  const isUndone = enclosingMarks().some(({ state }) => state === "undone");
   const effect = scope?.newEffect();
-  addHook(pool, scope, name, (outcome) => (effect?.isUndone ? "aborted" : outcome) === wanted && work());
+  addHook(pool, scope, name, (outcome) => (isUndone || effect?.isUndone ? "aborted" : outcome) === wanted && work());
 }
 
 /** A scope's hooks run one after another, as an ORM runs its own. @param name for warnings */

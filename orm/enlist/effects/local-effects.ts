@@ -4,6 +4,8 @@
  */
 
 import type { StatementFacts } from "../../../runtime/sql/index.ts";
+import { enclosingMarks, type LocalMark } from "./local-context.ts";
+import { currentBranch } from "./promise-branch.ts";
 
 export interface PendingEffect {
   /** Whether a local transaction was open when it began. */
@@ -19,9 +21,31 @@ export const AMBIGUOUS_EFFECT =
 export class LocalEffects {
   private readonly effects: PendingEffect[] = [];
   private readonly savepoints: { readonly name: string | null; readonly effectsBefore: number }[] = [];
+  private readonly mark: LocalMark | null;
+  /** The paths of the effects that began in a branch of a Promise.all, which may have run beside the transaction. */
+  private readonly branches = new Map<PendingEffect, string>();
+  private controllingBranch = "";
+
+  constructor(mark: LocalMark | null = null) {
+    this.mark = mark;
+  }
+
+  /** Where the running code is, as seen from the innermost savepoint, or else from the transaction. */
+  get place(): "inside" | "beside" | "unknown" {
+    if (this.mark?.hasCallback !== true) return "unknown";
+    if (!enclosingMarks().includes(this.mark)) return "beside";
+    return this.savepoints.length === 0 ? "inside" : "unknown";
+  }
 
   add(effect: PendingEffect): void {
     this.effects.push(effect);
+    const path = this.place === "unknown" ? currentBranch().path : "";
+    if (path !== "") this.branches.set(effect, path);
+  }
+
+  /** To be called by the code that sends a statement of transaction control. */
+  noteController(): void {
+    if (this.branches.size > 0) this.controllingBranch = currentBranch().path;
   }
 
   /** To be called when the database has accepted the statement. @returns as `undo` */
@@ -43,6 +67,10 @@ export class LocalEffects {
   undo(from = 0): boolean {
     const undone = this.effects.splice(from);
     for (const effect of undone) effect.isUndone = true;
-    return !undone.some(({ isAmbiguous }) => isAmbiguous);
+    return !undone.some((effect) => effect.isAmbiguous || this.isOfOtherBranch(effect));
+  }
+
+  private isOfOtherBranch(effect: PendingEffect): boolean {
+    return this.branches.has(effect) && this.branches.get(effect) !== this.controllingBranch;
   }
 }

@@ -2,6 +2,7 @@
 
 import { knexLimitOf, hasOwnPool, markDisposed, type KnexClient, type KnexPool } from "../../packages/knex.ts";
 import { currentScope, unjoined } from "../context.ts";
+import { markCallbacks } from "../effects/local-context.ts";
 import type { Lending } from "./lending.ts";
 import { sizeOf, type FoundPool } from "./ports.ts";
 
@@ -23,6 +24,7 @@ export function ofKnex(client: KnexClient): FoundPool {
         return lending.throughWrappers(() => acquire(...given), release);
       };
       intercepted = client.pool && interceptPool(client.pool, lending);
+      markCallbacks(client);
       refuseCancelling(client, lending);
       client.destroy = lending.afterDrain(client.destroy.bind(client));
     },

@@ -37,9 +37,11 @@ export class Lending {
     const context = currentContext();
     if (refusesWrites(this.pool.options, context))
       return readOnlyLoan(this.lender, this.driver).then((loan) => this.standIn(loan, hooks));
-    const open = context?.kind === "unjoined" ? context.openTransactions : undefined;
-    if (open !== undefined) return take().then((connection) => watchTransactions(connection, open));
-    if (context?.kind !== "scope") return null;
+    if (context?.kind !== "scope") {
+      const open = context?.openTransactions;
+      if (open === undefined && this.pool.options.client === undefined) return null;
+      return take().then((connection) => watchTransactions(connection, open));
+    }
     const lent = context
       .borrow(this.pool)
       .then((loan) => (loan ? this.standIn(loan, hooks, context) : this.takeLate(take)));

@@ -16,6 +16,7 @@ import {
   type SequelizeTransaction,
 } from "../../packages/sequelize.ts";
 import { currentScope, unjoined } from "../context.ts";
+import { markCallbacks } from "../effects/local-context.ts";
 import type { Lending } from "./lending.ts";
 import { sizeOf, type FoundPool } from "./ports.ts";
 
@@ -51,6 +52,7 @@ export function ofSequelize(sequelize: object, manager: SequelizeManager): Found
         closedPool = manager.pool;
         return close();
       });
+      markCallbacks(sequelize);
       onTransaction(sequelize, (transaction) => deferHooks(transaction, lending));
       if (prependsSearchPath(sequelize)) sendControlAlone(sequelize as Queryable);
       if (dialectName === "postgres") insertInSavepoints(sequelize, () => currentScope() !== undefined);

@@ -1,5 +1,6 @@
 /** TypeORM, which uses its driver's pools. A replica can't see a joined request's writes, so its reads go to the primary. */
 
+import { propertyOf } from "../../endings.ts";
 import { poolOfNode, type MysqlBorrower, type MysqlCluster } from "../../packages/mysql2.ts";
 import {
   checkRunner,
@@ -10,6 +11,7 @@ import {
   type TypeOrmRunner,
 } from "../../packages/typeorm.ts";
 import { currentScope } from "../context.ts";
+import { markCallbacks } from "../effects/local-context.ts";
 import { invalid } from "../options.ts";
 import type { Lending } from "./lending.ts";
 import type { FoundPool } from "./ports.ts";
@@ -25,6 +27,7 @@ export function ofTypeOrm(dataSource: object, driver: TypeOrmDriver, findPool: (
     ...found,
     intercept: (lending) => {
       found.intercept(lending);
+      markCallbacks(propertyOf(dataSource, "manager"));
       const obtainReplica = driver.obtainSlaveConnection.bind(driver);
       driver.obtainSlaveConnection = () => (currentScope() ? driver.obtainMasterConnection() : obtainReplica());
       const createRunner = driver.createQueryRunner.bind(driver);
