@@ -14,7 +14,7 @@ from ._context import outside
 from ._effects import Claimant, Ending
 from ._errors import NemconError, database_failure, is_cancellation, sql_state
 from ._guard import send_guarded
-from ._notifications import RECORDING_PATH
+from ._notifications import END_TRACE, RECORDING_PATH, START_TRACE, traced_notifications
 from ._part import LocalTransaction
 from ._route import READ_ONLY, SAVEPOINT
 from ._scope import Scope, current_scope
@@ -199,13 +199,14 @@ class Loan:
     def _try_read(self, statement: Statement, seen: list[tuple[Statement, Any]] | None) -> bool:
         """
         Runs a query within the holder's savepoint, and adds its result to `seen`.
-        Returns False if it writes, locks rows or changes a setting.
+        Returns False if it writes, notifies, locks rows or changes a setting.
         """
         with self._vital():
-            self._database.run(SAVEPOINT, READ_ONLY)
+            self._database.run(SAVEPOINT, READ_ONLY, START_TRACE)
             before = self._session.read(list(self._session.function_settings))
         try:
-            self._send_checked(statement)
+            with traced_notifications(self._database) as notifications:
+                self._send_checked(statement)
         except Exception as error:
             with self._vital():
                 self._route.roll_back()
@@ -216,12 +217,12 @@ class Loan:
                 seen.append((statement, None))
             raise
         with self._vital():
-            if self._session.read(list(before)) != before:
+            if notifications or self._session.read(list(before)) != before:
                 self._route.roll_back()
                 return False
             if seen is not None:
                 seen.append((statement, statement.fetch(self._database.connection)))
-            self._route.release()
+            self._route.release(END_TRACE)
         return True
 
     def _send_checked(self, statement: Statement) -> None:

@@ -52,7 +52,7 @@ def _check_without_scope(source: Source, query: Any, connection: Any) -> None:
 
 
 def _check_other_database(scope: Scope, facts: Facts, postgres: Any) -> None:
-    if facts.writes:
+    if facts.writes or (postgres is not None and (facts.notifies or scope.part.route.notifications.may_notify(facts))):
         _only_after_commit(
             scope, "The ticket does not cover a write through another engine or alias. See nemcon.outside."
         )
