@@ -65,6 +65,7 @@ export class PgBranchRoute extends BranchRoute {
 
   override async beside(statement: DriverStatement, loan: Loan): Promise<{ readonly result: unknown } | null> {
     if (changesSettings(statement) || statement.facts.advisory.length > 0) return null;
+    if (await this.schema.notifications?.readsNotifyingView(this.pg, statement.facts)) return null;
     const { undoing } = this.state;
     if (undoing.length === 0) return super.beside(statement, loan);
     // A rollback gives the open transaction its local settings again, and would also undo what a function writes.
