@@ -70,9 +70,10 @@ async function measure(stage: Stage, servers: BenchDatabases, overloadSeconds: n
 /** One caller after the other orders on random rows, where nothing collapses. @param share of the usual number of orders */
 function warmUpStep(deployment: ShopDeployment, names: readonly ShopSituationName[], share: number): RoundStep<never> {
   const callers = [...new Set(names.flatMap((name) => situations[name].callers))];
+  const loads: ShopSituation[] = callers.map((caller) => ({ ...situations.random, callers: [caller] }));
+  if (names.includes("flow")) loads.push(situations.flow);
   const run = async (): Promise<never[]> => {
-    for (const [at, caller] of callers.entries()) {
-      const situation = { ...situations.random, callers: [caller] };
+    for (const [at, situation] of loads.entries()) {
       let left = share * (at === 0 ? WARM.first : WARM.further);
       while (left > 0) {
         const { committed, reasons, violations } = await measureOnce(deployment, {

@@ -93,13 +93,19 @@ export class ShopBuyers {
     return { ...tally, windowMs: performance.now() - startMs };
   }
 
-  private nextParts({ rows = {}, calleeDelayMs = 0 }: ShopSituation): ShopOrder["parts"] {
+  private nextParts({ rows = {}, calleeDelayMs = 0, calls = 1 }: ShopSituation): ShopOrder["parts"] {
     this.lastNumber += 1;
     const part = (service: ShopServiceName, cents: number, delayMs: number): OrderPart => {
       const account = this.random.between(1, rows[service] ?? this.rows);
       return { service, number: this.lastNumber, account, cents, delayMs };
     };
     const [first, second] = this.caller === "stock" ? (["stock", "orders"] as const) : (["orders", "stock"] as const);
-    return [part(first, -1, 0), part(second, 1, calleeDelayMs)];
+    const own = part(first, -1, 0);
+    const called = part(second, 1, calleeDelayMs);
+    const further = Array.from({ length: calls - 1 }, (_, at) => ({
+      ...called,
+      account: 1 + ((called.account + at) % this.rows),
+    }));
+    return [own, called, ...further];
   }
 }

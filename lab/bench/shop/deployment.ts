@@ -25,7 +25,9 @@ export async function deploy(stage: Stage, servers: BenchDatabases, way: ShopWay
   const schema = [...accountsSchema(workload.records), ENTRIES];
   const databases = await Promise.all([servers.create(0, way, schema), servers.create(1, way, schema)]);
   const urls = { orders: databases[0].url, stock: databases[1].url };
-  const cluster = way === "enlisted" ? await BenchCluster.start(stage, { name: "shop", databases: urls }) : null;
+  const cluster = way.startsWith("manual")
+    ? null
+    : await BenchCluster.start(stage, { name: way === "enlisted" ? "shop" : way, databases: urls });
   await cluster?.reach();
 
   const services = new Map<ShopCaller, StartedWorker>();
@@ -35,8 +37,14 @@ export async function deploy(stage: Stage, servers: BenchDatabases, way: ShopWay
     return worker.call("listen", null);
   };
   const [orders, stock] = await Promise.all([start("orders"), start("stock")]);
-  if (cluster !== null && only.has("gateway")) await start("gateway");
-  const common = { ...shopWays[way], origins: { orders, stock }, coordinator: cluster?.address ?? null, workload };
+  if (way === "enlisted" && only.has("gateway")) await start("gateway");
+  const common = {
+    ...shopWays[way],
+    origins: { orders, stock },
+    coordinator: cluster?.address ?? null,
+    workload,
+    independentCalls: way === "independent",
+  };
   for (const [name, worker] of services) {
     const url = name === "stock" ? urls.stock : urls.orders;
     await worker.call("open", { ...common, name, url } satisfies ShopServicePlan);

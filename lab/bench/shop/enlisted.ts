@@ -20,11 +20,13 @@ export function enlistedApplication(
   origins: ShopOrigins,
   name: ShopCaller,
   coordinator: string,
+  independentCalls = false,
 ): ShopApplication {
   const callees = SHOP_SERVICES.filter((service) => service !== name);
   const enlisted = enlist(pool, {
     client: connect(coordinator),
     participant: name === "gateway" ? "orders" : name,
+    independentCalls,
     services: Object.fromEntries(callees.map((service) => [origins[service], service])),
   });
 
@@ -39,8 +41,13 @@ export function enlistedApplication(
       onRun();
       for (const part of parts) await (part.service === name ? handle(part) : postPart(origins, "/book", part));
     };
+    const shared = parts.length > 2 && !independentCalls ? [parts[1].service] : [];
     try {
-      const outcome = await enlisted.transact(work, { tickets: parts.map(({ service }) => service), timeoutMs });
+      const outcome = await enlisted.transact(work, {
+        tickets: parts.map(({ service }) => service),
+        shared,
+        timeoutMs,
+      });
       return outcome.kind === "committed" || outcome.kind === "aborted" ? outcome : { kind: "unknown" };
     } catch (thrown) {
       return { kind: "aborted", reason: thrown instanceof NemconError ? thrown.reason : "handler failed" };

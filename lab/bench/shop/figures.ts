@@ -38,6 +38,12 @@ export function shopFigures(results: ShopResults): Figure[] {
     ofManual(rows, "hot", 0.35),
     ofManual(rows, "random", 0.5),
     ofManual(rows, "slow", 0.77),
+    draft(
+      "flow",
+      "commits a second with a shared session / with independent calls",
+      atLeast(0.6),
+      rateRatios(rows, "flow", "independent"),
+    ),
     committedShare(rows, "burst"),
     goodput(rows, "gateway"),
   ];
@@ -47,7 +53,7 @@ export function shopFigures(results: ShopResults): Figure[] {
   );
 }
 
-/** In each round: the rate of the enlisted services divided by that of a manual way. */
+/** In each round: the rate of the enlisted services divided by that of another way. */
 export function rateRatios(rows: Rows, situation: ShopSituationName, baseline: ShopWay): number[] {
   const rates = (way: ShopWay): RoundValues => byRound(rows, { situation, way }, ({ perSecond }) => perSecond);
   return ratios(rates("enlisted"), rates(baseline));

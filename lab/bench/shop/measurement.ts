@@ -47,6 +47,7 @@ export class ShopTurns {
   private readonly tallies: OrderTally[] = [];
   private readonly cpuMs: CpuByKind = { services: 0, coordinator: 0, participants: 0, databases: 0 };
   private windowMs = 0;
+  private calls: number | undefined;
 
   constructor(deployment: ShopDeployment) {
     this.deployment = deployment;
@@ -54,6 +55,7 @@ export class ShopTurns {
 
   async add(demand: ShopDemand): Promise<void> {
     const { services, databases } = this.deployment;
+    this.calls = demand.situation.calls;
     const callers = demand.situation.callers.map((name) => services.get(name) ?? assert.fail(`no service ${name}`));
     const sessions = await Promise.all(databases.map((database) => database.watchCpu()));
     this.countCpu(-1);
@@ -85,7 +87,7 @@ export class ShopTurns {
       cpuMsPerCommit,
       reasons,
       compared: answers.committed + answers.aborted,
-      violations: await closeBooks(deployment.databases, answers),
+      violations: await closeBooks(deployment.databases, answers, this.calls),
     };
   }
 

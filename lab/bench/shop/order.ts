@@ -14,7 +14,7 @@ export interface OrderPart extends ServiceCall {
 
 export interface ShopOrder {
   /** The caller's own part comes first. */
-  readonly parts: readonly [OrderPart, OrderPart];
+  readonly parts: readonly [OrderPart, OrderPart, ...OrderPart[]];
   readonly timeoutMs: number;
   /** Called whenever the order's work begins. */
   readonly onRun: () => void;

@@ -21,6 +21,7 @@ export interface ShopServicePlan {
   readonly coordinator: string | null;
   /** 0: there is none. */
   readonly lockTimeoutMs: number;
+  readonly independentCalls: boolean;
   readonly workload: WorkloadOptions;
 }
 
@@ -42,14 +43,14 @@ export const methods = {
   /** Comes before `open`, which needs the origins of both services. */
   listen: () => listen(handle, () => application.enlisted),
 
-  open: ({ name, url, origins, coordinator, lockTimeoutMs, workload }: ShopServicePlan): void => {
+  open: ({ name, url, origins, coordinator, lockTimeoutMs, independentCalls, workload }: ShopServicePlan): void => {
     const options = { connectionString: url, max: POOL_SIZE, idleTimeoutMillis: 0, lock_timeout: lockTimeoutMs };
     // The pool replaces an idle connection that was lost.
     pool = new pg.Pool(options).on("error", () => undefined);
     application =
       coordinator === null
         ? manualApplication(pool, origins, new pg.Pool(options))
-        : enlistedApplication(pool, origins, name, coordinator);
+        : enlistedApplication(pool, origins, name, coordinator, independentCalls);
     buyers = new ShopBuyers(name, application.place, workload.records, workload.seed);
   },
 

@@ -15,6 +15,8 @@ export const shopWays = {
   manual: { lockTimeoutMs: 1_000 },
   "manual-50ms": { lockTimeoutMs: 50 },
   enlisted: { lockTimeoutMs: 0 },
+  /** Enlisted with `independentCalls`, so that each call has a connection of its own, and nothing is checked. */
+  independent: { lockTimeoutMs: 0 },
 } as const;
 export type ShopWay = keyof typeof shopWays;
 
@@ -30,6 +32,8 @@ export interface ShopSituation {
   readonly rows?: Readonly<Partial<Record<ShopServiceName, number>>>;
   /** How long the callee keeps its transaction open after its statements. */
   readonly calleeDelayMs?: number;
+  /** How often an order calls the callee, each time for another row. Default: once. */
+  readonly calls?: number;
 }
 
 const steady = { kind: "steady", ways: ["manual", "enlisted"], callers: ["orders"], inFlight: 32 } as const;
@@ -48,6 +52,7 @@ export const situations = {
     rows: { orders: 10, stock: 10 },
   },
   mutual: { ...steady, title: "two services that call each other", callers: SHOP_SERVICES, inFlight: 16 },
+  flow: { ...steady, title: "three calls to one service", ways: ["independent", "enlisted"], calls: 3 },
   burst: {
     ...steady,
     title: "a burst of 500 on one row",

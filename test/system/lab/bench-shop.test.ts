@@ -13,11 +13,11 @@ test.skipIf(isMissing("postgres"))("every situation has its figure, and the book
   const command = "bench --shop --overload-seconds 1.5 --quick";
   const { code, stdout, stderr } = await nemconAlone([...command.split(" "), "--profile", "--json", "--write", page]);
   expect(code, stdout + stderr).toBe(0);
-  expect(stderr).toContain("8 of 8");
+  expect(stderr).toContain("9 of 9");
   const { verdict, figures, measurements, profiles, overloadSeconds } = JSON.parse(stdout) as BenchReport<ShopResults>;
   expect({ verdict, overloadSeconds }).toEqual({ verdict: "valid", overloadSeconds: 1.5 });
   expect(figures.map(({ name }) => name).join(" ")).toBe(
-    "shop-overload shop-plain shop-mutual shop-transfers shop-hot shop-random shop-slow shop-burst shop-gateway",
+    "shop-overload shop-plain shop-mutual shop-transfers shop-hot shop-random shop-slow shop-flow shop-burst shop-gateway",
   );
 
   const random = measurements.find(({ situation, way }) => situation === "random" && way === "enlisted")!;
