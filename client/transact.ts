@@ -2,7 +2,7 @@
 
 import { isError } from "../runtime/errors/index.ts";
 import { backoffMs, type Backoff } from "../runtime/net/index.ts";
-import { announced, parseJsonForProgram } from "../runtime/values/index.ts";
+import { announced, parseJsonForProgram, WANTS_RERUN, type RerunOption } from "../runtime/values/index.ts";
 import { unknown, type AbortReason } from "../service/index.ts";
 import { AlreadyCommitted, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
@@ -98,7 +98,7 @@ export interface Attempt<T> {
   readonly wasLost: boolean;
 }
 
-export interface Repetition {
+export interface Repetition extends RerunOption {
   /** Default: no limit but the timeout. */
   readonly attempts?: number;
   /** Default true. */
@@ -110,6 +110,9 @@ export interface Repetition {
   /** A random number from 0 up to, but not including, 1. */
   readonly random: () => number;
 }
+
+/** How often a transaction runs again for a call that the application has repeated. Each run resets that client's own count. */
+const MOST_RERUNS_FOR_CALLS = 3;
 
 const afterConflict: Backoff = { firstMs: 5, capMs: 100 };
 
@@ -125,7 +128,14 @@ export function pauseAfterConflictMs(conflicts: number, random: number): number 
  */
 export async function repeat<T>(
   run: (earlier: Earlier) => Promise<Attempt<T> | null>,
-  { attempts = Number.POSITIVE_INFINITY, retryConflicts = true, withdraw, pause, random }: Repetition,
+  {
+    attempts = Number.POSITIVE_INFINITY,
+    retryConflicts = true,
+    withdraw,
+    pause,
+    random,
+    [WANTS_RERUN]: wantsRerun,
+  }: Repetition,
 ): Promise<Transacted<T>> {
   let earlier = FIRST;
   let [conflicts, troubles] = [0, 0];
@@ -138,7 +148,9 @@ export async function repeat<T>(
     last = outcome;
     const { reason } = outcome;
     const isConflict = reason === "CONFLICT";
-    if (isConflict ? !retryConflicts : !wasLost && !shouldRetry(reason)) return outcome;
+    const isForCall =
+      outcome.isUnavailable && !outcome.isOverloaded && troubles < MOST_RERUNS_FOR_CALLS && wantsRerun?.();
+    if (isConflict ? !retryConflicts : !wasLost && !isForCall && !shouldRetry(reason)) return outcome;
     // Waiting for an earlier request with the same key is no sign of overload, either.
     const isFree = isConflict || wasLost || isOfRestart(reason) || reason === "KEY_IN_PROGRESS";
     if (!isFree && !withdraw()) return outcome;

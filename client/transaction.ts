@@ -1,23 +1,19 @@
 /** An interactive transaction: statements at participants, then a commit. */
 
-import { checkFunction, checkName, NemconError, type Reason } from "../runtime/errors/index.ts";
+import { checkName, NemconError, type Reason } from "../runtime/errors/index.ts";
 import {
-  announced,
-  CALL_HEADER,
-  callHeader,
   enlistedRequest,
-  FailedCall,
-  failureOf,
   jsonOf,
   limits,
+  RETURN_TICKET,
   SEND_ALL,
   ticketOperation,
   toNativeOperation,
   toSqlOperation,
-  withoutTickets,
   type BranchOperation,
   type MessageSender,
   type Result,
+  type TicketReturner,
 } from "../runtime/values/index.ts";
 import { timeForServer } from "../service/grpc/index.ts";
 import {
@@ -28,39 +24,31 @@ import {
   type TransactionService,
 } from "../service/index.ts";
 import type { KnownCoordinator, Coordinators } from "./connection/coordinators.ts";
-import { Deadline, LONGEST_MS } from "./deadline.ts";
+import { Deadline } from "./deadline.ts";
 import { warnOfUnknown, type Branch, type CallOptions, type CommitOptions, type LastOption } from "./branch.ts";
-import { answerWithin, checkedRequest, fetchWith, LateCall, type BroughtTicket } from "./invite.ts";
 import { AlreadyCommitted, outcomeOf, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
 import type { ResultReader } from "./results.ts";
 import { inSpan } from "./spans.ts";
+import { TicketCalls, type CallingTransaction, type TicketContext } from "./ticket-calls.ts";
 import type { Time } from "./time.ts";
 import { toBranchOperation } from "./values.ts";
 
 export type { Branch, CallOptions, CommitOptions };
 
-export interface TransactionContext {
+export interface TransactionContext extends TicketContext {
   readonly coordinators: Coordinators;
   /** The coordinator that began the transaction. */
   readonly coordinator: KnownCoordinator;
   readonly time: Time;
   readonly defaultTimeoutMs: number;
   readonly read: ResultReader;
-  /** The deadline of the whole transaction, which also limits each call; null: none. */
-  readonly deadline: Deadline | null;
   /** An earlier attempt ended in a conflict, so each statement locks rows that it reads as if it wrote them. */
   readonly forUpdate: boolean;
   /** The participant whose last statement begins the commit; empty: only `commit` begins it. */
   readonly initiator: string;
   /** Whether it has an idempotency key. */
   readonly isKeyed: boolean;
-  /** The ticket with which this client has joined it; absent: this client has begun it. */
-  readonly ticket?: string;
-  /** The tickets that came with the begin. */
-  readonly tickets?: readonly BroughtTicket[];
-  /** Called with each ticket before it is sent. */
-  readonly onTicket?: (participant: string, ticket: string) => void;
   /** It was begun ahead, so its coordinator does not know its deadline. */
   readonly isSpare?: boolean;
 }
@@ -100,7 +88,7 @@ export type Transaction = Pick<
 export class ClientTransaction {
   readonly id: string;
   private readonly context: TransactionContext;
-  private readonly unusedTickets: BroughtTicket[];
+  private readonly calls: TicketCalls;
   private over: Outcome | null = null;
   private ending: Promise<Outcome> | null = null;
   private last: Last = "open";
@@ -108,14 +96,9 @@ export class ClientTransaction {
   private readonly invitations = new WeakSet<Promise<unknown>>();
   private waitsSinceMs = 0;
   private waitedMs = 0;
-  private hasInvited = false;
   private hasStatements = false;
-  /** The step of its latest `fetch`, as the header Nemcon-Call names it. */
-  private step: number;
   /** The last call at each participant; the next one waits for it. */
   private readonly tails = new Map<string, Promise<unknown>>();
-  /** The calls with a ticket that are under way, oldest first. */
-  private readonly calls = new Set<{ readonly participant: string }>();
   /** Each frees a response's body, or a spare, from the deadline; null: the transaction's function has ended. */
   private responses: (() => void)[] | null = [];
   /** Whether the connection was lost during a statement. The whole work may then run again. */
@@ -126,8 +109,7 @@ export class ClientTransaction {
     this.id = id;
     this.context = context;
     this.over = used;
-    this.step = context.ticket === undefined ? 0 : 1;
-    this.unusedTickets = [...(context.tickets ?? [])];
+    this.calls = new TicketCalls(context, this.forCalls());
     if (used === null && context.ticket === undefined) context.coordinator.endpoint.open.add(id);
     // An operation in flight ends at the deadline by itself, and can say more.
     const passed = (): void => void (this.isBusy || this.ending !== null || this.timeOut());
@@ -153,45 +135,10 @@ export class ClientTransaction {
   /** @throws NemconError INVALID_REQUEST if the participant has no name */
   on(participant: string): Branch {
     checkName(participant, "The participant of a branch");
-    const send = async (convert: () => BranchOperation, options: CallOptions & LastOption = {}): Promise<Result> => {
-      const { timeoutMs, signal, last = false } = options;
-      this.checkTakesWork();
-      const converted = convert();
-      if (last) enlistedRequest()?.checkCommit(this.id);
-      const mayWait = converted.kind === "message" && !last;
-      if (mayWait && enlistedRequest()?.keepsMessage(this.id, participant, converted))
-        return this.context.read(KEPT_MESSAGE);
-      this.hasStatements ||= converted.kind === "sql" || converted.kind === "call";
-      const deadline = this.deadline(timeoutMs, signal);
-      const execute = (): Promise<Result> => this.execute(participant, [converted], deadline, last);
-      const before = this.tails.get(participant);
-      const result = last ? this.endWith(execute, deadline) : (before ?? Promise.resolve()).then(execute);
-      enlistedRequest()?.noteWait(result);
-      this.tails.set(participant, this.track(result));
-      return result;
-    };
+    const send = this.send.bind(this, participant);
     const run: Branch["run"] = (operation, options) => send(() => toBranchOperation(operation), options);
-    const takeTicket = async (options: CallOptions): Promise<string> => {
-      const at = this.unusedTickets.findIndex((each) => each.participant === participant);
-      const brought = this.unusedTickets[at];
-      // After the deadline the request fails, before any service is called.
-      if (brought === undefined || this.context.deadline?.leftMs === 0)
-        return String((await send(ticketOperation, options)).rows[0]?.[0]);
-      this.checkTakesWork();
-      this.unusedTickets.splice(at, 1);
-      await this.tails.get(participant);
-      this.checkOpen();
-      return brought.ticket;
-    };
-    const invite = <T>(call: (ticket: string) => T | PromiseLike<T>, options: CallOptions): Promise<T> => {
-      const whole = this.context.ticket === undefined ? this.context.deadline : null;
-      const hasAllTime = whole !== null && (options.timeoutMs ?? LONGEST_MS) >= whole.leftMs;
-      const result = this.invite(participant, takeTicket(options), call, hasAllTime);
-      this.invitations.add(result);
-      void this.track(result);
-      return result;
-    };
-    const branch: Branch & MessageSender = {
+    const branch: Branch & MessageSender & TicketReturner = {
+      [RETURN_TICKET]: (ticket) => this.returnTicket(ticket, this.deadline(undefined, undefined)),
       [SEND_ALL]: async (messages) => {
         await this.tails.get(participant);
         this.checkTakesWork();
@@ -201,21 +148,8 @@ export class ClientTransaction {
         warnOfUnknown.run(options);
         return run(operation, options);
       },
-      invite: async (call, options = {}) => {
-        checkFunction(call, "The callback that sends the ticket to the service");
-        const deadline = this.deadline(options.timeoutMs ?? LONGEST_MS, options.signal);
-        return invite((ticket) => answerWithin(deadline, "it", call(ticket)), options);
-      },
-      fetch: async (url, init = {}, options = {}) => {
-        const request = checkedRequest(url, init);
-        const deadline = this.deadline(options.timeoutMs, options.signal);
-        this.step += 1;
-        request.request.headers.set(CALL_HEADER, callHeader({ step: this.step, leftMs: deadline.leftMs }));
-        const cancel = new AbortController();
-        const call = (ticket: string) =>
-          fetchWith(ticket, request, deadline, cancel).finally(() => this.limitResponse(participant, cancel));
-        return invite(call, options);
-      },
+      invite: (call, options = {}) => this.calls.invite(participant, call, options),
+      fetch: (url, init = {}, options = {}) => this.calls.fetch(participant, url, init, options),
       sql: (sql, parameters = [], { expect, forUpdate = false, native, ...options } = {}) => {
         warnOfUnknown.sql(options);
         const statement = { sql, parameters, forUpdate, ...(expect !== undefined && { expect }) };
@@ -276,62 +210,51 @@ export class ClientTransaction {
     this.responses = null;
   }
 
-  /**
-   * A call that has failed may have prepared its part all the same, so nothing commits after it.
-   *
-   * @param hasAllTime whether the call's deadline is that of the whole transaction
-   */
-  private async invite<T>(
+  private async send(
     participant: string,
-    given: Promise<string>,
-    call: (ticket: string) => T | PromiseLike<T>,
-    hasAllTime: boolean,
-  ): Promise<T> {
-    const ticket = await given;
-    this.context.onTicket?.(participant, ticket);
-    this.hasInvited = true;
-    const underWay = { participant };
-    this.calls.add(underWay);
-    try {
-      return await announced(null, () => call(ticket));
-    } catch (thrown) {
-      const failure = failureOf(thrown);
-      if (thrown instanceof LateCall && hasAllTime) {
-        // Of nested calls, the outer ones only wait for the latest.
-        const slow = [...this.calls].at(-1)?.participant ?? participant;
-        const how = slow === participant ? failure : "it gave no answer in time.";
-        const limit = `The transaction's timeoutMs of ${this.context.deadline?.timeoutMs} is over, which also covers waits for locks and earlier runs.`;
-        this.giveUp(`${slow}: The call with its ticket failed: ${how} ${limit}`, "TIMEOUT", slow);
-      }
-      const deadline = new Deadline(FAIL_MS, null, this.context.time);
-      const told = await this.execute(participant, [ticketOperation(failure)], deadline, false).catch(
-        (why: unknown) => why,
-      );
-      this.giveUp(`The call with a ticket of ${participant} failed: ${failure}`);
-      // A holder that has left with a failure has told the coordinator less than its response says.
-      if (thrown instanceof FailedCall && this.over?.kind === "aborted" && this.over.reason === "NOT_JOINED") {
-        const { detail, participant: blamed } = this.over;
-        const said = withoutTickets(failure);
-        if (!detail.includes(said) && (blamed ?? participant) === participant)
-          this.over = { ...this.over, detail: `${detail} ${said}` };
-        if (thrown.isUnavailable) this.over = { ...this.over, isUnavailable: true };
-        // The participant would add that nobody has joined, which reads like a mistake in the set-up.
-        if (thrown.isOverloaded)
-          this.over = {
-            ...this.over,
-            detail: `${participant}: The call with its ticket failed: ${said}`,
-            isOverloaded: true,
-          };
-      }
-      const { over } = this;
-      if (told instanceof AlreadyCommitted) throw told;
-      if (over?.kind !== "aborted") throw thrown;
-      if (thrown instanceof FailedCall) throw new TransactionAborted(over, { cause: thrown.cause });
-      const isOwnError = over.reason === "NOT_JOINED" || (over.reason === "CANCELLED" && !this.wasLost);
-      throw isOwnError ? thrown : new TransactionAborted(over, { cause: thrown });
-    } finally {
-      this.calls.delete(underWay);
-    }
+    convert: () => BranchOperation,
+    options: CallOptions & LastOption = {},
+  ): Promise<Result> {
+    const { timeoutMs, signal, last = false } = options;
+    this.checkTakesWork();
+    const converted = convert();
+    if (last) enlistedRequest()?.checkCommit(this.id);
+    const mayWait = converted.kind === "message" && !last;
+    if (mayWait && enlistedRequest()?.keepsMessage(this.id, participant, converted))
+      return this.context.read(KEPT_MESSAGE);
+    this.hasStatements ||= converted.kind === "sql" || converted.kind === "call";
+    const deadline = this.deadline(timeoutMs, signal);
+    const execute = (): Promise<Result> => this.execute(participant, [converted], deadline, last);
+    const before = this.tails.get(participant);
+    const result = last ? this.endWith(execute, deadline) : (before ?? Promise.resolve()).then(execute);
+    enlistedRequest()?.noteWait(result);
+    this.tails.set(participant, this.track(result));
+    return result;
+  }
+
+  private forCalls(): CallingTransaction {
+    return {
+      deadline: (timeoutMs, signal) => this.deadline(timeoutMs, signal),
+      checkTakesWork: () => this.checkTakesWork(),
+      awaitTurn: async (participant) => {
+        await this.tails.get(participant);
+        this.checkOpen();
+      },
+      requestTicket: async (participant, options) =>
+        String((await this.send(participant, ticketOperation, options)).rows[0]?.[0]),
+      track: (call) => {
+        this.invitations.add(call);
+        void this.track(call);
+      },
+      limitResponse: (participant, cancel) => this.limitResponse(participant, cancel),
+      reportFailure: (participant, failure) =>
+        this.execute(participant, [ticketOperation(failure)], new Deadline(FAIL_MS, null, this.context.time), false),
+      giveUp: (detail, reason, participant) => this.giveUp(detail, reason, participant),
+      explain: (outcome) => {
+        this.over = outcome;
+      },
+      wasLost: () => this.wasLost,
+    };
   }
 
   /** Waits for the operations under way. @throws the error of one that has failed; TransactionAborted */
@@ -357,7 +280,7 @@ export class ClientTransaction {
     try {
       const failed = await this.failedOfRunning();
       if (failed !== undefined) throw failed.reason;
-      if (this.unusedTickets.length > 0) await this.returnTickets(deadline);
+      if (this.calls.unusedTickets.length > 0) await this.returnTickets(deadline);
       open.delete(this.id);
       return await execute();
     } catch (thrown) {
@@ -386,7 +309,7 @@ export class ClientTransaction {
 
   private async endWithin(deadline: Deadline, value: unknown): Promise<Outcome> {
     const failed = await this.failedOfRunning();
-    if (this.over === null && this.unusedTickets.length > 0) await this.returnTickets(deadline);
+    if (this.over === null && this.calls.unusedTickets.length > 0) await this.returnTickets(deadline);
     if (this.over !== null) return this.over;
     // If the last statement never arrived, a commit would leave it out.
     if (this.isLastLost) return this.abort({ timeoutMs: Math.max(1, deadline.leftMs) });
@@ -421,7 +344,7 @@ export class ClientTransaction {
   private async askToCommit(deadline: Deadline, value: string): Promise<Outcome> {
     const { coordinator, deadline: whole } = this.context;
     const { groups } = coordinator.endpoint;
-    const canGroup = whole !== null && this.hasInvited && !this.hasStatements;
+    const canGroup = whole !== null && this.calls.hasInvited && !this.hasStatements;
     const group = canGroup ? groups.join(whole.timeoutMs - whole.leftMs, deadline.leftMs) : null;
     if (group !== null) await group;
     const request = { transaction: this.id, value, ...(group !== null && { isGrouped: true }) };
@@ -569,14 +492,18 @@ export class ClientTransaction {
 
   /** The commit needs a service for every ticket that was not returned. */
   private async returnTickets(deadline: Deadline): Promise<void> {
+    await Promise.all(this.calls.unusedTickets.splice(0).map(({ ticket }) => this.returnTicket(ticket, deadline)));
+  }
+
+  private async returnTicket(ticket: string, deadline: Deadline): Promise<void> {
     const { coordinators, coordinator, read } = this.context;
-    const giveBack = async ({ ticket }: BroughtTicket): Promise<void> => {
-      const request = { ticket, failed: "", unused: true };
+    const request = { ticket, failed: "", unused: true };
+    try {
       const { answer } = await coordinators.call((one) => one.leave(deadline, request), deadline, coordinator);
       if (answer !== null) this.ended(outcomeOf(answer, read));
-    };
-    // After a failure the commit aborts, and says why.
-    await Promise.allSettled(this.unusedTickets.splice(0).map(giveBack));
+    } catch {
+      // The ticket still counts. Unless a service has joined with it, the commit aborts, and says why.
+    }
   }
 
   private checkTakesWork(): void {

@@ -6,7 +6,7 @@ export { enlist } from "./enlist/enlist.ts";
 export type { EnlistOptions, IdempotencyOptions } from "./enlist/options.ts";
 export { prismaExtension } from "./enlist/prisma.ts";
 export { hasGraphqlErrors } from "./enlist/rollback-if.ts";
-export type { EnlistedService, FullService, MessagingService, MeteredService } from "./enlist/service.ts";
+export type { EnlistedService, FullService, GrpcService, MessagingService, MeteredService } from "./enlist/service.ts";
 export { drizzleDatabase } from "./enlist/sqlite/drizzle.ts";
 export { prismaAdapter } from "./enlist/sqlite/prisma.ts";
 export { enlistSqlite } from "./enlist/sqlite/service.ts";

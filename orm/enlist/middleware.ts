@@ -75,7 +75,7 @@ function rawOf(wrapper: object): unknown {
 }
 
 /** @returns null: the header is missing or malformed */
-function scopeFor(pool: EnlistedPool, header: TicketHeader, call: unknown): RunningScope | null {
+export function scopeFor(pool: EnlistedPool, header: TicketHeader, call: unknown): RunningScope | null {
   try {
     return new RunningScope(pool, { ticket: ticketIn(header, true) as string, call });
   } catch {
@@ -162,7 +162,7 @@ function holdUntilClosed(scope: RunningScope, response: ServerResponse): void {
 }
 
 /** Whether a request without a ticket needs a context. */
-function followsPlain({ options }: EnlistedPool): boolean {
+export function followsPlain({ options }: EnlistedPool): boolean {
   return options.strict === true || options.client !== undefined;
 }
 

@@ -33,8 +33,10 @@ export interface EnlistOptions {
   readonly client?: Client | undefined;
   /** The participant of this pool's database. */
   readonly participant?: string | undefined;
-  /** The origins to which calls carry the transaction on, each with its participant. */
+  /** The origins or path prefixes to which calls carry the transaction on, each with its participant (docs/use/calls.md). */
   readonly services?: Readonly<Record<string, string>> | undefined;
+  /** The module `@grpc/grpc-js`. Needed only if Node does not load it itself, as in a bundle or under Jest. */
+  readonly grpc?: { readonly Channel: object } | undefined;
   /** `own`: statements run on a connection of the pool. `branch`: they run at the participant. Default for pg: as the ticket says. */
   readonly route?: "own" | "branch" | undefined;
   /** The isolation level of joined requests. Default: the connection's. */
@@ -67,6 +69,7 @@ const CHECKS: Readonly<Record<keyof EnlistOptions, Check>> = {
     'an object such as { "http://stock:3000": "stock" }',
     (value) => Object.prototype.toString.call(value) === "[object Object]",
   ],
+  grpc: ["the module @grpc/grpc-js", (value) => typeof (value as EnlistOptions["grpc"] | null)?.Channel === "function"],
   route: oneOf("own", "branch"),
   isolation: oneOf(...ISOLATIONS),
   guard: oneOf(true, false),

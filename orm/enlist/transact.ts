@@ -2,7 +2,8 @@
 
 import type { Transacted, Transaction, TransactOptions } from "../../client/index.ts";
 import { checkFunction, NemconError } from "../../runtime/errors/index.ts";
-import { withAdmission } from "../../runtime/values/index.ts";
+import { WANTS_RERUN, withAdmission } from "../../runtime/values/index.ts";
+import { CallRepeats } from "./calls/repeats.ts";
 import { currentScope, enclosingScope, outside } from "./context.ts";
 import { decisionAtCoordinator } from "./decision.ts";
 import { TransactAdmission } from "./gate/admission.ts";
@@ -34,6 +35,7 @@ export async function transact<T>(
   );
   // An attempt must learn of its abort when the next one begins, which may need a lock that the former still holds.
   let latest = Promise.withResolvers<"retried" | Transacted<T> | null>();
+  let repeats: CallRepeats | null = null;
   const attempt = (transaction: Transaction): Promise<T> => {
     admission.noteRun();
     latest.resolve("retried");
@@ -46,12 +48,16 @@ export async function transact<T>(
       return ended.kind === "committed" && ended.transaction === transaction.id;
     };
     const scope = new RunningScope(pool, { transaction, timeoutMs: options?.timeoutMs, hasCommitted, admission });
+    repeats = CallRepeats.of(scope);
     const running = scope.run(() => work(transaction));
     return options?.key === undefined ? running : running.finally(() => noteKeyedRun(pool, scope));
   };
   let outcome: Transacted<T> | null = null;
   try {
-    outcome = await outside(() => client.transact(attempt, withAdmission(keyedOptions(pool, options), admission)));
+    const rerun = { [WANTS_RERUN]: () => repeats?.wantsRerun === true };
+    outcome = await outside(() =>
+      client.transact(attempt, withAdmission(keyedOptions(pool, options), admission, rerun)),
+    );
     admission.noteEnd(outcome.kind, "isOverloaded" in outcome);
     return outcome;
   } catch (thrown) {

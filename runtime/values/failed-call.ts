@@ -11,6 +11,7 @@ const HEADER_LENGTH = 300;
 /** Serialization failure and deadlock as SQLSTATE, and Prisma's code for both. */
 const CONFLICT_CODES: ReadonlySet<unknown> = new Set(["40001", "40P01", "P2034"]);
 const OF_OUTAGE = /^(RESOURCE_FAILED|COORDINATOR_UNREACHABLE|PARTICIPANT_UNREACHABLE) /;
+const UNAVAILABLE: ReadonlySet<unknown> = new Set([502, 503, "UNAVAILABLE"]);
 const UNREACHED = /^(ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
 const CODE_FIELDS = ["code", "sqlState", "originalCode"];
 /** The fields in which Drizzle, Sequelize, TypeORM and Prisma keep their driver's error. */
@@ -27,14 +28,16 @@ export class FailedCall extends Error {
   isOverloaded = false;
   /** Whether the callee or its database is down. A request that it has dropped may itself be the cause, and does not count. */
   isUnavailable = false;
+  /** Whether the client has already tried it again, with the same ticket. */
+  wasRepeated = false;
 
-  /** @param header the response's Nemcon-Failure */
-  static answered(call: string, status: number, header: unknown, cause?: unknown): FailedCall {
+  /** @param status of HTTP, or the name of gRPC's code @param header the response's Nemcon-Failure */
+  static answered(call: string, status: number | string, header: unknown, cause?: unknown): FailedCall {
     const said = typeof header === "string" ? header.slice(0, HEADER_LENGTH).replaceAll(/[^ -~]/g, "?") : "";
     const text = `${call} answered ${status}${said === "" ? "." : `: ${said}`}`;
     const failure = new FailedCall(reportsConflict(said) ? `CONFLICT ${text}` : text, { cause });
     failure.isOverloaded = said.startsWith("OVERLOADED ");
-    failure.isUnavailable = status === 502 || status === 503 || OF_OUTAGE.test(said);
+    failure.isUnavailable = UNAVAILABLE.has(status) || OF_OUTAGE.test(said);
     return failure;
   }
 

@@ -36,3 +36,4 @@ export * from "./program-json.ts";
 export * from "./request-channel.ts";
 export * from "./transact-channel.ts";
 export * from "./call-header.ts";
+export { RETURN_TICKET, WANTS_RERUN, type RerunOption, type TicketReturner } from "./repeated-call.ts";

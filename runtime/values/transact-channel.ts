@@ -1,6 +1,7 @@
 /** How a client's `transact` and `nemcon/orm` work together. Neither imports the other. */
 
 import { channel } from "node:diagnostics_channel";
+import type { RerunOption } from "./repeated-call.ts";
 
 export interface TransactRun {
   isOver: boolean;
@@ -28,9 +29,13 @@ interface BeforeBegin {
 const ADMISSION = Symbol.for("nemcon.admission");
 
 /** Anything but a plain object is passed on unchanged, since a copy would lose its getters or the client's warning. */
-export function withAdmission<Options extends object>(options: Options | undefined, admission: BeforeBegin): Options {
+export function withAdmission<Options extends object>(
+  options: Options | undefined,
+  admission: BeforeBegin,
+  rerun: RerunOption = {},
+): Options {
   const isPlain = options === undefined || Object.getPrototypeOf(options) === Object.prototype;
-  return isPlain ? ({ ...options, [ADMISSION]: admission } as Options) : options;
+  return isPlain ? ({ ...options, ...rerun, [ADMISSION]: admission } as Options) : options;
 }
 
 export function admissionIn(options: object): BeforeBegin | undefined {

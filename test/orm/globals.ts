@@ -3,6 +3,7 @@
 import { channel } from "node:diagnostics_channel";
 import { Agent } from "node:http";
 import { onTestFinished, vi } from "vitest";
+import { sessionPrototype } from "../../orm/enlist/calls/http2.ts";
 import { forgetWarnings } from "../../orm/warnings.ts";
 
 /** @returns what takes out the warnings so far, each as its code and its text */
@@ -20,11 +21,16 @@ export function watchWarnings(): () => string[] {
 /** Undoes what `patch` does to the HTTP clients when the test ends. */
 export function patchingHttp<T>(patch: () => T): T {
   const [{ fetch }, addRequest] = [globalThis, Reflect.get(Agent.prototype, "addRequest") as unknown];
-  const channels = ["undici:request:create", "http.client.request.created"].map((name) => channel(name));
+  const sessions = sessionPrototype();
+  const { request } = sessions;
+  const channels = ["undici:request:create", "http.client.request.created", "tracing:module.require:end"].map((name) =>
+    channel(name),
+  );
   const listeners = (of: object) => [...((Reflect.get(of, "_subscribers") ?? []) as (() => void)[])];
   const before = channels.flatMap(listeners);
   onTestFinished(() => {
     globalThis.fetch = fetch;
+    sessions.request = request;
     Reflect.set(Agent.prototype, "addRequest", addRequest);
     Reflect.deleteProperty(globalThis, Symbol.for("nemcon.services"));
     for (const each of channels)

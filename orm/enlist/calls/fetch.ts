@@ -100,7 +100,8 @@ async function sendWithTicket(
       answer.resolve(response);
       const failure = response.headers.get(FAILURE_HEADER);
       if (isFailedCall(response.status, failure)) throw FailedCall.answered(call, response.status, failure);
-    })
+      return response.status;
+    }, call)
     .catch((error: unknown) => {
       answer.reject(error);
       if (!hasResponse) cancel.abort(error);

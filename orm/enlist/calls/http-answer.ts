@@ -11,8 +11,8 @@ import { isFailedCall } from "./ports.ts";
 type RequestEvent = [name: string | symbol, ...values: unknown[]];
 
 export class HttpAnswer {
-  private readonly answer = Promise.withResolvers<void>();
-  /** Rejects with a FailedCall for a 5xx status or no answer. */
+  private readonly answer = Promise.withResolvers<number>();
+  /** Resolves with the status. Rejects with a FailedCall for a 5xx status or no answer. */
   readonly succeeded = this.answer.promise;
   private readonly request: ClientRequest;
   private readonly call: string;
@@ -49,7 +49,7 @@ export class HttpAnswer {
     const failure = headers[FAILURE_HEADER.toLowerCase()];
     if (isFailedCall(statusCode, failure)) return this.fail(FailedCall.answered(this.call, statusCode, failure));
     this.state = "unwatched";
-    this.answer.resolve();
+    this.answer.resolve(statusCode);
   }
 
   private fail(failure: FailedCall): void {

@@ -46,14 +46,14 @@ function carryTicket(request: ClientRequest, url: URL, callee: Callee): void {
   const start = (release: () => void, firstChunk: unknown): void => {
     if (request.destroyed || callee.isInvited(request.getHeader(TICKET_HEADER))) return release();
     warnOfBatch(url, firstChunk);
-    const send = (ticket: string | null, progress?: string): Promise<void> => {
+    const send = (ticket: string | null, progress?: string): Promise<number> => {
       if (ticket === null) request.removeHeader(TICKET_HEADER);
       else request.setHeader(TICKET_HEADER, ticket);
       if (progress !== undefined) request.setHeader(CALL_HEADER, progress);
       release();
       return answer.succeeded;
     };
-    answer.follow(callee.call(send));
+    answer.follow(callee.call(send, call));
   };
   if (!request.headersSent) return holdOutput(request, start);
   if (callee.isInvited(request.getHeader(TICKET_HEADER))) return;

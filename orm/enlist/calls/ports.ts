@@ -1,4 +1,4 @@
-/** What the HTTP clients need from the request or transaction in which a call is made. */
+/** What the HTTP and gRPC clients need from the request or transaction in which a call is made. */
 
 /** One of the `services`, as the current scope calls it. */
 export interface Callee {
@@ -8,10 +8,11 @@ export interface Callee {
    * Runs `send` with a new ticket, or with none if the transaction has committed already. If `send` throws, the
    * transaction aborts.
    *
-   * @param send also gets the value of the header Nemcon-Call
+   * @param send also gets the value of the header Nemcon-Call, and returns the HTTP status
+   * @param name the same for a call and its repeats
    * @throws if `send` throws or outlasts the deadline, or if there is no ticket for it
    */
-  call(send: (ticket: string | null, progress?: string) => Promise<void>): Promise<void>;
+  call(send: (ticket: string | null, progress?: string) => Promise<number>, name: string): Promise<void>;
   /** Fails the scope, unless it has closed, since a call can't carry a ticket. @returns the error */
   refuse(why: string): Error;
 }
@@ -21,7 +22,12 @@ export function isFailedCall(status: number, failureHeader: unknown): boolean {
   return status >= 500 || String(failureHeader).startsWith("TICKET_REFUSED ");
 }
 
-/** Finds a callee by the origin of a URL. */
+/** A gateway may serve the coordinator at the address of a named service. */
+export function isCallToNemcon(path: string): boolean {
+  return path.startsWith("/nemcon.v1.");
+}
+
+/** Finds a callee by the origin and path of a URL. */
 export type Callees = (url: URL) => Callee | null;
 
 /** @returns null outside any scope */

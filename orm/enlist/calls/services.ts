@@ -1,63 +1,76 @@
-/** The option `services`: within a scope, each HTTP call to one of its origins carries a new ticket. */
+/** The option `services`: within a scope, each HTTP or gRPC call to one of its addresses carries a new ticket. */
 
+import type { Branch } from "../../../client/index.ts";
 import { checkName } from "../../../runtime/errors/index.ts";
-import { callHeader } from "../../../runtime/values/index.ts";
+import { callHeader, RETURN_TICKET, type TicketReturner } from "../../../runtime/values/index.ts";
 import { warnOnce } from "../../warnings.ts";
 import { CLIENT_TRANSACT, isInClientTransact, warnOfClientTransact } from "../client-transact.ts";
 import { currentContext, currentScope, outside } from "../context.ts";
+import { interceptChannels, interceptGrpc } from "../grpc/channels.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
 import type { TransactionScope } from "../scope-ports.ts";
 import { delayShutdown } from "../waiting-work.ts";
+import { addressOf, checkedAddress, covers, resembles, textOf, type ServiceAddress } from "./addresses.ts";
 import { interceptFetch } from "./fetch.ts";
 import { interceptHttp } from "./http.ts";
-import type { Callee, CurrentCallees } from "./ports.ts";
+import { interceptHttp2 } from "./http2.ts";
+import type { Callee, Callees } from "./ports.ts";
+import { CallRepeats } from "./repeats.ts";
 
 interface NamedService {
+  /** Absent if a copy of an earlier release has named the service. */
+  readonly address?: ServiceAddress;
   readonly participant: string;
   readonly client: EnlistOptions["client"];
   readonly strict: boolean;
 }
 
-/** One table by origin serves all pools and all copies of this module: a call must not depend on which has the request. */
+/** One table by address serves all pools and all copies of this module: a call must not depend on which has the request. */
 const KEY = Symbol.for("nemcon.services");
 const shared = globalThis as { [KEY]?: Map<string, NamedService> };
 
-/** Patches nothing unless an origin is named. @throws NemconError INVALID_REQUEST */
-export function carryOnTo({ services = {}, client, strict = false }: EnlistOptions): void {
+/** Patches nothing unless an address is named. @throws NemconError INVALID_REQUEST */
+export function carryOnTo({ services = {}, client, strict = false, grpc }: EnlistOptions): void {
   const named = Object.entries(services).map(([address, participant]) => {
     checkName(participant, "A participant in the option services");
-    return { origin: originOf(address), participant };
+    return { address: checkedAddress(address), participant, client, strict };
   });
+  interceptChannels(grpc?.Channel, currentCallees);
   if (client === undefined) return;
-  for (const { origin, participant } of named)
-    (shared[KEY] ??= intercept()).set(origin, { participant, client, strict });
-}
-
-function originOf(address: string): string {
-  const url = URL.parse(address);
-  if (url !== null && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/` && !url.host.includes("*"))
-    return url.origin;
-  const given = address.replace(/\/\/.*@/, "//…@");
-  throw invalid(
-    `The option services takes origins such as "http://stock:3000", without a path, a wildcard or credentials, and not "${given}".`,
-  );
+  for (const service of named) (shared[KEY] ??= intercept()).set(textOf(service.address), service);
 }
 
 function intercept(): Map<string, NamedService> {
-  const services = new Map<string, NamedService>();
-  const currentCallees: CurrentCallees = () => {
-    if (isInClientTransact(currentContext())) return ({ origin }) => calleeInClientTransact(services.get(origin));
-    const scope = currentScope();
-    if (scope === undefined) return null;
-    return ({ origin }) => {
-      const service = services.get(origin);
-      if (service === undefined) warnOfOtherSpelling(origin, services.keys());
-      return service === undefined ? null : calleeOf(scope, service);
-    };
-  };
   interceptFetch(currentCallees);
   interceptHttp(currentCallees);
-  return services;
+  interceptHttp2(currentCallees);
+  interceptGrpc(currentCallees);
+  return new Map();
+}
+
+function currentCallees(): Callees | null {
+  if (isInClientTransact(currentContext())) return (url) => calleeInClientTransact(serviceAt(addressOf(url)));
+  const scope = currentScope();
+  if (scope === undefined) return null;
+  return (url) => {
+    const called = addressOf(url);
+    const service = serviceAt(called);
+    if (service === undefined) warnOfOtherSpelling(called);
+    return service === undefined ? null : calleeOf(scope, service);
+  };
+}
+
+function namedServices(): Required<NamedService>[] {
+  return Array.from(shared[KEY] ?? [], ([text, service]) => ({
+    ...service,
+    address: service.address ?? checkedAddress(text),
+  }));
+}
+
+/** The longest prefix wins. */
+function serviceAt(called: ServiceAddress): NamedService | undefined {
+  const matches = namedServices().filter(({ address }) => covers(address, called));
+  return matches.toSorted((one, other) => other.address.path.length - one.address.path.length)[0];
 }
 
 function calleeInClientTransact(service: NamedService | undefined): Callee | null {
@@ -68,34 +81,41 @@ function calleeInClientTransact(service: NamedService | undefined): Callee | nul
   return { isInvited: () => false, call: () => Promise.reject(refuse()), refuse };
 }
 
-function warnOfOtherSpelling(origin: string, named: Iterable<string>): void {
-  const plain = (each: string): string => each.replace(/^https?:\/\/((localhost|127\.0\.0\.1|\[::1\])(?=:|$))?/, "");
-  for (const each of named)
-    if (plain(each) === plain(origin))
-      warnOnce(
-        "NEMCON_UNNAMED_ORIGIN",
-        `A call to ${origin} carries no ticket, and commits alone. The option services names ${each}.`,
-      );
+function warnOfOtherSpelling(called: ServiceAddress): void {
+  for (const { address } of namedServices()) {
+    if (!resembles(address, called)) continue;
+    const spelled = textOf({ ...called, path: called.path.slice(0, address.path.length) });
+    warnOnce(
+      "NEMCON_UNNAMED_ORIGIN",
+      `A call to ${spelled} carries no ticket, and commits alone. The option services names ${textOf(address)}.`,
+    );
+  }
 }
 
 function calleeOf(scope: TransactionScope, { participant, client }: NamedService): Callee {
-  const invite: Callee["call"] = async (send) => {
+  const repeats = CallRepeats.of(scope);
+  const invite = async (send: (ticket: string) => Promise<void>, refusedTicket: string | undefined): Promise<void> => {
     try {
       const transaction = await scope.transaction(scope.home.options.client ?? client);
-      await transaction.on(participant).invite((ticket) => send(ticket, callHeader(scope.nextCall())));
+      const branch: Branch & TicketReturner = transaction.on(participant);
+      if (refusedTicket !== undefined) await branch[RETURN_TICKET]?.(refusedTicket);
+      await branch.invite(send);
     } catch (thrown) {
       throw scope.fail(thrown);
     }
   };
   return {
     isInvited: (header) => header !== scope.ticket && String(header).startsWith(`${scope.transactionId}~`),
-    call: (send) => {
+    call: (send, name) => {
+      const refusedTicket = repeats.noteStart(name);
       if (scope.isClosed || scope.failure !== null)
         return delayShutdown(
           scope.home,
-          scope.afterCommit().then(() => send(null)),
+          scope.afterCommit().then(async () => void (await send(null))),
         );
-      return scope.track(outside(() => invite(send)));
+      const sendWith = (ticket: string): Promise<void> =>
+        repeats.noteAnswer(name, ticket, send(ticket, callHeader(scope.nextCall())));
+      return scope.track(outside(() => invite(sendWith, refusedTicket)));
     },
     refuse: (why) => (scope.isClosed ? invalid(why) : scope.refuse(why)),
   };

@@ -11,14 +11,14 @@ import { noteStatement } from "../plain-transactions.ts";
 import type { PartRoute } from "../ports.ts";
 import type { TransactionScope } from "../scope-ports.ts";
 import { Gate } from "../gate/gate.ts";
-import { serviceOf, type EnlistedService, type MessagingService } from "../service.ts";
+import { serviceOf, type EnlistedService, type GrpcService } from "../service.ts";
 import { refusesWrites } from "../strict.ts";
 import { holdShutdown } from "../waiting-work.ts";
 import { sqliteStatement, type SqliteResult } from "./statement.ts";
 import { UnjoinedWork } from "./unjoined.ts";
 import { rowsOf, withIntegers } from "./values.ts";
 
-export interface SqliteService extends MessagingService {
+export interface SqliteService extends GrpcService {
   /** For a service without an ORM: runs one statement in the transaction of the running request. @returns its rows */
   readonly query: (sql: string, parameters?: readonly Parameter[]) => Promise<Record<string, Value>[]>;
 }

@@ -60,7 +60,7 @@ test("nothing global is patched without services, or with an address that is no 
   const [before, client] = [globals(), connect("127.0.0.1:9")];
   onTestFinished(() => client.close());
   enlist(new Pool(), { client, services: {} });
-  for (const address of ["stock:3000", "http://stock/api", "http://me:secret@stock", "ws://stock", "http://*.shop"])
+  for (const address of ["stock:3000", "http://stock?secret", "http://me:secret@stock", "ws://stock", "http://*.shop"])
     expect(() => enlist(new Pool(), { client, services: { "http://fine": "b", [address]: "b" } })).toThrow(
       /takes origins(?!.*secret)/,
     );

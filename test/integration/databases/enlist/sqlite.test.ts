@@ -99,7 +99,7 @@ test("wrong options and services are refused by name", async () => {
     [{ services: { "http://127.0.0.1:9": "" } }, "A participant in"],
   ] as const)
     expect(() => enlistSqlite({ ...asCaller, ...(more as object) })).toThrow(cause);
-  for (const address of ["no url", "http://a/api", "http://me:secret@a", "ws://a", "http://*.a"])
+  for (const address of ["no url", "http://a?secret", "http://me:secret@a", "ws://a", "http://*.a"])
     expect(() => enlistSqlite({ ...asCaller, services: { [address]: "a" } })).toThrow(/takes origins(?!.*secret)/);
   for (const options of [{ timestampFormat: "other" }, { other: 1 }])
     expect(() => prismaAdapter(service, options as never)).toThrow("only option");
