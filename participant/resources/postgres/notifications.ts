@@ -1,7 +1,7 @@
 /** Sends the notifications that committed transactions have recorded (notification-schema.ts). */
 
 import { Refusal } from "../../sql/refusal.ts";
-import { statement, type RunStatements, type ServerNotifications } from "../sql-common/server.ts";
+import { statement, type Finding, type RunStatements, type ServerNotifications } from "../sql-common/server.ts";
 import { BY_KEY } from "./by-key.ts";
 import { NOTIFICATION_OBJECTS, SENDER_KEY } from "./notification-schema.ts";
 
@@ -14,6 +14,13 @@ const PENDING = "SELECT xact FROM nemcon.notifications GROUP BY xact ORDER BY ma
 const UNFORCED = "SELECT set_config('synchronous_commit', 'off', true)";
 const SEND = `WITH sent AS (DELETE FROM nemcon.notifications WHERE xact = $1 RETURNING id, channel, payload)
   SELECT count(pg_catalog.pg_notify(channel, payload)) FROM (SELECT * FROM sent ORDER BY id) ordered`;
+
+/** By the catalogs, since to name a table needs the right to use its schema. */
+const RIGHTS = `SELECT quote_ident(current_user), schema_name, space.oid IS NOT NULL
+  FROM (VALUES ('nemcon_notify', 'notification_survey'), ('nemcon', 'record_notification')) needed (schema_name, function_name)
+  LEFT JOIN pg_catalog.pg_namespace space ON nspname = schema_name
+  WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_proc WHERE pronamespace = space.oid AND proname = function_name)
+    AND NOT coalesce(has_schema_privilege(space.oid, 'CREATE'), has_database_privilege(current_database(), 'CREATE'))`;
 
 export class PostgresNotifications implements ServerNotifications {
   private isSender = false;
@@ -28,6 +35,20 @@ export class PostgresNotifications implements ServerNotifications {
       if (!(error instanceof Refusal)) throw error;
     }
     this.isSender = (await run(statement(ANNOUNCE_SENDER))).rows.length > 0;
+  }
+
+  async inspect(run: RunStatements): Promise<Finding[]> {
+    const { rows } = await run(statement(RIGHTS));
+    if (rows.length === 0) return [];
+    const role = String(rows[0]?.[0]);
+    const mends = rows.map(([, schema, exists]) => {
+      if (exists !== 1n) return `CREATE SCHEMA ${String(schema)} AUTHORIZATION ${role};`;
+      return schema === "nemcon"
+        ? `GRANT CREATE ON SCHEMA nemcon TO ${role};`
+        : `ALTER SCHEMA nemcon_notify OWNER TO ${role};`;
+    });
+    const detail = `The role ${role} may not create what records notifications, so a joined request that notifies aborts. Before the participant's next start, let the database's owner run: ${mends.join(" ")}`;
+    return [{ name: "rights", verdict: "warning", detail }];
   }
 
   async send(run: RunStatements): Promise<boolean> {

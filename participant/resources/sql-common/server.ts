@@ -175,6 +175,8 @@ export interface ServerTickets {
 
 /** Notifications that transactions record as rows, since the server can't prepare one that has notified. */
 export interface ServerNotifications {
+  /** Says what keeps the participant from recording them. */
+  inspect?(run: RunStatements): Promise<Finding[]>;
   /** Sends and deletes committed ones. @returns whether there were any; more may then be left */
   send(run: RunStatements): Promise<boolean>;
 }
