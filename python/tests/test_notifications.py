@@ -7,8 +7,9 @@ from typing import Any
 
 import psycopg
 import pytest
+import sqlalchemy
 from django import db
-from stacks import DATABASE, NEVER_S, Alchemy, Django, Regret, Stack, admin
+from stacks import DATABASE, NEVER_S, Alchemy, Django, Regret, Stack, admin, sell, url_for
 
 
 @pytest.fixture
@@ -67,3 +68,30 @@ def test_what_is_not_recorded_aborts(sync_api: Alchemy) -> None:
         sync_api.aborts(partial(sync_api.auto, "NOTIFY jobs"), "0.16.0")
     finally:
         admin.execute("ALTER FUNCTION nemcon_notify.hidden RENAME TO notification_survey")
+
+
+def test_a_view_does_not_notify_within_another_connections_savepoint(alchemy: Alchemy) -> None:
+    def handler(query: str) -> list[Any]:
+        with suppress(Regret), alchemy.transaction() as run:
+            run(sell("a"))
+            alchemy.auto(query)
+            level = run("SHOW client_min_messages")
+            raise Regret
+        return level
+
+    alchemy.keeps_meaning(partial(handler, "SELECT 1"), [])
+    alchemy.configure(wait_s=0.05)
+    admin.execute("CREATE VIEW waking AS SELECT 1 FROM pg_notify('jobs', '')")
+    try:
+        alchemy.aborts(partial(handler, "SELECT * FROM waking"), "waited for another local transaction")
+    finally:
+        admin.execute("DROP VIEW waking")
+
+
+@pytest.mark.parametrize("sql", ["NOTIFY jobs", "SELECT pg_notify('jobs', '')"])
+def test_another_engine_does_not_notify_before_the_decision(sync_api: Alchemy, sql: str) -> None:
+    def handler() -> None:
+        with sqlalchemy.create_engine(url_for("psycopg"), poolclass=sqlalchemy.NullPool).begin() as connection:
+            connection.exec_driver_sql(sql)
+
+    sync_api.aborts(handler, "through another engine")

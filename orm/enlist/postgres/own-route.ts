@@ -8,6 +8,7 @@ import type { Loan, DriverStatement, PartRoute } from "../ports.ts";
 import type { TransactionScope } from "../scope-ports.ts";
 import type { EndOfTransaction } from "./catalog.ts";
 import { pgDriver, textRows, type PgConnection } from "./driver.ts";
+import { TRACE, unlessNotifying } from "./notifications.ts";
 import { sendAhead } from "./pipeline.ts";
 import { holdThroughRollback, KEEP_LOCKS } from "./session-locks.ts";
 import { SessionState } from "./session-state.ts";
@@ -80,6 +81,7 @@ export class OwnRoute implements PartRoute {
     this.isReadOnly = false;
     if (this.hasBegun) this.owed.push(BEGIN_LOCAL);
     this.hasBegun = true;
+    if (this.hasCommitted === null) this.owed.push(...TRACE);
   }
 
   /** PostgreSQL takes this setting back at the end of a savepoint, unlike all others. */
@@ -98,7 +100,7 @@ export class OwnRoute implements PartRoute {
     this.hasUnlocked ||= unlocks;
     if (unlocks) this.owed.push(KEEP_LOCKS);
     try {
-      const result = await (guarded === null ? this.send(statement) : this.sendGuarded(statement, guarded));
+      const result = await (guarded === null ? this.sendInTurn(statement) : this.sendGuarded(statement, guarded));
       if (unlocks) this.afterLocal.push(...(await this.orFail(holdThroughRollback(this.connection))));
       if (statement.meaning.kind === "savepoint") this.isBroken = false;
       return result;
@@ -119,9 +121,9 @@ export class OwnRoute implements PartRoute {
     const mayNotify = this.options.schema.notifications?.mayNotify(statement.facts) === true;
     if (this.isBroken || outlasts || mayNotify || settings.length > 0) return null;
     await this.note(statement, loan);
-    this.owed.push(`SAVEPOINT ${BESIDE}`, ...this.session.undoing, READ_ONLY);
+    this.owed.push(`SAVEPOINT ${BESIDE}`, ...this.session.undoing, READ_ONLY, ...TRACE);
     try {
-      return { result: await this.send(statement) };
+      return await unlessNotifying(this.connection, () => this.send(statement));
     } catch (thrown) {
       if (pgDriver.isRefusedWrite(thrown)) return null;
       throw thrown;
@@ -203,6 +205,16 @@ export class OwnRoute implements PartRoute {
       this.failIfLost(thrown, statement);
       throw thrown;
     });
+  }
+
+  /** A part without a ticket commits when the request ends, so its notification would leave before the decision. */
+  private async sendInTurn(statement: DriverStatement): Promise<unknown> {
+    if (this.hasCommitted !== null) return this.send(statement);
+    const silent = await unlessNotifying(this.connection, () => this.send(statement));
+    if (silent !== null) return silent.result;
+    throw this.options.scope.refuse(
+      "A joined request notifies through a second pool, which has no ticket. Give that pool's enlist the options client and participant.",
+    );
   }
 
   /** A statement that would wait runs again and does wait, so that the caller's retry comes after the holder's decision. */

@@ -5,7 +5,9 @@ recording `pg_notify`. A notification that escapes this makes the PREPARE fail, 
 
 import time
 import weakref
-from typing import NamedTuple
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from typing import Any, NamedTuple
 
 from ._source import Borrowed, Source
 from ._sql import Facts
@@ -20,6 +22,35 @@ CAN_RECORD = """SELECT EXISTS (SELECT FROM pg_proc WHERE proname = 'notification
 HAS_NOTIFIERS = """SELECT EXISTS (SELECT FROM pg_proc WHERE oid >= 16384
   AND coalesce(nullif(prosrc, ''), pg_get_functiondef(oid)) ~* 'notify'
   AND pronamespace NOT IN ('nemcon'::regnamespace, to_regnamespace('nemcon_notify')))"""
+
+# No query shows a pending notification, but with these settings the server reports each one in a notice.
+START_TRACE = """SELECT set_config('nemcon.messages', current_setting('client_min_messages'), true),
+  set_config('client_min_messages', 'debug1', true), set_config('trace_notify', 'on', true)"""
+END_TRACE = """SELECT set_config('client_min_messages', current_setting('nemcon.messages'), true),
+  set_config('trace_notify', 'off', true)"""
+
+
+@contextmanager
+def traced_notifications(database: Borrowed) -> Iterator[list[str]]:
+    """After the block, the list has a notice for each of its notifications. It needs START_TRACE."""
+    driver: Any = getattr(database.connection, "driver_connection", database.connection)
+    notices: list[str] = []
+
+    def note(*given: Any) -> None:
+        notices.append(str(getattr(given[-1], "message_primary", given[-1])))
+
+    with ExitStack() as listening:
+        if hasattr(driver, "add_notice_handler"):
+            driver.add_notice_handler(note)
+            listening.callback(driver.remove_notice_handler, note)
+        elif hasattr(driver, "add_log_listener"):
+            driver.add_log_listener(note)
+            listening.callback(driver.remove_log_listener, note)
+        elif hasattr(driver, "notices"):
+            listening.callback(setattr, driver, "notices", driver.notices)
+            driver.notices = notices
+        yield notices
+    notices[:] = [text for text in notices if "Async_Notify(" in text]
 
 
 class _Survey(NamedTuple):

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { Client } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { checkParticipant, configFor } from "../../../../cli/doctor/database.ts";
 import { inSoak } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { examplesOf } from "../../../system/manual/page.ts";
@@ -25,6 +26,7 @@ const SCHEMA = [
   "CREATE TABLE queue (id int PRIMARY KEY); CREATE TABLE task (id int REFERENCES queue ON DELETE CASCADE)",
   "CREATE VIEW waking AS SELECT 1 FROM wake('view')",
   "CREATE FUNCTION parsed() RETURNS void BEGIN ATOMIC SELECT pg_notify('jobs', ''); END",
+  "CREATE VIEW direct AS SELECT 1 FROM pg_notify('jobs', ''); CREATE VIEW layered AS TABLE waking",
   "CREATE VIEW front AS TABLE task",
   "CREATE TRIGGER at_once AFTER DELETE ON task FOR EACH ROW EXECUTE FUNCTION on_change()",
   "CREATE CONSTRAINT TRIGGER at_end AFTER INSERT ON task INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION on_change()",
@@ -97,6 +99,25 @@ describe.skipIf(isMissing(KIND))("notifications", () => {
       });
       expect(await beside.then(JSON.stringify, String)).toMatch(UNRECORDED);
     });
+
+    test.for(["waking", "direct", "layered"])(
+      "the view %s is not undone in silence by another connection",
+      async (view) => {
+        const { service, local, value, put } = await open();
+        const outcome = service.transact(async (tx) => {
+          await tx.on(other().asCaller.participant).sql("UPDATE account SET balance = 100");
+          let beside: unknown;
+          await local(async (db) => {
+            beside = value(`SELECT * FROM ${view}`);
+            await put("a", db);
+            await put("a", db);
+          }).catch(String);
+          await beside;
+          await put("b");
+        });
+        expect(await outcome.then(JSON.stringify, String)).toMatch(UNRECORDED);
+      },
+    );
 
     test.for(
       Object.entries({
@@ -217,6 +238,19 @@ describe.skipIf(isMissing(KIND))("notifications", () => {
     });
   });
 
+  test("a second pool notifies only with a ticket of its own", async () => {
+    const { url, enlisted, asCaller } = shop();
+    const heard = await listen(url);
+    const { joined } = enlisted();
+    const second = enlisted();
+    const refusal = expect.stringContaining("notifies through a second pool");
+    for (const text of ["NOTIFY jobs", "SELECT wake('early')", "TABLE waking"])
+      expect(await joined("commit", () => second.value(text).catch(String))).toEqual(["aborted", refusal]);
+    expect(await joined("commit", () => second.value("SELECT 1"))).toEqual(["committed", 1]);
+    await joined("commit", () => enlisted(asCaller).value("SELECT wake('joined')"));
+    expect(await heard()).toEqual(["joined"]);
+  });
+
   test("the manual's query lists the namesakes", async () => {
     expect((await shop().sql(advice("namesake"))).flat().toSorted()).toEqual(["odd.line", "odd.upper"]);
   });
@@ -264,7 +298,11 @@ describe.skipIf(isMissing(KIND))("notifications", () => {
     const cluster = await ExternalCluster.start();
     await cluster.serve("modest", { database: server().urlOf("modest", role) });
     await expect(cluster.rows("modest", advice("'payload'"))).rejects.toThrow("nemcon_notify");
-    await server().sql("modest", ...advice("AUTHORIZATION").split(";"));
+    const doctor = async () => JSON.stringify(await checkParticipant(configFor(server().urlOf("modest", role))));
+    const remedy = advice("AUTHORIZATION").split(";");
+    expect(await doctor()).toContain(`owner run: ${remedy[0]};"`);
+    await server().sql("modest", ...remedy);
+    expect(await doctor()).not.toContain("notifications");
     await cluster.stop("modest");
     await cluster.serve("modest");
     const heard = await listen(server().urlOf("modest"));
