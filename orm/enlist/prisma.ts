@@ -5,8 +5,10 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 
+import { propertyOf, type OrmMethod } from "../endings.ts";
 import { checkRecognised } from "../packages/prisma.ts";
 import { currentScope } from "./context.ts";
+import { callMarking } from "./effects/local-context.ts";
 
 interface PrismaOperation {
   readonly operation: string;
@@ -22,9 +24,24 @@ const OTHER_POOL =
 /** Another extension may answer a read from its cache, and an empty batch sends nothing. */
 const ALWAYS_SENT = /^(create|update|upsert|delete|\$executeRaw\w*)$/;
 
+/** Runs the method that the client had before this extension, on the extended client. */
+function $transaction(this: unknown, ...given: unknown[]): unknown {
+  return callMarking(replacedIn(this, false), this, given);
+}
+
+function replacedIn(client: unknown, hasPassedOwn: boolean): OrmMethod {
+  const method = propertyOf(client, "$transaction");
+  if (hasPassedOwn && method !== $transaction) return method as OrmMethod;
+  return replacedIn(propertyOf(client, "$parent"), method === $transaction);
+}
+
+/** Its type is hidden, so that the client keeps Prisma's own signatures. */
+const markingTransactions: object = { client: { $transaction } };
+
 /** For `prisma.$extends`. A joined request fails if it uses Prisma without it. */
 export const prismaExtension = {
   name: "nemcon",
+  ...markingTransactions,
   query: {
     async $allOperations({ operation, args, query }: PrismaOperation): Promise<unknown> {
       const scope = currentScope();

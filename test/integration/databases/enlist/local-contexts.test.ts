@@ -1,20 +1,32 @@
 /** An effect follows the local transaction of its own code, or aborts, also where no statements overlap. */
 
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { enlist, type MessagingService } from "../../../../orm/index.ts";
+import { enlist, prismaExtension, type MessagingService } from "../../../../orm/index.ts";
 import { refuse } from "../../../orm/recording.ts";
+import { shared } from "../../../orm/shared.ts";
+import { inSoak } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
+import { nodeOrms } from "../../../support/orms.ts";
 import { sharedOrms, takeMessages } from "./servers.ts";
 import { sharedShops } from "./shop.ts";
 
 type Local = (work: () => Promise<unknown>) => Promise<unknown>;
 
-const WITH_CALLBACK = ["knex", "sequelize", "typeorm"];
+/** Prisma's client takes seconds to generate. */
+const WITH_CALLBACK = ["knex", "sequelize", "typeorm", ...(inSoak ? ["prisma"] : [])];
 
 describe.skipIf(isMissing("postgres"))("the code of a local transaction", () => {
   const shop = sharedShops()("shop");
-  const need = sharedOrms("kysely", "drizzle-orm/node-postgres", ...WITH_CALLBACK);
+  const need = sharedOrms("kysely", "drizzle-orm/node-postgres", "knex", "sequelize", "typeorm");
+  const generated = shared("prisma-client", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "nemcon-prisma-"));
+    if (inSoak) await nodeOrms(folder, "model item {\n  id String @id\n}");
+    return { file: join(folder, "generated", "client.ts"), close: () => rmSync(folder, { recursive: true }) };
+  });
 
   async function connect(orm: string): Promise<{ service: MessagingService; local: Local }> {
     const { url, asCaller, enlisted } = shop();
@@ -25,6 +37,14 @@ describe.skipIf(isMissing("postgres"))("the code of a local transaction", () => 
         service,
         local: (work) => need("drizzle-orm/node-postgres").drizzle({ client: pool }).transaction(work),
       };
+    if (orm === "prisma") {
+      // Prisma takes only a pool of its own copy of pg.
+      const own = new (need("pg").Pool)({ connectionString: url });
+      onTestFinished(() => own.end());
+      const adapter = new (need("@prisma/adapter-pg").PrismaPg)(own);
+      const db = new (need(generated().file).PrismaClient)({ adapter }).$extends(prismaExtension).$extends({});
+      return { service: enlist(own, asCaller), local: (work) => db.$transaction(work) };
+    }
     if (orm === "kysely") {
       const db = new (need(orm).Kysely)({ dialect: new (need(orm).PostgresDialect)({ pool }) });
       return { service, local: (work) => db.transaction().execute(work) };
