@@ -79,6 +79,28 @@ def test_a_failing_message_is_parked_and_the_others_have_one_effect(name: str, t
     assert (runs, topic.news(), sold()) == (["abcd", "a", "b", "b", "cd", "b"], ["a", "cd", "b"], [*"abcd"])
 
 
+def test_a_parked_message_that_fails_again_waits_for_the_next_retry(sync_api: Alchemy, topic: Topic) -> None:
+    runs: list[str] = []
+    has_retried = threading.Event()
+
+    def check(messages: list[Message], _: object) -> None:
+        runs.append(messages[0].body)
+        if messages[0].was_parked:
+            has_retried.set()
+        if runs[-1] == "a" and runs.count("a") <= 2:
+            raise Regret
+
+    topic.publish("a", "b")
+    with selling(sync_api, topic, check, attempts=1, most=1) as next_batch:
+        assert next_batch() == ["b"]
+        again = {"parked": {"topic": topic.name, "consumer": "seller", "position": 1, "state": "again"}}
+        nemcon.transact(lambda tx: tx.on("stock")._run(again))
+        assert has_retried.wait(NEVER_S)
+        topic.publish("c")
+        assert next_batch() == ["c"]
+    assert (runs, sold()) == ([*"abac"], ["b", "c"])
+
+
 def test_an_outage_is_no_attempt(sync_api: Alchemy, topic: Topic, monkeypatch: pytest.MonkeyPatch) -> None:
     losses = {"GET": 1, "begin": 1, "stock": 1, "commit": 1, "connect": 2}
     borrow = sync_api.source.borrow

@@ -17,16 +17,14 @@ from urllib.request import Request
 import fastapi
 import flask
 import pytest
-from conftest import IN_SOAK, each
+from conftest import each
 from django import http, urls
 from stacks import NEVER_S, Alchemy, Handler, Stack, sell, serve_wsgi, sold, urlopen, urlpatterns
 from topics import Topic
 
 import nemcon
 
-interface = pytest.fixture(
-    each, name="interface", params=["psycopg2", "asyncpg", "asgi", *(["wsgi"] if IN_SOAK else [])]
-)
+interface = pytest.fixture(each, name="interface", params=["psycopg2", "asyncpg", "asgi", "wsgi"])
 
 
 class Reply(NamedTuple):
@@ -144,6 +142,21 @@ def test_a_caller_that_has_gone_finds_its_response(any_stack: Stack) -> None:
     assert (caller.post(handler)[:2], sold()) == ((201, True), ["0"])
 
 
+def test_a_repeat_that_can_not_outwait_the_first_run_is_told_to_retry(sync_api: Alchemy) -> None:
+    caller = Caller(sync_api)
+
+    def repeat() -> list[Any]:
+        sync_api.configure(idempotency=nemcon.Idempotency(user_of, 0.3))
+        with nemcon.outside():
+            reply = caller.post(handler)
+        return [reply.status, reply.headers["Retry-After"]]
+
+    handler = selling(sync_api, repeat)
+    # On a slow machine its time may be over before the key's answer arrives.
+    assert json.loads(caller.post(handler).body) in ([409, "1"], [503, "1"])
+    assert sold() == ["0"]
+
+
 def test_a_response_that_is_too_large_to_store_commits_once(sync_api: Alchemy) -> None:
     caller = Caller(sync_api)
     handler = selling(sync_api, os.urandom(60_000).hex())
@@ -157,10 +170,11 @@ def test_the_last_round_stores_a_refusal(sync_api: Alchemy, monkeypatch: pytest.
     assert [caller.post(handler)[:2] for _ in range(3)] == [(403, False), (403, False), (403, True)]
 
 
-def test_a_value_of_a_later_version_is_not_replayed(sync_api: Alchemy) -> None:
+@pytest.mark.parametrize("kind", ["refused", "response"])
+def test_a_value_of_a_later_version_is_not_replayed(sync_api: Alchemy, kind: str) -> None:
     caller = Caller(sync_api)
     digest = sha256(f"{caller.key}\nann".encode()).hexdigest()
-    nemcon.transact(lambda _: {"version": 2, "kind": "refused"}, key=f"http:{digest}:0", key_at="stock")
+    nemcon.transact(lambda _: {"version": 2, "kind": kind, "request": ""}, key=f"http:{digest}:0", key_at="stock")
     assert (caller.post(selling(sync_api, 200)).status, sold()) == (500, [])
 
 

@@ -86,6 +86,32 @@ test.each([
   expect([await run("new", at, options), String(runs), await entries(at)]).toEqual(["old", begun, "old"]);
 });
 
+test.each([["billing"], ["stock"], ["billing", "stock"]])(
+  "a begin that takes the key also gives its tickets, the first for %s",
+  async (...tickets) => {
+    const { cluster, write, entries } = await started();
+    const call = (ticket: string) => cluster.client.join(ticket, (tx) => write(tx, tx.participant, "callee"));
+    let runs = 0;
+    const work = async (tx: Transaction) => {
+      runs += 1;
+      for (const at of tickets) await tx.on(at).invite(call);
+      return runs;
+    };
+    const deliver = () => cluster.until(cluster.client.transact(work, ofService("billing", [], { tickets })));
+    expect([await deliver(), await deliver(), runs]).toMatchObject([{ value: 1 }, { value: 1 }, 1]);
+    for (const at of tickets) expect(await entries(at)).toBe("callee");
+  },
+);
+
+test("a repeat ends before its first statement where the homeless key is", async () => {
+  const { cluster, run } = await started();
+  await run("old", "stock", HOMELESS);
+  const results: unknown[] = [];
+  const read = async (tx: Transaction) => results.push(await tx.on("stock").sql("SELECT 1"));
+  const outcome = await cluster.until(cluster.client.transact(read, ofService("billing")));
+  expect([outcome, results]).toMatchObject([{ value: "old" }, []]);
+});
+
 test("a homeless key is found where only the holder of a ticket works", async () => {
   const { cluster, run, write, entries } = await started();
   await run("old", "mail", HOMELESS);

@@ -62,6 +62,39 @@ describe.skipIf(isMissing("postgres"))("service.consume", () => {
     },
   );
 
+  test("a consumer without a handler, a client or a participant is refused", async () => {
+    const { enlisted, asCaller } = shop();
+    const options = { as: "packer", at: "shop" };
+    await expect(enlisted(asCaller).service.consume("t", options, null as never)).rejects.toThrow("message handler");
+    for (const half of [{ client: asCaller.client }, { participant: "shop" }])
+      await expect(enlisted(half).service.consume("t", options, async () => {})).rejects.toThrow("needs two options");
+  });
+
+  test("a batch's second call sees the first one's writes, and the rerun is no failure", async () => {
+    const own = shop();
+    watchWarnings();
+    const { service } = own.enlisted(own.asCaller);
+    const callee = own.enlisted(own.asCaller);
+    const { topic, stop, options } = await topicWith(service, "a", "b");
+    const add = async () => callee.put(String(await callee.value("SELECT count(*) FROM item")));
+    await service.consume(topic, options, async (messages, tx) => {
+      for (const _ of messages) await tx.on("shop").invite((ticket) => callee.service.join(ticket, add));
+      service.afterCommit(() => stop.abort());
+    });
+    expect([options.onFailure.mock.calls, await own.items()]).toEqual([[], "0,1"]);
+  });
+
+  test("a commit that is refused for the handler's own fault parks the message", async () => {
+    const { service, put, items } = open("own");
+    const { topic, stop, options } = await topicWith(service, "a");
+    options.onNotice.mockImplementation(() => stop.abort());
+    await service.consume(topic, options, async (_messages, tx) => {
+      await put("a");
+      await tx.on("shop").invite(async () => "nobody joins");
+    });
+    expect([options.onNotice.mock.lastCall?.[0].kind, await items()]).toEqual(["parked", ""]);
+  });
+
   test("a pool that can't connect parks nothing", async () => {
     const own = shop();
     const url = Object.assign(new URL(own.url), { search: "?options=-c role=missing" }).href;
