@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from sqlalchemy import event
 from sqlalchemy.orm import Session, sessionmaker
-from stacks import NEVER_S, Alchemy, Handler, Regret
+from stacks import NEVER_S, Alchemy, Handler, Regret, sold
 from test_send import Sale
 
 import nemcon
@@ -28,6 +28,7 @@ def hearing(stack: Alchemy, handler: Handler, commits: bool = True) -> list[obje
         nemcon.on_abort(partial(heard.put, "end"))
 
     assert stack.order(whole, commits=commits, then=partial(heard.put, "undecided"))[0] == 200
+    assert bool(sold()) == commits
     return list(iter(partial(heard.get, timeout=NEVER_S), "end"))
 
 
@@ -48,6 +49,7 @@ def test_a_listener_waits_with_the_entries_of_each_commit(alchemy: Alchemy) -> N
     assert hearing(alchemy, handler, commits=False) == ["undecided"]
     assert hearing(alchemy, handler) == ["undecided", ["a"], ["b"]]
     assert (alchemy.call(handler)[0], heard.get_nowait(), heard.get_nowait()) == (200, ["a"], ["b"])
+    assert sold() == ["a", "b"]
 
 
 def test_a_listener_from_the_flush_runs_once_in_its_context(alchemy: Alchemy) -> None:

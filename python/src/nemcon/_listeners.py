@@ -1,7 +1,7 @@
 """
 Finds out whether a listener of SQLAlchemy's event after_commit keeps its meaning when it runs later, in another thread.
 
-By then its session has gone on working, and the session's objects have expired. So the listener may use the session only
+By then the session has gone on working, and its objects have expired. So the listener may use the session only
 to pop entries of `info`, which can be handed over at the commit. Code that is not recognised counts as needing it.
 """
 

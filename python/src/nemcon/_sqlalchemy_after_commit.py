@@ -3,7 +3,7 @@
 import asyncio
 import functools
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from contextvars import copy_context
 from types import SimpleNamespace
@@ -50,6 +50,12 @@ class _Deferring:
         self.listeners = listeners
         self._scope = scope
 
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.listeners, name)
+
+    def __iter__(self) -> Iterator[Listener]:
+        return iter(self.listeners)
+
     def for_modify(self, dispatch: Any) -> Any:
         """SQLAlchemy calls this to add a listener, as the events of the commit's own flush may do."""
         dispatch.after_commit = self.listeners
@@ -58,7 +64,7 @@ class _Deferring:
         return self.listeners
 
     def __call__(self, session: Session) -> None:
-        for registered in list(self.listeners):
+        for registered in list(self):
             listener = _take(registered)
             if listener is not None and not self._defers(listener, session):
                 listener(session)
