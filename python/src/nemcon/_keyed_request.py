@@ -85,7 +85,9 @@ class KeyedRequest:
             run.is_last_round = number == LAST_ROUND
             try:
                 key = f"{self._key}:{number}"
-                stored = transact_own(self._source, run.work, self.options.timeout_s, key, run.refuse_rerun)
+                stored = transact_own(
+                    self._source, run.work, self.options.timeout_s, key, run.refuse_rerun, self.options.shared
+                )
             except _RolledBack:
                 return run.answer
             except NemconError as error:
