@@ -15,7 +15,7 @@ export class Sharing {
 
   /** The choice is made at the begin, so that all tickets of an attempt at one participant are of one kind. */
   begin(session: Session, named: readonly NodeId[]): void {
-    const requested = session.isRetry ? this.requested.get(attemptsOf(session)) : undefined;
+    const requested = session.isRetry || session.key !== null ? this.requested.get(attemptsOf(session)) : undefined;
     if (named.length > 0 || requested !== undefined)
       this.bySession.set(session, new Set([...named, ...(requested ?? [])]));
   }
@@ -42,7 +42,7 @@ export class Sharing {
   }
 }
 
-/** All attempts of a transaction have the start time of the first. */
-function attemptsOf({ began, caller }: Session): string {
-  return `${began} ${caller}`;
+/** All attempts of a transaction have the start time of the first. A request that its client repeats has only its key. */
+function attemptsOf({ began, caller, key }: Session): string {
+  return JSON.stringify([caller, key?.key ?? began]);
 }
