@@ -1,0 +1,200 @@
+"""
+One call to a named service. The application gets the response or the error that it would get without a ticket, but only
+after a failed call has aborted the transaction: otherwise its own error would hide a conflict that is to be retried.
+"""
+
+import asyncio
+import math
+import time
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import suppress
+from functools import partial
+from typing import Any, TypeVar
+from urllib.parse import quote
+
+from .._bridge import in_own_thread
+from .._client import Branch
+from .._errors import TICKET_HEADER, NemconError, TransactionAborted
+from .._gate.admission import running
+from .._gate.progress import CALL_HEADER
+from .._outbox import TIMEOUT_S
+from .._scope import Scope
+from .answer import Answer, no_answer
+
+T = TypeVar("T")
+# A timeout of 0 would make a socket non-blocking.
+SHORTEST_S = 0.001
+
+
+class Call:
+    def __init__(self, scope: Scope, participant: str, name: str) -> None:
+        """`name` is the same for a call and its repeats."""
+        self._scope = scope
+        self._participant = participant
+        self._name = name
+        # These stay empty for a call that begins after its request has ended.
+        self._branch: Branch | None = None
+        self._ticket = ""
+        self._deadline = math.inf
+
+    def run(self, send: Callable[[], T], answer_of: Callable[[T], Answer]) -> T:
+        response = self.start(send)
+        self.finish(answer_of(response))
+        return response
+
+    def start(self, send: Callable[[], T]) -> T:
+        """Takes a ticket, and calls `send`. If it returns, `finish` must follow."""
+        if self._enter():
+            self._take_ticket()
+        else:
+            self._await_commit()
+        try:
+            return send()
+        except BaseException as error:
+            self.finish(no_answer(error))
+            raise
+
+    async def run_async(self, send: Callable[[], Awaitable[tuple[T, Answer]]]) -> T:
+        if not self._enter():
+            await self._await_commit_async()
+            return (await send())[0]
+        try:
+            await in_own_thread(self._take_ticket)
+            response, answer = await send()
+        except asyncio.CancelledError:
+            self._fail(NemconError("NOT_ACTIVE", f"{self._name} was cancelled, and its callee may have done its work."))
+            raise
+        except BaseException as error:
+            await asyncio.shield(in_own_thread(partial(self.finish, no_answer(error))))
+            raise
+        if answer.aborts:
+            await asyncio.shield(in_own_thread(partial(self.finish, answer)))
+        else:
+            self.finish(answer)
+        return response
+
+    def finish(self, answer: Answer) -> None:
+        calls = self._scope.calls
+        if self._branch is not None and answer.aborts:
+            self._fail(self._abort(self._branch, answer))
+        elif answer.may_be_from_gateway:
+            calls.refused_tickets.setdefault(self._name, []).append(self._ticket)
+        calls.under_way.discard(self)
+
+    def refuse(self, why: str) -> None:
+        """For a client that can't carry a ticket. It returns only if the request has ended and committed."""
+        if self._scope.is_open:
+            raise self._scope.refuse(f"{self._name} can't carry a ticket: {why}")
+        self._await_commit()
+
+    async def refuse_async(self, why: str) -> None:
+        if not self._scope.is_open:
+            await self._await_commit_async()
+        self.refuse(why)
+
+    def headers(self, given: Iterable[tuple[Any, Any]]) -> list[tuple[Any, Any]]:
+        """The application's headers, with this call's ticket in place of a forwarded one."""
+        names = (TICKET_HEADER.lower(), CALL_HEADER.lower())
+        kept = [(name, value) for name, value in given if name.lower() not in (*names, *map(str.encode, names))]
+        if self._branch is None:
+            return kept
+        return [*kept, *zip(names, (self._ticket, self._scope.progress.next_call()), strict=True)]
+
+    def timeout(self, given: Any) -> Any:
+        """Shortens a client's timeout to the transaction's deadline. Anything but a number stands for no timeout."""
+        if self._branch is None:
+            return given
+        left_s = max(SHORTEST_S, self._deadline - time.monotonic())
+        return min(given, left_s) if isinstance(given, int | float) else left_s
+
+    def _enter(self) -> bool:
+        """Returns False if the request has ended."""
+        scope = self._scope
+        if outage := scope.calls.outages.get(self._name):
+            outage._was_repeated = True
+        scope.check()
+        return scope.is_open and scope.calls.add(self)
+
+    def _take_ticket(self) -> None:
+        scope = self._scope
+        scope.may_have_invited = True
+        left_s = TIMEOUT_S if math.isinf(scope.progress.deadline) else scope.progress.left_s
+        try:
+            own = scope.calls.own
+            if own is None:
+                with scope.outbox.shared_join(None, left_s) as joined:
+                    own = joined
+            branch = own.transaction.on(self._participant)
+            # The coordinator keeps a ticket with which a service has joined.
+            with suppress(LookupError, NemconError):
+                refused = scope.calls.refused_tickets[self._name].pop()
+                own.transaction._api.post("leave", {"unused": True}, {TICKET_HEADER: refused})
+            self._ticket = branch._new_ticket()
+        except BaseException as error:
+            self._fail(
+                error if isinstance(error, NemconError) else NemconError("NOT_ACTIVE", f"{self._name} was interrupted.")
+            )
+            raise
+        self._deadline = own.transaction._api.deadline
+        self._branch = branch
+
+    def _fail(self, failure: NemconError) -> None:
+        self._scope.fail(failure)
+        self._scope.calls.under_way.discard(self)
+
+    def _abort(self, branch: Branch, answer: Answer) -> NemconError:
+        """Returns the scope's failure."""
+        transaction = branch.transaction
+        ending = self._report(branch, answer)
+        if ending.reason == "NOT_JOINED":
+            ending.retryable = answer.is_outage
+            ending._is_unavailable = answer.is_outage or answer.reason == "OVERLOADED"
+            ending._was_repeated = answer.was_repeated
+        if answer.reason == "OVERLOADED" and (admission := running.get(transaction.id)):
+            admission.has_met_overload = True
+        if self._scope.calls.own is None:
+            return NemconError(_reason_for_caller(ending, answer), ending.detail)
+        if transaction._ending is None:
+            transaction._ending = ending
+        if answer.is_outage and isinstance(transaction._ending, NemconError):
+            self._scope.calls.outages[self._name] = transaction._ending
+        return ending
+
+    def _report(self, branch: Branch, answer: Answer) -> TransactionAborted:
+        """The coordinator may know a cause that the answer does not show, such as a restart."""
+        is_late = time.monotonic() >= self._deadline
+        said = f"{self._name} {answer}".replace(self._ticket, "TICKET")
+        failed = f"CONFLICT {said}" if answer.reason == "CONFLICT" else said
+        path = f"{branch.transaction.id}/branches/{quote(self._participant, '')}"
+        told = branch.transaction._report(path, {"operations": [{"ticket": {"failed": failed}}]})
+        detail = f"{self._participant}: The call with its ticket failed: {said}"
+        if answer.reason == "CONFLICT":
+            return TransactionAborted("CONFLICT", detail, retryable=True)
+        if is_late:
+            return TransactionAborted("TIMEOUT", f"{detail} The transaction's time is over.")
+        if isinstance(told, TransactionAborted) and (told.reason != "NOT_JOINED" or said in told.detail):
+            return told
+        return TransactionAborted("NOT_JOINED", detail)
+
+    def _await_commit(self) -> None:
+        # The scope is still open while it prepares.
+        next(_ for _ in self._scope.source.attempts() if not self._scope.is_open)
+        self._scope.await_commit()
+
+    async def _await_commit_async(self) -> None:
+        if self._scope.source.is_async:
+            # Only a service with SQLAlchemy has an async source, and others may lack that package.
+            from .._sqlalchemy_private import in_greenlet
+
+            await in_greenlet(self._await_commit)
+        else:
+            await in_own_thread(self._await_commit)
+
+
+def _reason_for_caller(ending: NemconError, answer: Answer) -> str:
+    """A joined request passes on whether its own caller may retry."""
+    if ending.reason == "CONFLICT":
+        return "CONFLICT"
+    if answer.reason == "OVERLOADED":
+        return "OVERLOADED"
+    return "RESOURCE_FAILED" if answer.is_outage else "NOT_ACTIVE"

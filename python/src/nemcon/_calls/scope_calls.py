@@ -1,0 +1,44 @@
+"""What a scope knows of its outgoing calls."""
+
+import threading
+
+from .._client import Branch
+from .._errors import NemconError
+
+
+class ScopeCalls:
+    def __init__(self, own: Branch | None) -> None:
+        """`own` is the service's branch, if the service has begun the transaction."""
+        self.own = own
+        self.under_way: set[object] = set()
+        # By the name of a call: the tickets of its tries that a gateway may have refused.
+        self.refused_tickets: dict[str, list[str]] = {}
+        # By the name of a call: the abort that its callee's outage has caused.
+        self.outages: dict[str, NemconError] = {}
+        self._is_sealed = False
+        self._has_called = False
+        self._lock = threading.Lock()
+
+    def add(self, call: object) -> bool:
+        """Returns False if the scope has begun to prepare."""
+        with self._lock:
+            if not self._is_sealed:
+                self.under_way.add(call)
+                self._has_called = True
+            return not self._is_sealed
+
+    def seal(self) -> None:
+        """The scope has waited for its calls, but another thread may have begun one since."""
+        with self._lock:
+            self._is_sealed = True
+            if self.under_way:
+                raise NemconError("INVALID_REQUEST", "A thread began a call while its request ended. Wait for it.")
+
+    def account_of(self, failure: NemconError | None) -> str | None:
+        """
+        What the coordinator has to hear if the request rolls back. A retry with the same ticket could otherwise join
+        again, and commit together with the calls of this try.
+        """
+        if self.own is not None or not self._has_called:
+            return None
+        return "Its request has rolled back." if failure is None else f"{failure.reason} {failure.detail}"

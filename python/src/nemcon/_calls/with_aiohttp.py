@@ -1,0 +1,21 @@
+"""Refuses aiohttp's requests to a named service, unless they have a ticket from `invite`."""
+
+import functools
+from typing import Any
+
+from aiohttp import BaseConnector
+
+from .services import call_to
+
+
+def intercept() -> None:
+    connectors: Any = BaseConnector
+    plain = connectors.connect
+
+    @functools.wraps(plain)
+    async def connect(connector: Any, req: Any, *args: Any, **kwargs: Any) -> Any:
+        if call := call_to(req.method, str(req.url), req.headers.items()):
+            await call.refuse_async("it was sent by aiohttp. Use httpx.")
+        return await plain(connector, req, *args, **kwargs)
+
+    connectors.connect = connect

@@ -1,0 +1,158 @@
+"""Tickets for grpcio. The patch lies below all stubs, since a channel without an interceptor could not be noticed."""
+
+import copy
+import functools
+import re
+from collections.abc import Callable
+from typing import Any
+
+import grpc
+from grpc import _channel
+from grpc.aio import _channel as _aio_channel
+
+from .._errors import FAILURE_HEADER
+from .._patch import require_members
+from .answer import Answer
+from .call import Call
+from .grpc_status import REPEAT_TRAILER, http_status_of
+from .services import call_to, is_in_transaction
+
+TESTED = "1.86"
+STREAM = "it is a stream, and only unary calls can join a transaction. Call it in nemcon.outside()."
+STREAMS = ("UnaryStream", "StreamUnary", "StreamStream")
+# A connection that breaks during a call is UNAVAILABLE too, and only its text tells it from a callee that is down.
+DROPPED = re.compile(r"Socket closed|Stream removed|recvmsg")
+
+
+def intercept() -> None:
+    require_members("grpcio", TESTED, {"_channel._UnaryUnaryMultiCallable._target": _channel})
+    _patch(_channel._UnaryUnaryMultiCallable, "__call__", _blocking)
+    _patch(_channel._UnaryUnaryMultiCallable, "with_call", _blocking)
+    _patch(_channel._UnaryUnaryMultiCallable, "future", _future)
+    for kind in (*STREAMS, "SingleThreadedUnaryStream"):
+        _patch(getattr(_channel, f"_{kind}MultiCallable"), "__call__", _stream)
+    _patch(_channel._StreamUnaryMultiCallable, "with_call", _stream)
+    _patch(_channel._StreamUnaryMultiCallable, "future", _stream)
+    _patch(_aio_channel.UnaryUnaryMultiCallable, "__call__", _unary_async)
+    for kind in STREAMS:
+        _patch(getattr(_aio_channel, f"{kind}MultiCallable"), "__call__", _stream)
+
+
+def _patch(methods: Any, name: str, in_transaction: Callable[..., Any]) -> None:
+    plain = getattr(methods, name)
+
+    @functools.wraps(plain)
+    def patched(method: Any, *args: Any, **options: Any) -> Any:
+        if not is_in_transaction():
+            return plain(method, *args, **options)
+        options.update(
+            zip(("timeout", "metadata", "credentials", "wait_for_ready", "compression"), args[1:], strict=False)
+        )
+        return in_transaction(method, options, lambda own, given: plain(own, *args[:1], **given))
+
+    setattr(methods, name, patched)
+
+
+Invoke = Callable[[Any, dict[str, Any]], Any]
+
+
+def _call_of(method: Any, metadata: Any) -> Call | None:
+    """A target is `host:port`, which may follow `dns:` or `dns://server/`, or `ipv4:` with a list of addresses."""
+    if hasattr(method, "_target"):
+        target = method._target
+    else:
+        require_members("grpcio", TESTED, {"MultiCallable._channel.target": method})
+        target = method._channel.target
+    for address in re.sub(r"^(\w+://[^/]*/|(dns|ipv4|ipv6):)", "", target.decode()).split(","):
+        if call := call_to("", f"grpc://{address}{method._method.decode()}", metadata or ()):
+            return call
+    return None
+
+
+def _with_ticket(call: Call, options: dict[str, Any]) -> dict[str, Any]:
+    return {
+        **options,
+        "metadata": call.headers(options.get("metadata") or ()),
+        "timeout": call.timeout(options.get("timeout")),
+    }
+
+
+def _answer(code: Any, details: str | None, trailers: Any) -> Answer:
+    if code == grpc.StatusCode.UNAVAILABLE and DROPPED.match(details or ""):
+        return Answer(500, summary="gave no answer")
+    by_name = dict(iter(trailers or ()))
+    return Answer(
+        http_status_of(code),
+        by_name.get(FAILURE_HEADER.lower(), ""),
+        f"answered {code.name}",
+        REPEAT_TRAILER in by_name,
+    )
+
+
+def _answer_of(ended: Any) -> Answer:
+    return _answer(ended.code(), ended.details(), ended.trailing_metadata())
+
+
+def _blocking(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
+    call = _call_of(method, options.get("metadata"))
+    if call is None:
+        return invoke(method, options)
+
+    def send() -> Any:
+        try:
+            return invoke(method, _with_ticket(call, options))
+        except grpc.RpcError as error:
+            return error
+
+    result = call.run(send, lambda ended: _answer_of(ended) if isinstance(ended, grpc.RpcError) else Answer(200))
+    if isinstance(result, grpc.RpcError):
+        raise result
+    return result
+
+
+def _future(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
+    call = _call_of(method, options.get("metadata"))
+    if call is None:
+        return invoke(method, options)
+    future = call.start(lambda: invoke(method, _with_ticket(call, options)))
+    future.add_done_callback(lambda ended: call.finish(_answer_of(ended)))
+    return future
+
+
+def _stream(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
+    if call := _call_of(method, options.get("metadata")):
+        call.refuse(STREAM)
+    return invoke(method, options)
+
+
+def _unary_async(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
+    if _call_of(method, options.get("metadata")) is None:
+        return invoke(method, options)
+    # As the last interceptor it gives a ticket to each try of an interceptor that retries.
+    own = copy.copy(method)
+    own._interceptors = [*(method._interceptors or ()), _TicketInterceptor(method)]
+    return invoke(own, options)
+
+
+class _TicketInterceptor:
+    def __init__(self, method: Any) -> None:
+        self._method = method
+
+    async def intercept_unary_unary(self, continuation: Any, details: Any, request: Any) -> Any:
+        call = _call_of(self._method, details.metadata)
+        if call is None:
+            return await continuation(details, request)
+
+        async def send() -> tuple[Any, Answer]:
+            metadata = grpc.aio.Metadata(*call.headers(details.metadata or ()))
+            own = grpc.aio.ClientCallDetails(
+                details.method, call.timeout(details.timeout), metadata, details.credentials, details.wait_for_ready
+            )
+            sent = await continuation(own, request)
+            try:
+                return sent, _answer(await sent.code(), await sent.details(), await sent.trailing_metadata())
+            except BaseException:
+                sent.cancel()
+                raise
+
+        return await call.run_async(send)

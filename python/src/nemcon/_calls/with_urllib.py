@@ -1,0 +1,72 @@
+"""Tickets for urllib. Any other request by http.client is refused, since nothing tells when such a call has failed."""
+
+import copy
+import functools
+from http.client import HTTPS_PORT, HTTPConnection
+from typing import Any
+from urllib.request import AbstractHTTPHandler
+
+from .._client import _opener
+from .._context import outside
+from .._errors import FAILURE_HEADER
+from .addresses import url_of
+from .answer import Answer
+from .services import call_to, is_in_transaction
+
+
+def intercept() -> None:
+    _carry_tickets(AbstractHTTPHandler)
+    _refuse_others(HTTPConnection)
+
+
+def _carry_tickets(handlers: Any) -> None:
+    plain = handlers.do_open
+
+    @functools.wraps(plain)
+    def do_open(handler: Any, http_class: Any, req: Any, **options: Any) -> Any:
+        if getattr(handler, "parent", None) is _opener and not req.has_header("Nemcon-call"):
+            # A gateway may serve the coordinator at the address of a named service.
+            with outside():
+                return plain(handler, http_class, req, **options)
+        call = call_to(req.get_method(), req.full_url, req.header_items())
+        if call is None:
+            return plain(handler, http_class, req, **options)
+
+        def send() -> Any:
+            # A redirect copies the headers of the application's request, so that one must not get the ticket.
+            own = copy.copy(req)
+            own.headers = dict(call.headers({**req.headers, **req.unredirected_hdrs}.items()))
+            own.unredirected_hdrs = {}
+            own.timeout = call.timeout(req.timeout)
+            return plain(handler, http_class, own, **options)
+
+        return call.run(send, lambda response: Answer(response.status, response.headers.get(FAILURE_HEADER, "")))
+
+    handlers.do_open = do_open
+
+
+def _refuse_others(connections: Any) -> None:
+    plain = connections.endheaders
+
+    @functools.wraps(plain)
+    def endheaders(connection: Any, *args: Any, **kwargs: Any) -> None:
+        if is_in_transaction() and connection._buffer:
+            _check_request(connection)
+        plain(connection, *args, **kwargs)
+
+    connections.endheaders = endheaders
+
+
+def _check_request(connection: Any) -> None:
+    first, *lines = (line.decode("latin-1") for line in connection._buffer)
+    method, path, *_ = first.split(" ")
+    scheme = "https" if connection.default_port == HTTPS_PORT else "http"
+    url = url_of(scheme, connection._tunnel_host or connection.host, connection._tunnel_port or connection.port, path)
+    if call := call_to(method, url, [line.partition(": ")[::2] for line in lines]):
+        try:
+            call.refuse("it was sent by http.client. Use requests, httpx or urllib, or pass a ticket with invite.")
+        except BaseException:
+            # The connection's next request would send these headers first.
+            connection._buffer.clear()
+            connection.close()
+            raise
