@@ -9,6 +9,7 @@ import {
   limits,
   LongNumber,
   mistakeInText,
+  nativeCommands,
   parseJson,
   rawJson,
   ticketOperation,
@@ -382,7 +383,18 @@ const work = fields({
   operations: operationList,
   last: z.boolean(expected("true or false")).optional().describe("At the initiator: begins the commit."),
   timeoutMs: timeoutMs.describe("How long to wait for locks, in milliseconds; default: the coordinator's."),
-}).transform(({ operations, last = false, timeoutMs: locks = 0 }) => ({ operations, last, timeoutMs: locks }));
+  native: z
+    .enum(nativeCommands, expected(nativeCommands.join(", ")))
+    .optional()
+    .describe(
+      "For the drivers of enlisted services: the only operation is a statement, and gets the database's own reply.",
+    ),
+}).transform(({ operations, last = false, timeoutMs: locks = 0, native }) => ({
+  operations,
+  last,
+  timeoutMs: locks,
+  ...(native && { native }),
+}));
 
 const commit = fields({
   timeoutMs: timeoutMs.describe("How long votes may take, in milliseconds; default: the transaction's."),

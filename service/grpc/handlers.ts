@@ -9,7 +9,8 @@ import { traceContextIn } from "../../runtime/trace-context/index.ts";
 import { answerWhenOf, type Caller, type SubmitRequest, type TransactionService } from "../index.ts";
 import { outcomeMessageIn, packedOperationsOf } from "./earlier/packing-1.ts";
 import { outcomeMessage, transactionMessage } from "./messages.ts";
-import { asNative, operationsFromProto, resultToProto, queryFromProto } from "./operations.ts";
+import { asNative } from "../native.ts";
+import { operationsFromProto, resultToProto, queryFromProto } from "./operations.ts";
 
 type Call = Pick<ServerUnaryCall<unknown, unknown>, "getDeadline"> & Parameters<typeof identityOf>[0];
 

@@ -7,7 +7,6 @@ import {
   isList,
   limits,
   mistakeInText,
-  nativeCommands,
   ticketOperation,
   type BranchOperation,
   type ConsumerLane,
@@ -17,6 +16,7 @@ import {
   type SqlOperation,
   type SqlValue,
 } from "../../runtime/values/index.ts";
+import { asNative } from "../native.ts";
 
 /** The fields of TransactionIds that all ids of a block share. */
 export interface IdForm {
@@ -173,17 +173,6 @@ export function operationsFromProto(
       `Operation ${index + 1} of ${participant} is of no known kind: this version runs sql, call, message, take, fail, parked, forget, lease, fence and ticket.`,
     );
   });
-}
-
-/** An error is a result of a native statement, so nothing may follow it unasked. @throws NemconError INVALID_REQUEST */
-export function asNative(work: readonly BranchOperation[], command: string, isLast: boolean): SqlOperation {
-  const [[first], native] = [work, nativeCommands.find((each) => each === command)];
-  if (native !== undefined && work.length === 1 && first?.kind === "sql" && first.expectRows === null && !isLast)
-    return { ...first, native };
-  throw new NemconError(
-    "INVALID_REQUEST",
-    `native is one of ${nativeCommands.join(", ")}. It takes one statement without expect, which is not the last work.`,
-  );
 }
 
 export function queryToProto(operation: SqlOperation): Pick<proto.QueryRequest, "sql" | "native"> {

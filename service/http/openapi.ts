@@ -190,7 +190,16 @@ const transactions = {
       {
         ...outcomes,
         200: json("What the operations returned, or the outcome if the transaction is over.", {
-          anyOf: [object({ results: { type: "array", items: ref("result") } }), ref("outcome")],
+          anyOf: [
+            object({ results: { type: "array", items: ref("result") } }),
+            ref("outcome"),
+            object({
+              reply: {
+                type: ["object", "null"],
+                description: "Only after `native`: the head and the rows of the database's own reply.",
+              },
+            }),
+          ],
         }),
       },
       "work",

@@ -16,6 +16,7 @@ import {
   type TransactionService,
   withKeyHome,
 } from "../index.ts";
+import { asNative, nativeReplyToJson } from "../native.ts";
 import { answer, bodyOf, callerOf, checkAgain, textOf, wholeOf } from "./exchange.ts";
 import { keyProblem, problemOf } from "./problem.ts";
 
@@ -66,10 +67,12 @@ export function transactionRoutes(service: TransactionService): Hono {
   });
   routes.post("/:id/branches/:participant", async (context) => {
     const { id: transaction, participant } = context.req.param();
-    const work = readWork(await bodyOf(context), BODY);
-    const request = { ...work, transaction, participant, ticket: ticketOf(context) };
+    const { native, ...work } = readWork(await bodyOf(context), BODY);
+    const operations = native ? [asNative(work.operations, native, work.last)] : work.operations;
+    const request = { ...work, operations, transaction, participant, ticket: ticketOf(context) };
     const { results, outcome } = await service.execute(callerOf(context, work.timeoutMs), request);
-    return outcome === null ? context.json({ results: resultsToJson(results) }) : told(context, outcome);
+    if (outcome !== null) return told(context, outcome);
+    return context.json(native ? { reply: nativeReplyToJson(results) } : { results: resultsToJson(results) });
   });
   routes.post("/:id/commit", async (context) => {
     const commit = readCommit(await textOf(context), BODY);

@@ -16,6 +16,7 @@ import { Refusal } from "../../sql/refusal.ts";
 import type { PostgresSession } from "../../../runtime/drivers/index.ts";
 import { parameterOf, valueOf } from "./values.ts";
 import { reasonOf } from "./failures.ts";
+import { isWire, WireStatement } from "./wire.ts";
 
 /** The names of types by their numbers. One that is not PostgreSQL's own has its schema in front. */
 export type TypeNames = Map<string, string>;
@@ -24,6 +25,7 @@ const TYPE_NAMES = `
   SELECT type.oid::text, CASE nspname WHEN 'pg_catalog' THEN '' ELSE nspname || '.' END || typname
   FROM pg_catalog.pg_type type JOIN pg_catalog.pg_namespace space ON space.oid = typnamespace WHERE type.oid = ANY ($1)`;
 
+const READ_ONLY = "25006";
 const UNRECORDED_NOTIFICATION = "See docs/use/job-queues.md#what-cant-be-recorded.";
 
 export class PostgresConnection implements DriverConnection {
@@ -43,6 +45,7 @@ export class PostgresConnection implements DriverConnection {
     this.warn = warn;
     client.on("error", () => this.close());
     client.connection.stream.on("data", ({ length }: Buffer) => this.current?.countBytes(length));
+    client.connection.stream.prependListener("data", (chunk: Buffer) => this.current?.wire?.receive(chunk));
     client.on("notice", (notice) => this.current?.handleNotice(notice));
   }
 
@@ -89,6 +92,7 @@ export class PostgresConnection implements DriverConnection {
 /** The driver calls the methods `handle…` with the server's messages. */
 class Pipeline implements Submittable {
   readonly done = Promise.withResolvers<OperationResult[]>();
+  readonly wire: WireStatement | null;
   private readonly statements: readonly ServerStatement[];
   private readonly most: ResultLimits;
   private readonly plans: Map<string, string>;
@@ -109,6 +113,8 @@ class Pipeline implements Submittable {
     this.most = most;
     this.plans = plans;
     this.close = close;
+    const wire = statements.find(isWire);
+    this.wire = wire === undefined ? null : new WireStatement(wire, statements.indexOf(wire));
   }
 
   submit(connection: Connection): void {
@@ -117,7 +123,13 @@ class Pipeline implements Submittable {
     let unnamed = "";
     const shared = new Map<string, string>();
     connection.stream.cork();
-    for (const { text, values, isReused, isFirstOfMember = false } of this.statements) {
+    for (const each of this.statements) {
+      if (this.wire !== null && isWire(each)) {
+        this.wire.submit(connection);
+        unnamed = "";
+        continue;
+      }
+      const { text, values, isReused, isFirstOfMember = false } = each;
       const named = isReused ? plans : isFirstOfMember ? shared : null;
       // A name that outlasts the pipeline follows from the text: in no session can it stand for another statement.
       const name =
@@ -163,7 +175,8 @@ class Pipeline implements Submittable {
   }
 
   handleCommandComplete({ text: tag }: { readonly text: string }): void {
-    const { fields, rows } = this;
+    const { fields, rows, wire } = this;
+    if (wire?.at === this.results.length && !wire.complete(tag)) return;
     const sent = this.statements[this.results.length];
     // In a transaction that has failed, PREPARE and COMMIT roll back without an error (protocols §A.13).
     if (sent === undefined || tag !== (sent.tag ?? tag))
@@ -174,7 +187,7 @@ class Pipeline implements Submittable {
       rows,
     };
     const hasTypes = fields.length > 0 && sent !== undefined && isCallers(sent);
-    if (sent?.native !== undefined)
+    if (sent?.native === "query")
       this.results.push(nativeResult({ head: { database: "postgres", fields, tag }, rows }));
     else
       this.results.push(hasTypes ? { ...result, types: fields.map(({ dataTypeID }) => String(dataTypeID)) } : result);
@@ -206,8 +219,11 @@ class Pipeline implements Submittable {
     const remedy = code === "0A000" && message.includes("NOTIFY") && UNRECORDED_NOTIFICATION;
     const text = [`${message} (${code}).`, detail, hint, remedy].filter(Boolean).join(" ");
     const failure = { sqlState: code, ...(constraint !== undefined && { constraint }) };
-    const refusal = new ServerRefusal(reasonOf(code), text, failure, this.statements[this.results.length]);
-    if (refusal.statement?.native !== undefined) {
+    const wire = this.wire?.at === this.results.length ? this.wire : null;
+    const reason = code === READ_ONLY && wire?.layout.readOnly === true ? "STATEMENT_FAILED" : reasonOf(code);
+    const refusal = new ServerRefusal(reason, text, failure, this.statements[this.results.length]);
+    if (wire !== null) refusal.nativeResult = wire.result("error");
+    else if (refusal.statement?.native !== undefined) {
       const head = { database: "postgres", fields: [], tag: "", error: Object.assign({ message }, error) } as const;
       refusal.nativeResult = nativeResult({ head, rows: [] }, "error");
     }
@@ -216,6 +232,7 @@ class Pipeline implements Submittable {
 
   handleReadyForQuery(): void {
     const [{ length: answered }, { length: sent }] = [this.results, this.statements];
+    if (this.wire !== null) this.results[this.wire.at] = this.wire.result("reply");
     if (answered === sent) this.done.resolve(this.results);
     else this.done.reject(new Error(`it has answered ${answered} of ${sent} statements`));
   }

@@ -7,6 +7,7 @@ import type { CallerStatement, ServerRefusal } from "../sql-common/server.ts";
 import { lockFor, noLock } from "../sql-common/locks.ts";
 import { edited, endingWith, outlines, placesOf } from "../sql-common/text.ts";
 import { Refusal } from "../../sql/refusal.ts";
+import { isWire, layoutIn } from "./wire.ts";
 
 /** These would end the branch, outlast it in the session, or need a stream. The server runs one statement of a text only. */
 const REFUSED =
@@ -30,10 +31,10 @@ export class Translator {
     const { pieces, verb, all } = outline;
     if (verb === "" || sql.includes("\0"))
       throw new Refusal("STATEMENT_FAILED", "The statement is empty, or has a NUL character.");
-    if (native !== undefined && native !== "query")
-      throw new Refusal("STATEMENT_REFUSED", `Only MariaDB and MySQL take a native ${native}.`);
+    const isReadOnly = isWire(operation) && layoutIn(isList(parameters) ? parameters : []).readOnly;
     const isControl = REFUSED.test(all);
-    const savepoint = isControl ? savepointIn(sql, postgres) : null;
+    // A savepoint that is only described does not exist, and one that is read-only would leave the branch so.
+    const savepoint = isControl && native !== "prepare" && !isReadOnly ? savepointIn(sql, postgres) : null;
     if (savepoint === null && isControl)
       throw new Refusal(
         "STATEMENT_REFUSED",
