@@ -28,7 +28,7 @@ def with_gevent() -> None:
     gevent.monkey.patch_all()
 
     import gevent.pool
-    from stacks import Alchemy, Django, Stack, sell
+    from stacks import Alchemy, Django, Stack, sell, sold
     from test_load import busy, metric
 
     def check(stack: Stack) -> None:
@@ -42,6 +42,9 @@ def with_gevent() -> None:
 
     check(Alchemy("psycopg2"))
     check(Django("wsgi"))
+    sharing = Alchemy("psycopg2")
+    sharing.shared = ("stock",)
+    assert (sharing.order(lambda: sharing.auto(sell("a")))[0], sold()) == (200, ["a"])
     small = Alchemy("psycopg2", pool_size=2, max_overflow=0)
     with busy(small, 3):
         assert (metric(small, "waiting"), small.call(lambda: small.auto("SELECT 1"))) == (2, (200, "[1]"))

@@ -84,11 +84,19 @@ def respond(number: int, plain: Callable[[str, int], Any], streamed: Callable[[A
     return plain(json.dumps(value), value if isinstance(value, int) else 200)
 
 
+def forbid_sharing(stack: "Stack", monkeypatch: Any) -> None:
+    """The service no longer knows its participant, as one without a sidecar."""
+    monkeypatch.delenv("NEMCON_PARTICIPANT", raising=False)
+    stack.source.options = dataclasses.replace(stack.source.options, participant=None)
+
+
 class Stack:
     url: str
     source: Any
     service: Any
     is_async = False
+    # The option of the transactions that `order` begins.
+    shared: tuple[str, ...] = ()
 
     def transaction(self) -> Any:
         """A context manager for a local transaction, which gives a `Run`."""
@@ -165,7 +173,7 @@ class Stack:
                 raise Regret
 
         with suppress(Regret, nemcon.TransactionAborted):
-            nemcon.transact(work, timeout_s=NEVER_S)
+            nemcon.transact(work, timeout_s=NEVER_S, shared=self.shared)
         return answers[-1]
 
     def keeps_meaning(self, handler: Handler | str, rows: list[str], status: int = 200) -> None:

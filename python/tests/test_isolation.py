@@ -12,7 +12,7 @@ import pytest
 from django import db
 from sqlalchemy import NullPool, create_engine, text
 from sqlalchemy.ext.asyncio import create_async_engine
-from stacks import DATABASE, Alchemy, Django, Stack, admin, run_on, sell, sold, url_for
+from stacks import DATABASE, Alchemy, Django, Stack, admin, forbid_sharing, run_on, sell, sold, url_for
 
 import nemcon
 
@@ -132,7 +132,9 @@ def test_two_calls_may_insert_into_one_table_and_read_another(stack: Stack) -> N
     assert (stack.order(partial(handler, "a"), partial(handler, "b"))[0], sold()) == (200, ["a", "b"])
 
 
-def test_a_call_within_a_part_may_not_miss_its_rows(sync_api: Alchemy) -> None:
+def test_a_call_within_a_part_may_not_miss_its_rows(sync_api: Alchemy, monkeypatch: pytest.MonkeyPatch) -> None:
+    forbid_sharing(sync_api, monkeypatch)
+
     def work(outer: str, inner: str, tx: nemcon.Transaction) -> None:
         def own() -> None:
             sync_api.auto(outer)
@@ -273,8 +275,10 @@ def test_another_engine_is_judged_by_its_database_and_its_views(alchemy: Alchemy
     alchemy.keeps_meaning(partial(read, alchemy.engine.url.set(database="postgres"), "sale"), ["a"])
 
 
-def test_a_part_and_a_call_within_it_may_both_insert(stack: Stack) -> None:
+def test_a_part_and_a_call_within_it_may_both_insert(stack: Stack, monkeypatch: pytest.MonkeyPatch) -> None:
     caller = Alchemy("psycopg", pool_size=1)
+    forbid_sharing(caller, monkeypatch)
+    forbid_sharing(stack, monkeypatch)
 
     def work(outer: str, inner: str, tx: nemcon.Transaction) -> None:
         def own() -> None:

@@ -95,14 +95,14 @@ def test_independent_calls_covers_a_call_within_a_part(sync_api: Alchemy, are_in
     def work(tx: nemcon.Transaction) -> None:
         def own() -> None:
             sync_api.auto(sell("a"))
-            tx.on("stock").fetch(sync_api.request(lambda: sync_api.auto("TABLE sale")))
+            seen.append(tx.on("stock").fetch(sync_api.request(lambda: sync_api.auto("TABLE sale"))))
 
         tx.on("stock").invite(lambda ticket: sync_api.service.join(ticket, own))
 
+    seen: list[bytes] = []
     sync_api.configure(independent_calls=are_independent)
-    with suppress(nemcon.TransactionAborted):
-        nemcon.transact(work)
-    assert sold() == (["a"] if are_independent else [])
+    nemcon.transact(work)
+    assert (seen, sold()) == ([b"[]" if are_independent else b'["a"]'], ["a"])
 
 
 def test_a_ticket_that_is_in_use_is_named(sync_api: Alchemy) -> None:

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 from conftest import IN_SOAK
-from stacks import NEVER_S, Regret, Stack, admin, sell, sold
+from stacks import NEVER_S, Regret, Stack, admin, forbid_sharing, sell, sold
 
 import nemcon
 
@@ -152,7 +152,9 @@ def test_a_conflict_makes_the_caller_run_again_even_if_it_is_caught(stack: Stack
     assert sold() == ["2"]
 
 
-def test_a_second_call_may_not_miss_the_rows_of_the_first(stack: Stack) -> None:
+def test_a_second_call_may_not_miss_the_rows_of_the_first(stack: Stack, monkeypatch: pytest.MonkeyPatch) -> None:
+    forbid_sharing(stack, monkeypatch)
+
     def read() -> None:
         with suppress(Exception), stack.transaction() as run:
             run(SALES)

@@ -26,6 +26,7 @@ from ._errors import (
     OutcomeUnknown,
     TransactionAborted,
     checked_ticket,
+    is_shared,
     is_unavailable,
 )
 from ._gate.admission import Admission, running
@@ -33,6 +34,7 @@ from ._gate.progress import CALL_HEADER, Progress
 from ._lazy import finished
 from ._messages import message_operation
 from ._values import from_json, to_json
+from ._warnings import warn
 
 T = TypeVar("T")
 
@@ -41,6 +43,12 @@ ABORT_S = 2.0
 # After these errors nobody knows whether the server did the work.
 UNANSWERED = ("COORDINATOR_UNREACHABLE", "DEADLINE_EXCEEDED", "INTERNAL")
 REPEATED_ABORTS = ("CONFLICT", "COORDINATOR_RESTARTED", "BRANCH_LOST", "IDLE_TIMEOUT", "PARTICIPANT_UNREACHABLE")
+# How often a transaction runs again for a call that the application has repeated. Each run resets the client's count.
+MOST_RERUNS_FOR_CALLS = 3
+SHARED_RERUN = (
+    "A transaction runs again, since its calls to {0} depend on each other. "
+    'To save the first run, give transact the option shared=["{0}"] (docs/use/flows.md).'
+)
 
 # It follows no redirect and uses no proxy: either would take a ticket to another host.
 _opener = OpenerDirector()
@@ -132,6 +140,8 @@ class Transaction:
         self._api = api
         self._ticket = ticket
         self._longest_wait_s = 0.0
+        # The option of `transact`, which the holder of a ticket does not know.
+        self._shared: Sequence[str] | None = None
         self._headers = {} if ticket is None else {TICKET_HEADER: ticket}
         # Once this is set nothing commits, even if the application has caught it.
         self._ending: Exception | None = None
@@ -264,7 +274,11 @@ class Branch:
         return self.invite(call)
 
     def _new_ticket(self) -> str:
-        return str(self._run({"ticket": {}}).rows[0][0])
+        ticket = str(self._run({"ticket": {}}).rows[0][0])
+        named = self.transaction._shared
+        if is_shared(ticket) and named is not None and self.participant not in named:
+            warn("NEMCON_SHARED_RERUN", SHARED_RERUN.format(self.participant))
+        return ticket
 
     def _report_failed_call(self, ticket: str, error: BaseException) -> TransactionAborted:
         detail, reason = _failure_of(error)
@@ -308,6 +322,7 @@ def transact(
     key_at: str | None = None,
     timeout_s: float = 30.0,
     url: str | None = None,
+    shared: Sequence[str] = (),
 ) -> T:
     """
     Runs `work` in a transaction, commits, and returns its value. After a conflict or a restart `work` runs again.
@@ -315,13 +330,21 @@ def transact(
     With a used `key`, it returns the first run's value, which must be JSON. The participant `key_at` holds the key: by
     default the sidecar's. Raises TransactionAborted, OutcomeUnknown, NemconError, or what `work` raises.
     It waits for room in an enlisted pool before it begins, and raises OVERLOADED if there is none in time.
+    At the participants in `shared`, all calls use one database session from the first run on.
     """
-    return run_transaction(_Api(url, timeout_s), Admission(work, timeout_s), work, key, key_at)
+    return run_transaction(_Api(url, timeout_s), Admission(work, timeout_s), work, key, key_at, shared)
 
 
 def run_transaction(
-    api: _Api, admission: Admission, work: Callable[[Transaction], T], key: str | None, key_at: str | None
+    api: _Api,
+    admission: Admission,
+    work: Callable[[Transaction], T],
+    key: str | None,
+    key_at: str | None,
+    shared: Sequence[str],
 ) -> T:
+    if not isinstance(shared, (list, tuple)):
+        raise NemconError("INVALID_REQUEST", 'shared is a list of participants, such as ["stock"].')
     if key is not None and not isinstance(key, str):
         raise NemconError("INVALID_REQUEST", f"An idempotency key is a str, not {type(key).__name__}. Pass str(key).")
     if key is not None and not (key.isascii() and key.isprintable()):
@@ -330,20 +353,28 @@ def run_transaction(
     if key is not None and not key_at:
         raise NemconError("INVALID_REQUEST", "Without a sidecar, key_at must name the participant that holds the key.")
     with admission.entered():
-        return _run_until_decided(api, admission, work, key, key_at)
+        return _run_until_decided(api, admission, work, key, key_at, shared)
 
 
 def _run_until_decided(
-    api: _Api, admission: Admission, work: Callable[[Transaction], T], key: str | None, key_at: str | None
+    api: _Api,
+    admission: Admission,
+    work: Callable[[Transaction], T],
+    key: str | None,
+    key_at: str | None,
+    shared: Sequence[str],
 ) -> T:
+    # Servers before 0.17.0 refuse this field.
+    sharing = {"shared": shared} if shared else {}
     headers, home = ({}, {}) if key is None else ({"Idempotency-Key": json.dumps(key)}, {"keyAt": key_at})
     failures = 0
+    outages = 0
     # A retry names its first attempt. Servers that don't answer with `began` refuse `since`.
     retry: dict[str, int] = {}
     while True:
         transaction = None
         try:
-            begun = api.post("begin", {"openTimeoutMs": api.left_ms(), **home, **retry}, headers)
+            begun = api.post("begin", {"openTimeoutMs": api.left_ms(), **home, **sharing, **retry}, headers)
             if begun.get("outcome") == "committed":
                 return cast(T, begun.get("value"))
             if "outcome" in begun:
@@ -351,6 +382,7 @@ def _run_until_decided(
             if "began" in begun:
                 retry.setdefault("since", begun["began"])
             transaction = Transaction(api, begun["transaction"])
+            transaction._shared = shared
             with admission.run(transaction.id):
                 return _run_once(transaction, work, is_keyed=key is not None)
         except Exception as error:
@@ -361,6 +393,12 @@ def _run_until_decided(
                 return cast(T, ending.args[0])
             if not isinstance(ending, NemconError) or not (ending.retryable or ending.reason == "KEY_IN_PROGRESS"):
                 raise
+            if ending.reason == "NOT_JOINED":
+                outages += 1
+                if not ending._was_repeated or outages > MOST_RERUNS_FOR_CALLS:
+                    raise
+                # A service that is down needs longer pauses than a conflict: the first is about 100 ms.
+                failures = max(failures, 4)
             failures += 1
             if not api.pause(failures, 0.25 if ending.reason == "CONFLICT" else 1.0):
                 raise

@@ -48,11 +48,11 @@ def execute_wrappers(connection: Any) -> list[Any]:
     return wrappers
 
 
-def connect_without_pool(connection: Any) -> Any:
+def connect_without_pool(connection: Any, change: Callable[[dict[str, Any]], dict[str, Any]] = dict) -> Any:
     """Returns a connection of the driver, which unlike Django's may pass from thread to thread."""
     options = {name: value for name, value in connection.settings_dict["OPTIONS"].items() if name != "pool"}
     unpooled = connection.__class__({**connection.settings_dict, "OPTIONS": options}, connection.alias)
-    return unpooled.get_new_connection(unpooled.get_connection_params())
+    return unpooled.get_new_connection(change(unpooled.get_connection_params()))
 
 
 def is_in_atomic_block(connection: Any) -> bool:

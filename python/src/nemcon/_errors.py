@@ -20,6 +20,8 @@ class NemconError(Exception):
     _abort_reason = ""
     # For NOT_JOINED: whether the called service, or its database, was busy or down.
     _is_unavailable = False
+    # For NOT_JOINED: whether the application's client has then tried the call again.
+    _was_repeated = False
 
     def __init__(self, reason: str, detail: str, retryable: bool = False) -> None:
         super().__init__(reason, detail)
@@ -53,6 +55,11 @@ def checked_ticket(ticket: str | None) -> str:
     what = "This is no ticket" if ticket else "There is no ticket"
     kind = NemconError if ticket is None else UnknownTicket
     raise kind("TICKET_REFUSED", f"{what}. A caller sends the ticket in the header {TICKET_HEADER}.")
+
+
+def is_shared(ticket: str) -> bool:
+    """The holder of a shared ticket sends its statements through the coordinator. No database knows such a ticket."""
+    return ticket.endswith("S")
 
 
 def failure_response(failure: NemconError) -> tuple[HTTPStatus, list[tuple[str, str]], bytes]:

@@ -6,7 +6,7 @@ and write back what it has computed from it. Such a write shows itself by having
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 
-from ._errors import NemconError, sql_state
+from ._errors import NemconError, is_cancellation, sql_state
 from ._route import Route
 from ._session import assignments
 from ._source import Statement
@@ -29,6 +29,7 @@ def send_guarded(route: Route, statement: Statement, vital: Callable[[], Abstrac
     except Exception as error:
         if sql_state(error) not in TIMED_OUT:
             raise
+        route.was_cancelled |= is_cancellation(error)
     with vital():
         raise NemconError(
             "CONFLICT",

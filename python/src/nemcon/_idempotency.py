@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
@@ -21,6 +21,8 @@ class Idempotency:
     user: Callable[[Any], str | Literal[False] | Awaitable[str | Literal[False] | None] | None]
     timeout_s: float = 30.0
     max_body_bytes: int = 1 << 20
+    # As for `transact`. A request runs only once, so without this its client has to repeat a flow.
+    shared: Sequence[str] = ()
 
     def __post_init__(self) -> None:
         if not callable(self.user):

@@ -14,9 +14,9 @@ from ._context import outside
 from ._effects import Claimant, Ending
 from ._errors import NemconError, database_failure, is_cancellation, sql_state
 from ._guard import send_guarded
-from ._notifications import END_TRACE, RECORDING_PATH, START_TRACE, traced_notifications
+from ._notifications import RECORDING_PATH, traced_notifications
 from ._part import LocalTransaction
-from ._route import READ_ONLY, SAVEPOINT
+from ._route import READ_ONLY
 from ._scope import Scope, current_scope
 from ._session import assignments
 from ._source import Borrowed, Statement
@@ -149,11 +149,13 @@ class Loan:
                     with suppress(Exception):
                         self._database.run("SELECT 1 / 0")
             self._part.holder = self._local
+        with self._vital():
+            may_change = self._route.admit(facts)
         self._local.may_have_written |= not facts.is_query
         if self._route.notifications.may_notify(facts) and not self._local.has_failed:
             with self._vital():
                 self._route.notifications.start_recording()
-        possible = self._session.function_settings | facts.possible_settings
+        possible = self._session.function_settings | facts.possible_settings if may_change else {}
         named = [*facts.local_settings, *facts.session_settings]
         try:
             before = {} if self._local.has_failed else self._session.read([*possible, *named])
@@ -202,14 +204,14 @@ class Loan:
         Returns False if it writes, notifies, locks rows or changes a setting.
         """
         with self._vital():
-            self._database.run(SAVEPOINT, READ_ONLY, START_TRACE)
+            self._route.begin_read()
             before = self._session.read(list(self._session.function_settings))
         try:
             with traced_notifications(self._database) as notifications:
                 self._send_checked(statement)
         except Exception as error:
             with self._vital():
-                self._route.roll_back()
+                self._route.end_read(undoes=True)
             if sql_state(error) == "25006":
                 return False
             self._local.has_failed = bool(sql_state(error))
@@ -218,11 +220,11 @@ class Loan:
             raise
         with self._vital():
             if notifications or self._session.read(list(before)) != before:
-                self._route.roll_back()
+                self._route.end_read(undoes=True)
                 return False
             if seen is not None:
                 seen.append((statement, statement.fetch(self._database.connection)))
-            self._route.release(END_TRACE)
+            self._route.end_read(undoes=False)
         return True
 
     def _send_checked(self, statement: Statement) -> None:
@@ -235,22 +237,29 @@ class Loan:
             self._session.note_locks(self.share, facts)
         sent_at = time.monotonic()
         try:
-            if self._part.needs_guard(facts) and not self._local.has_failed:
-                send_guarded(self._route, statement, self._vital)
-            else:
+            if not self._part.needs_guard(facts) or self._local.has_failed:
                 statement.send(self._database.connection)
+            elif self._route.is_shared:
+                # The participant guards the statements of its branch.
+                self._route.note_reads(self._part.read_unlocked & facts.tables.overwrites)
+                statement.send(self._database.connection)
+            else:
+                send_guarded(self._route, statement, self._vital)
         except BaseException as error:
             if sql_state(error) == "55P03" and not facts.has_nowait and time.monotonic() - sent_at >= LONG_WAIT_S:
                 detail = "A statement has waited for a lock until the pool's lock_timeout."
                 self.scope.fail(NemconError("CONFLICT", detail))
             self._on_error(error)
             raise
+        if self.scope.may_have_invited and self._route.others is not None:
+            self._route.others.read_after_call |= facts.tables.reads
         with self._vital():
             self._part.note(facts)
 
     def _on_error(self, error: BaseException) -> None:
         """Fails the scope for errors that the application can't handle as it would without a ticket."""
         state = sql_state(error)
+        self._route.was_cancelled |= is_cancellation(error)
         self.scope.has_met_lock |= state in ("55P03", "40P01") or is_cancellation(error)
         if not isinstance(error, Exception) or state in ("40001", "40P01"):
             self.scope.fail(database_failure("A statement", error))

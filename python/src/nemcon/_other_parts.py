@@ -5,8 +5,8 @@ This finds the tables where that may have changed a result.
 
 from typing import NamedTuple
 
-from ._errors import NemconError
-from ._source import Borrowed
+from ._errors import NemconError, sql_state
+from ._source import NEEDS_SIDECAR, Borrowed, Source
 from ._sql import literal
 
 # A part marks each table into which it has only inserted, by a shared advisory lock on this number and the table's oid.
@@ -35,11 +35,19 @@ FROM pg_prepared_xacts p JOIN held own ON own.transactionid = p.transaction
   JOIN held ON held.virtualtransaction = own.virtualtransaction JOIN pg_class c ON c.oid = held.relation
 WHERE starts_with(gid, {{}}) AND relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace GROUP BY 1, 2"""
 
+# A running part has deleted its ticket's row, and so is the row's xmax.
+WRITTEN_BY_RUNNING = """WITH locks AS (SELECT * FROM pg_locks)
+SELECT DISTINCT c.oid::text FROM nemcon.tickets t
+  JOIN locks own ON own.transactionid = t.xmax AND own.mode = 'ExclusiveLock' AND own.pid <> pg_backend_pid()
+  JOIN locks held ON held.pid = own.pid AND held.mode = 'RowExclusiveLock' JOIN pg_class c ON c.oid = held.relation
+WHERE starts_with('nc1:' || t.owner || ':' || t.id, {}) AND relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace"""
+
 # A rollback to a savepoint releases locks, and leaves the counts of scans. An INSERT alone scans nothing.
 OWN_USE = """SELECT t::text, t::regclass::text, count(mode) > 0, bool_or(mode = 'RowExclusiveLock'),
   count(mode) FILTER (WHERE mode <> 'RowExclusiveLock' OR NOT current_setting('track_counts')::boolean) > 0,
-  pg_stat_get_xact_numscans(t)
-    + (SELECT coalesce(sum(pg_stat_get_xact_numscans(indexrelid)), 0) FROM pg_index WHERE indrelid = t)
+  (SELECT sum(pg_stat_get_xact_numscans(id) - coalesce(({}::jsonb ->> id::text)::bigint, 0)) > 0
+    FROM (SELECT t UNION ALL SELECT indexrelid FROM pg_index WHERE indrelid = t) scanned (id)),
+  (SELECT lower(relname) FROM pg_class WHERE oid = t)
 FROM unnest(ARRAY[{}]::oid[]) t LEFT JOIN pg_locks ON relation = t AND pid = pg_backend_pid() GROUP BY t"""
 
 
@@ -61,43 +69,71 @@ class _OwnUse(NamedTuple):
     is_locked: bool
     is_written: bool | None
     is_read: bool
-    scans: int
+    is_scanned: bool
+    bare_name: str
+
+
+class Unseen(NemconError):
+    """A shared session would let the part succeed."""
 
 
 class OtherParts:
-    def __init__(self, database: Borrowed, prefix: str, has_earlier: bool) -> None:
-        """The names of a transaction's parts differ in a number after `prefix`, which says nothing of their order."""
+    def __init__(self, source: Source, database: Borrowed, name: str, has_earlier: bool, scans_at_join: str) -> None:
+        """The names of a transaction's parts differ in their ticket's number, which says nothing of their order."""
+        self._source = source
         self._database = database
-        self._prefix = prefix
+        self._prefix = name.rstrip("0123456789")
+        self._scans_at_join = scans_at_join
+        # The tables that this part has read since it first called a service.
+        self.read_after_call: set[str] = set()
         theirs = self._their_use() if has_earlier else []
         self._earlier = {use.part for use in theirs}
-        written = {use.id for use in theirs if use.is_written}
-        self._scans_before = {use.id: use.scans for use in self._own_use(written)}
+        self._written = {use.id for use in theirs if use.is_written}
+        if int(name.removeprefix(self._prefix)) > len(self._earlier) + 1 and source.can_share:
+            # The part of a service that is called back is not prepared yet.
+            self._written.update(id for (id,) in database.rows(WRITTEN_BY_RUNNING.format(literal(self._prefix))))
 
     def check_earlier(self) -> None:
-        for use in self._own_use(set(self._scans_before)):
-            if use.is_read or use.scans != self._scans_before[use.id]:
-                raise _unseen(use.name, "can't see the rows that an earlier call of the transaction wrote")
+        for use in self._own_use(self._written):
+            if use.is_read or use.is_scanned:
+                raise self._unseen(use.name, "can't see the rows that an earlier call of the transaction wrote")
 
-    def check_nested(self, scans_at_join: str) -> None:
+    def unseen_in_failure(self, may_have_invited: bool) -> Unseen | None:
+        """A handler may have failed for a row that it could not see, as by a foreign key."""
+        if not self._written and not may_have_invited:
+            return None
+        try:
+            used = self._own_use(self._written | {use.id for use in self._their_use() if use.is_written})
+        except Exception as error:
+            # The handler has left a failed transaction open, which answers no query.
+            is_suspect = self._written and sql_state(error) == "25P02"
+            return Unseen("INVALID_REQUEST", "This call has failed after another one's writes.") if is_suspect else None
+        table = next((use.name for use in used if use.is_read or use.is_scanned), None)
+        return None if table is None else self._unseen(table, "has failed without seeing what another call wrote")
+
+    def check_nested(self) -> None:
         """Checks the parts that have run within this one. Two parts that only insert need not see each other's rows."""
         nested = [use for use in self._their_use() if use.part not in self._earlier]
         if not nested:
             return
-        only_inserted = {table for table, _ in self._database.rows(marking_inserts(scans_at_join))}
+        only_inserted = {table for table, _ in self._database.rows(marking_inserts(self._scans_at_join))}
         theirs = [use for use in nested if not (use.is_only_inserted and use.id in only_inserted)]
         written = {use.id for use in theirs if use.is_written}
         for use in self._own_use({use.id for use in theirs}):
-            if use.is_locked if use.id in written else use.is_written:
-                raise _unseen(use.name, "so does a call within it, but one can't see what the other has changed")
+            is_used = use.is_locked or (use.is_scanned and use.bare_name in self.read_after_call)
+            if is_used if use.id in written else use.is_written:
+                raise self._unseen(use.name, "so does a call within it, but one can't see what the other has changed")
 
     def _their_use(self) -> list[_TheirUse]:
         return [_TheirUse(*row) for row in self._database.rows(THEIR_USE.format(literal(self._prefix)))]
 
     def _own_use(self, tables: set[str]) -> list[_OwnUse]:
-        return [_OwnUse(*row) for row in self._database.rows(OWN_USE.format(", ".join(tables)))] if tables else []
+        if not tables:
+            return []
+        query = OWN_USE.format(literal(self._scans_at_join), ", ".join(tables))
+        return [_OwnUse(*row) for row in self._database.rows(query)]
 
-
-def _unseen(table: str, what: str) -> NemconError:
-    remedy = "Make it one call, or set independent_calls if the calls use different rows."
-    return NemconError("INVALID_REQUEST", f"This call uses the table {table}, and {what}. {remedy}")
+    def _unseen(self, table: str, what: str) -> Unseen:
+        rerun = "A coordinator of 0.17.0 or later runs it again with a shared session."
+        remedy = f"{rerun if self._source.can_share else NEEDS_SIDECAR} For different rows, set independent_calls."
+        return Unseen("INVALID_REQUEST", f"This call uses the table {table}, and {what}. {remedy}")

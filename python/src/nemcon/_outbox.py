@@ -38,6 +38,7 @@ class Outbox:
         self._open_blocks: set[object] = set()
         self._unsent: list[_Unsent] = []
         self._is_sealed = False
+        self._has_left = False
         self._lock = threading.Lock()
         self._joining = threading.Lock()
 
@@ -55,11 +56,11 @@ class Outbox:
                 raise NemconError("NOT_ACTIVE", "nemcon.join comes too late: its request has ended.")
             self._open_blocks.add(block)
         try:
-            yield self._branch(url, timeout_s)
+            yield self.branch(url, timeout_s)
         finally:
             self._open_blocks.remove(block)
 
-    def _branch(self, url: str | None, timeout_s: float) -> Branch:
+    def branch(self, url: str | None, timeout_s: float) -> Branch:
         """Each use of the join has its own time."""
         with self._joining:
             if self._outer is not None and self._outer.transaction._ticket == self.ticket:
@@ -78,31 +79,38 @@ class Outbox:
     def has_work(self) -> bool:
         return bool(self._unsent or self._joined or self._open_blocks)
 
+    @property
+    def has_messages(self) -> bool:
+        return bool(self._unsent)
+
     def deliver(self) -> None:
-        """Sends the messages that no local transaction has rolled back, and leaves."""
+        """Sends the messages that no local transaction has rolled back."""
         if self._open_blocks:
             raise NemconError("INVALID_REQUEST", "The request has ended within a block of nemcon.join. Wait for it.")
         kept = [each for each in self._unsent if not each.effect.is_rolled_back]
         for (participant, sender), messages in groupby(kept, lambda each: (each.participant, each.sender)):
             if sender is None or participant is None:
-                own = self._own or self._branch(None, TIMEOUT_S)
+                own = self._own or self.branch(None, TIMEOUT_S)
                 branch = own.transaction.on(participant or own.participant)
             else:
                 branch = sender.on(participant)
             for operations in _calls([each.operation for each in messages]):
                 branch.transaction._execute(branch.participant, operations)
-        self._leave(TIMEOUT_S)
 
     def abandon(self) -> None:
         """The rolled-back part aborts the transaction, and the response tells the caller why."""
         with suppress(NemconError):
-            self._leave(ABORT_S)
+            self.leave(ABORT_S)
 
-    def _leave(self, timeout_s: float) -> None:
-        if self._joined is not None:
-            api = _Api(self._joined.transaction._api.url, timeout_s)
-            self._joined = None
-            api.post("leave", {}, {TICKET_HEADER: self.ticket})
+    def abort(self, failed: str) -> None:
+        """Tells the coordinator how the part has failed, which aborts the transaction."""
+        with suppress(NemconError):
+            self.branch(None, ABORT_S).transaction._report("leave", {"failed": failed})
+
+    def leave(self, timeout_s: float = TIMEOUT_S) -> None:
+        if self._joined is not None and not self._has_left:
+            self._has_left = True
+            _Api(self._joined.transaction._api.url, timeout_s).post("leave", {}, {TICKET_HEADER: self.ticket})
 
 
 def _calls(operations: list[dict[str, Any]]) -> Iterator[list[dict[str, Any]]]:

@@ -1,7 +1,6 @@
 """A transaction that an enlisted service begins itself. Its work runs in a scope, as a request with a ticket does."""
 
-import os
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TypeVar
 
 from ._client import Transaction, _Api, run_transaction
@@ -17,7 +16,7 @@ ScopedWork = Callable[[Scope, str, Transaction], T]
 
 
 def participant_of(source: Source) -> str:
-    participant = source.options.participant or os.environ.get("NEMCON_PARTICIPANT")
+    participant = source.participant
     if not participant:
         raise NemconError("INVALID_REQUEST", "Without a sidecar, the option participant must name this database's.")
     return participant
@@ -38,6 +37,7 @@ def transact_own(
     timeout_s: float,
     key: str | None = None,
     before_join: Callable[[Transaction], object] | None = None,
+    shared: Sequence[str] = (),
 ) -> T:
     participant = participant_of(source)
 
@@ -65,4 +65,4 @@ def transact_own(
             raise ending from error
 
     admission = Admission(run, timeout_s, source, has_key=key is not None)
-    return run_transaction(_Api(source.options.url, timeout_s), admission, run, key, participant)
+    return run_transaction(_Api(source.options.url, timeout_s), admission, run, key, participant, shared)

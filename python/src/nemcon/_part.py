@@ -110,7 +110,9 @@ class Part:
         # An outside lock protects no read of a snapshot, so the option can't accept that.
         if self.may_hold_outside_lock and facts.tables.reads:
             raise self._old_snapshot()
-        if self._options.isolation is None:
+        if joined != self.route.pool_isolation:
+            self._check_snapshot(facts, local, wanted or self.route.pool_isolation)
+        elif self._options.isolation is None:
             self._check_snapshot(facts, local, wanted)
 
     def _check_snapshot(self, facts: Facts, local: LocalTransaction, wanted: str | None) -> None:
@@ -152,4 +154,5 @@ class Part:
         if facts.changes_schema:
             self.route.may_defer_constraints = True
             warn("NEMCON_SCHEMA_CHANGE", SCHEMA_CHANGE)
-        self.route.check_earlier_parts()
+        if self.route.others is not None:
+            self.route.others.check_earlier()

@@ -7,18 +7,22 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
+from ._calls.scope_calls import ScopeCalls
 from ._client import Branch
 from ._context import JoinedRequest, Outcome, outside, place, within
 from ._decision import Decision
 from ._effects import Effect, Effects
-from ._errors import NemconError, checked_ticket, database_failure, is_cancellation
+from ._errors import NemconError, checked_ticket, database_failure, is_cancellation, is_shared
 from ._gate.scope_place import ScopePlace
 from ._gate.waiting import is_on_event_loop
 from ._lazy import finished
+from ._other_parts import Unseen
 from ._outbox import Outbox
+from ._own_route import OwnRoute
 from ._part import Part
 from ._response import has_graphql_errors, response_of
 from ._route import Route
+from ._shared.opening import open_shared
 from ._source import Source
 from ._warnings import log, warn
 
@@ -44,11 +48,13 @@ class Scope(JoinedRequest):
         self.source = source
         self.effects = Effects(is_own_transaction=own is not None)
         self.outbox = Outbox(self.effects, source.options.url, own)
+        self.calls = ScopeCalls(own)
         self.atomic_blocks: set[object] = set()
         self.has_lost_connection = False
         # Whether a statement has failed in its wait for a lock.
         self.has_met_lock = False
         self._call = call
+        self._is_own_transaction = own is not None
         self._title = "A request with a ticket" if own is None else "A transaction that this service has begun"
         self._place: ScopePlace | None = None
         self.is_prepared = False
@@ -68,7 +74,8 @@ class Scope(JoinedRequest):
         if self.failure is None and not self.is_answered:
             self.failure = failure
             text = f"{self._title} is rolled back: {failure}"
-            if failure.reason == "CONFLICT" or is_cancellation(failure):
+            is_rerun = isinstance(failure, Unseen) and self.source.can_share
+            if failure.reason == "CONFLICT" or is_cancellation(failure) or is_rerun:
                 log.debug("%s", text, exc_info=failure.__cause__)
             else:
                 warn("NEMCON_ROLLED_BACK", text, failure.__cause__, cause=failure.reason)
@@ -149,25 +156,20 @@ class Scope(JoinedRequest):
             if self._place is None:
                 self._new_place(ticket).enter()
             with outside():
-                self.part = Part(self._join(checked_ticket(ticket), may_retry=True), self.source.options)
+                self.part = Part(self._join(checked_ticket(ticket)), self.source.options)
             self.is_open = True
         except Exception as error:
             self.fail(database_failure("Connecting to the database", error, "RESOURCE_FAILED"))
+            self.has_lost_connection = self.failure is not None and self.failure.reason == "COORDINATOR_UNREACHABLE"
             self.check()
         finally:
             if not self.is_open:
                 self.free_place()
 
-    def _join(self, ticket: str, may_retry: bool) -> Route:
-        database = self.source.borrow()
-        try:
-            return Route(self.source, database, ticket)
-        except BaseException as error:
-            is_alive = database.release()
-            if is_alive or not may_retry or not isinstance(error, Exception):
-                raise
-        # The connection has died in the pool, as in a restart of the database, and no work has run yet.
-        return self._join(ticket, may_retry=False)
+    def _join(self, ticket: str) -> Route:
+        if is_shared(ticket):
+            return open_shared(self.source, self.outbox, self.progress.deadline, self.fail)
+        return self.source.begin_with(lambda database: OwnRoute(self.source, database, ticket))
 
     def close(self, prepares: bool) -> None:
         """Prepares or rolls back, and returns the connection. `failure` then says whether it went wrong."""
@@ -187,6 +189,9 @@ class Scope(JoinedRequest):
         route = self.part.route
         prepared = None
         self._note_deadline()
+        # A call that has failed may still be reporting the cause of the work's error.
+        if self.calls.under_way and self.failure is None and (prepares or not is_overdue):
+            return False
         try:
             if prepares and self.failure is None and self.rollback_cause is None and not self.is_rollback_only:
                 if self.atomic_blocks:
@@ -194,8 +199,7 @@ class Scope(JoinedRequest):
                         return False
                     self.refuse("The request has ended while its service.atomic was running. Wait for that work.")
                 elif self.part.free_turn() and not self.effects.left_open():
-                    self._deliver_effects()
-                    route.prepare(self.may_have_invited)
+                    self._prepare(route)
                     prepared = route.number
                 elif is_overdue:
                     self.refuse(LEFT_OPEN)
@@ -203,24 +207,56 @@ class Scope(JoinedRequest):
                     return False
         except Exception as error:
             self.fail(database_failure("Ending the request", error))
+        account = None
         if prepared is None:
+            account = self._account_of_failure(route) or self.calls.account_of(self.failure)
             route.session.abandon()
         self.outbox.seal()
         self.is_prepared = prepared is not None
         self._decision.close(prepared)
         self.is_open = False
         self.has_lost_connection = not route.database.release()
-        if prepared is None and self.outbox.has_work:
+        if account is not None:
+            self.source.run_blocking(lambda: self.outbox.abort(account))
+        elif prepared is None and self.outbox.has_work and not route.is_shared:
             self.source.run_blocking(self.outbox.abandon)
         if prepared is None:
             self.effects.abandon()
         return True
 
-    def _deliver_effects(self) -> None:
+    def _prepare(self, route: Route) -> None:
+        self.calls.seal()
+        if route.others is not None:
+            route.others.check_earlier()
+            if self.may_have_invited:
+                route.others.check_nested()
         self.outbox.seal()
         self.effects.settle()
+        if self.outbox.has_messages:
+            route.before_messages()
         if self.outbox.has_work:
             self.source.run_blocking(self.outbox.deliver)
+        if self.outbox.has_work and not route.is_shared:
+            self.source.run_blocking(self.outbox.leave)
+        route.prepare()
+        if route.is_shared:
+            self.source.run_blocking(self.outbox.leave)
+
+    def _account_of_failure(self, route: Route) -> str | None:
+        """What the coordinator has to hear before the caller does, if anything."""
+        failure = self.failure
+        if route.is_shared:
+            # Only an abort undoes this part. The service's own transaction reports its error itself.
+            told = "Its request has rolled back." if failure is None else f"{failure.reason} {failure.detail}"
+            return None if self._is_own_transaction else told
+        if route.others is None or not self.source.can_share:
+            return None
+        if route.was_cancelled:
+            # Only the participant knows whether it has cancelled a wait for another part of the same transaction.
+            return "UNSHARED Its wait for a lock was cancelled."
+        if failure is None or failure.reason == "OPERATION_FAILED":
+            self.failure = route.others.unseen_in_failure(self.may_have_invited) or failure
+        return f"UNSHARED {self.failure.detail}" if isinstance(self.failure, Unseen) else None
 
     def add_hook(self, outcome: Outcome, hook: Callable[[], object], follows_rollbacks: bool = True) -> None:
         effect = self.effects.add() if follows_rollbacks and self.is_open else Effect([])

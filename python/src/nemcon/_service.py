@@ -1,7 +1,7 @@
 """The blocking calls that an enlisted service has with every ORM."""
 
 import inspect
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TypeVar
 
@@ -37,22 +37,27 @@ class BlockingService:
         return self._get_source()
 
     def transact(
-        self, work: Callable[[Transaction], T] = NOT_GIVEN, *, key: str | None = NOT_GIVEN, timeout_s: float = 30.0
+        self,
+        work: Callable[[Transaction], T] = NOT_GIVEN,
+        *,
+        key: str | None = NOT_GIVEN,
+        timeout_s: float = 30.0,
+        shared: Sequence[str] = (),
     ) -> T:
         """As `nemcon.transact`, with the ORM's statements in the transaction, and the key at the own participant."""
         check_work("transact", work)
         self._require_sync("transact_async")
         self._refuse_open_transaction()
         await_ended_request()
-        return transact_own(self._source, scoped(work), timeout_s, given_key(key))
+        return transact_own(self._source, scoped(work), timeout_s, given_key(key), shared=shared)
 
-    def atomic(self, work: Callable[[], T] = NOT_GIVEN, *, timeout_s: float = 30.0) -> T:
+    def atomic(self, work: Callable[[], T] = NOT_GIVEN, *, timeout_s: float = 30.0, shared: Sequence[str] = ()) -> T:
         """Runs `work` in the running transaction, or else in a new one, where it may run again after a conflict."""
         check_work("atomic", work)
         self._require_sync("atomic_async")
         scope = scope_to_join()
         if scope is None:
-            return self.transact(lambda _: work(), timeout_s=timeout_s)
+            return self.transact(lambda _: work(), timeout_s=timeout_s, shared=shared)
         with all_or_nothing(scope):
             value: T = evaluated(finished(work()))
             return value

@@ -80,8 +80,16 @@ class Session:
     @property
     def before_prepare(self) -> list[str]:
         """PREPARE would leave the settings and the session's locks to the connection's next user."""
-        changed = {name: self.at_join[name] for name, value in self.in_force.items() if value != self.at_join[name]}
-        return [*assignments(changed, is_local=False), *([KEEP_LOCKS, UNLOCK] if self._has_locks else [])]
+        restored = {name: self.at_join[name] for name in self.changed}
+        return [*assignments(restored, is_local=False), *self.releasing_locks]
+
+    @property
+    def releasing_locks(self) -> list[str]:
+        return [KEEP_LOCKS, UNLOCK] if self._has_locks else []
+
+    @property
+    def changed(self) -> dict[str, str]:
+        return {name: value for name, value in self.in_force.items() if value != self.at_join[name]}
 
     def abandon(self) -> None:
         """No rollback releases the session's locks, and a failed request can't send its own unlock."""

@@ -6,10 +6,10 @@ import os
 import threading
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar
 
 from ._context import Outcome
 from ._errors import NemconError
@@ -20,6 +20,11 @@ from ._response import Response
 from ._sql import LEVELS, Facts
 
 Isolation = Literal["read committed", "repeatable read", "serializable"]
+T = TypeVar("T")
+# Takes a driver's keyword arguments and its name, and returns those for another address.
+Redirect = Callable[[dict[str, Any], str], dict[str, Any]]
+
+NEEDS_SIDECAR = "Run the service under nemcon sidecar, or set its options url and participant."
 
 
 @dataclass(frozen=True)
@@ -37,6 +42,7 @@ class Options:
     participant: str | None = None
     url: str | None = None
     idempotency: Idempotency | None = None
+    services: Mapping[str, str] | None = None
 
     def __post_init__(self) -> None:
         for name in ("connections", "waiting_threads"):
@@ -121,6 +127,26 @@ class Source(ABC):
         process = os.getpid()
         return self._gates.get(process) or self._gates.setdefault(process, Gate(self._limits))
 
+    @property
+    def participant(self) -> str | None:
+        return self.options.participant or os.environ.get("NEMCON_PARTICIPANT")
+
+    @property
+    def can_share(self) -> bool:
+        return bool(self.participant and (self.options.url or os.environ.get("NEMCON_URL")))
+
+    def begin_with(self, begin: Callable[[Borrowed], T], may_retry: bool = True) -> T:
+        """Hands a connection of the pool over to `begin`, and takes it back if that raises."""
+        database = self.borrow()
+        try:
+            return begin(database)
+        except BaseException as error:
+            is_alive = database.release()
+            if is_alive or not may_retry or not isinstance(error, Exception):
+                raise
+        # The connection has died in the pool, as in a restart of the database, and no work has run yet.
+        return self.begin_with(begin, may_retry=False)
+
     def _limits(self) -> Limits:
         pool = self.pool_settings()
         places = self.options.connections or max(1, pool.size - 1)
@@ -132,9 +158,9 @@ class Source(ABC):
     def end_thread(self) -> None:  # noqa: B027 (only Django keeps connections by thread)
         """Closes what the ORM keeps for a thread that the package has started."""
 
-    def run_blocking(self, work: Callable[[], None]) -> None:
+    def run_blocking(self, work: Callable[[], T]) -> T:
         """Runs work that waits for the coordinator, which an async source must keep off its event loop."""
-        work()
+        return work()
 
     def is_in_plain_transaction(self) -> bool:
         """Whether the running code is known to have a local transaction open that belongs to no scope."""
@@ -157,6 +183,10 @@ class Source(ABC):
     @abstractmethod
     def connect_extra(self) -> AbstractContextManager[Any]:
         """Opens a DBAPI connection with the pool's settings, which does not count towards the pool's size."""
+
+    @abstractmethod
+    def connect_elsewhere(self, redirect: Redirect) -> tuple[Any, Callable[[], None]]:
+        """Opens a DBAPI connection with the pool's adapters at another address. The returned function closes it."""
 
     def acquire(self, lock: threading.Lock) -> None:
         """An async source polls, since the lock's holder may need the event loop."""

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import pairwise
+from itertools import islice, pairwise
 from typing import Any, Literal
 
 from ._errors import NemconError
@@ -60,6 +60,8 @@ class Facts:
     pins: bool = False
     local_settings: list[str] = field(default_factory=list)
     session_settings: list[str] = field(default_factory=list)
+    # Those among them that get their default again.
+    reset_settings: list[str] = field(default_factory=list)
     # The settings that procedural code may change, each with whether it is local, or None if that varies.
     possible_settings: dict[str, bool | None] = field(default_factory=dict)
     # Whether it may take an advisory lock of the session, and the keys of exclusive ones. An empty key unlocks all.
@@ -142,6 +144,29 @@ def begins_with_write(text: str) -> bool:
     return first is not None and first[0].lower() in WRITES
 
 
+def first_words(text: str) -> list[str]:
+    """Up to three, in lower case. A text without a statement has one empty word."""
+    return list(islice((token[0].lower() for token in _tokens(text) if token[0] != ";"), 3)) or [""]
+
+
+def statements_in(text: str) -> list[str]:
+    ends = [token.start() for token in _tokens(text) if token[0] == ";"] if ";" in text else []
+    pieces = [text[start + 1 : end] for start, end in pairwise([-1, *ends, len(text)])]
+    return [piece for piece in pieces if first_words(piece)[0]]
+
+
+def as_local_setting(text: str) -> str:
+    """The SET LOCAL that has the effect of a SET or a RESET until its transaction ends."""
+    verb, *rest = (token for token in _tokens(text) if token[0] != ";")
+    first = rest[0][0].lower() if rest else ""
+    if first in ("", "local", "constraints"):
+        return text
+    assignment = text[(rest[0] if first == "session" else verb).end() : rest[-1].end()]
+    if verb[0].lower() == "set":
+        return f"SET LOCAL {assignment}"
+    return f"SET LOCAL {OWN_SPELLINGS.get(first, assignment)} TO DEFAULT"
+
+
 def facts_of_functions(code: str) -> Facts:
     """What procedural code may do to its session. Its strings count too, since EXECUTE runs them."""
     return Facts(may_lock="advisory_lock" in code.lower(), possible_settings=_settings_in_code(code))
@@ -192,24 +217,34 @@ def _settings_in_code(code: str) -> dict[str, bool | None]:
     return found
 
 
+def _tokens(text: str) -> Iterator[re.Match[str]]:
+    """Yields all but comments."""
+    at = 0
+    while match := TOKEN.search(text, at):
+        at = match.end()
+        if match[0] == "/*":
+            depth = 1
+            while depth and (mark := COMMENT_MARK.search(text, at)):
+                depth += 1 if mark[0] == "/*" else -1
+                at = mark.end()
+        elif not match[0].startswith("--"):
+            yield match
+
+
 def _split(text: str, keeps_case: bool = False) -> Iterator[list[str]]:
     """Yields each statement's tokens, with words in lower case and positional parameters as $1, $2 and so on."""
     words: list[str] = []
-    at = positions = 0
-    while match := TOKEN.search(text, at):
-        token, at = match[0], match.end()
-        if token == "/*":
-            depth = 1
-            while depth and (mark := COMMENT_MARK.search(text, at)):
-                depth, at = depth + (1 if mark[0] == "/*" else -1), mark.end()
-        elif token == ";":
+    positions = 0
+    for match in _tokens(text):
+        token = match[0]
+        if token == ";":
             if words:
                 yield words
             words = []
         elif token in ("%s", "%b", "%t"):
             positions += 1
             words.append(f"${positions}")
-        elif not token.startswith("--"):
+        else:
             words.append(token if keeps_case or token[0] == "%" else token.lower())
     if words:
         yield words
@@ -237,6 +272,8 @@ def _read_settings(found: Facts, words: list[str], parameters: Any) -> None:
         if match:
             name = re.sub(r'[" ]', "", match[2])
             (found.local_settings if match[1] else found.session_settings).append(OWN_SPELLINGS.get(name, name))
+            if words[0] == "reset" or words[-1] in ("default", "local"):
+                found.reset_settings.append(OWN_SPELLINGS.get(name, name))
     for at, word in enumerate(words):
         if word in ("set_config", '"set_config"') and words[at + 1 : at + 2] == ["("]:
             found.pins = True

@@ -17,6 +17,7 @@ MODES = ("isolation_level", "readonly", "deferrable")
 
 def check(engine: Engine) -> None:
     members: dict[str, object] = {"util.greenlet_spawn": util, "util.await_only": util}
+    members["Pool._creator"] = engine.pool
     members |= {f"Pool.dispatch.{name}": engine.pool for name in ("connect", "checkout", "checkin", "reset")}
     if isinstance(engine.pool, QueuePool):
         members["QueuePool._max_overflow"] = engine.pool
@@ -27,6 +28,10 @@ def check(engine: Engine) -> None:
 
 def most_connections(pool: QueuePool) -> float:
     return math.inf if pool._max_overflow < 0 else pool.size() + pool._max_overflow
+
+
+def creator_of(pool: Pool) -> Any:
+    return pool._creator
 
 
 def listeners(pool: Pool, event: Literal["connect", "checkout", "checkin", "reset"]) -> Any:

@@ -22,6 +22,7 @@ from django.http import HttpResponse, RawPostDataException
 
 from . import _django_private as private
 from . import _middleware
+from ._calls.option import name_services
 from ._context import Outcome, outside, without_ticket
 from ._dbapi import StandIn
 from ._errors import NemconError, database_failure, failure_response
@@ -33,7 +34,7 @@ from ._loan import Loan
 from ._patch import method_of
 from ._scope import Scope, current_scope
 from ._service import BlockingService
-from ._source import Borrowed, Options, PoolSettings, Source
+from ._source import Borrowed, Options, PoolSettings, Redirect, Source
 from ._threads import follow_threads
 from ._unjoined import check_unjoined
 
@@ -344,6 +345,10 @@ class _AliasSource(Source):
     def connect_extra(self) -> AbstractContextManager[Any]:
         return closing(private.connect_without_pool(connections[self.alias]))
 
+    def connect_elsewhere(self, redirect: Redirect) -> tuple[Any, Callable[[], None]]:
+        connection = private.connect_without_pool(connections[self.alias], lambda given: redirect(given, "psycopg"))
+        return connection, connection.close
+
     def end_thread(self) -> None:
         connections.close_all()
 
@@ -382,6 +387,7 @@ def _joined_class(backend: Any) -> Any:
 def _enlisted() -> _AliasSource:
     private.check()
     source = _AliasSource(**getattr(settings, "NEMCON", {}))
+    name_services(source.options.services, source.options.strict)
     handler = type(connections)
     ordinary = handler.__getitem__
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import math
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, closing, contextmanager, suppress
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -16,6 +16,7 @@ from . import _middleware
 from . import _sqlalchemy_private as private
 from ._arguments import NOT_GIVEN, given_key
 from ._bridge import Bridge, in_own_thread
+from ._calls.option import name_services
 from ._client import Transaction
 from ._consume.consumer import ConsumeOptions, Consumer, Stop
 from ._context import Outcome, within, without_ticket
@@ -31,7 +32,7 @@ from ._patch import method_of
 from ._response import Response
 from ._scope import Scope, current_scope
 from ._service import BlockingService, all_or_nothing, await_ended_request, scope_to_join
-from ._source import Borrowed, Isolation, Options, PoolSettings, Source
+from ._source import Borrowed, Isolation, Options, PoolSettings, Redirect, Source
 from ._sqlalchemy_after_commit import defer_after_commit
 from ._sqlalchemy_plain import (
     follow_plain_transactions,
@@ -40,6 +41,7 @@ from ._sqlalchemy_plain import (
     note_plain_statement,
     source_of,
 )
+from ._sqlalchemy_redirect import allow_redirects, connect_redirected
 from ._sqlalchemy_transactions import follow_transactions
 from ._threads import follow_threads
 from ._unjoined import check_unjoined
@@ -70,6 +72,7 @@ def enlist(
     participant: str | None = None,
     url: str | None = None,
     idempotency: Idempotency | None = None,
+    services: Mapping[str, str] | None = None,
 ) -> Service:
     """Lets requests with a ticket run all their statements on this engine in their caller's transaction."""
     options = Options(
@@ -85,9 +88,11 @@ def enlist(
         participant,
         url,
         idempotency,
+        services,
     )
     engine = engine if isinstance(engine, Engine) else engine.sync_engine
     private.check(engine)
+    name_services(services, strict)
     source = source_of(engine.dialect) or _EngineSource(engine, options)
     if source.options != options:
         raise NemconError("INVALID_REQUEST", "This engine is already enlisted with other options.")
@@ -129,18 +134,27 @@ class Service(BlockingService):
         return await _run_in(Scope(self._source), ticket, work)
 
     async def transact_async(
-        self, work: Callable[[Transaction], Awaitable[T]], *, key: str | None = NOT_GIVEN, timeout_s: float = 30.0
+        self,
+        work: Callable[[Transaction], Awaitable[T]],
+        *,
+        key: str | None = NOT_GIVEN,
+        timeout_s: float = 30.0,
+        shared: Sequence[str] = (),
     ) -> T:
         self._refuse_open_transaction()
         if scope := current_scope():
             await (private.in_greenlet if scope.source.is_async else in_own_thread)(await_ended_request)
         bridge = Bridge()
-        return await bridge.run(lambda: transact_own(self._source, _scoped(bridge, work), timeout_s, given_key(key)))
+        return await bridge.run(
+            lambda: transact_own(self._source, _scoped(bridge, work), timeout_s, given_key(key), shared=shared)
+        )
 
-    async def atomic_async(self, work: Callable[[], Awaitable[T]], *, timeout_s: float = 30.0) -> T:
+    async def atomic_async(
+        self, work: Callable[[], Awaitable[T]], *, timeout_s: float = 30.0, shared: Sequence[str] = ()
+    ) -> T:
         scope = scope_to_join()
         if scope is None:
-            return await self.transact_async(lambda _: work(), timeout_s=timeout_s)
+            return await self.transact_async(lambda _: work(), timeout_s=timeout_s, shared=shared)
         with all_or_nothing(scope):
             value: T = await evaluated_async(await work())
             return value
@@ -252,6 +266,7 @@ class _EngineSource(Source):
         self._wrap_pool()
         event.listen(engine, "engine_disposed", lambda _: self._wrap_pool())
         if dialect.name == "postgresql":
+            allow_redirects(dialect)
             private.intercept_modes(dialect, _set_mode)
             is_disconnect = method_of(dialect, "is_disconnect")
             dialect.is_disconnect = lambda error, connection, cursor: is_disconnect(error, _real(connection), cursor)
@@ -353,17 +368,18 @@ class _EngineSource(Source):
         finally:
             pool.dispose()
 
+    def connect_elsewhere(self, redirect: Redirect) -> tuple[Any, Callable[[], None]]:
+        pooled = connect_redirected(self._engine, redirect)
+        return pooled.dbapi_connection, pooled.close
+
     def is_in_plain_transaction(self) -> bool:
         return is_in_plain_transaction(self._engine.dialect)
 
     def holds_plain_connection(self) -> bool:
         return holds_plain_connection(self._engine.dialect)
 
-    def run_blocking(self, work: Callable[[], None]) -> None:
-        if self.is_async:
-            private.block_on(in_own_thread(work))
-        else:
-            work()
+    def run_blocking(self, work: Callable[[], T]) -> T:
+        return private.block_on(in_own_thread(work)) if self.is_async else work()
 
     def sleep(self, seconds: float) -> None:
         if self.is_async:
