@@ -2,7 +2,7 @@
 
 import type { CallOptions, Client, JoinedTransaction } from "../../client/index.ts";
 import type { CallProgress } from "../../runtime/values/index.ts";
-import type { PendingEffect } from "./effects/local-effects.ts";
+import type { PendingEffect } from "./effects/ports.ts";
 import type { ScopeOutbox } from "./effects/outbox.ts";
 import type { Gate } from "./gate/gate.ts";
 import type { EnlistOptions } from "./options.ts";

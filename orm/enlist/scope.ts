@@ -9,7 +9,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { checkTicket, FailedCall, progressIn, type CallProgress } from "../../runtime/values/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { awaitedWithin, outside } from "./context.ts";
-import type { PendingEffect } from "./effects/local-effects.ts";
+import type { PendingEffect } from "./effects/ports.ts";
 import { ScopeOutbox } from "./effects/outbox.ts";
 import type { TransactAdmission } from "./gate/admission.ts";
 import { ScopePlaces } from "./gate/scope-places.ts";

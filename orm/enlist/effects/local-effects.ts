@@ -5,15 +5,8 @@
 
 import type { StatementFacts } from "../../../runtime/sql/index.ts";
 import { enclosingMarks, type LocalMark } from "./local-context.ts";
+import type { PendingEffect } from "./ports.ts";
 import { currentBranch } from "./promise-branch.ts";
-
-export interface PendingEffect {
-  /** Whether a local transaction was open when it began. */
-  readonly isLocal: boolean;
-  /** Whether other work ran beside that transaction, and may have begun it instead. */
-  readonly isAmbiguous: boolean;
-  isUndone: boolean;
-}
 
 export const AMBIGUOUS_EFFECT =
   "A local transaction rolls back, and a message or after-commit work may belong to it or to other work that ran beside it. Around send, afterCommit and onAbort, run statements one at a time: use a loop in place of Promise.all.";

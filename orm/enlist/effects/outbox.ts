@@ -3,7 +3,7 @@
 import type { Client } from "../../../client/index.ts";
 import { SEND_ALL, type MessageOperation, type MessageSender } from "../../../runtime/values/index.ts";
 import { invalid } from "../options.ts";
-import type { PendingEffect } from "./local-effects.ts";
+import type { PendingEffect } from "./ports.ts";
 
 interface UnsentMessage {
   readonly effect: PendingEffect;

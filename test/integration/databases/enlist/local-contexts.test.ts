@@ -113,7 +113,7 @@ describe.skipIf(isMissing("postgres"))("the code of a local transaction", () => 
         await Promise.all([send("a"), send("b")]);
         await local(() => Promise.all([send("c"), send("d")]));
       };
-      await Promise.all([service.atomic(work)]);
+      await Promise.all([service.atomic(work), nextTurn()]);
       expect(await sent()).toEqual(["a", "b", "c", "d"]);
     });
   });
