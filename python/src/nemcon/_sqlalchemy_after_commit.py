@@ -54,7 +54,7 @@ class _Deferring:
         return getattr(self.listeners, name)
 
     def __iter__(self) -> Iterator[Listener]:
-        return iter(self.listeners)
+        yield from self.listeners
 
     def for_modify(self, dispatch: Any) -> Any:
         """SQLAlchemy calls this to add a listener, as the events of the commit's own flush may do."""
