@@ -22,6 +22,8 @@ export interface IdempotencyOptions {
    */
   // oxlint-disable-next-line typescript/no-explicit-any -- Each framework has its own type.
   readonly user: (request: any) => string | false | null | undefined | PromiseLike<string | false | null | undefined>;
+  /** The participants at which the request's calls share one session (docs/use/flows.md). */
+  readonly shared?: readonly string[] | undefined;
   /** How long the request's transaction may take, in milliseconds. Default: the client's. */
   readonly timeoutMs?: number | undefined;
   /** The longest body of a request, which is held in memory. Default: 1 MiB. */
@@ -87,6 +89,10 @@ const CHECKS: Readonly<Record<keyof EnlistOptions, Check>> = {
 
 const IDEMPOTENCY_CHECKS: Readonly<Record<keyof IdempotencyOptions, Check>> = {
   user: CHECKS.rollbackIf,
+  shared: [
+    "a list of participants",
+    (value) => Array.isArray(value) && value.every((each) => typeof each === "string"),
+  ],
   timeoutMs: CHECKS.waitMs,
   maxBodyBytes: CHECKS.connections,
 };

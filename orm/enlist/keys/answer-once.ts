@@ -96,10 +96,16 @@ export class KeyedRequests {
   }
 
   private async run(exchange: KeyedExchange, key: string, fingerprint: string, round: number): Promise<KeyedAnswer> {
-    const { timeoutMs } = this.options;
+    const { timeoutMs, shared } = this.options;
     const keyAt = this.pool.options.participant ?? "";
     const run = new HandlerRun(exchange, fingerprint, round === LAST_ROUND);
-    const options = { key: `${key}:${round}`, keyAt, attempts: 1, ...(timeoutMs !== undefined && { timeoutMs }) };
+    const options = {
+      key: `${key}:${round}`,
+      keyAt,
+      attempts: 1,
+      ...(timeoutMs !== undefined && { timeoutMs }),
+      ...(shared !== undefined && { shared }),
+    };
     const outcome = await transact(this.pool, () => run.work(), options).catch((thrown: unknown) => {
       if (run.hasRolledItselfBack) return null;
       throw thrown;
