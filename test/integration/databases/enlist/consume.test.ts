@@ -95,6 +95,18 @@ describe.skipIf(isMissing("postgres"))("service.consume", () => {
     expect([options.onNotice.mock.lastCall?.[0].kind, await items()]).toEqual(["parked", ""]);
   });
 
+  test("an abort before the handler parks nothing, though its reason lasts", async () => {
+    const { service, put, items, client } = open("own");
+    const { topic, stop, options } = await topicWith(service, "a");
+    const transact = client.transact.bind(client);
+    vi.spyOn(client, "transact").mockImplementationOnce(() =>
+      transact((tx) => tx.on("shop").invite(async () => "nobody joins")),
+    );
+    options.onFailure.mockImplementation(() => stop.abort());
+    await service.consume(topic, options, () => put("a").then(() => stop.abort()));
+    expect([options.onFailure.mock.calls, await items()]).toEqual([[], "a"]);
+  });
+
   test("a pool that can't connect parks nothing", async () => {
     const own = shop();
     const url = Object.assign(new URL(own.url), { search: "?options=-c role=missing" }).href;

@@ -3,7 +3,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { TransactionAborted } from "../../../../client/index.ts";
 import { enlist, enlistSqlite, kyselyDialect, type MessagingService } from "../../../../orm/index.ts";
-import { watchWarnings } from "../../../orm/globals.ts";
+import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { refuse } from "../../../orm/recording.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
@@ -191,6 +191,35 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
     const post = async () => (await fetch(origin, init)).status;
     expect([await post(), await post(), ...(await endOf(own))]).toEqual([503, 201, "", 1]);
   });
+
+  test.for([
+    [["shop"], [201, 201]],
+    [undefined, [503, 201]],
+  ] as const)(
+    "a keyed request's dependent calls commit once, with the option shared %s",
+    async ([shared, statuses]) => {
+      watchWarnings();
+      const callee = enlisted();
+      const add = async () => callee.put(String(await callee.value("SELECT count(*) FROM item")));
+      const serve = ({ middleware }: MessagingService, work: () => Promise<unknown>) =>
+        serveHttp((request, response) =>
+          middleware(request, response, () =>
+            work().then(
+              () => response.writeHead(201).end(),
+              () => response.writeHead(500).end(),
+            ),
+          ),
+        );
+      const url = await serve(callee.service, add);
+      const { service, items } = patchingHttp(() =>
+        enlisted({ services: { [url]: "shop" }, idempotency: { user: () => "ann", shared } }),
+      );
+      const origin = await serve(service, () => fetch(`${url}/first`).then(() => fetch(`${url}/second`)));
+      const init = { method: "POST", headers: { "idempotency-key": crypto.randomUUID() } };
+      const post = async () => (await fetch(origin, init)).status;
+      expect([await post(), await post(), await items()]).toEqual([...statuses, "0,1"]);
+    },
+  );
 
   test("send is refused outside a transaction", async () => {
     const { service, local, joined } = enlisted();
