@@ -227,3 +227,10 @@ def test_only_false_and_a_safe_method_ignore_the_header(sync_api: Alchemy) -> No
     assert ([caller.post(selling(sync_api, 200)).status for _ in range(3)], sold()) == ([401, 500, 500], [])
     sync_api.app.get("/id")(lambda: nemcon.transaction_id() is None)
     assert json.load(urlopen(Request(f"{sync_api.url}/id", headers={"Idempotency-Key": "a"}))) is True
+
+
+def test_a_request_is_keyed_only_with_both_header_and_option(sync_api: Alchemy) -> None:
+    caller = Caller(sync_api)
+    assert sync_api.call(nemcon.transaction_id) == (200, "null")
+    sync_api.configure()
+    assert caller.post(nemcon.transaction_id)[:3] == (200, False, b"null")
