@@ -108,7 +108,7 @@ export function sharedShops(kind: ServerKind = "postgres") {
     return () => {
       const { url, sql, participant } = shop();
       const own = lent(participant, () => takeItems(sql));
-      return { ...own, url, sql, enlisted: enlisting(url, own.calling) };
+      return { ...own, url, sql, coordinatorUrl: participant.url, enlisted: enlisting(url, own.calling) };
     };
   };
 }
