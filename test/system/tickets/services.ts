@@ -5,6 +5,8 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import * as grpc from "@grpc/grpc-js";
 import { onTestFinished } from "vitest";
 import type { CommandLine } from "../../support/orms.ts";
 
@@ -34,10 +36,44 @@ export const MISTREATMENTS = [
   "send late",
 ] as const;
 
-/** Mistreats each `every`th request, in each way in turn. @param done gets what it has done */
-export async function proxy(port: number, every: number, done: (what: string) => void): Promise<string> {
+/**
+ * Mistreats each `every`th request, in each way in turn. A lower status is a better one, and null is no answer.
+ *
+ * @param done gets what it has done
+ */
+function mistreating(every: number, done: (what: string) => void, success: number) {
   let count = 0;
   const late: Promise<unknown>[] = [];
+  onTestFinished(async () => void (await Promise.all(late)));
+  const answeredEarly = new Map<string, Promise<unknown>>();
+  return async (ticket: unknown, send: () => Promise<number>) => {
+    const [transaction = ""] = String(ticket).split("~");
+    // The commit may overtake such a request. A flow's next call must not, since it has to see that request's writes.
+    await answeredEarly.get(transaction);
+    const ways: Record<(typeof MISTREATMENTS)[number], () => Promise<number | null>> = {
+      "drop request": async () => null,
+      "drop answer": () => send().then(() => null),
+      // The caller hears of the copy that succeeded.
+      "repeat at once": async () => Math.min(...(await Promise.all([send(), send()]))),
+      "repeat after": async () => Math.min(await send(), await send()),
+      "repeat late": () => send().finally(() => late.push(sleep(count % 200).then(send))),
+      // It answers for a service that has not even begun.
+      "send late": async () => {
+        const sending = sleep(count % 20).then(send);
+        late.push(sending);
+        answeredEarly.set(transaction, sending);
+        return success;
+      },
+    };
+    count += 1;
+    const way = count % every === 0 ? MISTREATMENTS[(count / every) % MISTREATMENTS.length] : undefined;
+    if (way !== undefined) done(way);
+    return way === undefined ? send() : ways[way]();
+  };
+}
+
+export async function proxy(port: number, every: number, done: (what: string) => void): Promise<string> {
+  const mistreat = mistreating(every, done, 200);
   const server = createServer((request, response) => {
     const headers = { "Nemcon-Ticket": String(request.headers["nemcon-ticket"]) };
     const passOn = async (answer: Response): Promise<number> => {
@@ -50,27 +86,40 @@ export async function proxy(port: number, every: number, done: (what: string) =>
       fetch(`http://127.0.0.1:${port}${request.url}`, { method: "POST", headers })
         .then(passOn)
         .catch(() => 502);
-    const ways: Record<(typeof MISTREATMENTS)[number], () => Promise<number | null>> = {
-      "drop request": async () => null,
-      "drop answer": () => send().then(() => null),
-      // The caller hears of the copy that succeeded.
-      "repeat at once": async () => Math.min(...(await Promise.all([send(), send()]))),
-      "repeat after": async () => Math.min(await send(), await send()),
-      "repeat late": () => send().finally(() => late.push(sleep(count % 200).then(send))),
-      // It answers for a service that has not even begun.
-      "send late": async () => (late.push(sleep(count % 20).then(send)), 200),
-    };
-    count += 1;
-    const way = count % every === 0 ? MISTREATMENTS[(count / every) % MISTREATMENTS.length] : undefined;
-    if (way !== undefined) done(way);
-    void (way === undefined ? send() : ways[way]()).then((status) =>
+    void mistreat(headers["Nemcon-Ticket"], send).then((status) =>
       status === null ? response.destroy() : response.writeHead(status).end(),
     );
   }).listen(0, "127.0.0.1");
-  onTestFinished(async () => {
-    server.close().closeAllConnections();
-    await Promise.all(late);
-  });
+  onTestFinished(() => server.close().closeAllConnections());
   await once(server, "listening");
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+const PATH = "/shop.Shop/Order";
+const same = (bytes: Buffer) => bytes;
+
+export async function grpcProxy(port: number, every: number, done: (what: string) => void): Promise<string> {
+  const options = {
+    "grpc.enable_http_proxy": 0,
+    "grpc.initial_reconnect_backoff_ms": 100,
+    "grpc.max_reconnect_backoff_ms": 100,
+  };
+  const next = new grpc.Client(`127.0.0.1:${port}`, grpc.credentials.createInsecure(), options);
+  onTestFinished(() => next.close());
+  const mistreat = mistreating(every, done, grpc.status.OK);
+  const passOn: grpc.handleUnaryCall<Buffer, Buffer> = ({ request, metadata }, respond) => {
+    let failure: Partial<grpc.StatusObject> = { code: grpc.status.UNAVAILABLE, details: "Connection dropped" };
+    const send = () =>
+      new Promise<number>((resolve) => {
+        next.makeUnaryRequest(PATH, same, same, request, metadata, (error) => {
+          failure = error ?? failure;
+          resolve(error?.code ?? grpc.status.OK);
+        });
+      });
+    void mistreat(metadata.get("nemcon-ticket"), send).then((code) => respond(code === 0 ? null : failure, request));
+  };
+  const server = new grpc.Server();
+  server.register(PATH, passOn, same, same, "unary");
+  onTestFinished(() => server.forceShutdown());
+  return `grpc://127.0.0.1:${await promisify(server.bindAsync.bind(server))("127.0.0.1:0", grpc.ServerCredentials.createInsecure())}`;
 }

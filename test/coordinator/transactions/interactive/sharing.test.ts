@@ -48,7 +48,8 @@ test("requests add up over the attempts of one transaction, and reach no other",
   expect([await ask(stage), await ask(stage, { call: RETRY, participant: "b" })]).toEqual(["CONFLICT", "CONFLICT"]);
   expect(await sharedIn(stage, RETRY)).toBe("a,b");
   expect(await sharedIn(stage, { ...RETRY, shared: ["c"] })).toBe("a,b,c");
-  for (const other of [{}, { since: 1 }, { ...RETRY, caller: "bob" }]) expect(await sharedIn(stage, other)).toBe("");
+  for (const other of [{}, { since: 1 }]) expect(await sharedIn(stage, other)).toBe("");
+  expect(stage.interactive.tickets.sharing.has(stage.begin({ ...RETRY, caller: "bob" }), "a@1")).toBe(false);
 });
 
 test("a repeated request with the same key is a later attempt, whenever it begins", async () => {
