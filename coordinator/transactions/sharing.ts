@@ -8,7 +8,7 @@ import type { Session } from "./sessions.ts";
 
 const MOST_REMEMBERED = 4_096;
 
-export class Sharing {
+export class SessionSharing {
   /** By `attemptsOf`, the oldest first. */
   private readonly requested = new Map<string, ReadonlySet<NodeId>>();
   private readonly bySession = new WeakMap<Session, ReadonlySet<NodeId>>();

@@ -22,7 +22,7 @@ import {
 import { LocalTurns, STUCK_TURN } from "./local-turns.ts";
 import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
 import { CALLER, SharedBranch } from "./shared-branch.ts";
-import { Sharing } from "./sharing.ts";
+import { SessionSharing } from "./sharing.ts";
 import { UNUSED_SPARE } from "./status.ts";
 
 export interface GivenTicket {
@@ -60,7 +60,7 @@ export interface TicketsOptions {
 const FAILURE_LENGTH = 600;
 
 export class Tickets {
-  readonly sharing = new Sharing();
+  readonly sharing = new SessionSharing();
   private readonly options: TicketsOptions;
   /** By hash, so that the time of a lookup says nothing about a ticket. */
   private readonly bySession = new WeakMap<Session, Map<string, GivenTicket>>();
