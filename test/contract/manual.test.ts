@@ -10,11 +10,13 @@ const pathOf = (file: string) => fileURLToPath(new URL(`../../${file}`, import.m
 /** The first group that is complete names its members. */
 const GROUPS: [string, readonly Implementation[]][] = [
   ["everywhere", IMPLEMENTATIONS],
-  ["PostgreSQL", ["own", "branch", "sqlalchemy", "django", "spring"]],
+  ["PostgreSQL", ["own", "branch", "sqlalchemy", "django", "shared", "spring"]],
   ["Node", ["own", "branch", "mysql"]],
-  ["own route", ["own"]],
-  ["branch route", ["branch", "mysql"]],
-  ["Python", ["sqlalchemy", "django"]],
+  ["Python", ["sqlalchemy", "django", "shared"]],
+  ["own route", ["own", "sqlalchemy", "django"]],
+  ["branch route", ["branch", "mysql", "shared"]],
+  ["Node's own route", ["own"]],
+  ["Node's branch route", ["branch", "mysql"]],
   ["Spring", ["spring"]],
 ];
 

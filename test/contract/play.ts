@@ -9,6 +9,8 @@ export interface Stage {
   readonly puppet: Puppet;
   readonly client: Client;
   readonly participant: string;
+  /** Whether transactions begin with the option `shared`. */
+  readonly isShared: boolean;
   /** How many sessions wait for a lock. */
   countWaiters(): Promise<number>;
 }
@@ -145,7 +147,8 @@ class Actor {
       await this.turns.until(decision?.at);
       if (decision?.text === "aborts") throw new Error(PLANNED_ABORT);
     };
-    const outcome = await this.stage.client.transact(work).then(
+    const { client, participant, isShared } = this.stage;
+    const outcome = await client.transact(work, isShared ? { shared: [participant] } : {}).then(
       (ended) => (ended.kind === "aborted" ? `${ended.reason} ${ended.detail}` : ended.kind),
       (error: Error) => error.message,
     );

@@ -68,6 +68,7 @@ const calls = fc
       holds: BOOKED_ONCE,
       joined: [1, 2],
       calls: order,
+      retried: ["sqlalchemy", "django"],
       aborts: { request: "", remedy: "", cause: "booking", in: ["own", "sqlalchemy", "django", "spring"] },
     }),
   );

@@ -60,10 +60,10 @@ export function sharedStages(kind: ServerKind) {
       const [judge, puppet] = await Promise.all([judgeOf(kind, url), start(url, { client, participant }, served.url)]);
       const number = async (sql: string) => Number((await judge.rows(sql))[0]?.[0]);
       const countWaiters = () => number(WAITERS[kind === "newest-postgres" ? "postgres" : kind]);
-      const run = async (given: ContractCase, joined: readonly number[]) => {
+      const run = async (given: ContractCase, joined: readonly number[], isShared = false) => {
         for (const sql of [...Object.keys(TABLES).map((table) => `DELETE FROM ${table}`), ...ROWS])
           await judge.rows(sql);
-        const played = await play({ puppet, client, participant, countWaiters }, given, joined);
+        const played = await play({ puppet, client, participant, isShared, countWaiters }, given, joined);
         while (!served.isIdle()) await delay(1);
         const holds = async () => (await number(`SELECT ${given.holds ?? "true"}`)) === 1;
         const sent = given.sent && (await takeMessages(client, participant));
@@ -104,7 +104,7 @@ export async function expectCase(
   given: ContractCase,
   joined: readonly number[],
 ) {
-  const { played, tables, sent, holds } = await stage().run(given, joined);
+  const { played, tables, sent, holds } = await stage().run(given, joined, implementation === "shared");
   const story = JSON.stringify({ joined, played, tables });
   expect(sent, story).toEqual(given.sent);
   const aborted = played.find(({ outcome }) => outcome !== "committed" && outcome !== PLANNED_ABORT);
@@ -129,9 +129,9 @@ export async function expectCase(
   expect([answersOf(played), tables]).toEqual([answersOf(plain.played), plain.tables]);
 }
 
-export function describeContract(stage: SharedStage, implementation: Implementation): void {
+export function describeContract(stage: SharedStage, implementation: Implementation, chosen = rules): void {
   const database = implementation === "mysql" ? "mysql" : "postgres";
-  for (const { rule, cases } of rules) {
+  for (const { rule, cases } of chosen) {
     const own = cases.filter(
       (each) => (each.database ?? database) === database && !(each.sent && implementation === "spring"),
     );

@@ -71,9 +71,9 @@ cases:
 elsewhere:
   - request: "leaves a local transaction open, or in Node keeps a connection unused for 5 seconds after its response"
     remedy: "end the transaction, and release the connection, before the response"
-    in: [own, branch, mysql, sqlalchemy, django]
+    in: [own, branch, mysql, sqlalchemy, django, shared]
     test: test/integration/databases/enlist/handlers.ts
   - request: "calls a function that changes a setting, where one function of the database has `set_config(name, value, true)` and another has `false`"
     remedy: "make all functions set it in the same way, with a constant `is_local`"
-    in: [sqlalchemy, django]
+    in: [sqlalchemy, django, shared]
     test: python/tests/test_session.py

@@ -27,7 +27,7 @@ cases:
 elsewhere:
   - request: "sets a session's setting differently on two connections, or lets them compete for a session's advisory lock"
     remedy: "use `SET LOCAL` and `pg_advisory_xact_lock`"
-    in: [own, sqlalchemy, django]
+    in: [own, sqlalchemy, django, shared]
     test: test/integration/databases/enlist/handlers.ts
   - request: "asks for `lastval()`, `LAST_INSERT_ID()` or `ROW_COUNT()` after another connection's statement"
     remedy: "use `RETURNING`, or the statement's own result"

@@ -79,7 +79,7 @@ cases:
       request: takes a lock for the session, by `pg_advisory_lock` or `GET_LOCK`
       remedy: use `pg_advisory_xact_lock`, or lock a row
       cause: advisory
-      in: [branch, mysql, spring]
+      in: [branch, mysql, shared, spring]
   - case: a session's advisory lock outlasts an unlock in a transaction that is rolled back
     database: postgres
     steps:
@@ -99,7 +99,7 @@ cases:
       request: takes a lock for the session, by `pg_advisory_lock` or `GET_LOCK`
       remedy: use `pg_advisory_xact_lock`, or lock a row
       cause: advisory
-      in: [branch, mysql, spring]
+      in: [branch, mysql, shared, spring]
   - case: a gap lock keeps a second booking out
     database: mysql
     steps:
@@ -167,7 +167,7 @@ elsewhere:
     test: test/integration/databases/enlist/isolation.test.ts
   - request: "does not get a lock, also with `NOWAIT`"
     remedy: "nothing: `transact` retries"
-    in: [branch, mysql]
+    in: [branch, mysql, shared]
     test: test/integration/databases/enlist/branch.test.ts
   - request: "has a statement cancelled, or a lock wait time out"
     remedy: "nothing if the participant has cancelled a lock wait, since `transact` retries; otherwise shorten the statement"

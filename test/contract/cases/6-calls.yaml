@@ -14,14 +14,16 @@ cases:
         "2a INSERT INTO booking SELECT id, 2 FROM room WHERE {read} = 0",
       ]
     calls: [1, 2]
+    retried: [sqlalchemy, django]
     aborts: &unseen
-      request: reads a table that another call of the same transaction has changed
-      remedy: 'merge the calls, use Node''s `route: "branch"`, or set `independentCalls` (`independent_calls`) if they use different rows'
+      request: reads a table that another call of the same transaction has changed, in a service that can't share a session
+      remedy: let the service [share one](../use/flows.md), merge the calls, or set `independentCalls` (`independent_calls`) if they use different rows
       cause: booking
       in: [own, sqlalchemy, django, spring]
   - case: the later call has the first ticket
     steps: *booking
     calls: [2, 1]
+    retried: [sqlalchemy, django]
     aborts: *unseen
   - case: the read is in a transaction that is rolled back
     steps:
@@ -33,13 +35,14 @@ cases:
         "2a INSERT INTO seen VALUES ({read})",
       ]
     calls: [1, 2]
+    retried: [sqlalchemy, django]
     aborts: *unseen
 elsewhere:
   - request: "changes a table, and then reads it through a replica's pool or another pool without a ticket"
     remedy: "read that table through the pool that has written"
-    in: [own, sqlalchemy, django]
+    in: [own, sqlalchemy, django, shared]
     test: test/integration/databases/enlist/isolation.test.ts
   - request: "calls a service of the same participant from within a local transaction, or leaves a local transaction idle for 3 seconds while another call waits"
     remedy: "make calls outside the local transaction"
-    in: [branch, mysql]
+    in: [branch, mysql, shared]
     test: test/integration/databases/enlist/branch.test.ts

@@ -15,7 +15,7 @@ cases:
       request: uses a temporary table, or a [notification that can't be recorded](../use/job-queues.md#what-cant-be-recorded), and has to be prepared
       remedy: use an ordinary table, or call `nemcon_notify.pg_notify`
       cause: NOTIFY|pg_notify
-      in: [own, branch, sqlalchemy, django, spring]
+      in: [own, branch, sqlalchemy, django, shared, spring]
   - case: a statement that runs only outside of transactions
     database: postgres
     steps: [a INSERT INTO seen VALUES (1), a VACUUM seen]
@@ -30,11 +30,11 @@ cases:
 elsewhere:
   - request: "waits for a connection while Node's pool gives none to any joined request for 3 seconds, or until the timeout of Python's pool"
     remedy: "enlarge the pool: a request keeps its connection while it calls other services"
-    in: [own, sqlalchemy, django]
+    in: [own, sqlalchemy, django, shared]
     test: test/integration/databases/enlist/statements.test.ts
   - request: "streams a response of more than 1 MiB, or uses `COPY` or a driver's streaming cursor"
     remedy: "serve it without a ticket"
-    in: [own, branch, mysql, sqlalchemy, django]
+    in: [own, branch, mysql, sqlalchemy, django, shared]
     test: test/integration/databases/enlist/handlers.ts
   - request: "calls `service.transact`"
     remedy: "use `service.atomic`"
@@ -42,11 +42,11 @@ elsewhere:
     test: test/orm/scope.test.ts
   - request: "uses a connection from before the request, or writes through another engine or alias"
     remedy: "open the session in the request, or use `nemcon.outside()`"
-    in: [sqlalchemy, django]
+    in: [sqlalchemy, django, shared]
     test: python/tests/test_sqlalchemy.py
   - request: "gets a result over 1 MiB, or from PostgreSQL or SQLite over 10,000 rows"
     remedy: "read with `LIMIT`"
-    in: [branch, mysql]
+    in: [branch, mysql, shared]
     test: test/integration/databases/enlist/branch.test.ts
   - request: "sends several statements in one text"
     remedy: "send each one alone"
@@ -58,7 +58,7 @@ elsewhere:
     test: test/integration/databases/enlist/mysql.test.ts
   - request: "sends [what a branch refuses](database-servers.md), such as `LISTEN` or `LOAD DATA`"
     remedy: "do that in a request without a ticket"
-    in: [branch, mysql]
+    in: [branch, mysql, shared]
     test: test/integration/databases/enlist/branch.test.ts
   - request: "uses node-postgres's `binary` or pg-native, or mysql2's `attributes` or a `charset` other than utf8mb4"
     remedy: "leave the option out"

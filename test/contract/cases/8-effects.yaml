@@ -58,5 +58,5 @@ cases:
 elsewhere:
   - request: rolls a local transaction back, after a `send`, `afterCommit` or `onAbort` that may belong to other work beside it
     remedy: use a loop in place of `Promise.all` or threads, or make these calls afterwards
-    in: [own, branch, mysql, sqlalchemy, django]
+    in: [own, branch, mysql, sqlalchemy, django, shared]
     test: test/integration/databases/enlist/effects.test.ts
