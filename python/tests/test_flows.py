@@ -1,5 +1,6 @@
 """A call sees the writes of its transaction's other calls."""
 
+import asyncio
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -9,6 +10,8 @@ from queue import Queue
 from typing import Any
 
 import pytest
+from conftest import IN_SOAK
+from sqlalchemy.util import await_only, greenlet_spawn
 from stacks import NEVER_S, Alchemy, Handler, Regret, Stack, admin, forbid_sharing, sell, sold
 from topics import Topic
 
@@ -88,6 +91,32 @@ def test_parallel_calls_take_turns_and_roll_back_only_their_own_work(any_stack: 
     assert (caller.runs, sold(), sorted(topic.news())) == (1, [*"012"], [*"abc"])
 
 
+def test_parallel_calls_that_overwrite_one_row_lead_to_a_shared_run(sync_api: Alchemy) -> None:
+    def handler() -> None:
+        sync_api.auto(SALES)
+        both_have_read.wait()
+        sync_api.auto("UPDATE sale SET level = 'mine'")
+
+    admin.execute(sell("a"))
+    both_have_read = threading.Barrier(2, timeout=NEVER_S)
+    caller = Caller(sync_api)
+    with ThreadPoolExecutor(2) as threads:
+        caller.run(lambda: list(threads.map(caller.call, [handler] * 2)))
+    assert (caller.runs, admin.execute("SELECT level FROM sale").fetchall()) == (2, [("mine",)])
+
+
+@pytest.mark.parametrize("async_api", ["asyncpg"], indirect=True)
+def test_an_async_caller_shares_the_session_of_its_calls(async_api: Alchemy) -> None:
+    async def work(tx: nemcon.Transaction) -> None:
+        runs.append(tx.id)
+        await greenlet_spawn(async_api.auto, sell("a"))
+        await asyncio.to_thread(tx.on("stock").fetch, async_api.request(partial(async_api.auto, COPY_SALES)))
+
+    runs: list[str] = []
+    async_api.call(lambda: await_only(async_api.service.transact_async(work, shared=["stock"])))
+    assert (len(runs), sold()) == (1, ["a", "a+"])
+
+
 def test_the_callers_own_part_and_its_calls_see_each_other(sync_api: Alchemy) -> None:
     def read_within_session() -> list[Any]:
         with sync_api.engine.connect() as connection:
@@ -107,6 +136,19 @@ def test_the_callers_own_part_and_its_calls_see_each_other(sync_api: Alchemy) ->
     with pytest.raises(ZeroDivisionError):
         caller.run(lambda: [sync_api.auto(sell("a")), caller.call(find_sale), 1 / 0], shared=["stock"])
     assert (caller.runs, sold()) == (1, [])
+
+
+@pytest.mark.skipif(not IN_SOAK, reason="The coordinator waits for three seconds.")
+def test_a_call_within_a_local_transaction_that_has_written_aborts(sync_api: Alchemy) -> None:
+    def work() -> None:
+        with sync_api.transaction() as run:
+            run(sell("a"))
+            caller.call(SALES)
+
+    caller = Caller(sync_api, sync_api.service.transact)
+    with pytest.raises(nemcon.TransactionAborted, match="before or after the local transaction"):
+        caller.run(work, shared=["stock"])
+    assert sold() == []
 
 
 def test_messages_and_hooks_count_only_in_the_run_that_commits(any_stack: Stack, topic: Topic) -> None:

@@ -1,5 +1,6 @@
 """In a shared session, the driver behaves as on a connection of its pool."""
 
+import asyncio
 import datetime
 import decimal
 import io
@@ -12,8 +13,10 @@ import pytest
 import sqlalchemy
 from conftest import DRIVERS, IN_SOAK
 from sqlalchemy.dialects import postgresql
-from stacks import DATABASE, Alchemy, Stack, sell, sold
+from stacks import DATABASE, Alchemy, Stack, admin, run_on, sell, sold
+from test_isolation import undecided_write
 
+import nemcon
 from nemcon._shared.endpoint import Endpoint
 from nemcon._shared.relay import Relay
 
@@ -54,7 +57,8 @@ def test_values_counts_and_errors_are_the_drivers_own(alchemy: Alchemy) -> None:
             count = connection.execute(insert, [{"id": id} for id in "ab"]).rowcount
             with pytest.raises(sqlalchemy.exc.IntegrityError) as caught, connection.begin_nested():
                 connection.execute(insert, [{"id": id} for id in "cad"])
-            return repr([tuple(row), count, caught.value.orig])
+            streamed = connection.scalars(sqlalchemy.text("SELECT id FROM sale"), execution_options={"yield_per": 1})
+            return repr([tuple(row), count, list(streamed), caught.value.orig])
 
     plain = alchemy.call(handler)
     assert (plain[0], sold()) == (200, ["a", "b"])
@@ -64,7 +68,8 @@ def test_values_counts_and_errors_are_the_drivers_own(alchemy: Alchemy) -> None:
 @pytest.mark.parametrize("driver", DRIVERS if IN_SOAK else ["asyncpg"])
 def test_a_call_has_the_settings_of_its_pool_and_not_those_of_an_earlier_call(driver: str) -> None:
     given = {"server_settings": {"app.given": "1"}} if driver == "asyncpg" else {"options": "-c app.given=1"}
-    stack = Alchemy(driver, connect_args=given)
+    stack = Alchemy(driver)
+    sqlalchemy.event.listen(stack.engine, "do_connect", lambda dialect, record, args, kwargs: kwargs.update(given))
 
     @sqlalchemy.event.listens_for(stack.engine, "connect")
     def set_up(connection: Any, _: Any) -> None:
@@ -94,6 +99,58 @@ def test_a_rollback_undoes_what_a_query_has_written(sync_api: Alchemy) -> None:
         sync_api.auto(f"{sell('a;')}; {sell('b')}")
 
     assert (sync_api.order(handler)[0], sold()) == (200, ["a;", "b"])
+
+
+def test_the_guard_counts_a_read_through_another_engine(sync_api: Alchemy) -> None:
+    def handler() -> None:
+        with replica.connect() as connection:
+            seen.extend(run_on(connection, "SELECT level FROM sale"))
+        sync_api.auto("UPDATE sale SET level = 'mine'")
+
+    seen: list[str] = []
+    replica = sqlalchemy.create_engine(sync_api.engine.url, poolclass=sqlalchemy.NullPool)
+    with undecided_write():
+        sync_api.order(handler)
+    assert seen == ["old", "theirs"]
+
+
+def test_a_connection_that_outlives_its_request_goes_on_by_itself(sync_api: Alchemy) -> None:
+    connections = []
+    sync_api.order(lambda: connections.append(sync_api.engine.connect()))
+    with connections[0] as connection:
+        run_on(connection, "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")
+        assert run_on(connection, "SHOW transaction_isolation") == ["serializable"]
+
+
+def test_a_cancelled_task_aborts(async_api: Alchemy) -> None:
+    async def cancel() -> None:
+        waiting = partial(async_api.auto, "SELECT pg_advisory_xact_lock(9)")
+        task = asyncio.create_task(sqlalchemy.util.greenlet_spawn(waiting))
+        while not admin.execute("SELECT FROM pg_locks WHERE NOT granted").rowcount:  # noqa: ASYNC110
+            await asyncio.sleep(0.005)
+        task.cancel()
+        admin.execute("SELECT pg_advisory_unlock(9)")
+        await asyncio.wait([task])
+
+    admin.execute("SELECT pg_advisory_lock(9)")
+    async_api.aborts(lambda: sqlalchemy.util.await_only(cancel()), "CancelledError")
+
+
+def test_a_malformed_native_statement_is_refused_and_the_transaction_goes_on() -> None:
+    def work(tx: nemcon.Transaction) -> None:
+        layout = '{"types": [], "formats": [], "readOnly": true}'
+        for operations, cause in [
+            ([{"sql": "SELECT 1"}] * 2, "one statement"),
+            ([{"sql": "SELECT 1"}], "types, formats and readOnly"),
+            ([{"sql": "SELECT 1", "parameters": [layout.replace("[]", "[2]")]}], "types, formats and readOnly"),
+            ([{"sql": "SAVEPOINT a", "parameters": [layout]}], "not allowed"),
+        ]:
+            with pytest.raises(nemcon.NemconError, match=cause):
+                tx._api.post(f"{tx.id}/branches/stock", {"operations": operations, "native": "execute"}, {})
+        tx.on("stock").sql(sell("a"))
+
+    nemcon.transact(work)
+    assert sold() == ["a"]
 
 
 def test_what_a_shared_session_can_not_do_aborts(any_stack: Stack) -> None:

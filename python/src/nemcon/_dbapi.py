@@ -11,6 +11,9 @@ from ._loan import Loan
 from ._source import Statement
 from ._sql import Facts, facts_of, recording_of, text_of
 
+# A cursor that has sent nothing needs no connection for these. That of a shared session ends with its request.
+WITHOUT_RESULT = {"description": None, "rowcount": -1}
+
 
 def _unsupported(loan: Loan, name: str) -> Exception:
     return loan.scope.refuse(f"The driver's {name} can't be used in a request with a ticket.")
@@ -23,6 +26,10 @@ class StandIn:
         vars(self)["loan"] = loan
 
     def cursor(self, *args: Any, **kwargs: Any) -> Cursor:
+        if self.loan.scope.part.route.is_shared:
+            # A shared session keeps no cursor, so a named one loads all its rows at once.
+            args = (None, *args[1:2]) if args else ()
+            kwargs = {name: value for name, value in kwargs.items() if name not in ("name", "withhold", "scrollable")}
         return Cursor(self, args, kwargs)
 
     def execute(self, *args: Any, **kwargs: Any) -> Cursor:
@@ -123,6 +130,8 @@ class Cursor:
             self._real.close()
 
     def __getattr__(self, name: str) -> Any:
+        if self._real is None and name in WITHOUT_RESULT:
+            return WITHOUT_RESULT[name]
         value = getattr(self._on(self._made_on or self._loan.connection()), name)
         if name in ("copy", "stream"):
             raise _unsupported(self._loan, f"cursor.{name}")

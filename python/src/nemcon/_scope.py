@@ -54,7 +54,7 @@ class Scope(JoinedRequest):
         # Whether a statement has failed in its wait for a lock.
         self.has_met_lock = False
         self._call = call
-        self._is_own_transaction = own is not None
+        self._own = own
         self._title = "A request with a ticket" if own is None else "A transaction that this service has begun"
         self._place: ScopePlace | None = None
         self.is_prepared = False
@@ -248,8 +248,9 @@ class Scope(JoinedRequest):
         if route.is_shared:
             # Only an abort undoes this part. The service's own transaction reports its error itself.
             told = "Its request has rolled back." if failure is None else f"{failure.reason} {failure.detail}"
-            return None if self._is_own_transaction else told
-        if route.others is None or not self.source.can_share:
+            return told if self._own is None else None
+        has_ended = self._own is not None and self._own.transaction._ending is not None
+        if route.others is None or has_ended or not self.source.can_share:
             return None
         if route.was_cancelled:
             # Only the participant knows whether it has cancelled a wait for another part of the same transaction.
