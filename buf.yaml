@@ -10,3 +10,6 @@ lint:
 breaking:
   use:
     - FILE
+  except:
+    # Older releases leave the option out, which means the same package. test/proto/options.test.ts holds its value.
+    - FILE_SAME_JAVA_PACKAGE

@@ -4,7 +4,80 @@ export const definitions: object = {
   nemcon: {
    nested: {
     v1: {
+     options: { java_package: "nemcon.v1" },
      nested: {
+      Application: {
+       methods: {
+        PrepareBranch: { requestType: "PrepareBranchRequest", responseType: "PrepareBranchResponse" },
+        CommitBranch: { requestType: "CommitBranchRequest", responseType: "CommitBranchResponse" },
+        AbortBranch: { requestType: "AbortBranchRequest", responseType: "AbortBranchResponse" },
+        ListPreparedBranches: { requestType: "ListPreparedBranchesRequest", responseType: "ListPreparedBranchesResponse" }
+       }
+      },
+      ApplicationOperation: {
+       fields: {
+        call: { type: "string", id: 1 },
+        arguments: { type: "string", id: 2 }
+       }
+      },
+      PrepareBranchRequest: {
+       fields: {
+        transaction: { type: "string", id: 1 },
+        branch: { type: "string", id: 2 },
+        operations: { rule: "repeated", type: "ApplicationOperation", id: 3 }
+       }
+      },
+      BranchVote: {
+       values: { BRANCH_VOTE_UNSPECIFIED: 0, BRANCH_VOTE_YES: 1, BRANCH_VOTE_NO: 2, BRANCH_VOTE_READ_ONLY: 3 }
+      },
+      PrepareBranchResponse: {
+       fields: {
+        vote: { type: "BranchVote", id: 1 },
+        detail: { type: "string", id: 2 },
+        results: { rule: "repeated", type: "string", id: 3 }
+       }
+      },
+      BranchOutcome: {
+       values: { BRANCH_OUTCOME_UNSPECIFIED: 0, BRANCH_OUTCOME_COMMITTED: 1, BRANCH_OUTCOME_ABORTED: 2 }
+      },
+      CommitBranchRequest: {
+       fields: {
+        transaction: { type: "string", id: 1 },
+        branch: { type: "string", id: 2 },
+        operations: { rule: "repeated", type: "ApplicationOperation", id: 3 }
+       }
+      },
+      CommitBranchResponse: {
+       fields: {
+        outcome: { type: "BranchOutcome", id: 1 }
+       }
+      },
+      AbortBranchRequest: {
+       fields: {
+        transaction: { type: "string", id: 1 },
+        branch: { type: "string", id: 2 },
+        operations: { rule: "repeated", type: "ApplicationOperation", id: 3 }
+       }
+      },
+      AbortBranchResponse: {
+       fields: {
+        outcome: { type: "BranchOutcome", id: 1 }
+       }
+      },
+      ListPreparedBranchesRequest: {
+       fields: {}
+      },
+      ListPreparedBranchesResponse: {
+       fields: {
+        branches: { rule: "repeated", type: "PreparedBranch", id: 1 }
+       }
+      },
+      PreparedBranch: {
+       fields: {
+        transaction: { type: "string", id: 1 },
+        branch: { type: "string", id: 2 }
+       }
+      },
       Console: {
        methods: {
         Describe: { requestType: "DescribeRequest", responseType: "DescribeResponse" },
