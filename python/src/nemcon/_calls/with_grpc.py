@@ -10,6 +10,7 @@ import grpc
 from grpc import _channel
 from grpc.aio import _channel as _aio_channel
 
+from .._context import bind, within
 from .._errors import FAILURE_HEADER
 from .._patch import require_members
 from .answer import Answer
@@ -112,10 +113,17 @@ def _blocking(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
 
 def _future(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
     call = _call_of(method, options.get("metadata"))
-    if call is None:
-        return invoke(method, options)
-    future = call.start(lambda: invoke(method, _with_ticket(call, options)))
-    future.add_done_callback(lambda ended: call.finish(_answer_of(ended)))
+
+    def send() -> Any:
+        # A thread that the channel starts now goes on to run the callbacks of other requests.
+        with within(None):
+            return invoke(method, options if call is None else _with_ticket(call, options))
+
+    future = send() if call is None else call.start(send)
+    add = future.add_done_callback
+    if call is not None:
+        add(lambda ended: call.finish(_answer_of(ended)))
+    future.add_done_callback = lambda callback: add(bind(callback))
     return future
 
 

@@ -1,4 +1,4 @@
-"""Tickets for urllib3, and so for requests. The patch lies below redirects and retries, since a ticket serves one try."""
+"""Tickets for urllib3 and requests. The patch lies below redirects and retries, since a ticket serves one try."""
 
 import functools
 from typing import Any
@@ -15,7 +15,7 @@ from .services import call_to
 
 def intercept() -> None:
     pools: Any = HTTPConnectionPool
-    require_members("urllib3", "1.26 to 2.8", {"HTTPConnectionPool._make_request": pools})
+    require_members("urllib3", "2.8", {"HTTPConnectionPool._make_request": pools})
     plain = pools._make_request
 
     @functools.wraps(plain)

@@ -1,0 +1,209 @@
+"""Servers and clients of grpcio, with and without asyncio (docs/use/calls.md)."""
+
+import asyncio
+import json
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from queue import Queue
+from typing import Any
+
+import grpc
+import pytest
+import sqlalchemy
+from grpc import StatusCode
+from sqlalchemy.util import greenlet_spawn
+from stacks import NEVER_S, Alchemy, Django, Regret, sell, sold, url_for
+
+import nemcon
+from nemcon._calls.services import named_services
+from nemcon.grpc import AioInterceptor, Interceptor
+from nemcon.sqlalchemy import enlist
+
+SELL = "/shop.Shop/Sell"
+DIRECT = [("grpc.enable_http_proxy", 0)]
+
+
+class Shop:
+    """Its handler sells the request's text, and then runs the next of `steps` with the call's context."""
+
+    def __init__(self, kind: str) -> None:
+        self.steps: list[Callable[[Any], object]] = []
+        self.stop: Callable[[], object]
+        self.stack = Alchemy("asyncpg") if kind == "aio" else Django("wsgi")
+        if kind == "aio":
+            loop = asyncio.new_event_loop()
+            threading.Thread(target=loop.run_forever, daemon=True).start()
+            server = asyncio.run_coroutine_threadsafe(self._serve_async(), loop).result()
+            self.stop = lambda: asyncio.run_coroutine_threadsafe(server.stop(None), loop).result()
+        else:
+            server = grpc.server(ThreadPoolExecutor(2), interceptors=[Interceptor(self.stack.service)])
+            self._start(server, self._sell)
+            self.stop = lambda: server.stop(None).wait()
+        self.channel = grpc.insecure_channel(f"dns:///{self.address}", DIRECT)
+        self.sell = self.channel.unary_unary(SELL)
+        self.engine = sqlalchemy.create_engine(url_for("psycopg"))
+        self.caller = enlist(self.engine, participant="stock", services={f"grpc://{self.address}/shop.Shop": "stock"})
+
+    def _start(self, server: Any, handle: Any) -> Any:
+        methods = {
+            "Sell": grpc.unary_unary_rpc_method_handler(handle),
+            "List": grpc.unary_stream_rpc_method_handler(lambda *_: iter([b"listed"])),
+        }
+        for name in ("shop.Shop", "grpc.health.v1.Health"):
+            server.add_generic_rpc_handlers([grpc.method_handlers_generic_handler(name, methods)])
+        self.address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+        return server.start()
+
+    async def _serve_async(self) -> Any:
+        async def handle(request: bytes, context: Any) -> bytes:
+            return await greenlet_spawn(self._sell, request, context)
+
+        server = grpc.aio.server(interceptors=[AioInterceptor(self.stack.service)])
+        await self._start(server, handle)
+        return server
+
+    def _sell(self, request: bytes, context: Any) -> bytes:
+        self.stack.auto(sell(request.decode()))
+        if self.steps:
+            self.steps.pop(0)(context)
+        return request
+
+    def call(self, style: str, text: bytes) -> Any:
+        async def call_async() -> Any:
+            async with grpc.aio.insecure_channel(self.address, DIRECT) as channel:
+                return await channel.unary_unary(SELL)(text)
+
+        if style == "aio":
+            return asyncio.run(call_async())
+        return self.sell.future(text).result() if style == "future" else self.sell.with_call(text, NEVER_S)[0]
+
+
+@pytest.fixture(scope="module", params=["threads", "aio"])
+def served(request: Any) -> Iterator[Shop]:
+    shop = Shop(request.param)
+    yield shop
+    named_services.clear()
+    shop.channel.close()
+    shop.stop()
+    shop.engine.dispose()
+
+
+@pytest.fixture
+def shop(served: Shop) -> Shop:
+    served.stack.configure()
+    return served
+
+
+def code_of(call: Callable[[], Any]) -> Any:
+    try:
+        return call()
+    except grpc.RpcError as error:
+        return error.code()
+
+
+def regret(_: object) -> None:
+    raise Regret
+
+
+@pytest.mark.parametrize("style", ["blocking", "future", "aio"])
+def test_a_call_follows_its_transaction_and_a_conflict_is_retried(shop: Shop, style: str) -> None:
+    with pytest.raises(Regret):
+        shop.caller.atomic(lambda: regret(shop.call(style, b"a")))
+    shop.steps = [lambda _: shop.stack.auto("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")]
+    assert shop.caller.atomic(lambda: shop.call(style, b"b")) == b"b"
+    shop.steps = [regret]
+    with pytest.raises(nemcon.TransactionAborted, match="answered UNKNOWN"):
+        shop.caller.atomic(lambda: code_of(lambda: shop.call(style, b"c")))
+    assert (shop.call(style, b"plain"), sold()) == (b"plain", ["b", "plain"])
+
+
+def test_only_the_codes_of_a_4xx_prepare(shop: Shop) -> None:
+    def careless(step: Callable[[Any], object], text: bytes = b"a") -> Any:
+        heard = []
+
+        def call(ticket: str) -> None:
+            heard.append(code_of(lambda: shop.sell(text, metadata=[("nemcon-ticket", ticket)])))
+
+        shop.steps = [step]
+        with suppress(nemcon.TransactionAborted):
+            nemcon.transact(lambda tx: tx.on("stock").invite(call))
+        return [*heard, *sold()]
+
+    shop.stack.configure(rollback_if=lambda response: response.body == "bad")
+    assert careless(lambda context: context.abort(StatusCode.NOT_FOUND, "no")) == [StatusCode.NOT_FOUND, "a"]
+    assert careless(lambda context: context.abort(StatusCode.DATA_LOSS, "no")) == [StatusCode.DATA_LOSS]
+    assert careless(lambda context: context.set_code(StatusCode.UNAVAILABLE)) == [StatusCode.UNAVAILABLE]
+    assert careless(str, b"bad") == [b"bad"]
+
+
+def test_a_future_is_waited_for_and_its_cancellation_aborts(shop: Shop) -> None:
+    shop.caller.atomic(lambda: bool(shop.sell.future(b"a")))
+    arrived = threading.Event()
+    aborted = threading.Event()
+
+    def stall(_: object) -> None:
+        arrived.set()
+        shop.stack.wait(aborted)
+
+    def cancel() -> None:
+        future = shop.sell.future(b"b")
+        arrived.wait(NEVER_S)
+        future.cancel()
+
+    shop.steps = [stall]
+    with pytest.raises(nemcon.TransactionAborted, match="CANCELLED"):
+        shop.caller.atomic(cancel)
+    aborted.set()
+    assert sold() == ["a"]
+
+
+def test_the_callback_of_a_future_runs_in_its_own_transaction(shop: Shop) -> None:
+    added = threading.Event()
+    heard: Queue[str | None] = Queue()
+
+    def work(tx: nemcon.Transaction) -> bool:
+        with nemcon.outside():
+            earlier = shop.sell.future(b"a")
+        shop.sell.future(b"b").add_done_callback(lambda _: heard.put(nemcon.transaction_id()))
+        added.set()
+        earlier.result()
+        return heard.get() == tx.id
+
+    shop.steps = [lambda _: shop.stack.wait(added)] * 2
+    assert (shop.caller.transact(work), sold()) == (True, ["a", "b"])
+
+
+def test_streams_are_refused_on_both_sides(shop: Shop) -> None:
+    stream = shop.channel.unary_stream("/shop.Shop/List")
+    with pytest.raises(nemcon.NemconError, match="is a stream"):
+        shop.caller.atomic(lambda: list(stream(b"")))
+    with pytest.raises(grpc.RpcError, match="is a stream"):
+        list(stream(b"", metadata=[("nemcon-ticket", "any")]))
+
+    def outside() -> list[bytes]:
+        with nemcon.outside():
+            return list(stream(b""))
+
+    assert shop.caller.atomic(outside) == [b"listed"]
+
+
+def test_required_refuses_calls_without_a_valid_ticket_and_lets_probes_pass(shop: Shop) -> None:
+    shop.stack.configure(required=True)
+    with pytest.raises(grpc.RpcError, match="TICKET_REFUSED"):
+        shop.sell(b"a")
+    assert code_of(lambda: shop.sell(b"b", metadata=[("nemcon-ticket", "x")])) == StatusCode.INVALID_ARGUMENT
+    shop.channel.unary_unary("/grpc.health.v1.Health/Sell")(b"probe")
+    assert sold() == ["probe"]
+
+
+@pytest.mark.parametrize("shared", [[], ["stock"]])
+def test_a_retry_policy_commits_once(shop: Shop, shared: list[str]) -> None:
+    # With a pause of 1 ms grpcio loses the retry, also without nemcon.
+    backoff = {"initialBackoff": "0.05s", "maxBackoff": "0.05s", "backoffMultiplier": 1}
+    policy = {"maxAttempts": 3, "retryableStatusCodes": ["UNAVAILABLE"], **backoff}
+    config = json.dumps({"methodConfig": [{"name": [{}], "retryPolicy": policy}]})
+    shop.steps = [lambda context: context.abort(StatusCode.UNAVAILABLE, "busy")]
+    with grpc.insecure_channel(shop.address, [*DIRECT, ("grpc.service_config", config)]) as channel:
+        assert (shop.caller.transact(lambda _: channel.unary_unary(SELL)(b"a"), shared=shared), sold()) == (b"a", ["a"])

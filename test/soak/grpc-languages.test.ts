@@ -1,0 +1,50 @@
+/** Node and Python call each other over gRPC, with the Python examples of docs/use/calls.md. */
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { fileURLToPath } from "node:url";
+import { status } from "@grpc/grpc-js";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { grpcClient, serveGrpc, withCode } from "../integration/databases/enlist/grpc.ts";
+import { sharedShops } from "../integration/databases/enlist/shop.ts";
+import { patchingHttp } from "../orm/globals.ts";
+import { refuse } from "../orm/recording.ts";
+import { programOf } from "../orm/service.ts";
+import { isMissing } from "../support/database-servers.ts";
+import { pythonOrms } from "../support/orms.ts";
+import { examplesOf } from "../system/manual/page.ts";
+
+const example = (words: string) => examplesOf("docs/use/calls.md").find((each) => each.includes(words))!;
+
+describe.skipIf(isMissing("postgres"))("gRPC between languages", () => {
+  const shops = sharedShops();
+  const [ordersShop, stockShop] = [shops("orders"), shops("stock")];
+
+  test("commits, aborts, conflicts and outages pass through both, whichever has begun", async () => {
+    const [orders, stock] = [ordersShop(), stockShop()];
+    const callee = orders.enlisted();
+    const faults: (() => Promise<unknown>)[] = [];
+    const inNode = await serveGrpc([callee.service.grpcInterceptor], (text) => callee.put(text).then(faults.shift()));
+    const program = programOf("python_calls_page.py", example).replaceAll("orders:50051", inNode);
+    const PYTHONPATH = fileURLToPath(new URL("../../python/src", import.meta.url));
+    const env = { PYTHONPATH, DATABASE_URL: stock.url, NEMCON_URL: stock.coordinatorUrl, NEMCON_PARTICIPANT: "stock" };
+    const [python] = await pythonOrms();
+    const child = spawn(python, ["-B", "-c", program], { env, stdio: ["ignore", "pipe", "inherit"] });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    const inPython = String(await once(child.stdout, "data")).trim();
+    const { service } = patchingHttp(() =>
+      orders.enlisted({ ...orders.asCaller, services: { [`grpc://${inPython}`]: "stock" } }),
+    );
+    const { sell } = grpcClient(inPython);
+    const conflict = () => callee.pool.query("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$");
+    const outage = () => Promise.reject(withCode(status.UNAVAILABLE));
+
+    await expect(service.transact(() => sell("aborted").then(refuse))).rejects.toThrow("no");
+    faults.push(outage, conflict);
+    expect(await service.transact(() => sell("down"))).toMatchObject({ reason: "NOT_JOINED", retryable: true });
+    expect(await service.transact(() => sell("node"))).toMatchObject({ value: "node" });
+    faults.push(outage, conflict);
+    expect([await sell("down"), await sell("python"), faults]).toEqual(["UNKNOWN", "python", []]);
+    expect([await orders.items(), await stock.items()]).toEqual(["node,python", "node,python"]);
+  });
+});
