@@ -1,8 +1,11 @@
 /** Calls over gRPC, through gateways, and with clients that retry (docs/use/calls.md). */
 
 import { once } from "node:events";
+import { cpSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { connect } from "node:http2";
 import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
 import * as grpc from "@grpc/grpc-js";
 import { generate } from "selfsigned";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -183,6 +186,25 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
     onTestFinished(() => stub.close());
     const outcome = await transact(() => void stub.makeUnaryRequest(SELL, bytesOf, String, "a", String));
     expect([copy.Channel === grpc.Channel, outcome.kind, await items()]).toEqual([false, "committed", "a"]);
+  });
+
+  test("a copy of grpc-js that can't be found, as in a bundle, is refused until the option grpc names it", async () => {
+    const { transact, enlisted, address, items } = await overGrpc();
+    const need = createRequire(import.meta.url);
+    const installed = dirname(need.resolve("@grpc/grpc-js/package.json"));
+    const folder = mkdtempSync(join(tmpdir(), "nemcon-bundle-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    cpSync(installed, join(folder, "bundle"), { recursive: true, filter: (file) => !/\.(map|ts)$/.test(file) });
+    symlinkSync(join(installed, "..", ".."), join(folder, "node_modules"));
+    const copy = need(join(folder, "bundle")) as typeof grpc;
+    const stub = new copy.Client(address, copy.credentials.createInsecure(), { "grpc.enable_http_proxy": 0 });
+    onTestFinished(() => stub.close());
+    const sell = (text: string) =>
+      new Promise((resolve) => stub.makeUnaryRequest(SELL, bytesOf, String, text, resolve));
+    await expect(transact(() => sell("a"))).rejects.toThrow("the option grpc");
+    expect(() => enlisted({ grpc: {} as never })).toThrow("the module @grpc/grpc-js");
+    enlisted({ grpc: copy });
+    expect([(await transact(() => sell("b"))).kind, await items()]).toEqual(["committed", "b"]);
   });
 
   test("a gRPC call with TLS keeps its credentials, and passes the interceptors of two pools", async () => {
