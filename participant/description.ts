@@ -43,7 +43,9 @@ export class ParticipantDescription implements DescribedRole {
   }
 
   describe(): proto.DescribeResponse {
-    const { kind, outage, server } = this.options;
+    const { outage, server } = this.options;
+    // Released consoles know an application by this name.
+    const kind = this.options.kind === "application" ? "http" : this.options.kind;
     const down = outage();
     const database = down === null ? { kind, ...server?.capacity } : { kind, outage: down.why, outageMs: down.forMs };
     return { database, ...this.tables.get() };

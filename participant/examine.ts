@@ -14,7 +14,7 @@ import {
   type RunStatements,
   type SqlServer,
 } from "./resources/sql-common/server.ts";
-import { HttpApplication } from "./resources/http/index.ts";
+import { Application } from "./resources/application/index.ts";
 import { Refusal } from "./sql/refusal.ts";
 
 /** Without the keys that programs of earlier releases do not give. */
@@ -37,8 +37,9 @@ export async function examineDatabase(config: ExaminedConfig): Promise<Examinati
   const { database: url, node: service, isolation, connections, times } = config;
   const common = { url, service, owner: OWNER, warn: () => undefined };
   try {
-    if (databaseKindOf(url) === "http") {
-      await new HttpApplication(common).prepared();
+    if (databaseKindOf(url) === "application") {
+      const application = new Application(common);
+      await application.prepared().finally(() => application.close());
       return { findings: [], cannotPrepare: null, unreachable: null };
     }
     const server = sqlServerOf({ ...common, ...times, isolation, connections });

@@ -26,7 +26,7 @@ import { WithTickets } from "./resources/external/tickets.ts";
 import { SqlDatabase } from "./resources/sql-common/database.ts";
 import type { SqlServer, SqlServerOptions } from "./resources/sql-common/server.ts";
 import { namesIn, piecesOf } from "./resources/sql-common/text.ts";
-import { HttpApplication } from "./resources/http/index.ts";
+import { Application } from "./resources/application/index.ts";
 import * as mariadb from "./resources/mariadb/index.ts";
 import * as postgres from "./resources/postgres/index.ts";
 import { openSqliteResource, QueryProcesses, StatementWatch, type SqliteResource } from "./resources/sqlite/index.ts";
@@ -96,7 +96,7 @@ export function openResource(
       "CONFIG_INVALID",
       "Operations that are functions need an SQLite database, since they can't wait for a server. Write them as SQL (docs/use/defined-operations.md).",
     );
-  if (kind !== "http") return openExternal(host, config, hooks);
+  if (kind !== "application") return openExternal(host, config, hooks);
   if (config.operations !== "")
     throw new NemconError(
       "CONFIG_INVALID",
@@ -227,7 +227,7 @@ function externalDatabase(
   config: ParticipantConfig,
   journal: JournalTables,
   { warn, onOutsideWrite }: Hooks & { readonly warn: (message: string) => void },
-): { readonly database: SqlDatabase | HttpApplication; readonly earlier: EarlierBranches } {
+): { readonly database: SqlDatabase | Application; readonly earlier: EarlierBranches } {
   const { cluster, node: service, database: url, isolation, connections, times } = config;
   const kind = databaseKindOf(url);
   const ownerOf = (logId: string): string => hashOf(cluster, service, logId);
@@ -244,7 +244,7 @@ function externalDatabase(
     onOutsideWrite,
   });
   const common = { url, service, owner: ownerOf(host.logId), warn, earlier };
-  if (kind === "http") return { database: new HttpApplication(common), earlier };
+  if (kind === "application") return { database: new Application(common), earlier };
   const options = { ...common, ...times, lockName: hashOf(cluster, service), isolation, connections };
   const database = new SqlDatabase({
     ...options,

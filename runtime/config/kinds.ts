@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 import { NemconError } from "../errors/index.ts";
-import { databaseKindOf, isUrl, splitAddress } from "../values/index.ts";
+import { databaseKindOf, isGrpcAddress, isUrl, splitAddress } from "../values/index.ts";
 import { readAddress } from "./address.ts";
 
 /** The longest wait that a timer of Node.js supports, rounded down to days. */
@@ -125,13 +125,26 @@ export function parseNodeAddress(text: string): NodeAddress | null {
 }
 
 export function databaseAddress(): z.ZodString {
-  const error = "a path, or an address like postgres://user@host/name, mariadb://user@host/name or http://host/path";
+  const error =
+    "a path, or an address like postgres://user@host/name, mariadb://user@host/name, http://host/path or grpc://host:port";
   const isValid = (text: string): boolean => {
     const kind = databaseKindOf(text);
-    return kind === "sqlite" ? !isUrl(text) : kind === "http" ? URL.canParse(text) : splitAddress(text) !== null;
+    return kind === "sqlite" ? !isUrl(text) : kind === "application" ? URL.canParse(text) : splitAddress(text) !== null;
   };
   return z
     .string({ error })
     .regex(/^[^\0]+$/, { error })
-    .refine(isValid, { error });
+    .refine(isValid, { error })
+    .superRefine((text, context) => {
+      const message = isGrpcAddress(text) && URL.canParse(text) ? expectedOfGrpc(new URL(text)) : null;
+      if (message !== null) context.addIssue({ code: "custom", message });
+    });
+}
+
+/** What an application's gRPC address should be instead; null: all of its parts can be honoured. */
+function expectedOfGrpc({ port, pathname, search, hash }: URL): string | null {
+  if (search !== "")
+    return "a gRPC address without parameters (write grpcs:// for TLS, name your own authority in NODE_EXTRA_CA_CERTS, and send a secret as user:password@; client certificates and bearer tokens are not supported)";
+  if (pathname.length > 1 || hash !== "") return "a gRPC address without a path or a fragment, like grpc://host:port";
+  return Number(port) === 0 ? "a gRPC address with a port, like grpc://host:50051" : null;
 }

@@ -113,7 +113,7 @@ const names = z
 function lackingFor(journal: string, database: string): string | null {
   const kind = databaseKindOf(database);
   if (kind === "sqlite") return "none, since an SQLite database holds its own journal";
-  if (kind === "http") return "none, since an application can't tell a paused replica from its successor";
+  if (kind === "application") return "none, since an application can't tell a paused replica from its successor";
   return journal === "database" && kind !== "postgres"
     ? "postgres://…, since only PostgreSQL can hold a journal"
     : null;
@@ -128,7 +128,7 @@ export const participantSchema = z
     address: ownAddress,
     zone,
     database: databaseAddress().describe(
-      "The database that this participant serves: an SQLite file, which also holds the journal; a server, as postgres://…, mariadb://… or mysql://…; or an application, as http://… (docs/use/databases.md).",
+      "The database that this participant serves: an SQLite file, which also holds the journal; a server, as postgres://…, mariadb://… or mysql://…; or an application, as http://…, https://…, grpc://… or grpcs://… (docs/use/databases.md).",
     ),
     directory: z
       .string({ error: "a path" })

@@ -4,7 +4,7 @@ export { call, errorOf, type Called } from "./calls.ts";
 export { channelOptions, linkMessageBytes } from "./channel.ts";
 export { EndlessCalls } from "./endless-calls.ts";
 export { limitRequests, refuseTooLarge } from "./message-limit.ts";
-export { CoordinatorStub, linkMessage, OperatorStub, ParticipantStub, services } from "./proto.ts";
+export { applicationService, CoordinatorStub, linkMessage, OperatorStub, ParticipantStub, services } from "./proto.ts";
 export {
   askedBy,
   CallerChecks,

@@ -29,6 +29,9 @@ export const services = {
   participant: definition("Participant") as proto.ParticipantDefinition,
 } as const;
 
+/** The service that applications implement, and that participants call. */
+export const applicationService = definition("Application") as proto.ApplicationDefinition;
+
 /** Writes and reads the messages of links. */
 export const linkMessage = definition("LinkMessage") as MessageTypeDefinition<
   proto.LinkMessage,

@@ -3,7 +3,7 @@
  * they refuse several hosts, a user without a host, and characters that people leave unescaped in passwords.
  */
 
-export type DatabaseKind = "sqlite" | "postgres" | "mariadb" | "http";
+export type DatabaseKind = "sqlite" | "postgres" | "mariadb" | "application";
 
 export interface AddressParts {
   /** Empty, like the others, where the address names none. */
@@ -18,7 +18,7 @@ export interface AddressParts {
 const schemes: readonly (readonly [RegExp, DatabaseKind])[] = [
   [/^(jdbc:)?(postgres|postgresql|postgis|pgsql)(\+\w+)?:\/\//i, "postgres"],
   [/^(jdbc:)?(mariadb|mysql|mysql2|trilogy)(\+\w+)?:\/\//i, "mariadb"],
-  [/^https?:\/\//i, "http"],
+  [/^(http|grpc)s?:\/\//i, "application"],
 ];
 const SCHEME = /^[A-Za-z][\w+.:-]+:\/\//;
 /** libpq's other form: `host=db user=app dbname=shop`. */
@@ -38,6 +38,11 @@ export function isUrl(text: string): boolean {
 export function databaseKindOf(database: string): DatabaseKind {
   if (SCHEME.test(database)) return schemes.find(([scheme]) => scheme.test(database))?.[1] ?? "sqlite";
   return KEYWORDS.test(database) ? "postgres" : GO.test(database) ? "mariadb" : "sqlite";
+}
+
+/** Whether an application with this address is called over gRPC. */
+export function isGrpcAddress(database: string): boolean {
+  return /^grpcs?:\/\//i.test(database);
 }
 
 /** @returns null: it can't be split */
@@ -104,7 +109,8 @@ function decoded(text: string): string {
 export function withoutPassword(database: string): string {
   if (!isUrl(database)) return database;
   // An application's user, and any parameter of its query, may be a key.
-  if (databaseKindOf(database) === "http") return database.replace(/:\/\/.*@/s, "://***@").replace(/\?.*/s, "?***");
+  if (databaseKindOf(database) === "application")
+    return database.replace(/:\/\/.*@/s, "://***@").replace(/\?.*/s, "?***");
   const withoutParameter = database.replaceAll(/([?&; ]\w*(?:password|pwd)\d?=)[^&]*/gi, "$1***");
   if (SCHEME.test(database)) return withoutParameter.replace(/(:\/\/[^:]*:).*@/s, "$1***@");
   if (PAIRS.test(database)) return database.replace(/((?:password|pwd)\s*=).*/is, "$1***");

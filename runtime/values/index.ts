@@ -1,6 +1,13 @@
 /** Public API: SQL values, operations and results, as programs write them, and in bytes. */
 
-export { databaseKindOf, isUrl, splitAddress, withoutPassword, type AddressParts } from "./database-address.ts";
+export {
+  databaseKindOf,
+  isGrpcAddress,
+  isUrl,
+  splitAddress,
+  withoutPassword,
+  type AddressParts,
+} from "./database-address.ts";
 export * from "./javascript.ts";
 export { jsonOfProgram, LongNumber, parseJson, parseJsonForProgram, rawJson, type Json } from "./json-digits.ts";
 export { isTooDeep, TOO_DEEP, parameterToJson, parameterToJsonText, valueToJson } from "./json.ts";

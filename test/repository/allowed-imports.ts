@@ -115,7 +115,7 @@ const allowed: Readonly<Record<string, Row>> = {
 };
 
 /** The kinds of resources. None imports another: what they share is in external/, sql-common/ and participant/sql/. */
-const resource = /^participant\/resources\/(sqlite|postgres|mariadb|http)\//;
+const resource = /^participant\/resources\/(sqlite|postgres|mariadb|application)\//;
 
 /** What a file must not reach by any chain of imports. */
 const unreachable: readonly { readonly from: RegExp; readonly packages: RegExp }[] = [

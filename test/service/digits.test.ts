@@ -4,8 +4,8 @@ import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { returnedBefore } from "../../client/transact.ts";
 import { appOf } from "../../service/http/app.ts";
-import { ApplicationConnection } from "../../participant/resources/http/connection.ts";
-import { callToJson, endAnswer, resultOf, voteAnswer } from "../../participant/resources/http/statements.ts";
+import { HttpConnection } from "../../participant/resources/application/http.ts";
+import { callToJson, endAnswer, resultOf, voteAnswer } from "../../participant/resources/application/statements.ts";
 import { parameterToJsonText, type ParameterValue } from "../../runtime/values/index.ts";
 import {
   readArguments,
@@ -87,9 +87,9 @@ function topic() {
   };
 }
 
-function answered(body: string, encoding: BufferEncoding = "utf8"): ApplicationConnection {
+function answered(body: string, encoding: BufferEncoding = "utf8"): HttpConnection {
   vi.stubGlobal("fetch", () => Promise.resolve(new Response(Buffer.from(body, encoding))));
-  return new ApplicationConnection("http://127.0.0.1:1/");
+  return new HttpConnection("http://127.0.0.1:1/");
 }
 
 const { signal } = new AbortController();

@@ -144,7 +144,7 @@ export const notSimulated = [
       "participant/resources/external/lost-commits.ts",
       "participant/resources/external/restore.ts",
       "participant/resources/mariadb/",
-      "participant/resources/http/",
+      "participant/resources/application/",
       "runtime/values/database-address.ts",
       "runtime/drivers/",
       "participant/resources/external/branch.ts",

@@ -128,7 +128,7 @@ coordinator: { times: { voteMs: soon } }
       cluster.yaml:4:3: machines.m1.address: expected an address: host:port, like 127.0.0.1:7410, got nothing
       cluster.yaml:4:9: machines.m1.adress: unknown key; did you mean address?
       cluster.yaml:5:9: machines.m2.address: expected an address: host:port, like 127.0.0.1:7410, got "127.0.0.1"
-      cluster.yaml:5:45: machines.m2.participants.stock: expected a path, or an address like postgres://user@host/name, mariadb://user@host/name or http://host/path, got 5
+      cluster.yaml:5:45: machines.m2.participants.stock: expected a path, or an address like postgres://user@host/name, mariadb://user@host/name, http://host/path or grpc://host:port, got 5
       cluster.yaml:5:83: machines.m2.participants.payments.sqll: unknown key; did you mean sql?
       cluster.yaml:6:25: coordinator.times.voteMs: expected a whole number of milliseconds from 1 to 2073600000, got "soon"; the units are ms, s, m, h and d
       cluster.yaml:2:1: machine: unknown key; did you mean machines?

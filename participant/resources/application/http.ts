@@ -1,21 +1,21 @@
-/** Requests to the application. */
+/** Requests to the application over HTTP. */
 
-import { unescape } from "node:querystring";
 import type { z } from "zod";
-import { isError, NemconError } from "../../../runtime/errors/index.ts";
-import { limits, parseJson, type Json } from "../../../runtime/values/index.ts";
+import { isError } from "../../../runtime/errors/index.ts";
+import { parseJson, type Json } from "../../../runtime/values/index.ts";
 import { charsetOf, decodeText, WrongEncoding } from "../../../runtime/text/index.ts";
+import {
+  headersFor,
+  mostAnswerBytes,
+  parseAddress,
+  TooLarge,
+  validAnswer,
+  WrongAnswer,
+  type ApplicationConnection,
+  type RequestName,
+} from "./connection.ts";
 
-/** The application has answered, but not as it should. To ask again does not help. */
-export class WrongAnswer extends Error {
-  override readonly name = "WrongAnswer";
-}
-
-/** The version of the requests and answers (docs/reference/applications.md). */
-const FORMAT = 1;
-const MOST_LIST_BYTES = 64 * 1024 * 1024;
-
-export class ApplicationConnection {
+export class HttpConnection implements ApplicationConnection {
   private readonly base: string;
   /** It may have a secret, so no error shows it. */
   private readonly query: string;
@@ -23,27 +23,20 @@ export class ApplicationConnection {
 
   /** @param url user and password in it are sent as basic authentication, and its query with every request */
   constructor(url: string) {
-    // The error of `new URL` has the whole address.
-    const parsed = URL.parse(url);
-    if (parsed === null)
-      throw new NemconError(
-        "CONFIG_INVALID",
-        "The application's address is not a URL. In a password, write / as %2F, ? as %3F and # as %23.",
-      );
-    const { origin, pathname, search, username, password } = parsed;
-    this.query = search;
-    this.base = origin + pathname.replace(/\/$/, "");
-    const credentials = Buffer.from(unescape(`${username}:${password}`)).toString("base64");
-    this.headers = {
-      "content-type": "application/json",
-      "nemcon-format": String(FORMAT),
-      ...(username + password !== "" && { authorization: `Basic ${credentials}` }),
-    };
+    const address = parseAddress(url);
+    this.query = address.search;
+    this.base = address.origin + address.pathname.replace(/\/$/, "");
+    this.headers = { "content-type": "application/json", ...headersFor(address) };
   }
 
   /** @param body null: a GET @throws WrongAnswer, or Error if there is no answer yet */
-  async request<Answer>(path: string, body: Json, answer: z.ZodType<Answer>, signal: AbortSignal): Promise<Answer> {
-    const [method, url] = [body === null ? "GET" : "POST", `${this.base}/${path}`];
+  async request<Answer>(
+    name: RequestName,
+    body: Json,
+    answer: z.ZodType<Answer>,
+    signal: AbortSignal,
+  ): Promise<Answer> {
+    const [method, url] = [body === null ? "GET" : "POST", `${this.base}/${name}`];
     const sent = {
       method,
       headers: this.headers,
@@ -55,17 +48,14 @@ export class ApplicationConnection {
       throw new Error(`${method} ${url}: ${isError(error.cause) ? error.cause.message : error.message}`);
     });
     const { ok, status } = response;
-    const bytes = await bytesOf(response, url, body === null ? MOST_LIST_BYTES : limits.resultBytesPerBranch);
+    const bytes = await bytesOf(response, url, mostAnswerBytes(name));
     if (status >= 500 || status === 408 || status === 429) throw new Error(`${method} ${url} answered ${status}`);
-    const { data, error } = answerIn(bytes, response.headers, answer);
+    if (status === 413) throw new TooLarge(`${method} ${url} answered ${status}`);
+    const parsed = answerIn(bytes, response.headers, answer);
     // Applications often give a no, or the other outcome, the status 409.
-    if (!ok && (status !== 409 || (data ?? null) === null))
+    if (!ok && (status !== 409 || (parsed.data ?? null) === null))
       throw new WrongAnswer(`${method} ${url} answered ${status}`);
-    if (error === undefined) return data;
-    const [issue] = error.issues;
-    throw new WrongAnswer(
-      `the answer to ${method} ${url} is not as docs/reference/applications.md says: ${issue?.path.join(".")} ${issue?.message}`,
-    );
+    return validAnswer(parsed, `${method} ${url}`);
   }
 }
 

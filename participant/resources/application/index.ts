@@ -1,3 +1,3 @@
 /** Public API: an application as an external database. */
 
-export { HttpApplication } from "./resource.ts";
+export { Application } from "./resource.ts";

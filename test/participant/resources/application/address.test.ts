@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
-import { ApplicationConnection } from "../../../../participant/resources/http/connection.ts";
+import { HttpConnection } from "../../../../participant/resources/application/http.ts";
 import { limits } from "../../../../runtime/values/index.ts";
 
 test.each([
@@ -21,7 +21,7 @@ test.each([
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
   const { port } = server.address() as AddressInfo;
-  const connection = new ApplicationConnection(`http://ada:hush%@127.0.0.1:${port}/tx/?code=hush`);
+  const connection = new HttpConnection(`http://ada:hush%@127.0.0.1:${port}/tx/?code=hush`);
   await expect(connection.request("prepare", {}, z.object({}), new AbortController().signal)).rejects.toMatchObject({
     message: expect.not.stringContaining("hush"),
   });
@@ -29,7 +29,7 @@ test.each([
 });
 
 test("an address that is no URL is refused with a reason", () => {
-  expect(() => new ApplicationConnection("http://ada:hush/hush@127.0.0.1/")).toThrow(
+  expect(() => new HttpConnection("http://ada:hush/hush@127.0.0.1/")).toThrow(
     expect.objectContaining({ reason: "CONFIG_INVALID", message: expect.not.stringContaining("hush") }),
   );
 });

@@ -22,7 +22,7 @@ export const voteAnswer = z.object({
   results: z.array(row).nullish(),
 });
 
-/** Any answer confirms a commit or an abort, unless it names the other outcome. */
+/** Over HTTP any answer confirms a commit or an abort, unless it names the other outcome. */
 export const endAnswer = z
   .object({ outcome: z.enum(["committed", "aborted"]) })
   .nullable()
@@ -30,7 +30,10 @@ export const endAnswer = z
 
 export const branchesAnswer = z.array(z.object({ transaction: z.string(), branch: z.string() }));
 
-export function callToJson({ name, arguments: given }: CallOperation): Json {
+/** An operation as the journal stores it, whichever transport sends it. */
+export type JsonCall = Readonly<{ call: string; arguments: Json }>;
+
+export function callToJson({ name, arguments: given }: CallOperation): JsonCall {
   return {
     call: name,
     arguments: Object.fromEntries(Object.entries(given).map(([each, value]) => [each, parameterToJson(value)])),

@@ -1,17 +1,25 @@
-/** The application itself as a resource: it answers prepare, commit, abort and branches over HTTP (docs/reference/applications.md). */
+/** The application itself as a resource: it answers prepare, commit, abort and branches over HTTP or gRPC (docs/reference/applications.md). */
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { z } from "zod";
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
-import { limits, packResults, parseJson, type Json } from "../../../runtime/values/index.ts";
+import { isGrpcAddress, limits, packResults, parseJson } from "../../../runtime/values/index.ts";
 import type { DatabaseCall } from "../external/branch.ts";
 import type { EarlierBranches, ForeignBranch } from "../external/earlier-branches.ts";
 import { refusal, unavailable, type BranchEnding, type ExternalDatabase } from "../external/resource.ts";
 import { Refusal } from "../../sql/refusal.ts";
-import { ApplicationConnection, WrongAnswer } from "./connection.ts";
-import { branchesAnswer, callToJson, endAnswer, resultOf, voteAnswer } from "./statements.ts";
+import {
+  TooLarge,
+  WrongAnswer,
+  type ApplicationConnection,
+  type BranchRequest,
+  type RequestName,
+} from "./connection.ts";
+import { GrpcConnection } from "./grpc.ts";
+import { HttpConnection } from "./http.ts";
+import { branchesAnswer, callToJson, endAnswer, resultOf, voteAnswer, type JsonCall } from "./statements.ts";
 
-export interface HttpApplicationOptions {
+export interface ApplicationOptions {
   readonly url: string;
   readonly service: string;
   /** A hash of cluster, participant and journal. */
@@ -21,7 +29,7 @@ export interface HttpApplicationOptions {
 }
 
 interface Branch {
-  readonly operations: Json[];
+  readonly operations: JsonCall[];
   /** Ends the attempts to prepare; null: the application has not heard of the branch. */
   preparing: AbortController | null;
 }
@@ -30,19 +38,19 @@ interface Branch {
 const ANSWER_MS = 10_000;
 const RETRY_MS = 200;
 
-export class HttpApplication implements ExternalDatabase<DatabaseCall> {
+export class Application implements ExternalDatabase<DatabaseCall> {
   /** The application is told of each transaction by its own id. */
   readonly takesConvoys = false;
-  private readonly options: HttpApplicationOptions;
+  private readonly options: ApplicationOptions;
   private readonly connection: ApplicationConnection;
   /** The `branch` of all requests: it tells this participant's branches from those of others, and of an earlier journal. */
   private readonly name: string;
   private readonly branches = new Map<TransactionId, Branch>();
   private readonly underWay = new Set<AbortController>();
 
-  constructor(options: HttpApplicationOptions) {
+  constructor(options: ApplicationOptions) {
     this.options = options;
-    this.connection = new ApplicationConnection(options.url);
+    this.connection = isGrpcAddress(options.url) ? new GrpcConnection(options.url) : new HttpConnection(options.url);
     this.name = `${options.service}:${options.owner}`;
   }
 
@@ -95,7 +103,7 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
   }
 
   adopt(transaction: TransactionId, redo: Uint8Array): void {
-    const operations = parseJson(Buffer.from(redo).toString()) as Json[];
+    const operations = parseJson(Buffer.from(redo).toString()) as JsonCall[];
     this.branches.set(transaction, { operations, preparing: new AbortController() });
   }
 
@@ -107,11 +115,19 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
   async end(transaction: TransactionId, decision: Decision): Promise<BranchEnding> {
     const { operations = [], preparing } = this.branches.get(transaction) ?? {};
     const answer =
-      preparing === null
-        ? null
-        : await this.request(decision, { transaction, branch: this.name, operations }, endAnswer);
+      preparing === null ? null : await this.sendDecision(decision, { transaction, branch: this.name, operations });
     this.branches.delete(transaction);
     return { did: answer === null ? decision : answer.outcome === "committed" ? "commit" : "abort" };
+  }
+
+  private async sendDecision(decision: Decision, body: BranchRequest): Promise<z.infer<typeof endAnswer>> {
+    try {
+      return await this.request(decision, body, endAnswer);
+    } catch (error) {
+      if (decision === "commit" || !(error instanceof TooLarge)) throw error;
+      // A server that has refused the prepare for its size would refuse an abort with the same operations for ever.
+      return this.request(decision, { ...body, operations: [] }, endAnswer);
+    }
   }
 
   async prepared(): Promise<TransactionId[]> {
@@ -138,8 +154,8 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
         );
         return false;
       }
-      const operations = redo === null ? [] : (parseJson(Buffer.from(redo).toString()) as Json[]);
-      const answer = await this.request(decision, { transaction, branch, operations }, endAnswer);
+      const operations = redo === null ? [] : (parseJson(Buffer.from(redo).toString()) as JsonCall[]);
+      const answer = await this.sendDecision(decision, { transaction, branch, operations });
       if (answer === null || (answer.outcome === "committed") === (decision === "commit")) return true;
       warn(
         `The decision on ${transaction} is ${decision}, and the application has ${answer.outcome} it. Correct its data manually.`,
@@ -161,18 +177,23 @@ export class HttpApplication implements ExternalDatabase<DatabaseCall> {
   close(): void {
     for (const { preparing } of this.branches.values()) preparing?.abort();
     for (const request of this.underWay) request.abort();
+    this.connection.close?.();
   }
 
   private get noSql(): string {
     return `${this.options.service} is an application and takes no SQL: call one of its operations.`;
   }
 
-  private async request<Answer>(path: string, body: Json, answer: z.ZodType<Answer>): Promise<Answer> {
+  private async request<Answer>(
+    name: RequestName,
+    body: BranchRequest | null,
+    answer: z.ZodType<Answer>,
+  ): Promise<Answer> {
     const request = new AbortController();
     const timer = setTimeout(() => request.abort(new Error(`no answer within ${ANSWER_MS} ms`)), ANSWER_MS);
     this.underWay.add(request);
     try {
-      return await this.connection.request(path, body, answer, request.signal);
+      return await this.connection.request(name, body, answer, request.signal);
     } finally {
       clearTimeout(timer);
       this.underWay.delete(request);
