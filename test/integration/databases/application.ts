@@ -1,40 +1,27 @@
 /** An application that is a resource (docs/reference/applications.md), and whose answers a test can hold back or spoil. */
 
-import { once } from "node:events";
-import { createServer, type IncomingMessage } from "node:http";
-import type { AddressInfo } from "node:net";
-import { json } from "node:stream/consumers";
+import { transports, type Answer, type BranchRequest, type Transport } from "./application-transports.ts";
 
-export interface BranchRequest {
-  readonly transaction: string;
-  readonly branch: string;
-  readonly operations: readonly unknown[];
-}
+export type { BranchRequest };
 
 export class Application {
   readonly prepared = new Map<string, BranchRequest>();
   readonly ended = new Map<string, BranchRequest & { readonly did: string }>();
   vote: (request: BranchRequest) => { vote: string } | Promise<{ vote: string }> = () => ({ vote: "yes" });
-  /** Whether a request is carried out and then answered with 503. */
+  /** Whether a request is carried out and then answered with 503 or UNAVAILABLE. */
   loses: (path: string, request: BranchRequest | null) => boolean = () => false;
-  private readonly server = createServer((request, response) => {
-    void this.answer(request).then(([status, body]) => response.writeHead(status).end(JSON.stringify(body)));
-  });
+  private readonly servers: { close(): void }[] = [];
 
-  async listen(): Promise<string> {
-    await once(this.server.listen(0, "127.0.0.1"), "listening");
-    return `http://127.0.0.1:${(this.server.address() as AddressInfo).port}/nemcon`;
+  async listen(transport: Transport = "http"): Promise<string> {
+    const server = await transports[transport](async (path, request) => {
+      const body = request === null ? [...this.prepared.values()] : await this.handle(path, request);
+      return this.loses(path, request) ? null : body;
+    });
+    this.servers.push(server);
+    return server.url;
   }
 
-  private async answer(incoming: IncomingMessage): Promise<[number, unknown]> {
-    const path = incoming.url?.slice("/nemcon/".length) ?? "";
-    const request = path === "branches" ? null : ((await json(incoming)) as BranchRequest);
-    const body = request === null ? [...this.prepared.values()] : await this.handle(path, request);
-    const isConflict = path === "commit" && this.ended.get(request?.transaction ?? "")?.did === "abort";
-    return this.loses(path, request) ? [503, null] : [isConflict ? 409 : 200, body];
-  }
-
-  private async handle(path: string, request: BranchRequest): Promise<unknown> {
+  private async handle(path: string, request: BranchRequest): Promise<Answer> {
     const { transaction } = request;
     if (path === "prepare") {
       const answer = await this.vote(request);
@@ -48,6 +35,6 @@ export class Application {
   }
 
   close(): void {
-    this.server.close().closeAllConnections();
+    for (const server of this.servers) server.close();
   }
 }

@@ -14,6 +14,7 @@ import { silentLog } from "../../../runtime/logs/index.ts";
 import { ParticipantStub } from "../../../runtime/grpc/index.ts";
 import type { DatabaseServer } from "../../support/database-servers.ts";
 import { eventually } from "../../system/processes.ts";
+import type { Transport } from "./application-transports.ts";
 import { Application } from "./application.ts";
 
 type Flags = Readonly<Record<string, string>>;
@@ -130,10 +131,10 @@ export class ExternalCluster {
     return { database, url: server.urlOf(database), sql, balances };
   }
 
-  async application(node: string): Promise<Application> {
+  async application(node: string, transport?: Transport): Promise<Application> {
     const application = new Application();
     onTestFinished(() => application.close());
-    await this.serve(node, { database: await application.listen() });
+    await this.serve(node, { database: await application.listen(transport) });
     return application;
   }
 
