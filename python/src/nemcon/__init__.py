@@ -1,5 +1,7 @@
 """Atomic commit across services (docs/use/python.md). `nemcon.sqlalchemy` and `nemcon.django` have the middleware."""
 
+from pkgutil import extend_path as _extend_path
+
 from ._client import Branch, Result, Transaction, join, transact
 from ._context import Outcome, after_decision, bind, outside, set_rollback_only, transaction_id
 from ._errors import NemconError, OutcomeUnknown, TransactionAborted
@@ -7,6 +9,9 @@ from ._hooks import after_commit, on_abort
 from ._idempotency import Idempotency
 from ._messages import Message, send
 from ._response import Response, has_graphql_errors
+
+# Code that is generated from the protocol buffers is `nemcon.v1`, and lies in a folder of the application.
+__path__ = _extend_path(__path__, __name__)
 
 __all__ = [
     "Branch",
