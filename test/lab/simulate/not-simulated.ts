@@ -202,6 +202,7 @@ export const notSimulated = [
       "runtime/sql/notify.ts",
       "runtime/values/call-header.ts",
       "runtime/values/program-json.ts",
+      "runtime/values/repeated-call.ts",
       "runtime/values/request-channel.ts",
     ],
     tests: ["test/integration/databases/contract/", "test/integration/databases/enlist/"],
