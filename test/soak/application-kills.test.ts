@@ -87,7 +87,7 @@ describe.each(Object.entries(programs))("an application in %s", { timeout: TIMEO
     const cluster = await ReleaseCluster.open({ directory: freshDirectory(), coordinators: ["c"], databases });
     onTestFinished(() => cluster.kill());
     await cluster.start();
-    const client = connect(cluster.addresses[0]!);
+    const client = connect(cluster.addresses[0]);
     onTestFinished(() => client.close());
 
     const transfers: { readonly id: number; readonly amount: number; told: string }[] = [];

@@ -8,6 +8,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { certificateFile, keyFile, makeCertificates } from "../../../cli/certificates/make.ts";
 import { WrongAnswer, type RequestName } from "../../../participant/resources/application/connection.ts";
 import { GrpcConnection } from "../../../participant/resources/application/grpc.ts";
+import { Application } from "../../../participant/resources/application/index.ts";
 import { branchesAnswer, endAnswer, voteAnswer } from "../../../participant/resources/application/statements.ts";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { limits } from "../../../runtime/values/index.ts";
@@ -55,6 +56,20 @@ test("an empty string is no detail and no result, and results keep their digits"
 test("the list of branches may exceed gRPC's usual limit", async () => {
   const branches = [{ transaction: "t", branch: "b".repeat(5_000_000) }];
   expect(await asking(await serve(() => ({ branches })))("branches")).toHaveLength(1);
+});
+
+test("a commit that is too large is never sent without its operations", async () => {
+  const settings = { "grpc.max_receive_message_length": 100 };
+  const port = await serve(() => ({ outcome: "BRANCH_OUTCOME_COMMITTED" }), { settings });
+  const application = new Application({
+    url: `grpc://127.0.0.1:${port}`,
+    service: "s",
+    owner: "o",
+    warn: () => undefined,
+  });
+  onTestFinished(() => application.close());
+  application.adopt("t", Buffer.from(JSON.stringify([{ call: "x".repeat(100), arguments: {} }])));
+  await expect(application.end("t", "commit")).rejects.toThrow("RESOURCE_EXHAUSTED");
 });
 
 test("only the documented statuses may pass, and no error shows the password", async () => {

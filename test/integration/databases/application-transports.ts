@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { status } from "@grpc/grpc-js";
-import { serveApplication, type Handler, type Response } from "../../support/grpc-application.ts";
+import { serveApplication, type Handler, type Request, type Response } from "../../support/grpc-application.ts";
 
 export interface BranchRequest {
   readonly transaction: string;
@@ -46,9 +46,12 @@ async function http(answer: Answering) {
 }
 
 async function grpc(answer: Answering) {
-  const handle: Handler = async (name, { transaction, branch, operations: sent = [] }) => {
-    const operations = sent.map((each) => ({ ...each, arguments: JSON.parse(each.arguments) as unknown }));
-    const body = await answer(name, name === "branches" ? null : { transaction, branch, operations });
+  const parsed = (request: Request): BranchRequest => ({
+    ...request,
+    operations: request.operations.map((each) => ({ ...each, arguments: JSON.parse(each.arguments) as unknown })),
+  });
+  const handle: Handler = async (name, request) => {
+    const body = await answer(name, name === "branches" ? null : parsed(request));
     if (body === null) throw Object.assign(new Error("lost"), { code: status.UNAVAILABLE });
     if (Array.isArray(body)) return { branches: body };
     return {

@@ -160,7 +160,7 @@ describe.each(["http", "grpc"] as const)("over %s", (transport) => {
     const operations = [{ call: "reserve", arguments: { seat: "x".repeat(MOST_REQUEST_BYTES) } }];
     const outcome = await client.submit({ branches: [{ participant: "app", operations }] });
     expect(outcome).toMatchObject({ reason: "RESOURCE_FAILED" });
-    await until("the abort has arrived", () => application.ended.get(outcome.transaction)?.did === "abort");
+    await until("the abort has arrived", () => application.ended.get(outcome.transaction!)?.did === "abort");
   });
 
   test("a branch in doubt commits after a change to the other transport", async () => {
