@@ -6,10 +6,9 @@ import type * as proto from "../../proto/gen/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { askedBy, identityOf, statusOf, unary } from "../../runtime/grpc/index.ts";
 import { traceContextIn } from "../../runtime/trace-context/index.ts";
-import { answerWhenOf, type Caller, type SubmitRequest, type TransactionService } from "../index.ts";
+import { asNative, answerWhenOf, type Caller, type SubmitRequest, type TransactionService } from "../index.ts";
 import { outcomeMessageIn, packedOperationsOf } from "./earlier/packing-1.ts";
 import { outcomeMessage, transactionMessage } from "./messages.ts";
-import { asNative } from "../native.ts";
 import { operationsFromProto, resultToProto, queryFromProto } from "./operations.ts";
 
 type Call = Pick<ServerUnaryCall<unknown, unknown>, "getDeadline"> & Parameters<typeof identityOf>[0];

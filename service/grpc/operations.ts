@@ -16,7 +16,7 @@ import {
   type SqlOperation,
   type SqlValue,
 } from "../../runtime/values/index.ts";
-import { asNative } from "../native.ts";
+import { asNative } from "../index.ts";
 
 /** The fields of TransactionIds that all ids of a block share. */
 export interface IdForm {

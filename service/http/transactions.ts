@@ -8,6 +8,8 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { TICKET_HEADER } from "../../runtime/values/index.ts";
 import { readBegin, readCommit, readLeave, readTransaction, readWork } from "../document/index.ts";
 import {
+  asNative,
+  nativeReplyToJson,
   outcomeToJson,
   resultsToJson,
   statusToJson,
@@ -16,7 +18,6 @@ import {
   type TransactionService,
   withKeyHome,
 } from "../index.ts";
-import { asNative, nativeReplyToJson } from "../native.ts";
 import { answer, bodyOf, callerOf, checkAgain, textOf, wholeOf } from "./exchange.ts";
 import { keyProblem, problemOf } from "./problem.ts";
 
