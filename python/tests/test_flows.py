@@ -73,6 +73,8 @@ def test_a_foreign_key_or_a_lock_of_an_earlier_call_leads_to_a_shared_run(any_st
     for second in (ADD_LINE, f"{sell('a')} ON CONFLICT DO NOTHING"):
         caller.flow(sell("a"), second)
         assert (caller.runs, sold()) == (2, ["a"])
+    caller.flow(*["SELECT pg_advisory_xact_lock(7)::text"] * 2)
+    assert caller.runs == 2
 
 
 def test_parallel_calls_take_turns_and_roll_back_only_their_own_work(any_stack: Stack, topic: Topic) -> None:
