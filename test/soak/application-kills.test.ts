@@ -6,6 +6,7 @@
  * covered. `audit` is read-only, and returns `balance`, `reserved`, and the ids of the `applied` moves.
  */
 
+import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../client/index.ts";
@@ -26,6 +27,7 @@ import { programs } from "./applications/programs.ts";
 
 const KILLS = Number(process.env["KILLS"] ?? 36);
 const TIMEOUT_MS = 900_000;
+const page = readFileSync(new URL("../../docs/reference/applications.md", import.meta.url), "utf8");
 const random = new SeededRandom(Number(process.env["SEED"] ?? 1));
 
 const move = (id: number, amount: number) => ({ call: "move", arguments: { id, amount } });
@@ -62,7 +64,7 @@ describe.each(Object.entries(programs))("an application in %s", { timeout: TIMEO
   const folder = freshDirectory(afterAll);
   let program: CommandLine;
   beforeAll(async () => {
-    program = await build(folder);
+    program = await build(folder, page);
   }, TIMEOUT_MS);
 
   test("keeps its votes and endings over a kill, and takes repeated and late requests", async () => {

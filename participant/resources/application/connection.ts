@@ -9,13 +9,17 @@ import type { JsonCall } from "./statements.ts";
 
 export type RequestName = "prepare" | Decision | "branches";
 
-export type BranchRequest = Readonly<{ transaction: TransactionId; branch: string; operations: readonly JsonCall[] }>;
+export type ApplicationRequest = Readonly<{
+  transaction: TransactionId;
+  branch: string;
+  operations: readonly JsonCall[];
+}>;
 
 export interface ApplicationConnection {
   /** @param body null for `branches` @throws WrongAnswer, or Error if there is no answer yet */
   request<Answer>(
     name: RequestName,
-    body: BranchRequest | null,
+    body: ApplicationRequest | null,
     answer: z.ZodType<Answer>,
     signal: AbortSignal,
   ): Promise<Answer>;

@@ -3,7 +3,7 @@
 import type * as proto from "../../../proto/gen/index.ts";
 import { applicationService } from "../../../runtime/grpc/index.ts";
 import { parseJson, type Json } from "../../../runtime/values/index.ts";
-import type { BranchRequest, RequestName } from "./connection.ts";
+import type { ApplicationRequest, RequestName } from "./connection.ts";
 
 export const methods = {
   prepare: applicationService.PrepareBranch,
@@ -23,7 +23,7 @@ const outcomes: Partial<Record<proto.BranchOutcome__Output, string>> = {
   BRANCH_OUTCOME_ABORTED: "aborted",
 };
 
-export function encodeRequest(name: RequestName, body: BranchRequest | null): Buffer {
+export function encodeRequest(name: RequestName, body: ApplicationRequest | null): Buffer {
   const operations = (body?.operations ?? []).map((each) => ({ ...each, arguments: JSON.stringify(each.arguments) }));
   return methods[name].requestSerialize({ ...body, operations });
 }

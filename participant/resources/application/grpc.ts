@@ -21,7 +21,7 @@ import {
   validAnswer,
   WrongAnswer,
   type ApplicationConnection,
-  type BranchRequest,
+  type ApplicationRequest,
   type RequestName,
 } from "./connection.ts";
 import { decodeAnswer, encodeRequest, methods } from "./grpc-messages.ts";
@@ -71,7 +71,7 @@ export class GrpcConnection implements ApplicationConnection {
 
   async request<Answer>(
     name: RequestName,
-    body: BranchRequest | null,
+    body: ApplicationRequest | null,
     answer: z.ZodType<Answer>,
     signal: AbortSignal,
   ): Promise<Answer> {

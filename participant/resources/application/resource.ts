@@ -12,7 +12,7 @@ import {
   TooLarge,
   WrongAnswer,
   type ApplicationConnection,
-  type BranchRequest,
+  type ApplicationRequest,
   type RequestName,
 } from "./connection.ts";
 import { GrpcConnection } from "./grpc.ts";
@@ -120,7 +120,7 @@ export class Application implements ExternalDatabase<DatabaseCall> {
     return { did: answer === null ? decision : answer.outcome === "committed" ? "commit" : "abort" };
   }
 
-  private async sendDecision(decision: Decision, body: BranchRequest): Promise<z.infer<typeof endAnswer>> {
+  private async sendDecision(decision: Decision, body: ApplicationRequest): Promise<z.infer<typeof endAnswer>> {
     try {
       return await this.request(decision, body, endAnswer);
     } catch (error) {
@@ -186,7 +186,7 @@ export class Application implements ExternalDatabase<DatabaseCall> {
 
   private async request<Answer>(
     name: RequestName,
-    body: BranchRequest | null,
+    body: ApplicationRequest | null,
     answer: z.ZodType<Answer>,
   ): Promise<Answer> {
     const request = new AbortController();

@@ -1,6 +1,6 @@
 /** The programs that keep an account as an application over gRPC. */
 
-import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { runIn, type CommandLine } from "../../support/orms.ts";
@@ -8,9 +8,9 @@ import { runIn, type CommandLine } from "../../support/orms.ts";
 const root = join(import.meta.dirname, "../../..");
 const goSources = join(import.meta.dirname, "go");
 
-/** Generates the code with the manual's own commands. */
-async function buildGo(folder: string): Promise<CommandLine> {
-  const [, section = ""] = readFileSync(join(root, "docs/reference/applications.md"), "utf8").split("### Go");
+/** Generates the code with the page's own commands. */
+async function buildGo(folder: string, page: string): Promise<CommandLine> {
+  const [, section = ""] = page.split("### Go");
   const [template = "", commands = ""] = Array.from(section.matchAll(/```\w+\n([^]*?)```/g), ([, code]) => code);
   cpSync(goSources, folder, { recursive: true });
   cpSync(join(root, "proto/nemcon"), join(folder, "node_modules/nemcon/dist/proto/nemcon"), { recursive: true });
@@ -22,8 +22,8 @@ async function buildGo(folder: string): Promise<CommandLine> {
   return [join(folder, "account")];
 }
 
-/** By language: builds the program in an empty folder. */
-export const programs: Readonly<Record<string, (folder: string) => Promise<CommandLine>>> = {
+/** By language: builds the program in an empty folder, as the manual's page says. */
+export const programs: Readonly<Record<string, (folder: string, page: string) => Promise<CommandLine>>> = {
   Node: async () => [process.execPath, fileURLToPath(import.meta.resolve("./account.ts"))],
   ...(existsSync(goSources) && { Go: buildGo }),
 };
