@@ -221,13 +221,14 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
 
   private *watched(): Generator<WatchedPart> {
     for (const branch of this.branches.values())
-      for (const id of branch.parts.keys()) yield new PartView(id, branch, (why) => this.stop(branch, why));
+      for (const id of branch.parts.keys()) yield new PartView(id, branch, (why) => this.stop(branch, id, why));
   }
 
-  private stop(branch: JoinedBranch, why: BranchFailure): void {
+  private stop(branch: JoinedBranch, part: string, why: BranchFailure): void {
     if (branch.phase !== "working" || branch.stopped !== null) return;
     branch.stopped = why;
-    for (const id of branch.parts.keys()) this.late.add(id);
+    // A part that waits for another is cancelled first. Otherwise it would get its lock, and not learn of the cause.
+    for (const id of [part, ...branch.parts.keys()]) this.late.add(id);
     this.withdrawLate(0);
   }
 
