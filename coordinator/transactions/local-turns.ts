@@ -3,7 +3,7 @@
  * So while one is open, the native statements of other parties wait (protocols §A.18).
  */
 
-import { LOCAL_TRANSACTION } from "../../runtime/values/index.ts";
+import { BEGINS_LOCAL, LOCAL_TRANSACTION } from "../../runtime/values/index.ts";
 import type { Party } from "./shared-branch.ts";
 
 const LOOK_MS = 100;
@@ -28,19 +28,24 @@ export class LocalTurns {
   /** @param send queues the statement before it returns @returns null: its turn does not come */
   async run<T>(party: Party, statement: string, send: () => Promise<T>): Promise<T | null> {
     while (this.owner !== null && this.owner !== party && this.isOpen()) if (!(await this.wait())) return null;
-    if (statement === LOCAL_TRANSACTION.begin) this.owner = party;
+    if (statement === LOCAL_TRANSACTION.begin || statement.startsWith(BEGINS_LOCAL)) this.owner = party;
     this.running += 1;
     try {
       return await send();
     } finally {
       this.running -= 1;
       this.finished += 1;
-      if (statement === LOCAL_TRANSACTION.end && this.owner === party) {
-        this.owner = null;
-        this.ended.resolve(true);
-        this.ended = Promise.withResolvers();
-      }
+      if (statement === LOCAL_TRANSACTION.end) this.end(party);
     }
+  }
+
+  /** @returns false: the party has no local transaction open */
+  end(party: Party): boolean {
+    if (this.owner !== party) return false;
+    this.owner = null;
+    this.ended.resolve(true);
+    this.ended = Promise.withResolvers();
+    return true;
   }
 
   /** @returns false: the local transaction has been idle for too long */

@@ -6,7 +6,7 @@
 import type { TransactionId } from "../../protocols/index.ts";
 import type { Engine } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { checkTicket, type BranchOperation } from "../../runtime/values/index.ts";
+import { beginsLocal, checkTicket, type BranchOperation } from "../../runtime/values/index.ts";
 import type { JoinedTicket, LeaveRequest } from "../../service/index.ts";
 import type { Sender, WorkCall } from "./calls.ts";
 import type { RequestChecks } from "./checks.ts";
@@ -14,7 +14,7 @@ import type { InteractiveTransactions } from "./interactive.ts";
 import type { Queries } from "./queries.ts";
 import type { TransactionRunner } from "./runner.ts";
 import type { ExecutedWork, Sessions } from "./sessions.ts";
-import { hasRun } from "./shared-branch.ts";
+import { hasRun, localControl } from "./shared-branch.ts";
 import type { GivenTicket } from "./tickets.ts";
 
 export interface PartiesOptions {
@@ -122,6 +122,8 @@ export class Parties {
         ? tickets.fail(session, { participant: node, giver }, ticket.failure)
         : tickets.give(session, node, timeoutMs, giver));
     if (holder !== null && executed.kind === "done") holder.hasWorked = true;
+    if (session !== undefined && beginsLocal(operations[0]))
+      tickets.noteWork(session, node, holder, [localControl("begin")]);
     return (executed.kind === "done" && !last && hasRun(operations, executed.result) ? note() : null) ?? executed;
   }
 

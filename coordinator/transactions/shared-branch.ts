@@ -144,6 +144,11 @@ export class SharedBranch {
   }
 }
 
+/** The statement that a holder has not sent by itself, but implied. */
+export function localControl(act: "begin" | "end"): SqlOperation {
+  return { kind: "sql", statement: LOCAL_TRANSACTION[act], parameters: [], expectRows: null, native: "query" };
+}
+
 /** Whether work that has a result has run. A native statement has one also if it has failed, or was only described. */
 export function hasRun([first]: readonly BranchOperation[], result: Uint8Array): boolean {
   if (first?.kind !== "sql" || first.native === undefined) return true;

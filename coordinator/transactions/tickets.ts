@@ -21,7 +21,7 @@ import {
 } from "../../runtime/values/index.ts";
 import { LocalTurns, STUCK_TURN } from "./local-turns.ts";
 import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
-import { CALLER, SharedBranch } from "./shared-branch.ts";
+import { CALLER, localControl, SharedBranch } from "./shared-branch.ts";
 import { SessionSharing } from "./sharing.ts";
 import { UNUSED_SPARE } from "./status.ts";
 
@@ -236,6 +236,9 @@ export class Tickets {
       if (told.kind !== "done") return told;
     }
     ticket.state = "left";
+    // A holder saves the release of its last savepoint, which then lasts until the branch ends.
+    for (const [node, turns] of this.turns.get(session) ?? [])
+      if (turns.end(ticket.hash)) this.noteWork(session, node, ticket, [localControl("end")]);
     this.options.sessions.touch(session);
     return null;
   }

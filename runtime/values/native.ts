@@ -5,13 +5,15 @@
 
 import { Reader, Writer } from "../packing/index.ts";
 import { readValue, writeValue } from "./packed.ts";
-import type { OperationResult, SqlValue } from "./values.ts";
+import type { BranchOperation, OperationResult, SqlOperation, SqlValue } from "./values.ts";
 
 export interface PostgresHead {
   readonly database: "postgres";
   /** As node-postgres describes columns. The rows have the server's texts. */
   readonly fields: readonly object[];
   readonly tag: string;
+  /** In the reply to a request for a level: the participant knows `BEGINS_LOCAL`. */
+  readonly takesBegin?: true;
   /** The fields of the server's error, by the names of node-postgres. */
   readonly error?: object;
 }
@@ -44,12 +46,24 @@ export interface NativeReply<Head extends NativeHead = NativeHead> {
   readonly rows: readonly (readonly SqlValue[])[];
 }
 
+export const LOCAL_SAVEPOINT = "enlisted_local";
+
 /** The native statements that stand for a service's own transaction. The coordinator knows them by their exact text. */
 export const LOCAL_TRANSACTION = {
-  begin: "SAVEPOINT enlisted_local",
-  undo: "ROLLBACK TO SAVEPOINT enlisted_local",
-  end: "RELEASE SAVEPOINT enlisted_local",
+  begin: `SAVEPOINT ${LOCAL_SAVEPOINT}`,
+  undo: `ROLLBACK TO SAVEPOINT ${LOCAL_SAVEPOINT}`,
+  end: `RELEASE SAVEPOINT ${LOCAL_SAVEPOINT}`,
 } as const;
+
+/**
+ * In front of a native statement for PostgreSQL, this stands for `LOCAL_TRANSACTION.begin`. The savepoint stays if the
+ * statement fails. Every coordinator that gives shared tickets knows it.
+ */
+export const BEGINS_LOCAL = "/* nemcon begin */";
+
+export function beginsLocal(operation: BranchOperation | undefined): operation is SqlOperation {
+  return operation?.kind === "sql" && operation.native !== undefined && operation.statement.startsWith(BEGINS_LOCAL);
+}
 
 /** The name of the result's column, with the version of the format. */
 const columnNames = { reply: "nemcon.reply.1", error: "nemcon.error.1" } as const;

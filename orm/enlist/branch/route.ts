@@ -1,7 +1,6 @@
 /** The route `branch`: local transactions are savepoints at the participant, which undoes a failed statement itself. */
 
 import type { IsolationName, StatementFacts } from "../../../runtime/sql/index.ts";
-import { LOCAL_TRANSACTION } from "../../../runtime/values/index.ts";
 import type { Loan, DriverStatement, PartRoute } from "../ports.ts";
 import type { BranchSession } from "./session.ts";
 
@@ -63,7 +62,7 @@ export class BranchRoute implements PartRoute {
   begin(): Promise<void> {
     this.isReadOnly = false;
     this.calledBeside = null;
-    return this.session.control(LOCAL_TRANSACTION.begin);
+    return this.session.local.begin();
   }
 
   async setReadOnly(): Promise<void> {
@@ -85,13 +84,13 @@ export class BranchRoute implements PartRoute {
   }
 
   async commit(): Promise<boolean> {
-    await this.session.control(LOCAL_TRANSACTION.end);
+    await this.session.local.end(false);
     return true;
   }
 
   async rollback(): Promise<void> {
     this.checkUndo();
-    await this.session.control(LOCAL_TRANSACTION.undo, LOCAL_TRANSACTION.end);
+    await this.session.local.end(true);
   }
 
   end(): Promise<void> {

@@ -5,6 +5,7 @@ import { NemconError } from "../../../runtime/errors/index.ts";
 import { factsOf, likelyDialectOf } from "../../../runtime/sql/index.ts";
 import {
   isNativeError,
+  isSharedTicket,
   nativeReplyIn,
   sqliteFailureIn,
   type NativeCommand,
@@ -17,6 +18,7 @@ import { decisionAtCoordinator } from "../decision.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
 import type { EnlistedPool, TransactionScope, ScopeTransaction } from "../scope-ports.ts";
 import { markUnverified } from "../unverified.ts";
+import { LocalControl } from "./local-control.ts";
 
 export interface BranchOptions extends EnlistOptions {
   readonly client: Client;
@@ -40,6 +42,8 @@ export class BranchSession {
   readonly scope: TransactionScope;
   /** To be called when the part ends. */
   readonly leave: () => Promise<void>;
+  readonly local = new LocalControl((text) => this.mustSucceed(this.sendAsIs(text)));
+  private readonly isShared: boolean;
   private readonly client: Client;
   private readonly id: string;
   private readonly branch: Branch;
@@ -47,11 +51,13 @@ export class BranchSession {
   private constructor(
     scope: TransactionScope,
     options: BranchOptions,
+    ticket: string | null,
     joined: ScopeTransaction,
     leave: () => Promise<void>,
   ) {
     this.scope = scope;
-    this.leave = leave;
+    this.isShared = isSharedTicket(ticket ?? "");
+    this.leave = () => this.local.leave().finally(leave);
     this.client = options.client;
     this.id = joined.id;
     this.branch = joined.on(options.participant);
@@ -61,7 +67,7 @@ export class BranchSession {
   static async open(scope: TransactionScope, options: BranchOptions, ticket: string | null): Promise<BranchSession> {
     if (ticket === scope.ticket) {
       const joined = await scope.transaction().catch((thrown: unknown) => Promise.reject(markUnverified(thrown)));
-      return new BranchSession(scope, options, joined, () => Promise.resolve());
+      return new BranchSession(scope, options, ticket, joined, () => Promise.resolve());
     }
     const [entered, ended] = [Promise.withResolvers<ScopeTransaction>(), Promise.withResolvers<void>()];
     const stayJoined = (joined: ScopeTransaction): Promise<void> => {
@@ -71,11 +77,19 @@ export class BranchSession {
     const whole = options.client.join(ticket, stayJoined, scope.timeout);
     whole.catch(entered.reject);
     // After a failure the scope aborts the transaction, since it has asked for this ticket.
-    return new BranchSession(scope, options, await entered.promise, () => (ended.resolve(), whole));
+    return new BranchSession(scope, options, ticket, await entered.promise, () => (ended.resolve(), whole));
   }
 
   /** Fails the scope for any error but the database's own, since the service does not expect it and might go on. */
   async send(text: string, values: readonly Parameter[] = [], native: NativeCommand = "query"): Promise<Result> {
+    return this.sendAsIs(await this.local.before(text), values, native);
+  }
+
+  private async sendAsIs(
+    text: string,
+    values: readonly Parameter[] = [],
+    native: NativeCommand = "query",
+  ): Promise<Result> {
     try {
       return await this.branch.sql(text, values, { native });
     } catch (thrown) {
@@ -92,17 +106,20 @@ export class BranchSession {
 
   /** Sends statements of nemcon's own, which must not fail. */
   async control(...statements: readonly string[]): Promise<void> {
-    for (const text of statements)
-      if (await this.send(text).then(isNativeError, () => true))
-        throw this.scope.refuse(
-          "A local transaction has lost its savepoint or its role to another user of the branch.",
-        );
+    for (const text of statements) await this.mustSucceed(this.send(text));
+  }
+
+  private async mustSucceed(sending: Promise<Result>): Promise<void> {
+    if (await sending.then(isNativeError, () => true))
+      throw this.scope.refuse("A local transaction has lost its savepoint or its role to another user of the branch.");
   }
 
   /** Fails the scope unless the result has a reply of that database. */
   replyIn<Name extends NativeHead["database"]>(result: Result, database: Name): ReplyOf<Name> {
     try {
-      return replyIn(result, database);
+      const reply = replyIn(result, database);
+      this.local.isDeferring ||= this.isShared && "takesBegin" in reply.head;
+      return reply;
     } catch (thrown) {
       throw this.scope.fail(thrown);
     }

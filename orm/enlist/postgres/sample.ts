@@ -11,20 +11,14 @@ import { PgBranchRoute } from "./branch-route.ts";
 import { RECORDING_PATH } from "./notifications.ts";
 
 /** These change what a statement does or returns. */
-const COMPARED = `DateStyle IntervalStyle timezone_abbreviations bytea_output client_encoding
+const COMPARED = `search_path extra_float_digits TimeZone
+  DateStyle IntervalStyle timezone_abbreviations bytea_output client_encoding
   standard_conforming_strings transform_null_equals array_nulls row_security session_replication_role lc_monetary
   lc_numeric lc_time default_text_search_config xmlbinary xmloption default_transaction_read_only`.split(/\s+/);
 
-/**
- * Some values have the same effect: the names of UTC, of which the last is Sequelize's, and any extra digits.
- * An earlier request in the branch may have extended the search_path.
- */
-const SETTINGS = `SELECT name, current_setting(name, true) FROM unnest($1::text[]) name UNION ALL VALUES
-  ('database', current_database()::text), ('role', current_user::text),
-  ('search_path', replace(current_setting('search_path'), '${RECORDING_PATH}', '')),
-  ('extra_float_digits', least(current_setting('extra_float_digits')::int, 1)::text),
-  ('TimeZone', regexp_replace(current_setting('TimeZone'), '^((Etc/)?(UTC|GMT)|<[+]00>-00)$', 'UTC')),
-  ('isolation', current_setting('transaction_isolation'))`;
+/** Each request reads these at its participant, so they come as one value. */
+const SETTINGS = `SELECT to_json(ARRAY[current_database()::text, current_user::text, current_setting('transaction_isolation')]
+  || ARRAY(SELECT current_setting(unnest($1::text[]), true)))::text`;
 
 /** PostgreSQL does not list an application's own settings, so their names are taken from what reads them. */
 const READ_BY_SCHEMA = `SELECT DISTINCT (regexp_matches(source, 'current_setting *[(] *''([^'']+[.][^'']+)''', 'gi'))[1] FROM (
@@ -41,7 +35,7 @@ export async function samplePg(client: object): Promise<PoolSample> {
   const own = [...(await textRows(real, READ_BY_SCHEMA)).flat(), ...(options?.match(/\w+(\.\w+)+(?==)/g) ?? [])];
   const names = [ADOPTED, ...COMPARED, ...own.filter((name) => !name.startsWith("nemcon."))];
   const read = async (from: PgConnection, comment = ""): Promise<SessionSettings> =>
-    Object.fromEntries(await textRows(from, comment + SETTINGS, [names])) as SessionSettings;
+    settingsIn(String(await textRows(from, comment + SETTINGS, [names])), names);
   const { [ADOPTED]: _, ...settings } = await read(real);
   real.off("error", ignore);
   // Knex cancels a query by this number, and the real client serves other requests.
@@ -54,6 +48,24 @@ export async function samplePg(client: object): Promise<PoolSample> {
       const target = new BranchPgConnection(session, classes);
       return new PgBranchRoute({ ...level, session, connection, target }, await catalog.get(target));
     },
+  };
+}
+
+/**
+ * Some values have the same effect: the names of UTC, of which the last is Sequelize's, and any extra digits.
+ * An earlier request in the branch may have extended the search_path.
+ */
+function settingsIn(json: string, names: readonly string[]): SessionSettings {
+  const values = JSON.parse(json) as readonly (string | null)[];
+  const all = Object.fromEntries(
+    ["database", "role", "isolation", ...names].map((name, at) => [name, values[at] ?? ""]),
+  );
+  const { search_path: path = "", extra_float_digits: digits, TimeZone: zone = "" } = all;
+  return {
+    ...all,
+    search_path: path.replaceAll(RECORDING_PATH, ""),
+    extra_float_digits: String(Math.min(Number(digits), 1)),
+    TimeZone: zone.replace(/^((Etc\/)?(UTC|GMT)|<[+]00>-00)$/, "UTC"),
   };
 }
 

@@ -2,6 +2,7 @@
 
 import { hash } from "node:crypto";
 import type { Client, Connection, DatabaseError, FieldDef, Submittable } from "pg";
+import { levelRequestIn } from "../../../runtime/sql/index.ts";
 import { nativeResult, type OperationResult, type SqlValue } from "../../../runtime/values/index.ts";
 import {
   isCallers,
@@ -188,7 +189,12 @@ class Pipeline implements Submittable {
     };
     const hasTypes = fields.length > 0 && sent !== undefined && isCallers(sent);
     if (sent?.native === "query")
-      this.results.push(nativeResult({ head: { database: "postgres", fields, tag }, rows }));
+      this.results.push(
+        nativeResult({
+          head: { database: "postgres", fields, tag, ...(levelRequestIn(sent.text) && { takesBegin: true }) },
+          rows,
+        }),
+      );
     else
       this.results.push(hasTypes ? { ...result, types: fields.map(({ dataTypeID }) => String(dataTypeID)) } : result);
     [this.fields, this.rows] = [[], []];

@@ -3,7 +3,15 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { assert, type Decision, type ResourceResult, type TransactionId } from "../../../protocols/index.ts";
 import type { LockHolder } from "../../../runtime/engine/index.ts";
-import { LOCAL_TRANSACTION, packResults, type OperationResult } from "../../../runtime/values/index.ts";
+import {
+  BEGINS_LOCAL,
+  beginsLocal,
+  LOCAL_SAVEPOINT,
+  LOCAL_TRANSACTION,
+  packResults,
+  type OperationResult,
+  type SqlOperation,
+} from "../../../runtime/values/index.ts";
 import type { DefinedStatement } from "../../tables/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { BRANCH_LIMITS, unmetBy } from "../../sql/results.ts";
@@ -60,6 +68,8 @@ export class SqlBranch implements LockHolder {
   /** Whether the next call releases that savepoint. It must not where that would release one of the caller's, too. */
   private isReleasable = false;
   private callersSavepoints: Savepoints = [];
+  /** Whether the next statements have to set the savepoint of a service's local transaction first. */
+  private owesLocal = false;
   private isExecuting = false;
   /** The branch was asked to prepare and stays open instead, as the last resource (protocols §A.16). */
   private isLast = false;
@@ -110,7 +120,7 @@ export class SqlBranch implements LockHolder {
    */
   private async runUntilTaken(call: DatabaseCall): Promise<OperationResult[]> {
     const { lockWaitMs } = this.setting;
-    const operations = call.operations.filter((operation) => operation.kind === "sql");
+    const operations = this.withoutBegin(call);
     await this.enlisted.note(operations, () => this.rollBackReads());
     let statements = operations.map((operation) => this.enlisted.translate(operation));
     const acts = statements.flatMap(({ savepoint }) => savepoint ?? []);
@@ -130,6 +140,16 @@ export class SqlBranch implements LockHolder {
         if (isFirst ? this.state !== "none" : this.connection?.isOpen !== true) throw error;
         statements = others ?? statements;
       }
+  }
+
+  /** @returns the call's statements. The positions in the server's errors must be those of the service's own text */
+  private withoutBegin({ operations: all, ownChanges }: DatabaseCall): SqlOperation[] {
+    const operations = all.filter((operation) => operation.kind === "sql");
+    const [first] = operations;
+    if (!beginsLocal(first)) return operations;
+    this.callersSavepoints = [...this.callersSavepoints, { name: LOCAL_SAVEPOINT, changes: ownChanges?.before ?? 0 }];
+    this.owesLocal = true;
+    return operations.with(0, { ...first, statement: first.statement.slice(BEGINS_LOCAL.length) });
   }
 
   /** No server changes the level of a transaction that has read. @returns false: the branch has written, and stays open */
@@ -226,7 +246,9 @@ export class SqlBranch implements LockHolder {
   /** @param isUndoable the call gets a savepoint, so that the branch can go on after it has failed */
   private statementsBefore(isUndoable: boolean): readonly ServerStatement[] {
     const release = this.isReleasable ? [statement(`RELEASE SAVEPOINT nemcon_${this.savepoint}`)] : [];
-    const before = this.state === "none" ? this.beginning() : release;
+    const local = this.owesLocal ? [statement(LOCAL_TRANSACTION.begin)] : [];
+    const before = this.state === "none" ? this.beginning() : [...release, ...local];
+    this.owesLocal = false;
     this.savepoint += 1;
     return isUndoable ? [...before, statement(`SAVEPOINT nemcon_${this.savepoint}`)] : before;
   }

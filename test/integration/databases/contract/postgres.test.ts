@@ -16,4 +16,11 @@ for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["post
       describeContract(stage, route);
       testRaces(stage, route);
     });
+
+    describe.runIf(inSoak)("the branch route by shared tickets", () => {
+      const stage = stages("shared", (url, caller) => pgPuppet(url, caller));
+      const sharing: typeof stage = () => ({ ...stage(), run: (given, joined) => stage().run(given, joined, true) });
+      describeContract(sharing, "branch");
+      testRaces(sharing, "branch");
+    });
   });

@@ -128,7 +128,10 @@ describe.skipIf(isMissing("postgres"))("flows", () => {
         .sql(RAISE)
         .then(() => call(b, () => b.value(RAISE))),
     );
-    for (const ended of [inTurn, atOnce, afterCaller]) expect(ended).toMatchObject({ kind: "committed", runs: 2 });
+    const lock = () => a.value("SELECT pg_advisory_xact_lock(1)");
+    const locking = await flow((call) => call(a, lock).then(() => call(a, lock)));
+    for (const ended of [inTurn, atOnce, afterCaller, locking])
+      expect(ended).toMatchObject({ kind: "committed", runs: 2 });
     expect(Number(await a.value(RAISE))).toBe(before + 9);
   });
 
@@ -212,6 +215,38 @@ describe.skipIf(isMissing("postgres"))("flows", () => {
       error: saying("is for carts"),
     });
     expect(await using(String)).toMatchObject({ reason: "NOT_JOINED" });
+  });
+
+  test("a local transaction of a shared call undoes only its own work, also if its first statement fails", async () => {
+    const { flow, a, b, items } = open();
+    const undone = (id: string) => b.local((db) => b.put(id, db).then(() => db.query("wrong"))).catch(String);
+    const ended = await flow(
+      async (call) => {
+        await call(a, () => a.local((db) => a.put("first", db)));
+        await call(b, () => b.local(() => Promise.reject(new Error("empty"))).catch(String));
+        await call(b, () =>
+          undone("lost")
+            .then(() => b.local((db) => b.put("second", db)))
+            .then(() => b.put("third"))
+            .then(() => undone("gone")),
+        );
+        return call(b, () => b.local((db) => db.query("wrong")).catch(({ position }) => position));
+      },
+      { shared: ["carts"] },
+    );
+    expect([ended, await items()]).toMatchObject([{ value: "1" }, "first,second,third"]);
+  });
+
+  test("local transactions of shared calls take turns, and a turn ends with its commit", async () => {
+    const { flow, a, b, items } = open();
+    const count = () =>
+      b.local(async (db) => {
+        const seen = Number(await b.value("SELECT n FROM item", db));
+        await db.query("UPDATE item SET n = $1", [seen + 1]);
+      });
+    const nested = (call: Parameters<Parameters<typeof flow>[0]>[0]) =>
+      call(a, () => a.local((db) => a.put("cart", db)).then(() => Promise.all([1, 2, 3].map(() => call(b, count)))));
+    expect([await flow(nested, { shared: ["carts"] }), await items()]).toMatchObject([{ runs: 1 }, "cart=3"]);
   });
 
   test("a pool without a ticket does not miss the writes of a shared call", async () => {
