@@ -12,6 +12,7 @@ import {
   postgres,
   settingChanges,
   type SavepointControl,
+  type StatementFacts,
 } from "../../runtime/sql/index.ts";
 import {
   isList,
@@ -39,6 +40,9 @@ interface Savepoint {
   readonly settings: ReadonlyMap<string, Assignment>;
 }
 
+/** Such a table outlasts its local transaction here, and hides an ordinary table of the same name. */
+const TEMPORARY = /^CREATE (?:LOCAL )?TEMP(?:ORARY)? TABLE (?:IF NOT EXISTS )?"?(\w+).* ON COMMIT (?:DROP|DELETE)\b/is;
+
 export class SharedBranch {
   private latest: Party = CALLER;
   private latestInserter: Party | null = null;
@@ -48,6 +52,8 @@ export class SharedBranch {
   /** The settings at the start of the latest local transaction of an enlisted service. */
   private beforeLocal: ReadonlyMap<string, Assignment> = new Map();
   private wantedBeforeLocal: readonly [string, string][] = [];
+  /** The enlisted service that has created each temporary table, by its name. */
+  private readonly temporary = new Map<string, Party>();
   /** The text of each party's latest assignment, by `PARTY NAME`. */
   private readonly wanted = new Map<string, string>();
 
@@ -77,16 +83,31 @@ export class SharedBranch {
         if (name === null || !isHarmlessSetting(name)) this.assign(party, name ?? "a setting", isReset ? null : text);
       return null;
     }
+    const table = this.foreignTable(party, facts, native === undefined ? "" : statement);
+    if (table !== undefined)
+      return {
+        reason: "STATEMENT_REFUSED",
+        detail: `A statement would use the temporary table ${table} of another call in this transaction. Use an ordinary table.`,
+      };
+    const asksLastId =
+      facts.asksLastId ?? (native !== undefined && facts.calls.includes("currval") ? "currval()" : null);
     const lookingBack =
-      ((this.latestInserter ?? party) === party ? null : facts.asksLastId) ??
+      ((this.latestInserter ?? party) === party ? null : asksLastId) ??
       (this.latest === party ? null : facts.asksLastResult);
     if (lookingBack !== null)
       return {
         reason: "CONFLICT",
         detail: `${lookingBack} would answer for a statement of another service in this transaction. Use RETURNING, or call the services one after the other.`,
       };
-    if (facts.mayInsert) this.latestInserter = party;
+    if (facts.mayInsert || facts.calls.includes("nextval")) this.latestInserter = party;
     return this.foreignSetting(party);
+  }
+
+  /** @returns another party's temporary table that the statement uses */
+  private foreignTable(party: Party, { verb, reads, writes }: StatementFacts, nativeText: string): string | undefined {
+    const created = verb === "CREATE" ? TEMPORARY.exec(withoutComments(nativeText))?.[1]?.toLowerCase() : undefined;
+    if (created !== undefined && !this.temporary.has(created)) this.temporary.set(created, party);
+    return [...reads, ...writes].find((table) => (this.temporary.get(table) ?? party) !== party);
   }
 
   /** An enlisted service sets its local settings back before its local transaction ends. */

@@ -12,12 +12,12 @@ const RETRY = { since: START_TIME };
 async function ask(
   stage: Stage,
   {
-    call = {} as BeginCall,
+    call = {},
     participant = "a",
     tickets = 2,
-    reason = "NOT_JOINED" as AbortReason,
+    reason = "NOT_JOINED",
     failed = sharingRequest("why"),
-  } = {},
+  }: { call?: BeginCall; participant?: string; tickets?: number; reason?: AbortReason; failed?: string } = {},
 ) {
   const session = stage.begin(call);
   for (let given = 0; given < tickets; given += 1) await stage.ticket(session, participant);
