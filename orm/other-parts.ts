@@ -105,9 +105,12 @@ export class OtherParts {
   }
 
   /** For a part that will not be prepared. @returns a table that it has read, and that a part within it has changed */
-  async changedByLater(): Promise<string | null> {
+  async changedByLater(hasRead: (table: string) => boolean): Promise<string | null> {
     const written = writtenOf(await this.rows<TableUse>(THEIR_USE, await this.later()));
-    return (await this.rows<OwnUse>(OWN_USE, written)).find(({ isRead }) => isRead)?.name ?? null;
+    return (
+      (await this.rows<OwnUse>(OWN_USE, written)).find(({ name, isRead }) => isRead || hasRead(bareName(name)))?.name ??
+      null
+    );
   }
 
   /** Has a row for each prepared part. It travels behind the PREPARE, so the usual part needs no further round trip. */
@@ -115,10 +118,21 @@ export class OtherParts {
     return `SELECT 1 FROM pg_prepared_xact() WHERE starts_with(gid, '${this.prefix}')`;
   }
 
-  /** @param listed the rows of `listing` @returns a table that the prepared part shares with one that ran within it */
-  async sharedWithLater(listed: number | undefined): Promise<string | null> {
+  /**
+   * @param listed the rows of `listing`
+   * @param hasInvited whether the later parts may have run within this one, and not only beside it
+   * @param hasRead whether its statements have read a table of this name. A rollback has released the lock of such a read
+   * @returns a table that the prepared part shares with one that was prepared after its start
+   */
+  async sharedWithLater(
+    listed: number | undefined,
+    hasInvited = true,
+    hasRead: (table: string) => boolean = () => false,
+  ): Promise<string | null> {
     if (listed === this.earlier.length + 1) return null;
     const theirs = await this.rows<TableUse>(THEIR_USE, await this.later());
+    const missed = theirs.find(({ name, isWritten }) => isWritten === true && hasRead(bareName(name)));
+    if (missed !== undefined || !hasInvited) return missed?.name ?? null;
     const own = await this.rows<TableUse>(THEIR_USE, [this.name]);
     const isShared = ({ id, isWritten }: TableUse): boolean =>
       theirs.some((other) => other.id === id && (isWritten === true || other.isWritten === true));
@@ -142,4 +156,9 @@ export class OtherParts {
 
 function writtenOf(tables: readonly TableUse[]): string[] {
   return tables.filter(({ isWritten }) => isWritten).map(({ id }) => id);
+}
+
+/** As the facts of a statement name a table. */
+function bareName(table: string): string {
+  return table.replaceAll(/^.*\.|"/g, "").toLowerCase();
 }

@@ -6,7 +6,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { NemconError } from "../../runtime/errors/index.ts";
-import { checkTicket, FailedCall, progressIn, type CallProgress } from "../../runtime/values/index.ts";
+import { checkTicket, FailedCall, isSharedTicket, progressIn, type CallProgress } from "../../runtime/values/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { awaitedWithin, outside } from "./context.ts";
 import type { PendingEffect } from "./effects/ports.ts";
@@ -17,7 +17,7 @@ import { checkResult } from "./lazy-results.ts";
 import { invalid } from "./options.ts";
 import { markOutage } from "./outage.ts";
 import { PoolPart } from "./part.ts";
-import type { Loan } from "./ports.ts";
+import type { Loan, PartRoute } from "./ports.ts";
 import type { EnlistedPool, ScopeTransaction, TransactionScope } from "./scope-ports.ts";
 import { expectUnhandled } from "./rejections.ts";
 import { WaitClock } from "./wait-clock.ts";
@@ -250,7 +250,7 @@ export class RunningScope implements TransactionScope {
   private partOf(pool: EnlistedPool): Promise<PoolPart> {
     let part = this.parts.get(pool);
     if (part === undefined) {
-      part = outside(() => this.places.enter(pool).then(() => pool.openRoute(this))).then(
+      part = outside(() => this.admittedRoute(pool)).then(
         (route) => {
           const opened = new PoolPart(this, route, pool.options);
           this.openParts.push(opened);
@@ -261,6 +261,16 @@ export class RunningScope implements TransactionScope {
       this.parts.set(pool, part);
     }
     return part;
+  }
+
+  /**
+   * A shared call first waits for a connection of the participant. With a place, it would hold up the later calls of the
+   * transactions that have those connections.
+   */
+  private async admittedRoute(pool: EnlistedPool): Promise<PartRoute> {
+    const shared = pool === this.home && isSharedTicket(this.ticket ?? "") ? await pool.openRoute(this) : null;
+    await this.places.enter(pool);
+    return shared ?? pool.openRoute(this);
   }
 
   /** Calls `wrap` with a function that returns, or throws the failure, when the scope closes. @returns its argument */

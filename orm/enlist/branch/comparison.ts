@@ -12,31 +12,36 @@ import { BranchSession, type BranchOptions, type BranchPool } from "./session.ts
 /** By name. `isolation` is the level of the session's transactions. */
 export type SessionSettings = Readonly<Record<string, string | null>>;
 
+/** Takes the custom settings that a statement reads. @throws if the pool has a value that the branch lacks */
+export type SettingsCheck = (names: readonly string[]) => Promise<void>;
+
+type Sampler = (connection: object, learned: readonly string[]) => Promise<PoolSample>;
+
 /** What one of the pool's connections has shown. */
 export interface PoolSample {
   readonly settings: SessionSettings;
   /** Reads the same settings at the participant, by a query that begins with the comment. */
   readAt(session: BranchSession, comment: string): Promise<SessionSettings>;
+  /** Reads the same settings on another connection of the pool. */
+  readOn?(connection: object): Promise<SessionSettings>;
   /** Gives the participant's session the pool's settings, as far as that is possible. @returns its settings then */
-  adoptAt?(session: BranchSession, theirs: SessionSettings): Promise<SessionSettings>;
-  routeOver(session: BranchSession, level: BranchLevel): Promise<PartRoute>;
+  adoptAt?(session: BranchSession, ours: SessionSettings, theirs: SessionSettings): Promise<SessionSettings>;
+  routeOver(session: BranchSession, level: BranchLevel, checkSettings: SettingsCheck): Promise<PartRoute>;
 }
 
 /** The default of a participant's setting `connections`. */
 const PARTICIPANT_CONNECTIONS = 16;
-/** Adopted settings would hide that the pool's have changed, so their sample lasts only this long, in milliseconds. */
-const ADOPTED_SAMPLE_MS = 5_000;
 
 export class ComparedPool implements BranchPool {
   readonly options: BranchOptions;
   readonly gate: Gate;
   private readonly lender: Lender;
-  private readonly sampleOf: (connection: object) => Promise<PoolSample>;
+  private readonly sampleOf: Sampler;
   private sample: Promise<PoolSample> | null = null;
-  private sampledMs = 0;
-  private hasAdopted = false;
+  /** The custom settings that statements have read. */
+  private readonly learned = new Set<string>();
 
-  constructor(lender: Lender, options: BranchOptions, sampleOf: (connection: object) => Promise<PoolSample>) {
+  constructor(lender: Lender, options: BranchOptions, sampleOf: Sampler) {
     // The connections are the participant's, and all parts of a transaction share one.
     this.gate = new Gate(options, () => ({
       connections: Number.POSITIVE_INFINITY,
@@ -56,10 +61,11 @@ export class ComparedPool implements BranchPool {
     const session = await BranchSession.open(scope, this.options, ticket);
     // The remedy for a refusal may be a change of the schema.
     scope.onFailure((failure) => NemconError.is(failure, "INVALID_REQUEST") && (this.sample = null));
-    if (this.hasAdopted && performance.now() > this.sampledMs + ADOPTED_SAMPLE_MS) this.sample = null;
     try {
       const sample = await (this.sample ??= this.takeSample());
-      return await sample.routeOver(session, await this.agreeOnLevel(sample, session));
+      return await sample.routeOver(session, await this.agreeOnLevel(sample, session), (names) =>
+        this.checkSettings(sample, names),
+      );
     } catch (thrown) {
       // A default of the server may have changed since the sample.
       this.sample = null;
@@ -68,11 +74,39 @@ export class ComparedPool implements BranchPool {
     }
   }
 
-  private async takeSample(): Promise<PoolSample> {
-    this.sampledMs = performance.now();
-    this.hasAdopted = false;
+  /** A hook of the pool may have set what no sample has asked for. The caller's next attempt then has that setting. */
+  private async checkSettings(used: PoolSample, names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      if (name in used.settings) continue;
+      if (!this.learned.has(name)) this.sample = null;
+      this.learned.add(name);
+      this.sample ??= this.takeSample();
+      if (name in (await this.sample).settings)
+        throw Object.assign(new Error(`The branch lacks the pool's setting ${name}. Try again.`), { code: "40001" });
+    }
+  }
+
+  private takeSample(): Promise<PoolSample> {
+    return this.borrowing((connection) => this.sampleOf(connection, [...this.learned]));
+  }
+
+  /** A pool's hooks may set values for each request, such as its tenant, so none is adopted from another request's sample. */
+  private async settingsFor(
+    session: BranchSession,
+    sample: PoolSample,
+    theirs: SessionSettings,
+  ): Promise<SessionSettings> {
+    const { isolation: _, ...sampled } = sample.settings;
+    const mayVary = ([name, value]: [string, string | null]): boolean =>
+      value !== theirs[name] || (session.isShared && name.includes("."));
+    if (sample.readOn === undefined || !Object.entries(sampled).some(mayVary)) return sampled;
+    const { isolation: __, ...current } = await this.borrowing(sample.readOn.bind(sample));
+    return current;
+  }
+
+  private async borrowing<T>(read: (connection: object) => Promise<T>): Promise<T> {
     const connection = await this.lender.take();
-    const sampling = this.sampleOf(connection);
+    const sampling = read(connection);
     await sampling.then(
       () => this.lender.give(connection, false),
       () => this.lender.give(connection, true),
@@ -82,14 +116,13 @@ export class ComparedPool implements BranchPool {
 
   /** @throws NemconError INVALID_REQUEST */
   private async agreeOnLevel(sample: PoolSample, session: BranchSession): Promise<BranchLevel> {
-    const { isolation: own, ...ours } = sample.settings;
+    const { isolation: own } = sample.settings;
     const { isolation: wanted = own as IsolationName, guard: hasGuard = true } = this.options;
     const ask = (kind: "join" | "change", isolation: IsolationName): Promise<SessionSettings> =>
       sample.readAt(session, levelComment({ kind, isolation, hasGuard }));
     const theirs = await ask("join", wanted);
-    const adopted = (await sample.adoptAt?.(session, theirs)) ?? theirs;
-    this.hasAdopted ||= adopted !== theirs;
-    this.compare(ours, adopted);
+    const ours = await this.settingsFor(session, sample, theirs);
+    this.compare(ours, (await sample.adoptAt?.(session, ours, theirs)) ?? theirs);
     const level = theirs["isolation"] as IsolationName;
     if (isStronger(wanted, level))
       throw invalid(

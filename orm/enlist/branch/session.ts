@@ -43,7 +43,8 @@ export class BranchSession {
   /** To be called when the part ends. */
   readonly leave: () => Promise<void>;
   readonly local = new LocalControl((text) => this.mustSucceed(this.sendAsIs(text)));
-  private readonly isShared: boolean;
+  /** Whether it has a shared ticket. */
+  readonly isShared: boolean;
   private readonly client: Client;
   private readonly id: string;
   private readonly branch: Branch;
@@ -57,7 +58,7 @@ export class BranchSession {
   ) {
     this.scope = scope;
     this.isShared = isSharedTicket(ticket ?? "");
-    this.leave = () => this.local.leave().finally(leave);
+    this.leave = () => this.local.leave().then(leave, leave);
     this.client = options.client;
     this.id = joined.id;
     this.branch = joined.on(options.participant);

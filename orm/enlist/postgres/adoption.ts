@@ -31,7 +31,8 @@ export async function adopt(
   const earlier = theirs[ADOPTED]?.match(/[^,]+/g) ?? [];
   const names = [...new Set([...differing, ...earlier])].filter((name) => !ONLY_COMPARED.has(name)).toSorted();
   if (names.length === 0) return theirs;
-  const settings = [...names.map((name) => [name, ours[name] ?? ""] as const), [ADOPTED, names.join()] as const];
+  // A null gives a setting its default again.
+  const settings = [...names.map((name) => [name, ours[name] ?? null] as const), [ADOPTED, names.join()] as const];
   const calls = settings.map((_, at) => `set_config($${2 * at + 1}, $${2 * at + 2}, true)`);
   await textRows(branch, `SELECT ${calls.join(", ")}`, settings.flat());
   return { ...theirs, ...Object.fromEntries(settings) };

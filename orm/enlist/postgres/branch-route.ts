@@ -6,6 +6,8 @@ import type { Loan, DriverStatement } from "../ports.ts";
 import type { EndOfTransaction } from "./catalog.ts";
 import { textRows } from "./driver.ts";
 import { SessionState } from "./session-state.ts";
+import { settingsReadBy } from "./setting-names.ts";
+import type { SettingsCheck } from "../branch/comparison.ts";
 import { UsedTables } from "./used-tables.ts";
 import type { BranchPgConnection } from "./branch-connection.ts";
 import { BranchRoute, type BranchRouteOptions } from "../branch/route.ts";
@@ -22,12 +24,18 @@ const IN_FAILED_TRANSACTION = {
 export class PgBranchRoute extends BranchRoute {
   private readonly pg: BranchPgConnection;
   private readonly schema: EndOfTransaction;
+  private readonly checkSettings: SettingsCheck;
   private readonly state: SessionState;
   /** Whether an error has aborted the local transaction. The branch itself goes on after one. */
   private isBroken = false;
 
-  constructor(options: BranchRouteOptions & { readonly target: BranchPgConnection }, schema: EndOfTransaction) {
+  constructor(
+    options: BranchRouteOptions & { readonly target: BranchPgConnection },
+    schema: EndOfTransaction,
+    checkSettings: SettingsCheck,
+  ) {
     super(options);
+    this.checkSettings = checkSettings;
     this.pg = options.target;
     this.schema = schema;
     const read = async (names: readonly string[]): Promise<string[]> =>
@@ -101,9 +109,10 @@ export class PgBranchRoute extends BranchRoute {
     const { scope } = this.session;
     const refusal = refusalOf(statement);
     if (refusal !== null) throw scope.refuse(refusal);
+    await this.checkSettings(settingsReadBy(statement)).catch((thrown: unknown) => Promise.reject(scope.fail(thrown)));
     await this.state.note(statement, loan).catch((thrown: unknown) => Promise.reject(scope.fail(thrown)));
     const { database, notifications } = this.schema;
-    UsedTables.of(scope).noteWrites(database, statement.facts);
+    UsedTables.of(scope).noteUse(database, statement.facts);
     if (notifications?.mayNotify(statement.facts)) await this.session.control(await notifications.survey(this.pg));
     return super.send(notifications?.recorded(statement) ?? statement, loan).catch((thrown: unknown) => {
       // These come from the branch's transaction or the participant's time limit, so the service does not expect them.

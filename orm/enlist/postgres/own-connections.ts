@@ -60,7 +60,7 @@ export class OwnConnections {
       const end = async (owed: readonly string[], isDiscarded: boolean): Promise<void> => {
         if (scope.failure !== null) return endFailed();
         const ending = last.includes(FOR_COMMIT) ? [last.replace(FOR_COMMIT, "")] : [last, "COMMIT"];
-        const unseen = await prepare(connection, [...owed, ...ending], others, scope.mayHaveInvited).catch(
+        const unseen = await prepare(connection, [...owed, ...ending], others, scope.mayHaveInvited, secondCall).catch(
           async (thrown: unknown) => {
             await rollBack();
             throw propertyOf(thrown, "code") === "0A000" ? cannotPrepare(thrown as Error) : thrown;
@@ -121,7 +121,7 @@ export class OwnConnections {
 }
 
 /**
- * A scope that may have invited others ends at the coordinator, so its failure still aborts after the PREPARE.
+ * A scope that may have invited others, or can share, reports to the coordinator, so its failure still aborts after the PREPARE.
  *
  * @returns a table in which it has missed another part's changes, or the reverse; null: it is prepared
  */
@@ -130,12 +130,13 @@ async function prepare(
   statements: readonly string[],
   others: OtherParts | null,
   mayHaveInvited: boolean,
+  { canShare, hasRead }: SecondCall,
 ): Promise<string | null> {
   const unseen = (await others?.sharedWithEarlier()) ?? null;
   if (unseen !== null) return unseen;
-  if (others === null || !mayHaveInvited) return connection.query(statements.join("; ")).then(() => null);
+  if (others === null || !(mayHaveInvited || canShare)) return connection.query(statements.join("; ")).then(() => null);
   const results = [await connection.query([...statements, others.listing].join("; "))].flat();
-  return others.sharedWithLater(results.at(-1)?.rows.length);
+  return others.sharedWithLater(results.at(-1)?.rows.length, mayHaveInvited, hasRead);
 }
 
 function cannotPrepare({ message }: Error): NemconError {

@@ -180,7 +180,7 @@ export class OwnRoute implements PartRoute {
         throw scope.refuse(
           `The request has changed ${missed}, and reads it through a second pool or a replica, which can't see those changes. Read it through the pool that has written.`,
         );
-    } else this.tables.noteWrites(schema.database, facts);
+    } else this.tables.noteUse(schema.database, facts);
     const overwritten = this.tables.unlockedReads.note(facts);
     // At stronger levels PostgreSQL itself refuses to lose an update.
     return hasGuard && !isStronger(this.isolation, "read committed") ? overwritten : null;

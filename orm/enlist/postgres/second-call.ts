@@ -10,6 +10,7 @@ import { unseenChanges, type OtherParts } from "../../other-parts.ts";
 import { isCancelled } from "../failure-response.ts";
 import type { EnlistOptions } from "../options.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
+import { UsedTables } from "./used-tables.ts";
 
 const QUERY_CANCELED = "57014";
 /** Conflicts, lock timeouts and lost connections. */
@@ -36,6 +37,9 @@ export class SecondCall {
     return remedyOf(this.pool.options) === null;
   }
 
+  /** A name may be that of another schema's table, so it counts only where a wrong match costs no more than a rerun. */
+  readonly hasRead = (table: string): boolean => this.canShare && UsedTables.of(this.scope).read.has(table);
+
   /** Fails a part that has used the table without seeing another part's changes. */
   async refuse(table: string): Promise<void> {
     const { scope, pool } = this;
@@ -58,7 +62,10 @@ export class SecondCall {
     // Without a rerun, only the middleware's own account of a 5xx status gives way to the explanation.
     if (!this.canShare && (!NemconError.is(failure, "NOT_ACTIVE") || failure === rollbackMark)) return null;
     try {
-      return (await others.sharedWithEarlier()) ?? (this.scope.mayHaveInvited ? await others.changedByLater() : null);
+      return (
+        (await others.sharedWithEarlier()) ??
+        (this.scope.mayHaveInvited ? await others.changedByLater(this.hasRead) : null)
+      );
     } catch {
       // The handler's error has aborted the database transaction, which then answers no query.
       return others.firstWritten;

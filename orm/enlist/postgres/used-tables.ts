@@ -17,6 +17,8 @@ const ofScopes = new WeakMap<TransactionScope, UsedTables>();
 
 export class UsedTables {
   readonly unlockedReads = new UnlockedReads();
+  /** Those that its statements have read or locked. */
+  readonly read = new Set<string>();
   /** By the identity of their database. */
   private readonly written = new Map<string, Set<string>>();
 
@@ -26,7 +28,8 @@ export class UsedTables {
     return used;
   }
 
-  noteWrites(database: string, { writes }: StatementFacts): void {
+  noteUse(database: string, { reads, locks, writes }: StatementFacts): void {
+    for (const table of [...reads, ...locks]) this.read.add(table);
     for (const table of writes)
       this.written.set(database, (this.written.get(database) ?? new Set<string>()).add(table));
   }

@@ -17,7 +17,10 @@ const RAISE = "UPDATE account SET balance = balance + 1 WHERE id = 1 RETURNING b
 
 describe.skipIf(isMissing("postgres"))("flows", () => {
   const shops = sharedShops();
-  const shop = shops("carts", ["CREATE TABLE line (item text REFERENCES item ON DELETE CASCADE)"]);
+  const shop = shops("carts", [
+    "CREATE TABLE line (item text REFERENCES item ON DELETE CASCADE)",
+    "CREATE SEQUENCE ids",
+  ]);
   const other = shops("elsewhere");
 
   function open(options?: EnlistOptions) {
@@ -247,6 +250,86 @@ describe.skipIf(isMissing("postgres"))("flows", () => {
     const nested = (call: Parameters<Parameters<typeof flow>[0]>[0]) =>
       call(a, () => a.local((db) => a.put("cart", db)).then(() => Promise.all([1, 2, 3].map(() => call(b, count)))));
     expect([await flow(nested, { shared: ["carts"] }), await items()]).toMatchObject([{ runs: 1 }, "cart=3"]);
+  });
+
+  test("a read sees another call's write if it is rolled back, or began beside that call", async () => {
+    const { flow, a, b, items } = open();
+    const COUNT = "SELECT count(*) FROM item";
+    const undone = await a.service.transact(async (tx) => {
+      await a.value("SELECT 1");
+      await tx.on("carts").invite((ticket) => b.service.join(ticket, () => b.put("theirs")));
+      return a.local(async (db) => Promise.reject(new Error(String(await a.value(COUNT, db))))).catch(String);
+    });
+    expect([undone, await items()]).toMatchObject([{ value: "Error: 1" }, "theirs"]);
+    const beside = await flow((call) => call(a, () => call(b, () => b.put("cart")).then(() => a.value(COUNT))));
+    expect([beside, await items()]).toMatchObject([{ value: "1", runs: 2 }, "cart"]);
+    const inserts = await flow((call) => call(a, () => call(b, () => b.put("one")).then(() => a.put("two"))));
+    expect(inserts).toMatchObject({ kind: "committed", runs: 1 });
+  });
+
+  test("currval never answers with another call's number", async () => {
+    const { flow, a, b } = open();
+    const next = () => b.value("SELECT nextval('ids')");
+    const asking = (between: boolean) =>
+      flow(
+        (call) =>
+          call(b, async () => {
+            const own = await next();
+            if (between) await call(a, () => a.value("SELECT nextval('ids')"));
+            return own === (await b.value("SELECT currval('ids')"));
+          }),
+        { shared: ["carts"], attempts: 1 },
+      );
+    expect([await asking(false), await asking(true)]).toMatchObject([
+      { value: true },
+      { detail: saying("Use RETURNING") },
+    ]);
+  });
+
+  test("a setting of the pool's hook reaches the statement that names it, after one rerun", async () => {
+    const { flow, a } = open();
+    a.pool.on("connect", (db) => void db.query("SET app.region = 'eu'; SET pg_trgm.similarity_threshold = 0.9"));
+    const query =
+      "SELECT concat(current_setting('app.region', true), current_setting('app.unset', true), current_setting('pg_trgm' || '.similarity_threshold'))";
+    for (const runs of [2, 1])
+      expect(await flow((call) => call(a, () => a.value(query)), { shared: ["carts"] })).toMatchObject({
+        value: "eu0.9",
+        runs,
+      });
+  });
+
+  test("no call gets the settings that the pool's hook has made for another request", async () => {
+    const { flow, enlisted, asCaller } = open();
+    const worker = enlisted(asCaller, { maxUses: 1 });
+    const request = { owner: "" };
+    worker.pool.on("connect", (db) => void db.query(`SET app.owner = '${request.owner}'`));
+    for (const owner of ["", "ann", "bob", ""]) {
+      request.owner = owner;
+      const read = () => worker.value("SELECT concat(current_setting('app.owner', true))");
+      expect(await flow((call) => call(worker, read), { shared: ["carts"] })).toMatchObject({ value: owner });
+    }
+  });
+
+  test("a temporary table does not take the writes of the next call", async () => {
+    const { flow, a, b } = open();
+    const hide = (worker = a) =>
+      worker.local((db) => db.query("CREATE TEMP TABLE IF NOT EXISTS item (id text) ON COMMIT DROP"));
+    const ended = await flow((call) => call(a, hide).then(() => call(b, () => hide(b).then(() => b.put("lost")))), {
+      shared: ["carts"],
+    });
+    expect(ended).toMatchObject({ reason: "STATEMENT_REFUSED", detail: saying("temporary table item") });
+  });
+
+  test("first calls that wait for the participant's connections do not hold up second calls", async () => {
+    const { flow, enlisted, asCaller, items } = open();
+    const worker = enlisted(asCaller, { max: 1 });
+    const flows = Array.from({ length: 20 }, (_, id) =>
+      flow((call) => call(worker, () => worker.put(`${id}`)).then(() => call(worker, () => worker.value("SELECT 1"))), {
+        shared: ["carts"],
+      }),
+    );
+    for (const ended of await Promise.all(flows)) expect(ended).toMatchObject({ kind: "committed", runs: 1 });
+    expect((await items()).split(",")).toHaveLength(20);
   });
 
   test("a pool without a ticket does not miss the writes of a shared call", async () => {
