@@ -30,13 +30,14 @@ const enter = (id) => pool.query(`INSERT INTO entry VALUES (${id})`);
 const sell = (id, count) => pool.query(`UPDATE item SET sold = sold + (${count}) WHERE id = ${id % 5}`);
 
 const PATH = "/shop.Shop/Order";
+const toBytes = (text) => Buffer.from(text);
 const stub =
   NEXT.startsWith("grpc:") &&
   new grpc.Client(new URL(NEXT).host, grpc.credentials.createInsecure(), { "grpc.enable_http_proxy": 0 });
 
 /** Both callers ignore a call that has failed. */
 function callNext(path) {
-  if (stub) return new Promise((done) => stub.makeUnaryRequest(PATH, Buffer.from, String, path, done));
+  if (stub) return new Promise((done) => stub.makeUnaryRequest(PATH, toBytes, String, path, done));
   const calling = axios?.post(NEXT + path, null, { proxy: false }) ?? fetch(NEXT + path, { method: "POST" });
   return calling.catch(() => undefined);
 }
@@ -58,7 +59,10 @@ const handlers = {
   },
   stock: async (id, step) => {
     // It sells nothing unless it sees the first call's entry.
-    if (step === "sell") return void (await sell(id, `SELECT count(*) FROM entry WHERE id = ${id}`));
+    if (step === "sell") {
+      await sell(id, `SELECT count(*) FROM entry WHERE id = ${id}`);
+      return;
+    }
     if (!isFlow) await sell(id, 1);
     await callNext(`/${id}`);
     await enter(id);
@@ -75,7 +79,7 @@ const ready = () => process.stdout.write("ready\n");
 if (KIND === "grpc" && NAME !== "orders") {
   const server = new grpc.Server({ interceptors: [service.grpcInterceptor] });
   const order = ({ request }, respond) => handle(request).then(() => respond(null, ""), respond);
-  server.register(PATH, order, Buffer.from, String, "unary");
+  server.register(PATH, order, toBytes, String, "unary");
   server.bindAsync(`127.0.0.1:${PORT}`, grpc.ServerCredentials.createInsecure(), ready);
 } else
   createServer((request, response) =>
