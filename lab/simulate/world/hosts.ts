@@ -274,11 +274,13 @@ export class ParticipantHost extends FollowerHost<Participant> {
 
   /** Found branches are written outside of any turn, where the scan would take a crash for the database's failure. */
   private guardAdoption(votes: UnforcedVotes): void {
-    const found = votes.found.bind(votes);
-    votes.found = (listed) => {
-      this.guard(() => found(listed));
-      if (!this.isAlive) throw new Error("the process died");
-    };
+    for (const name of ["found", "foundPrepared"] as const) {
+      const found = votes[name].bind(votes);
+      votes[name] = (listed) => {
+        this.guard(() => found(listed));
+        if (!this.isAlive) throw new Error("the process died");
+      };
+    }
   }
 
   private connect(votes: UnforcedVotes | undefined): ExternalResource {

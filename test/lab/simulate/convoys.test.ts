@@ -27,3 +27,8 @@ test("a branch that is found in its database was not begun by a late copy of its
   const { violations } = await runSchedule(drawSchedule("3pc", 323_817_710, { workload: "convoys" }));
   expect(violations).toEqual([]);
 });
+
+test("a write that fails while prepared branches are adopted ends the participant", async () => {
+  const { violations } = await runSchedule(drawSchedule("2pc-presumed-nothing", 976_415_896, { workload: "convoys" }));
+  expect(violations).toEqual([]);
+});
