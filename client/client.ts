@@ -462,8 +462,16 @@ export class ConnectedClient {
       answer,
       from,
       isSpare = false,
-    } = await (whole !== null && isPlain && invited.length > 0 && shared.length === 0
-      ? this.spares.takeOr({ protocol, timeoutMs: timeForServer(whole.timeoutMs), tickets: invited }, begin)
+    } = await (whole !== null && isPlain && invited.length > 0
+      ? this.spares.takeOr(
+          {
+            protocol,
+            timeoutMs: timeForServer(whole.timeoutMs),
+            tickets: invited,
+            ...(shared.length > 0 && { shared }),
+          },
+          begin,
+        )
       : begin());
     if (answer.used === null) coordinators.learn(answer.transaction, from);
     const context = {

@@ -17,7 +17,8 @@ export interface BegunAt {
 }
 
 /** What the transactions that share their spares have in common. */
-export type SpareShape = Required<Pick<BeginRequest, "protocol" | "timeoutMs" | "tickets">>;
+export type SpareShape = Required<Pick<BeginRequest, "protocol" | "timeoutMs" | "tickets">> &
+  Pick<BeginRequest, "shared">;
 
 interface Spare extends BegunAt {
   readonly over: Connected;
@@ -71,8 +72,8 @@ export class Spares {
     for (const { ready } of this.stocks.values()) for (const spare of ready.splice(0)) giveBack(spare);
   }
 
-  private stockOf({ protocol, timeoutMs, tickets }: SpareShape): Stock {
-    const name = JSON.stringify([protocol, timeoutMs, tickets]);
+  private stockOf({ protocol, timeoutMs, tickets, shared }: SpareShape): Stock {
+    const name = JSON.stringify([protocol, timeoutMs, tickets, shared]);
     const stock = this.stocks.get(name) ?? { ready: [], begunMs: [], notBeforeMs: 0 };
     this.stocks.delete(name);
     const [oldest = ""] = this.stocks.set(name, stock).keys();

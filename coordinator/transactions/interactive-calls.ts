@@ -129,7 +129,8 @@ export class InteractiveCalls {
     if (value !== "") await this.keys.store(transaction, value, timeoutMs);
     const { sessions, interactive, groupCommit } = this.options;
     const session = sessions.get(transaction);
-    const canGroup = session !== undefined && groupCommit !== undefined && interactive.tickets.joinsOnlyInSql(session);
+    const canGroup =
+      session !== undefined && groupCommit !== undefined && interactive.tickets.reportsShortWaits(session);
     const group = canGroup && !isGrouped ? groupCommit.join(session, timeoutMs) : null;
     if (group !== null) await group;
     const { promise, resolve } = Promise.withResolvers<Answer>();

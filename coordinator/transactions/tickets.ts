@@ -243,10 +243,10 @@ export class Tickets {
     return null;
   }
 
-  /** Whether each of its branches has a ticket in its database. Only such participants report even short lock waits. */
-  joinsOnlyInSql(session: Session): boolean {
+  /** Whether each of its branches has a shared ticket, or one in its database. Only those report even short lock waits. */
+  reportsShortWaits(session: Session): boolean {
     const inSql = [...(this.bySession.get(session)?.values() ?? [])].filter(
-      (each) => each.joinsInSql && !each.hasWorked,
+      (each) => (each.joinsInSql && !each.hasWorked) || this.sharing.has(session, each.participant),
     );
     return inSql.length > 0 && new Set(inSql.map(({ participant }) => participant)).size === session.branches.size;
   }
