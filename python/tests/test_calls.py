@@ -16,6 +16,7 @@ import pytest
 import requests
 import sqlalchemy
 import urllib3
+from conftest import IN_SOAK
 from stacks import NEVER_S, Regret, Stack, sell, serve_wsgi, sold, url_for, urlopen
 
 import nemcon
@@ -114,7 +115,9 @@ def by_aiohttp(url: str, headers: Any = None) -> int:
     return asyncio.run(get())
 
 
-each_client = pytest.mark.parametrize("get", [by_requests, by_httpx, by_async_httpx, by_urllib])
+CLIENTS = [by_requests, by_httpx, by_async_httpx, by_urllib]
+each_client = pytest.mark.parametrize("get", CLIENTS)
+any_client = pytest.mark.parametrize("get", CLIENTS if IN_SOAK else [by_requests])
 
 
 def abort_of(gateway: Gateway, work: Callable[[], object], **options: Any) -> nemcon.NemconError:
@@ -140,7 +143,7 @@ def test_each_request_of_a_redirect_has_a_ticket_only_for_a_named_prefix(gateway
     assert (sold(), [each and each[:6] for each in gateway.headers[-3:]]) == (["alone"], ["step=1", "step=2", None])
 
 
-@each_client
+@any_client
 def test_a_4xx_continues_and_a_5xx_or_no_answer_aborts(gateway: Gateway, get: Get) -> None:
     gateway.statuses = [499, 500]
     assert (gateway.service.atomic(lambda: get(f"{gateway.stock}/a", {"Nemcon-Ticket": "old"})), sold()) == (499, ["a"])
@@ -150,7 +153,7 @@ def test_a_4xx_continues_and_a_5xx_or_no_answer_aborts(gateway: Gateway, get: Ge
     assert abort_of(gateway, lambda: get(gateway.closed_url)).retryable
 
 
-@each_client
+@any_client
 def test_a_call_ends_at_the_deadline(gateway: Gateway, get: Get) -> None:
     with socket.create_server(("127.0.0.1", int(gateway.closed_url.rpartition(":")[2]))):
         abort = abort_of(gateway, lambda: get(gateway.closed_url), timeout_s=0.15)
@@ -169,15 +172,15 @@ def call_from(stack: Stack, url: str) -> int:
     return sqlalchemy.util.await_only(get_async(url)) if stack.is_async else by_requests(url)
 
 
-def test_a_joined_request_calls_on_and_passes_a_conflict_back(gateway: Gateway, stack: Stack) -> None:
+def test_a_joined_request_calls_on_and_passes_a_conflict_back(gateway: Gateway, any_stack: Stack) -> None:
     def handler() -> int:
-        return call_from(stack, f"{gateway.stock}/a")
+        return call_from(any_stack, f"{gateway.stock}/a")
 
-    stack.keeps_meaning(handler, ["a"])
+    any_stack.keeps_meaning(handler, ["a"])
     gateway.refusals = [503]
-    stack.aborts(handler, "RESOURCE_FAILED")
+    any_stack.aborts(handler, "RESOURCE_FAILED")
     gateway.statuses = [lambda: gateway.run("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")]
-    assert (stack.order(handler)[0], sold(), gateway.statuses) == (200, ["a"], [])
+    assert (any_stack.order(handler)[0], sold(), gateway.statuses) == (200, ["a"], [])
 
 
 def test_a_retry_with_the_same_ticket_cannot_commit_the_calls_of_a_failed_try(
@@ -193,15 +196,15 @@ def test_a_retry_with_the_same_ticket_cannot_commit_the_calls_of_a_failed_try(
 
 
 @pytest.mark.parametrize("commits", [True, False])
-def test_a_late_call_is_sent_only_after_a_commit(gateway: Gateway, stack: Stack, commits: bool) -> None:
+def test_a_late_call_is_sent_only_after_a_commit(gateway: Gateway, any_stack: Stack, commits: bool) -> None:
     answered = threading.Event()
     results = []
 
     def late() -> int:
-        stack.wait(answered)
-        return call_from(stack, f"{gateway.stock}/late")
+        any_stack.wait(answered)
+        return call_from(any_stack, f"{gateway.stock}/late")
 
-    stack.order(lambda: results.append(stack.start(late)), commits=commits, then=answered.set)
+    any_stack.order(lambda: results.append(any_stack.start(late)), commits=commits, then=answered.set)
     result = results[0]()
     assert (getattr(result, "reason", result), sold()) == ((200, ["late"]) if commits else ("NOT_ACTIVE", []))
 

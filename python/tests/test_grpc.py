@@ -12,6 +12,7 @@ from typing import Any
 import grpc
 import pytest
 import sqlalchemy
+from conftest import IN_SOAK
 from grpc import StatusCode
 from sqlalchemy.util import greenlet_spawn
 from stacks import NEVER_S, Alchemy, Django, Regret, sell, sold, url_for
@@ -80,7 +81,7 @@ class Shop:
         return self.sell.future(text).result() if style == "future" else self.sell.with_call(text, NEVER_S)[0]
 
 
-@pytest.fixture(scope="module", params=["threads", "aio"])
+@pytest.fixture(scope="module", params=["threads", "aio"] if IN_SOAK else ["threads"])
 def served(request: Any) -> Iterator[Shop]:
     shop = Shop(request.param)
     yield shop
@@ -202,8 +203,16 @@ def test_required_refuses_calls_without_a_valid_ticket_and_lets_probes_pass(shop
 def test_a_retry_policy_commits_once(shop: Shop, shared: list[str]) -> None:
     # With a pause of 1 ms grpcio loses the retry, also without nemcon.
     backoff = {"initialBackoff": "0.05s", "maxBackoff": "0.05s", "backoffMultiplier": 1}
-    policy = {"maxAttempts": 3, "retryableStatusCodes": ["UNAVAILABLE"], **backoff}
+    policy = {"maxAttempts": 3, "retryableStatusCodes": ["UNAVAILABLE", "ABORTED"], **backoff}
     config = json.dumps({"methodConfig": [{"name": [{}], "retryPolicy": policy}]})
     shop.steps = [lambda context: context.abort(StatusCode.UNAVAILABLE, "busy")]
     with grpc.insecure_channel(shop.address, [*DIRECT, ("grpc.service_config", config)]) as channel:
         assert (shop.caller.transact(lambda _: channel.unary_unary(SELL)(b"a"), shared=shared), sold()) == (b"a", ["a"])
+        shop.steps = [lambda context: context.abort(StatusCode.ABORTED, "prepared")]
+        code = shop.caller.transact(lambda _: code_of(lambda: channel.unary_unary(SELL)(b"b")), shared=shared)
+        assert (code, sold()) == (StatusCode.ABORTED, ["b"])
+
+
+def test_a_call_to_another_service_at_a_named_port_gives_a_warning(shop: Shop, caplog: Any) -> None:
+    shop.caller.atomic(lambda: code_of(lambda: shop.channel.unary_unary("/my.shop.Shop/Sell")(b"a")))
+    assert f"NEMCON_UNNAMED_ORIGIN: A call to grpc://{shop.address}/my.shop.Shop carries no" in caplog.text

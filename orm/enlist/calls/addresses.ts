@@ -46,10 +46,10 @@ export function covers(named: ServiceAddress, called: ServiceAddress): boolean {
   );
 }
 
-/** Whether the call probably reaches the named service, under another spelling. */
+/** Whether the call may reach the named service, under another spelling or path. */
 export function resembles(named: ServiceAddress, called: ServiceAddress): boolean {
   const isSameHost = named.host === called.host || (LOOPBACK.test(named.host) && LOOPBACK.test(called.host));
-  return isSameHost && named.port === called.port && called.path.toLowerCase().startsWith(named.path.toLowerCase());
+  return isSameHost && (named.port === called.port || portOf(named) === portOf(called));
 }
 
 function portOf({ protocol, port }: ServiceAddress): string {

@@ -82,14 +82,15 @@ function calleeInClientTransact(service: NamedService | undefined): Callee | nul
 }
 
 function warnOfOtherSpelling(called: ServiceAddress): void {
-  for (const { address } of namedServices()) {
-    if (!resembles(address, called)) continue;
-    const spelled = textOf({ ...called, path: called.path.slice(0, address.path.length) });
-    warnOnce(
-      "NEMCON_UNNAMED_ORIGIN",
-      `A call to ${spelled} carries no ticket, and commits alone. The option services names ${textOf(address)}.`,
-    );
-  }
+  const similar = namedServices().flatMap(({ address }) => (resembles(address, called) ? [address] : []));
+  if (similar.length === 0) return;
+  // Further segments may hold ids, each of which would give a warning of its own.
+  const depth = Math.min(...similar.map(({ path }) => path.split("/").length - 1));
+  const spelled = textOf({ ...called, path: `${called.path.slice(0, -1).split("/", depth).join("/")}/` });
+  warnOnce(
+    "NEMCON_UNNAMED_ORIGIN",
+    `A call to ${spelled} carries no ticket, and commits alone. The option services names ${similar.map(textOf).join(", ")}.`,
+  );
 }
 
 function calleeOf(scope: TransactionScope, { participant, client }: NamedService): Callee {

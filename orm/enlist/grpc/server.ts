@@ -17,6 +17,8 @@ import {
   httpStatusOf,
   INTERNAL,
   INVALID_ARGUMENT,
+  OK,
+  PUSHBACK_TRAILER,
   REPEAT_TRAILER,
   type GrpcMetadata,
   type GrpcStatus,
@@ -175,9 +177,17 @@ class HeldAnswer {
     const { reply, status } = this;
     const isAnswerTrue = failure === null || failure === this.ownFailure || failure === scope.rollbackMark;
     if (status === null || !isAnswerTrue) call.sendStatus(statusOf(failureResponse(failure), this.metadata));
-    else if (reply === null) call.sendStatus(status);
+    else if (reply === null) call.sendStatus(failure === null ? withoutRetry(status, this.metadata) : status);
     else call.sendMessage(reply.message, () => call.sendStatus(status));
   }
+}
+
+/** Prepared work has used its ticket up, so a retry with that ticket could only abort the transaction. */
+function withoutRetry(status: GrpcStatus, request: GrpcMetadata): GrpcStatus {
+  if (status.code === OK) return status;
+  const metadata = status.metadata?.clone() ?? emptyLike(request);
+  metadata.set(PUSHBACK_TRAILER, "-1");
+  return { ...status, metadata };
 }
 
 function statusOf({ status, headers }: FailureResponse, request: GrpcMetadata): GrpcStatus {

@@ -17,6 +17,10 @@ export interface GrpcStatus {
 /** gRPC's retry policy sends the same ticket again. This trailer says that the first try has used that ticket up. */
 export const REPEAT_TRAILER = "nemcon-repeat";
 
+/** With a negative value, this trailer stops gRPC's retry policy. */
+export const PUSHBACK_TRAILER = "grpc-retry-pushback-ms";
+
+export const OK = 0;
 export const CANCELLED = 1;
 export const INVALID_ARGUMENT = 3;
 export const INTERNAL = 13;

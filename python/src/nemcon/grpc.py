@@ -9,7 +9,7 @@ from typing import Any, NoReturn
 
 import grpc
 
-from ._calls.grpc_status import REPEAT_TRAILER, http_status_of
+from ._calls.grpc_status import PUSHBACK_TRAILER, REPEAT_TRAILER, http_status_of
 from ._context import without_ticket
 from ._errors import FAILURE_HEADER, TICKET_HEADER, NemconError, failure_response
 from ._gate.progress import CALL_HEADER
@@ -61,6 +61,7 @@ class _HeldContext:
         self.held_code = grpc.StatusCode.OK
         # The details of `abort`, or None if the handler has not called it.
         self.abort_details: str | None = None
+        self._trailers: tuple[Any, ...] = ()
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._context, name)
@@ -69,11 +70,21 @@ class _HeldContext:
         self.held_code = code
         self._context.set_code(code)
 
+    def set_trailing_metadata(self, trailing_metadata: Any) -> None:
+        self._trailers = tuple(trailing_metadata or ())
+        self._context.set_trailing_metadata(self._trailers)
+
+    def forbid_retry(self) -> None:
+        """Prepared work has used its ticket up, so a retry with that ticket could only abort the transaction."""
+        if self.held_code != grpc.StatusCode.OK:
+            kept = [each for each in self._trailers if each[0] != PUSHBACK_TRAILER]
+            self.set_trailing_metadata([*kept, (PUSHBACK_TRAILER, "-1")])
+
     def abort(self, code: Any, details: str = "", trailing_metadata: Any = ()) -> NoReturn:
         self.set_code(grpc.StatusCode.UNKNOWN if code == grpc.StatusCode.OK else code)
         self.abort_details = details
         if trailing_metadata:
-            self._context.set_trailing_metadata(trailing_metadata)
+            self.set_trailing_metadata(trailing_metadata)
         raise _Aborted
 
     def abort_with_status(self, status: Any) -> NoReturn:
@@ -127,6 +138,8 @@ class _ServedCall:
             if scope.failure is None:
                 raise
             return self._abort(context, scope.failure)
+        if scope.is_prepared:
+            held.forbid_retry()
         return self._reply if held.abort_details is None else context.abort(held.held_code, held.abort_details)
 
     async def _joined_async(self, request: Any, context: Any) -> Any:
@@ -143,6 +156,8 @@ class _ServedCall:
             if scope.failure is None:
                 raise
             return await self._abort(context, scope.failure)
+        if scope.is_prepared:
+            held.forbid_retry()
         return self._reply if held.abort_details is None else await context.abort(held.held_code, held.abort_details)
 
     def _new_scope(self) -> Scope:

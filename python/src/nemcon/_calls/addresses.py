@@ -33,10 +33,10 @@ class Address(NamedTuple):
         )
 
     def resembles(self, called: Address) -> bool:
-        """Whether the call probably reaches this service, under another spelling."""
+        """Whether the call may reach this service, under another spelling or path."""
         is_same_host = self.host == called.host or {self.host, called.host} <= LOOPBACK
         is_same_port = self.port == called.port or {self.port, called.port} == {80, 443}
-        return is_same_host and is_same_port and called.path.lower().startswith(self.path.lower())
+        return is_same_host and is_same_port
 
 
 def url_of(scheme: str, host: str, port: int | None, path: str) -> str:

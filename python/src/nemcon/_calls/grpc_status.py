@@ -4,6 +4,8 @@ from typing import Any
 
 # gRPC's retry policy sends the same ticket again. This trailer says that the first try has used that ticket up.
 REPEAT_TRAILER = "nemcon-repeat"
+# With a negative value, this trailer stops gRPC's retry policy.
+PUSHBACK_TRAILER = "grpc-retry-pushback-ms"
 
 # As in google.rpc.Code. CANCELLED has 499 there, but such a call has no answer, and must abort.
 HTTP_STATUSES = {

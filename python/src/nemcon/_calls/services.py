@@ -65,11 +65,13 @@ def _service_at(called: Address) -> NamedService | None:
     addresses = list(named_services)
     if matches := [address for address in addresses if address.covers(called)]:
         return named_services[max(matches, key=lambda address: len(address.path))]
-    for address in addresses:
-        if address.resembles(called):
-            spelled = called._replace(path=called.path[: len(address.path)])
-            warn(
-                "NEMCON_UNNAMED_ORIGIN",
-                f"A call to {spelled} carries no ticket, and commits alone. The option services names {address}.",
-            )
+    if similar := [address for address in addresses if address.resembles(called)]:
+        # Further segments may hold ids, each of which would give a warning of its own.
+        depth = min(address.path.count("/") for address in similar)
+        spelled = called._replace(path="/".join(called.path[:-1].split("/")[:depth]) + "/")
+        named = ", ".join(map(str, similar))
+        warn(
+            "NEMCON_UNNAMED_ORIGIN",
+            f"A call to {spelled} carries no ticket, and commits alone. The option services names {named}.",
+        )
     return None

@@ -231,14 +231,14 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
   });
 
   test.for([[], ["called"]])(
-    "gRPC's retry policy commits once after a passing UNAVAILABLE (shared: %s)",
+    "gRPC's retry policy commits once after a passing UNAVAILABLE, and does not repeat prepared work (shared: %s)",
     async (shared) => {
       const retryPolicy = {
         maxAttempts: 3,
         initialBackoff: "0.001s",
         maxBackoff: "0.001s",
         backoffMultiplier: 1,
-        retryableStatusCodes: ["UNAVAILABLE"],
+        retryableStatusCodes: ["UNAVAILABLE", "ABORTED"],
       };
       const config = JSON.stringify({ methodConfig: [{ name: [{}], retryPolicy }] });
       const { transact, sell, hooks, items } = await overGrpc(shop().asCaller, { "grpc.service_config": config });
@@ -248,6 +248,9 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
         expect.objectContaining({ value: "a" }),
         "a",
       ]);
+      refusals.push(withCode(status.ABORTED));
+      const refused = await transact(() => sell("b").catch(String), { shared });
+      expect([refused, await items()]).toMatchObject([{ value: saying("ABORTED") }, "b"]);
     },
   );
 
@@ -276,7 +279,9 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
       throw new Error("no");
     };
     expect([await service.transact(work).catch(String), await items()]).toEqual(["Error: no", "/C/d,/cd"]);
-    expect(warnings()).toEqual([saying(`NEMCON_UNNAMED_ORIGIN A call to ${url}/C carries no ticket`)]);
+    expect(warnings()).toEqual(
+      ["cd", "C"].map((path) => saying(`NEMCON_UNNAMED_ORIGIN A call to ${url}/${path} carries no ticket`)),
+    );
   });
 
   test("an outage is retryable, and runs again only if the client repeats that call, at most three times", async () => {
