@@ -47,6 +47,23 @@ SELECT t::text AS id, t::regclass::text AS name,
   pg_stat_get_xact_numscans(t) + (SELECT coalesce(sum(pg_stat_get_xact_numscans(indexrelid)), 0) FROM pg_index WHERE indrelid = t) AS scans
 FROM unnest(string_to_array($1, ' ')::oid[]) t LEFT JOIN pg_locks ON relation = t AND pid = pg_backend_pid() GROUP BY t`;
 
+/** Stands in the place of a table's name. */
+export const ADVISORY_LOCK = "an advisory lock";
+/** Python's parts mark their inserts with advisory locks of this class. */
+const INSERT_MARK = 1852140899;
+
+/** What the prepared transactions named in $1 have locked, and whether this session uses it too, as through a view. */
+const THEIR_LOCKS = `
+WITH locks AS (SELECT * FROM pg_locks)
+SELECT coalesce(c.oid::regclass::text, '${ADVISORY_LOCK}') AS name,
+  EXISTS (SELECT FROM locks WHERE pid = pg_backend_pid() AND relation = c.oid AND mode = 'RowShareLock') AS "isUsed"
+FROM pg_prepared_xacts p
+  JOIN locks own ON own.transactionid = p.transaction AND own.pid IS NULL
+  JOIN locks held ON held.virtualtransaction = own.virtualtransaction AND held.pid IS NULL
+  LEFT JOIN pg_class c ON c.oid = held.relation
+WHERE gid = ANY (string_to_array($1, ' ')) AND (held.locktype = 'advisory' AND held.classid <> ${INSERT_MARK}
+  OR held.mode <> 'AccessShareLock' AND relkind IN ('r', 'p', 'v') AND relnamespace <> 'nemcon'::regnamespace)`;
+
 interface TableUse {
   readonly id: string;
   readonly name: string;
@@ -59,6 +76,8 @@ interface OwnUse extends Omit<TableUse, "isWritten"> {
 }
 
 export function unseenChanges(table: string): string {
+  if (table === ADVISORY_LOCK)
+    return "A call of this transaction tries an advisory lock that an earlier call may hold.";
   return `Two calls of this transaction use the table ${table}, and one can't see what the other has changed.`;
 }
 
@@ -102,6 +121,16 @@ export class OtherParts {
   async sharedWithEarlier(): Promise<string | null> {
     const own = await this.rows<OwnUse>(OWN_USE, [...this.scansBefore.keys()]);
     return own.find(({ id, isRead, scans }) => isRead || scans !== this.scansBefore.get(id))?.name ?? null;
+  }
+
+  /**
+   * @param tried the names of what this part has tried to lock without waiting
+   * @returns a table, or `ADVISORY_LOCK`, where it may have taken an earlier part's lock for another transaction's
+   */
+  async lockedByEarlier(tried: ReadonlySet<string>): Promise<string | null> {
+    if (tried.size === 0) return null;
+    const held = await this.rows<{ readonly name: string; readonly isUsed: boolean }>(THEIR_LOCKS, this.earlier);
+    return held.find(({ name, isUsed }) => isUsed || tried.has(bareName(name)))?.name ?? null;
   }
 
   /** For a part that will not be prepared. @returns a table that it has read, and that a part within it has changed */

@@ -201,7 +201,7 @@ def test_a_service_that_can_not_share_names_its_remedy(any_stack: Stack, monkeyp
 def test_a_shared_ticket_must_be_real_and_for_this_database(any_stack: Stack) -> None:
     handler = partial(any_stack.auto, sell("a"))
     assert any_stack.call(handler, "c.1~" + "S" * 22)[0] == 400
-    for participant, cause in {"stock": "This ticket is for orders", "orders": "different databases"}.items():
+    for participant, cause in {"stock": "for orders, .* option participant", "orders": "different databases"}.items():
         any_stack.configure(participant=participant)
         with pytest.raises(nemcon.TransactionAborted, match=cause):
             nemcon.transact(lambda tx: tx.on("orders").fetch(any_stack.request(handler)), shared=["orders"])
@@ -216,3 +216,17 @@ def test_a_call_has_its_pools_level_after_the_callers_own_statement(any_stack: S
 
     caller = Caller(any_stack)
     assert (caller.run(work, shared=["stock"]), sold()) == (b'["read committed"]', ["a"])
+
+
+def test_a_call_that_does_not_wait_for_an_earlier_calls_lock_gets_it_in_a_second_run(any_stack: Stack) -> None:
+    row = "SELECT id FROM account WHERE id = 1 FOR UPDATE"
+    advisory = "SELECT pg_try_advisory_xact_lock(4)::int"
+    caller = Caller(any_stack)
+    for query in (f"{row} SKIP LOCKED", f"{row} NOWAIT", advisory):
+        assert (caller.flow(query, query), caller.runs) == (b"[1]", 2)
+    assert (caller.flow(sell("a"), advisory, f"{row} NOWAIT"), caller.runs) == (b"[1]", 1)
+
+
+def test_a_shared_ticket_of_another_coordinator_names_the_sidecar(any_stack: Stack) -> None:
+    status, failure = any_stack.call(lambda: 200, "other.0001.00000001~" + "S" * 22)
+    assert (status, "NOT_MINE" in failure, "sidecar" in failure) == (400, True, True)

@@ -373,3 +373,23 @@ def test_only_a_long_wait_until_the_lock_timeout_is_a_conflict(
     with admin.transaction():
         admin.execute("LOCK account")
         assert stack.order(handler)[1].split()[0] == answer
+
+
+@only("psycopg", "asyncpg")
+def test_a_shared_call_waits_for_its_place_only_when_it_has_its_session(small: Stack) -> None:
+    def call() -> bytes:
+        request = small.request(lambda: small.auto("SELECT 1"))
+        return transact(lambda tx: tx.on("stock").fetch(request), shared=["stock"])
+
+    def sessions() -> set[Any]:
+        return set(admin.execute("SELECT pid, xact_start FROM pg_stat_activity WHERE state = 'idle in transaction'"))
+
+    with busy(small, 2):
+        until(lambda: len(sessions()) == 2)
+        waiter = start(call)
+        until(lambda: metric(small, "waiting") == 1 and len(sessions()) == 3)
+        if not small.is_async:
+            small.configure(waiting_threads=1)
+            with pytest.raises(nemcon.TransactionAborted, match="overloaded"):
+                call()
+    assert waiter() == b"[1]"

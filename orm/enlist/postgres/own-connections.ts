@@ -130,9 +130,9 @@ async function prepare(
   statements: readonly string[],
   others: OtherParts | null,
   mayHaveInvited: boolean,
-  { canShare, hasRead }: SecondCall,
+  { canShare, hasRead, skippedLock }: SecondCall,
 ): Promise<string | null> {
-  const unseen = (await others?.sharedWithEarlier()) ?? null;
+  const unseen = (await others?.sharedWithEarlier()) ?? (await skippedLock(others));
   if (unseen !== null) return unseen;
   if (others === null || !(mayHaveInvited || canShare)) return connection.query(statements.join("; ")).then(() => null);
   const results = [await connection.query([...statements, others.listing].join("; "))].flat();

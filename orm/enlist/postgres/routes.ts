@@ -45,6 +45,9 @@ export class PgRoutes implements EnlistedPool {
     const joined = await scope.transaction().catch((thrown: unknown) => Promise.reject(markUnverified(thrown)));
     const { participant } = joined as JoinedTransaction;
     if (participant !== this.options.participant)
-      throw new NemconError("TICKET_REFUSED", `This ticket is for ${participant}, and not for this database`);
+      throw new NemconError(
+        "TICKET_REFUSED",
+        `This ticket is for ${participant}, but the service's option participant says ${this.options.participant}. The caller and the service must name the same participant.`,
+      );
   }
 }

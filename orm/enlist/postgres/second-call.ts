@@ -13,8 +13,9 @@ import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
 import { UsedTables } from "./used-tables.ts";
 
 const QUERY_CANCELED = "57014";
-/** Conflicts, lock timeouts and lost connections. */
-const OF_OTHER_CAUSE = /^(40|55P03|57P|08)/;
+const LOCK_NOT_AVAILABLE = "55P03";
+/** Conflicts and lost connections. */
+const OF_OTHER_CAUSE = /^(40|57P|08)/;
 
 /** @returns what a service needs before it can share a session; null: it can */
 export function remedyOf({ route, client, participant }: EnlistOptions): string | null {
@@ -40,6 +41,10 @@ export class SecondCall {
   /** A name may be that of another schema's table, so it counts only where a wrong match costs no more than a rerun. */
   readonly hasRead = (table: string): boolean => this.canShare && UsedTables.of(this.scope).read.has(table);
 
+  /** The lock may be that of another row or key, so this too counts only where it costs no more than a rerun. */
+  readonly skippedLock = async (others: OtherParts | null): Promise<string | null> =>
+    this.canShare && others !== null ? others.lockedByEarlier(UsedTables.of(this.scope).triedLocks) : null;
+
   /** Fails a part that has used the table without seeing another part's changes. */
   async refuse(table: string): Promise<void> {
     const { scope, pool } = this;
@@ -57,6 +62,7 @@ export class SecondCall {
   async unseenInFailure(others: OtherParts): Promise<string | null> {
     const { failure, rollbackMark } = this.scope;
     const code = String(propertyOf(failure, "code"));
+    if (code === LOCK_NOT_AVAILABLE) return this.skippedLock(others).catch(() => null);
     if (code === QUERY_CANCELED || OF_OTHER_CAUSE.test(code) || propertyOf(failure, "outcome") !== undefined)
       return null;
     // Without a rerun, only the middleware's own account of a 5xx status gives way to the explanation.
@@ -64,6 +70,7 @@ export class SecondCall {
     try {
       return (
         (await others.sharedWithEarlier()) ??
+        (await this.skippedLock(others)) ??
         (this.scope.mayHaveInvited ? await others.changedByLater(this.hasRead) : null)
       );
     } catch {

@@ -1,6 +1,7 @@
 /** The tables that a request has read and written through all its pools, of which one may lead to a read replica. */
 
 import { UnlockedReads, type StatementFacts } from "../../../runtime/sql/index.ts";
+import { ADVISORY_LOCK } from "../../other-parts.ts";
 import type { TransactionScope } from "../scope-ports.ts";
 import { textRows, type PgConnection } from "./driver.ts";
 
@@ -19,6 +20,8 @@ export class UsedTables {
   readonly unlockedReads = new UnlockedReads();
   /** Those that its statements have read or locked. */
   readonly read = new Set<string>();
+  /** The names in its statements that do not wait for a lock, and `ADVISORY_LOCK` if it has tried one. */
+  readonly triedLocks = new Set<string>();
   /** By the identity of their database. */
   private readonly written = new Map<string, Set<string>>();
 
@@ -28,7 +31,10 @@ export class UsedTables {
     return used;
   }
 
-  noteUse(database: string, { reads, locks, writes }: StatementFacts): void {
+  noteUse(database: string, { reads, locks, writes, names, calls }: StatementFacts): void {
+    if (names.has("nowait") || (names.has("skip") && names.has("locked")))
+      for (const name of names) this.triedLocks.add(name);
+    if (calls.some((name) => name.startsWith("pg_try_advisory_xact_lock"))) this.triedLocks.add(ADVISORY_LOCK);
     for (const table of [...reads, ...locks]) this.read.add(table);
     for (const table of writes)
       this.written.set(database, (this.written.get(database) ?? new Set<string>()).add(table));

@@ -235,6 +235,8 @@ class Loan:
             if facts.writes or not (facts.session_settings or facts.local_settings):
                 self._session.check_settings(self.share, overridden=self._local.new_settings | self._local.restores)
             self._session.note_locks(self.share, facts)
+        if self._route.others is not None:
+            self._route.others.note_tried_locks(facts)
         sent_at = time.monotonic()
         try:
             if not self._part.needs_guard(facts) or self._local.has_failed:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from ._errors import NemconError, sql_state
 from ._source import NEEDS_SIDECAR, Borrowed, Source
-from ._sql import literal
+from ._sql import Facts, literal
 
 # A part marks each table into which it has only inserted, by a shared advisory lock on this number and the table's oid.
 # PostgreSQL's own locks do not tell: a DELETE with a cached plan may leave the same ones as an INSERT.
@@ -34,6 +34,19 @@ SELECT gid, c.oid::text, bool_or(held.mode IN ('RowExclusiveLock', 'AccessExclus
 FROM pg_prepared_xacts p JOIN held own ON own.transactionid = p.transaction
   JOIN held ON held.virtualtransaction = own.virtualtransaction JOIN pg_class c ON c.oid = held.relation
 WHERE starts_with(gid, {{}}) AND relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace GROUP BY 1, 2"""
+
+# This stands in the place of a table's name.
+ADVISORY_LOCK = "an advisory lock"
+
+# What the prepared parts have locked, and whether this session uses it too, as through a view.
+THEIR_LOCKS = f"""WITH locks AS (SELECT * FROM pg_locks)
+SELECT coalesce(lower(relname), '{ADVISORY_LOCK}'),
+  EXISTS (SELECT FROM locks WHERE pid = pg_backend_pid() AND relation = c.oid AND mode = 'RowShareLock')
+FROM pg_prepared_xacts p JOIN locks own ON own.transactionid = p.transaction AND own.pid IS NULL
+  JOIN locks held ON held.virtualtransaction = own.virtualtransaction AND held.pid IS NULL
+  LEFT JOIN pg_class c ON c.oid = held.relation
+WHERE starts_with(gid, {{}}) AND (held.locktype = 'advisory' AND held.classid <> {INSERT_MARK}
+  OR held.mode <> 'AccessShareLock' AND relkind IN ('r', 'p', 'v') AND relnamespace <> 'nemcon'::regnamespace)"""
 
 # A running part has deleted its ticket's row, and so is the row's xmax.
 WRITTEN_BY_RUNNING = """WITH locks AS (SELECT * FROM pg_locks)
@@ -86,6 +99,9 @@ class OtherParts:
         self._scans_at_join = scans_at_join
         # The tables that this part has read since it first called a service.
         self.read_after_call: set[str] = set()
+        self._has_earlier = has_earlier
+        # The names in its statements that do not wait for a lock, and ADVISORY_LOCK if it has tried one.
+        self._tried_locks: set[str] = set()
         theirs = self._their_use() if has_earlier else []
         self._earlier = {use.part for use in theirs}
         self._written = {use.id for use in theirs if use.is_written}
@@ -93,20 +109,33 @@ class OtherParts:
             # The part of a service that is called back is not prepared yet.
             self._written.update(id for (id,) in database.rows(WRITTEN_BY_RUNNING.format(literal(self._prefix))))
 
+    def note_tried_locks(self, facts: Facts) -> None:
+        """An earlier part may hold another row or key, so these count only where that costs no more than a rerun."""
+        if not self._has_earlier or not self._source.can_share:
+            return
+        if facts.has_nowait or {"skip", "locked"} <= facts.names:
+            self._tried_locks.update(name.lower() for name in facts.names)
+        if any(name.startswith("pg_try_advisory_xact_lock") for name in facts.calls):
+            self._tried_locks.add(ADVISORY_LOCK)
+
     def check_earlier(self) -> None:
+        if skipped := self._skipped_lock():
+            raise skipped
         for use in self._own_use(self._written):
             if use.is_read or use.is_scanned:
                 raise self._unseen(use.name, "can't see the rows that an earlier call of the transaction wrote")
 
     def unseen_in_failure(self, may_have_invited: bool) -> Unseen | None:
         """A handler may have failed for a row that it could not see, as by a foreign key."""
-        if not self._written and not may_have_invited:
+        if not self._written and not may_have_invited and not self._tried_locks:
             return None
         try:
+            if skipped := self._skipped_lock():
+                return skipped
             used = self._own_use(self._written | {use.id for use in self._their_use() if use.is_written})
         except Exception as error:
             # The handler has left a failed transaction open, which answers no query.
-            is_suspect = self._written and sql_state(error) == "25P02"
+            is_suspect = (self._written or self._tried_locks) and sql_state(error) == "25P02"
             return Unseen("INVALID_REQUEST", "This call has failed after another one's writes.") if is_suspect else None
         table = next((use.name for use in used if use.is_read or use.is_scanned), None)
         return None if table is None else self._unseen(table, "has failed without seeing what another call wrote")
@@ -123,6 +152,14 @@ class OtherParts:
             is_used = use.is_locked or (use.is_scanned and use.bare_name in self.read_after_call)
             if is_used if use.id in written else use.is_written:
                 raise self._unseen(use.name, "so does a call within it, but one can't see what the other has changed")
+
+    def _skipped_lock(self) -> Unseen | None:
+        held = self._database.rows(THEIR_LOCKS.format(literal(self._prefix))) if self._tried_locks else []
+        for name, is_used in held:
+            if is_used or name in self._tried_locks:
+                detail = f"This call does not wait for a lock that an earlier call may hold ({name})."
+                return Unseen("INVALID_REQUEST", f"{detail} For different rows or keys, set independent_calls.")
+        return None
 
     def _their_use(self) -> list[_TheirUse]:
         return [_TheirUse(*row) for row in self._database.rows(THEIR_USE.format(literal(self._prefix)))]

@@ -104,8 +104,7 @@ class Outbox:
 
     def abort(self, failed: str) -> None:
         """Tells the coordinator how the part has failed, which aborts the transaction."""
-        with suppress(NemconError):
-            self.branch(None, ABORT_S).transaction._report("leave", {"failed": failed})
+        self.branch(None, ABORT_S).transaction._report("leave", {"failed": failed})
 
     def leave(self, timeout_s: float = TIMEOUT_S) -> None:
         if self._joined is not None and not self._has_left:

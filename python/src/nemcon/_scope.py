@@ -23,7 +23,7 @@ from ._part import Part
 from ._response import has_graphql_errors, response_of
 from ._route import Route
 from ._shared.opening import open_shared
-from ._source import Source
+from ._source import OTHER_COORDINATOR, Source
 from ._warnings import log, warn
 
 GRAPHQL_ERRORS = (
@@ -139,10 +139,17 @@ class Scope(JoinedRequest):
         self.progress = self._place.progress
         return self._place
 
+    @property
+    def _joins_before_gate(self) -> bool:
+        """Calls that wait for a connection of the participant must leave the places to transactions that have one."""
+        return self._own is None and is_shared(self.outbox.ticket)
+
     async def await_place(self, ticket: str | None) -> None:
         """A coroutine waits here, so that `open` holds no thread meanwhile. `open` then raises a refusal."""
         try:
-            await self._new_place(ticket).enter_async()
+            new_place = self._new_place(ticket)
+            if not self._joins_before_gate:
+                await new_place.enter_async()
         except NemconError as refusal:
             self.fail(refusal)
 
@@ -153,8 +160,9 @@ class Scope(JoinedRequest):
     def open(self, ticket: str | None) -> None:
         self.check()
         try:
-            if self._place is None:
-                self._new_place(ticket).enter()
+            own_place = self._place or self._new_place(ticket)
+            if not self._joins_before_gate:
+                own_place.enter()
             with outside():
                 self.part = Part(self._join(checked_ticket(ticket)), self.source.options)
             self.is_open = True
@@ -165,6 +173,16 @@ class Scope(JoinedRequest):
         finally:
             if not self.is_open:
                 self.free_place()
+        if self._joins_before_gate:
+            self._enter_joined(own_place)
+
+    def _enter_joined(self, own_place: ScopePlace) -> None:
+        try:
+            self.source.run_blocking(own_place.enter)
+        except BaseException as error:
+            self.fail(database_failure("Waiting for the pool", error))
+            self.close(prepares=False)
+            raise
 
     def _join(self, ticket: str) -> Route:
         if is_shared(ticket):
@@ -217,12 +235,19 @@ class Scope(JoinedRequest):
         self.is_open = False
         self.has_lost_connection = not route.database.release()
         if account is not None:
-            self.source.run_blocking(lambda: self.outbox.abort(account))
+            self.source.run_blocking(lambda: self._report(account))
         elif prepared is None and self.outbox.has_work and not route.is_shared:
             self.source.run_blocking(self.outbox.abandon)
         if prepared is None:
             self.effects.abandon()
         return True
+
+    def _report(self, account: str) -> None:
+        try:
+            self.outbox.abort(account)
+        except NemconError as error:
+            if error.reason == "NOT_MINE" and account.startswith("UNSHARED "):
+                self.failure = NemconError("NOT_MINE", f"This call can't ask for a shared session. {OTHER_COORDINATOR}")
 
     def _prepare(self, route: Route) -> None:
         self.calls.seal()

@@ -25,6 +25,10 @@ T = TypeVar("T")
 Redirect = Callable[[dict[str, Any], str], dict[str, Any]]
 
 NEEDS_SIDECAR = "Run the service under nemcon sidecar, or set its options url and participant."
+OTHER_COORDINATOR = (
+    "Another coordinator has begun the transaction. "
+    "In place of the option url, run the service under a nemcon sidecar that names all coordinators."
+)
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,7 @@ from functools import partial
 from .._client import Branch
 from .._errors import NemconError, UnknownTicket
 from .._outbox import TIMEOUT_S, Outbox
-from .._source import NEEDS_SIDECAR, Borrowed, Source
+from .._source import NEEDS_SIDECAR, OTHER_COORDINATOR, Borrowed, Source
 from .adoption import Adopted, adopt
 from .channel import Channel
 from .endpoint import Endpoint
@@ -54,13 +54,20 @@ def _join(source: Source, outbox: Outbox) -> Branch:
     try:
         branch = outbox.branch(None, TIMEOUT_S)
     except NemconError as error:
-        if error.reason in ("TICKET_REFUSED", "NOT_MINE", "INVALID_TRANSACTION_ID"):
+        if error.reason == "NOT_MINE":
+            # The ticket may be made up, and callers take a 400 for a failure only with this reason.
+            raise UnknownTicket("TICKET_REFUSED", f"NOT_MINE: {OTHER_COORDINATOR}") from None
+        if error.reason in ("TICKET_REFUSED", "INVALID_TRANSACTION_ID"):
             raise UnknownTicket(
                 "TICKET_REFUSED", "This ticket is in use, used, over, or not for this database."
             ) from None
         raise
     if branch.participant != source.participant:
-        raise NemconError("TICKET_REFUSED", f"This ticket is for {branch.participant}, and not for this database.")
+        raise NemconError(
+            "TICKET_REFUSED",
+            f"This ticket is for {branch.participant}, but the service's option participant, or its sidecar, says "
+            f"{source.participant}. The caller and the service must name the same participant.",
+        )
     return branch
 
 

@@ -105,6 +105,18 @@ describe.skipIf(isMissing("postgres"))("flows", () => {
     expect(await items()).toBe("one");
   });
 
+  test("a call that does not wait for an earlier call's lock gets it in a second run", async () => {
+    const { flow, a, b } = open();
+    const row = "SELECT id FROM account WHERE id = 1 FOR UPDATE";
+    const advisory = "SELECT pg_try_advisory_xact_lock(4)::int";
+    const both = (first: string, second: string) =>
+      flow((call) => call(a, () => a.value(first)).then(() => call(b, () => b.value(second))));
+    for (const query of [`${row} SKIP LOCKED`, `${row} NOWAIT`, advisory])
+      expect(await both(query, query)).toMatchObject({ value: 1, runs: 2 });
+    expect(await both(row, advisory)).toMatchObject({ value: 1, runs: 1 });
+    expect(await both(advisory, `${row} NOWAIT`)).toMatchObject({ value: 1, runs: 1 });
+  });
+
   test("a handler that fails for a row that it can't see runs again, however it reports that", async () => {
     const { flow, a, b, items } = open();
     const add = "INSERT INTO line VALUES ('cart')";
@@ -215,7 +227,7 @@ describe.skipIf(isMissing("postgres"))("flows", () => {
     });
     expect(await using((ticket) => a.pool.query("SELECT nemcon.join($1)", [ticket]))).toHaveProperty("error");
     expect(await using((ticket) => stranger.service.join(ticket, String))).toMatchObject({
-      error: saying("is for carts"),
+      error: saying("is for carts, but the service's option participant says elsewhere"),
     });
     expect(await using(String)).toMatchObject({ reason: "NOT_JOINED" });
   });
