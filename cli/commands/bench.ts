@@ -135,7 +135,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --replicas", "what journals in PostgreSQL cost, and how fast a standby takes over; ten minutes"],
     ["nemcon bench --replicas --only log", "the log's size over a million transactions; ten minutes"],
     ["nemcon bench --replicas --only takeover --keys 100000", "a takeover with a tenth of the keys"],
-    ["nemcon bench --shop", "enlisted services under hot rows, deadlocks and overload; about six minutes"],
+    ["nemcon bench --shop", "enlisted services under hot rows, deadlocks and overload; about eight minutes"],
     ["nemcon bench --shop --only hot --rounds 1 --profile", "where the time goes on one hot row"],
     ["nemcon bench --shop --only overload --rounds 1 --overload-seconds 300", "memory over ten minutes of overload"],
     ["nemcon bench --events", "keyed transactions and consumers, beside an inbox table; three minutes"],
@@ -171,7 +171,7 @@ async function run(options: Options, shell: Shell): Promise<void> {
   const { shop = false, overloadSeconds = quick ? OVERLOAD_SECONDS.quick : OVERLOAD_SECONDS.usual } = options;
   const measure = async <Results>(benchmark: Benchmark<Results>): Promise<void> => {
     const only = partsOf(options, benchmark.parts);
-    if (shop) output.note("With all parts and the default lengths, this takes about six minutes on two cores.");
+    if (shop) output.note("With all parts and the default lengths, this takes about eight minutes on two cores.");
     const report = await lab.runBenchmark(benchmark, {
       directory,
       rounds: quick ? 1 : rounds,
