@@ -48,7 +48,8 @@ export async function examineDatabase(config: ExaminedConfig): Promise<Examinati
       const { findings, cannotPrepare } = await server.inspect(connection.run);
       const isUsable = cannotPrepare === null && findings.every(({ verdict }) => verdict !== "failed");
       const tickets = await ticketFindings(server, connection.run, isUsable);
-      const notifications = (isUsable && (await server.notifications?.inspect?.(connection.run))) || [];
+      // Also beside other missing rights, so that the owner has to run statements only once.
+      const notifications = (cannotPrepare === null && (await server.notifications?.inspect?.(connection.run))) || [];
       // An administrator may have taken away the right to read the server's statistics.
       const replication = (await server.replication?.(connection.run).catch(() => [])) ?? [];
       return {

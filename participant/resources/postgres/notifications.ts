@@ -42,12 +42,12 @@ export class PostgresNotifications implements ServerNotifications {
     if (rows.length === 0) return [];
     const role = String(rows[0]?.[0]);
     const mends = rows.map(([, schema, exists]) => {
-      if (exists !== 1n) return `CREATE SCHEMA ${String(schema)} AUTHORIZATION ${role};`;
+      if (exists !== 1n) return `CREATE SCHEMA IF NOT EXISTS ${String(schema)} AUTHORIZATION ${role};`;
       return schema === "nemcon"
         ? `GRANT CREATE ON SCHEMA nemcon TO ${role};`
         : `ALTER SCHEMA nemcon_notify OWNER TO ${role};`;
     });
-    const detail = `The role ${role} may not create what records notifications, so a joined request that notifies aborts. Before the participant's next start, let the database's owner run: ${mends.join(" ")}`;
+    const detail = `The role ${role} may not create what records notifications, so a joined request that notifies aborts. Let the database's owner, before the participant's next start, run: ${mends.join(" ")}`;
     return [{ name: "rights", verdict: "warning", detail }];
   }
 

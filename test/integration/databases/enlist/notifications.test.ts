@@ -300,7 +300,7 @@ describe.skipIf(isMissing(KIND))("notifications", () => {
     await expect(cluster.rows("modest", advice("'payload'"))).rejects.toThrow("nemcon_notify");
     const doctor = async () => JSON.stringify(await checkParticipant(configFor(server().urlOf("modest", role))));
     const remedy = advice("AUTHORIZATION").split(";");
-    expect(await doctor()).toContain(`owner run: ${remedy[0]};"`);
+    expect(await doctor()).toContain(`start, run: ${remedy[0]};"`);
     await server().sql("modest", ...remedy);
     expect(await doctor()).not.toContain("notifications");
     await cluster.stop("modest");
