@@ -16,7 +16,8 @@ FOREIGN_CONNECTION = (
 )
 CLIENT_TRANSACT = (
     "A write on an enlisted database within nemcon.transact commits by itself. "
-    "Call service.transact instead, or run the write in nemcon.outside()."
+    "Call service.transact instead. Or run the write in "
+    "tx.on(name).invite(lambda ticket: service.join(ticket, work)), or in nemcon.outside()."
 )
 
 
