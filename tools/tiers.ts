@@ -40,7 +40,7 @@ const fromSoakOn = [
   "test/system/{replicas/faults,replicas/handovers,messaging/messages-everywhere,messaging/lock-holders}.test.ts",
   "test/system/{replicas/moving,replicas/rewinds,recovery/second-loss,recovery/way-back,messaging/lock-owners}.test.ts",
   "test/system/{neighbours/chores,neighbours/same-process,console/lost,console/protocols,lab/dev-supervisor}.test.ts",
-  "test/system/lab/bench-{replicas,shop}.test.ts",
+  "test/system/lab/{bench-replicas,bench-shop,dev-page}.test.ts",
 ];
 
 /**

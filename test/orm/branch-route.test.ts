@@ -1,6 +1,7 @@
 /** What the route `branch` refuses before it sends it, for every database. */
 
 import { expect, test } from "vitest";
+import { LocalControl } from "../../orm/enlist/branch/local-control.ts";
 import { BranchRoute } from "../../orm/enlist/branch/route.ts";
 import { factsOf, mysql, postgres } from "../../runtime/sql/index.ts";
 import { LOCAL_TRANSACTION } from "../../runtime/values/index.ts";
@@ -13,6 +14,7 @@ function branch(...lasting: string[]) {
   const control = async (...texts: string[]) => void sent.push(...texts);
   const session = {
     control,
+    local: new LocalControl(control),
     leave: () => control("left"),
     hasCommitted: async () => true,
     scope: { refuse: Error },

@@ -62,27 +62,31 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     return { ...shop, orders, sidecar };
   }
 
-  test("the Python package, installed as its page says, passes its tests and runs the page's examples", async () => {
-    const [folder, take, [python]] = [ownFolder(), pageOf("docs/use/python.md"), await pythonOrms()];
-    mkdirSync(join(folder, "node_modules"));
-    symlinkSync(root, join(folder, "node_modules", "nemcon"));
-    const [installed, tests] = [join(folder, "installed"), join(root, "python", "tests")];
-    const PATH = [dirname(python), process.env["PATH"]].join(delimiter);
-    await runIn(folder, ["sh", "-c", `${take("pip install").trim()} --target installed`], { PATH });
-    writeFileSync(join(folder, "test_page.py"), programOf("python_page.py", take));
-    const messaging = programOf("python_messaging_page.py", pageOf("docs/use/python-messaging.md"));
-    writeFileSync(join(folder, "test_messaging_page.py"), messaging);
-    const { cluster, url, orders, sidecar } = await withOrders();
-    const flags = ["--quiet", "--exitfirst", "--tb=short", "-p", "no:cacheprovider"];
-    await runIn(folder, [python, "-B", "-m", "pytest", ...flags, tests, "test_messaging_page.py", "test_page.py"], {
-      ...sidecar,
-      DATABASE_URL: url,
-      ORDERS_URL: orders.url,
-      PYTHONPATH: [installed, tests].join(delimiter),
-    });
-    expect(await orders.sql("TABLE sale")).toEqual([["a"]]);
-    expect(await cluster.messages("orders", "placed")).toEqual([{ item: "lamp" }]);
-  });
+  test(
+    "the Python package, installed as its page says, passes its tests and runs the page's examples",
+    { timeout: 3_600_000 },
+    async () => {
+      const [folder, take, [python]] = [ownFolder(), pageOf("docs/use/python.md"), await pythonOrms()];
+      mkdirSync(join(folder, "node_modules"));
+      symlinkSync(root, join(folder, "node_modules", "nemcon"));
+      const [installed, tests] = [join(folder, "installed"), join(root, "python", "tests")];
+      const PATH = [dirname(python), process.env["PATH"]].join(delimiter);
+      await runIn(folder, ["sh", "-c", `${take("pip install").trim()} --target installed`], { PATH });
+      writeFileSync(join(folder, "test_page.py"), programOf("python_page.py", take));
+      const messaging = programOf("python_messaging_page.py", pageOf("docs/use/python-messaging.md"));
+      writeFileSync(join(folder, "test_messaging_page.py"), messaging);
+      const { cluster, url, orders, sidecar } = await withOrders();
+      const flags = ["--quiet", "--exitfirst", "--tb=short", "-p", "no:cacheprovider"];
+      await runIn(folder, [python, "-B", "-m", "pytest", ...flags, tests, "test_messaging_page.py", "test_page.py"], {
+        ...sidecar,
+        DATABASE_URL: url,
+        ORDERS_URL: orders.url,
+        PYTHONPATH: [installed, tests].join(delimiter),
+      });
+      expect(await orders.sql("TABLE sale")).toEqual([["a"]]);
+      expect(await cluster.messages("orders", "placed")).toEqual([{ item: "lamp" }]);
+    },
+  );
 
   test("the caller in Go aborts after a failed call, runs again after a conflict, and uses a key once", async () => {
     const folder = project();

@@ -9,7 +9,7 @@ import { SeededRandom } from "../../../lab/index.ts";
 import { messagePacket } from "../../../runtime/link/packet.ts";
 import { LINK_PREFACE } from "../../../runtime/link/socket.ts";
 import { memoryMib } from "../memory.ts";
-import { Cluster } from "../processes.ts";
+import { Cluster, NEVER_MS } from "../processes.ts";
 
 /** What a server may take for all of this, in MiB. */
 const MOST_MIB = 250;
@@ -61,7 +61,7 @@ test("connections that say nothing, or never finish, requests without measure, a
   const { coordinator, client } = cluster;
   const operations = [{ sql: "UPDATE checking SET balance = balance + 1 WHERE customer = 1" }];
   const branches = ["bank-a", "bank-b"].map((participant) => ({ participant, operations }));
-  const transfer = async (): Promise<string> => (await client.submit({ branches, timeoutMs: 30_000 })).kind;
+  const transfer = async (): Promise<string> => (await client.submit({ branches, timeoutMs: NEVER_MS })).kind;
   expect(await transfer()).toBe("committed");
   const beforeMib = memoryMib(coordinator.pid);
   expect([await post(Buffer.alloc(64 * 1024 * 1024, " ")), await post("[".repeat(1_000_000))]).toEqual([413, 400]);

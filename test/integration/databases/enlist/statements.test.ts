@@ -159,9 +159,9 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
     expect(await items()).toBe("a");
   });
 
-  test("transact reads its own writes, runs again after a conflict, and refuses what it can't see", async () => {
+  test("on the own route transact reads its own writes, runs again after a conflict, and refuses what it can't see", async () => {
     const { enlisted, items, asCaller } = plainShop();
-    const { service, put, value } = enlisted(asCaller);
+    const { service, put, value } = enlisted({ ...asCaller, route: "own" });
     let runs = 0;
     const outcome = await service.transact(async () => {
       await put(String((runs += 1)));
@@ -367,7 +367,7 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
 
   test("a caller's own part, also as the tenth, aborts if it reads what an earlier call has changed", async () => {
     const { enlisted, asCaller } = plainShop();
-    const { service, put, value } = enlisted(asCaller);
+    const { service, put, value } = enlisted({ ...asCaller, route: "own" });
     const reading = service.transact(async (tx) => {
       for (const id of "123456789") await tx.on("shop").invite((ticket) => service.join(ticket, () => put(id)));
       await value("TABLE item");
