@@ -3,6 +3,7 @@
 import { Command, CommanderError } from "commander";
 import { exit, NemconError, suggestion } from "../runtime/errors/index.ts";
 import { withoutSecrets } from "../runtime/text/index.ts";
+import { helpLayout, listChoices } from "./help.ts";
 import type { Output } from "./output.ts";
 import { withExamples, withJson, type Define, type Shell } from "./shell.ts";
 import { watchForSilence } from "./silent-nodes.ts";
@@ -129,7 +130,7 @@ function configure(program: Command, complaint: Complaint, output: Output): void
       writeOut: (text) => output.text(text),
       writeErr: (text) => void (complaint.text += text),
     })
-    .configureHelp({ showGlobalOptions: false, sortSubcommands: false })
+    .configureHelp({ showGlobalOptions: false, sortSubcommands: false, ...helpLayout })
     .helpCommand(false);
 }
 
@@ -216,6 +217,7 @@ export async function run(given: readonly string[], shell: Shell): Promise<void>
   const asked = args.find((arg) => !arg.startsWith("-"));
   const program = await programOf(asked, shell, complaint);
   if (asked !== undefined && !commands.some(({ name }) => name === asked)) throw unknownCommand(asked);
+  if (args.includes("--help") || args.includes("-h")) await listChoices(calledCommand(program, args).command);
   const ended = new AbortController();
   program.hook("preAction", (_program, command) => watchForSilence(command, shell.output, ended.signal));
   try {

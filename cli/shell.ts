@@ -75,8 +75,13 @@ export type Example = readonly [command: string, explanation: string];
 
 /** Adds examples to a command's help. */
 export function withExamples(command: Command, examples: readonly Example[]): Command {
-  const lines = examples.map(([line, explanation]) => `  # ${explanation}\n  $ ${line}`);
-  return command.addHelpText("after", `\nExamples:\n${lines.join("\n")}`);
+  return command.addHelpText("after", () => {
+    const width = (command.configureOutput().getOutHelpWidth?.() ?? 80) - "  # ".length;
+    const comment = (text: string): string => command.createHelp().boxWrap(text, width).replaceAll(/^/gm, "  # ");
+    // A command stays on one line, so that it can be pasted.
+    const lines = examples.map(([line, explanation]) => `${comment(explanation)}\n  $ ${line}`);
+    return `\nExamples:\n${lines.join("\n")}`;
+  });
 }
 
 /** Adds --json, which every command has. */

@@ -36,7 +36,7 @@ export async function valuesOfOption(command: Command, option: Option, typed: st
 }
 
 /** Choices that commander does not know, since the command or a server checks them, with better messages. */
-async function choicesCheckedLater(
+export async function choicesCheckedLater(
   command: Command,
   { long, description }: Option,
   typed: string,

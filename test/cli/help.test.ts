@@ -45,9 +45,25 @@ test("each help has examples", async () => {
     const name = ["nemcon", ...words].join(" ");
     expect(text, name).toContain("--json");
     expect(text.slice(text.indexOf("Examples:")), name).toMatch(
-      new RegExp(`^Examples:\n(  # .+\n  \\$ .*${name}.*\n)+`),
+      new RegExp(`^Examples:\n((  # .+\n)+  \\$ .*${name}.*\n)+`),
     );
   }
+});
+
+test("each help fits 80 columns, except for the commands of its examples", async () => {
+  for (const words of [[], ...(await all())]) {
+    const lines = (await helpOf(...words)).split("\n");
+    expect.soft(lines.filter((line) => line.length > 80 && !line.startsWith("  $ "))).toEqual([]);
+  }
+});
+
+test.each([
+  ["coordinator", "--log-level", ["debug", "warn"]],
+  ["participant", "--isolation", ["serializable", "read-committed"]],
+  ["tx submit", "--protocol", ["2pc-presumed-commit", "paxos-commit"]],
+])("the help of %s lists the choices of %s", async (command, flag, choices) => {
+  const options = (await helpOf(...command.split(" "))).split(/\n {2}(?=-)/);
+  for (const choice of choices) expect(options.find((each) => each.startsWith(`${flag} `))).toContain(choice);
 });
 
 test("every command that a message or a page names is there", async () => {
