@@ -139,7 +139,8 @@ export const definitions: object = {
         outageMs: { type: "double", id: 3 },
         connections: { type: "Capacity", id: 4 },
         serverConnections: { type: "Capacity", id: 5 },
-        preparedSlots: { type: "Capacity", id: 6 }
+        preparedSlots: { type: "Capacity", id: 6 },
+        outageCause: { type: "string", id: 7 }
        }
       },
       Capacity: {

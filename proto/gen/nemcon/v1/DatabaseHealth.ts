@@ -10,6 +10,7 @@ export interface DatabaseHealth {
   'connections'?: (_nemcon_v1_Capacity | null);
   'serverConnections'?: (_nemcon_v1_Capacity | null);
   'preparedSlots'?: (_nemcon_v1_Capacity | null);
+  'outageCause'?: (string);
 }
 
 export interface DatabaseHealth__Output {
@@ -19,4 +20,5 @@ export interface DatabaseHealth__Output {
   'connections': (_nemcon_v1_Capacity__Output | null);
   'serverConnections': (_nemcon_v1_Capacity__Output | null);
   'preparedSlots': (_nemcon_v1_Capacity__Output | null);
+  'outageCause': (string);
 }
