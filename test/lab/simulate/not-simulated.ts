@@ -2,6 +2,10 @@
 
 export const notSimulated = [
   {
+    files: ["participant/abandoned-branches.ts"],
+    tests: ["test/integration/databases/test-cluster.test.ts"],
+  },
+  {
     files: ["client/", "runtime/values/transact-channel.ts"],
     tests: ["test/client/", "test/integration/client/", "test/system/clients/client.test.ts"],
   },
