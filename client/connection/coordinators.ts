@@ -99,17 +99,17 @@ export class Coordinators {
   async aboutWhere<Answer>(id: string, call: Call<Answer>, deadline: Deadline): Promise<Answered<Answer>> {
     this.budget.deposit();
     return this.retrying(deadline, async () => {
-      let trouble = new NemconError("NOT_MINE", `No coordinator of this client knows ${id}.`);
+      let trouble: NemconError | null = null;
       for (const from of this.ownFirst(id)) {
         try {
           return await callAt(from, call, deadline);
         } catch (thrown) {
           if (!NemconError.is(thrown) || !(thrown.retryable || isAnsweredElsewhere(thrown))) throw thrown;
           // An unreachable coordinator is the better error: it might have known the transaction.
-          if (isAnsweredElsewhere(trouble) && thrown.reason !== "NOT_MINE") trouble = thrown;
+          if ((trouble === null || isAnsweredElsewhere(trouble)) && thrown.reason !== "NOT_MINE") trouble = thrown;
         }
       }
-      throw trouble;
+      throw trouble ?? new NemconError("NOT_MINE", `No coordinator of this client knows ${id}.`);
     });
   }
 

@@ -107,11 +107,17 @@ export function classesOf(client: object): PgClasses {
   return { Query, timeoutMs, types: propertyOf(client, "_types"), ...prototypes };
 }
 
+function ignore(): void {}
+
 /** What a query takes for its socket. It keeps only the converted parameters. */
 export function recorderInto(bound: (readonly Parameter[])[]): object {
-  const ignored = ["parse", "describe", "execute", "sync", "flush", "close"].map((name) => [name, () => undefined]);
   return {
-    ...(Object.fromEntries(ignored) as object),
+    parse: ignore,
+    describe: ignore,
+    execute: ignore,
+    sync: ignore,
+    flush: ignore,
+    close: ignore,
     parsedStatements: {},
     submittedNamedStatements: {},
     stream: {},

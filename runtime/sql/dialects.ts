@@ -65,8 +65,18 @@ function mysqlRules(sqlMode: string): TokenRule[] {
   ];
 }
 
+const likelyDialects = new Map<string, Dialect>();
+const REMEMBERED = { texts: 1_024, length: 4_096 } as const;
+
 /** For a text that some database has run: PostgreSQL's dialect, unless PostgreSQL can't have accepted the text. */
 export function likelyDialectOf(sql: string): Dialect {
+  const dialect = likelyDialects.get(sql) ?? guessDialect(sql);
+  if (likelyDialects.size >= REMEMBERED.texts) likelyDialects.clear();
+  if (sql.length <= REMEMBERED.length) likelyDialects.set(sql, dialect);
+  return dialect;
+}
+
+function guessDialect(sql: string): Dialect {
   // A string or a comment that is left open swallows this semicolon.
   const tokens = postgres.tokensOf(`${sql}\n;`);
   const isForeign = tokens[0]?.text === "#" || tokens.some(({ text }) => text === "`" || text === "\\");

@@ -16,6 +16,7 @@ export * from "./messages.ts";
 export { describeCall, FailedCall, FAILURE_HEADER, failureOf, reportsConflict } from "./failed-call.ts";
 export * from "./mysql-packets.ts";
 export { inNameOrder } from "./name-order.ts";
+export * from "./expected-settings.ts";
 export * from "./native.ts";
 export { isList } from "./notes.ts";
 export { afterTransaction, firstPage } from "./pages.ts";

@@ -14,6 +14,8 @@ export interface PostgresHead {
   readonly tag: string;
   /** In the reply to a request for a level: the participant knows `BEGINS_LOCAL`. */
   readonly takesBegin?: true;
+  /** In the reply to a part that joins: the name by which a later part can expect the same (expected-settings.ts). */
+  readonly answerId?: string;
   /** The fields of the server's error, by the names of node-postgres. */
   readonly error?: object;
 }

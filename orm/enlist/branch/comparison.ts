@@ -1,5 +1,6 @@
 /** Statements run in the participant's session, which has to be set up like the pool's. */
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { isStronger, levelComment, type IsolationName } from "../../../runtime/sql/index.ts";
 import { Gate } from "../gate/gate.ts";
@@ -40,6 +41,8 @@ export class ComparedPool implements BranchPool {
   private sample: Promise<PoolSample> | null = null;
   /** The custom settings that statements have read. */
   private readonly learned = new Set<string>();
+  /** The participant's latest answer in a shared session, if it has left nothing to read or to set. */
+  private readonly usualAnswers = new WeakMap<PoolSample, string>();
 
   constructor(lender: Lender, options: BranchOptions, sampleOf: Sampler) {
     // The connections are the participant's, and all parts of a transaction share one.
@@ -91,7 +94,7 @@ export class ComparedPool implements BranchPool {
   }
 
   /** A pool's hooks may set values for each request, such as its tenant, so none is adopted from another request's sample. */
-  private async settingsFor(
+  private async currentSettings(
     session: BranchSession,
     sample: PoolSample,
     theirs: SessionSettings,
@@ -99,9 +102,8 @@ export class ComparedPool implements BranchPool {
     const { isolation: _, ...sampled } = sample.settings;
     const mayVary = ([name, value]: [string, string | null]): boolean =>
       value !== theirs[name] || (session.isShared && name.includes("."));
-    if (sample.readOn === undefined || !Object.entries(sampled).some(mayVary)) return sampled;
-    const { isolation: __, ...current } = await this.borrowing(sample.readOn.bind(sample));
-    return current;
+    if (sample.readOn === undefined || !Object.entries(sampled).some(mayVary)) return sample.settings;
+    return this.borrowing(sample.readOn.bind(sample));
   }
 
   private async borrowing<T>(read: (connection: object) => Promise<T>): Promise<T> {
@@ -116,21 +118,38 @@ export class ComparedPool implements BranchPool {
 
   /** @throws NemconError INVALID_REQUEST */
   private async agreeOnLevel(sample: PoolSample, session: BranchSession): Promise<BranchLevel> {
-    const { isolation: own } = sample.settings;
-    const { isolation: wanted = own as IsolationName, guard: hasGuard = true } = this.options;
-    const ask = (kind: "join" | "change", isolation: IsolationName): Promise<SessionSettings> =>
-      sample.readAt(session, levelComment({ kind, isolation, hasGuard }));
-    const theirs = await ask("join", wanted);
-    const ours = await this.settingsFor(session, sample, theirs);
-    this.compare(ours, (await sample.adoptAt?.(session, ours, theirs)) ?? theirs);
+    const { isolation: wanted = sample.settings["isolation"] as IsolationName } = this.options;
+    const change = async (to: IsolationName): Promise<IsolationName> =>
+      (await sample.readAt(session, this.commentFor("change", to)))["isolation"] as IsolationName;
+    const answerId = session.isShared ? this.usualAnswers.get(sample) : undefined;
+    if (answerId === undefined)
+      return { isolation: await this.join(sample, session, wanted), poolIsolation: wanted, change };
+    // The pool's hooks may need the request's context.
+    const otherwise = AsyncLocalStorage.bind((ahead: BranchSession) => this.join(sample, ahead, wanted));
+    session.expect({ answerId, otherwise });
+    return { isolation: wanted, poolIsolation: wanted, change };
+  }
+
+  /** Gives the branch the pool's level and settings. @returns its level @throws NemconError INVALID_REQUEST */
+  private async join(sample: PoolSample, session: BranchSession, wanted: IsolationName): Promise<IsolationName> {
+    this.usualAnswers.delete(sample);
+    const theirs = await sample.readAt(session, this.commentFor("join", wanted));
+    const current = await this.currentSettings(session, sample, theirs);
+    const { isolation: _, ...ours } = current;
+    const adopted = (await sample.adoptAt?.(session, ours, theirs)) ?? theirs;
+    this.compare(ours, adopted);
     const level = theirs["isolation"] as IsolationName;
     if (isStronger(wanted, level))
       throw invalid(
         `The service asks for ${wanted}, and its participant's isolation is ${level}. Upgrade the participant to 0.14.0 or later, or raise its setting isolation.`,
       );
-    const change = async (to: IsolationName): Promise<IsolationName> =>
-      (await ask("change", to))["isolation"] as IsolationName;
-    return { isolation: level, poolIsolation: wanted, change };
+    const isUsual = session.isShared && current === sample.settings && adopted === theirs && level === wanted;
+    if (isUsual && session.answerId !== undefined) this.usualAnswers.set(sample, session.answerId);
+    return level;
+  }
+
+  private commentFor(kind: "join" | "change", isolation: IsolationName): string {
+    return levelComment({ kind, isolation, hasGuard: this.options.guard ?? true });
   }
 
   private compare(ours: SessionSettings, theirs: SessionSettings): void {

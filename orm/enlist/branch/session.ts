@@ -8,6 +8,8 @@ import {
   isSharedTicket,
   nativeReplyIn,
   sqliteFailureIn,
+  verdictIn,
+  withExpectation,
   type NativeCommand,
   type NativeHead,
   type NativeReply,
@@ -38,13 +40,26 @@ export function branchOptions(options: EnlistOptions): BranchOptions {
   return { ...options, client, participant };
 }
 
+/** What a part takes the branch's settings to be, without having asked (runtime/values/expected-settings.ts). */
+export interface Expectation {
+  readonly answerId: string;
+  /** Asks after all, through a session whose statements go ahead of the waiting ones. */
+  readonly otherwise: (session: BranchSession) => Promise<unknown>;
+}
+
 export class BranchSession {
   readonly scope: TransactionScope;
   /** To be called when the part ends. */
   readonly leave: () => Promise<void>;
-  readonly local = new LocalControl((text) => this.mustSucceed(this.sendAsIs(text)));
+  readonly local = new LocalControl((text) => this.mustSucceed(this.sendInOrder(text, [], "query")));
   /** Whether it has a shared ticket. */
   readonly isShared: boolean;
+  /** The participant's id for its answer to this part's join. */
+  answerId: string | undefined;
+  private expectation: Expectation | null = null;
+  /** The statement that carries the expectation. All others wait for it. */
+  private first: Promise<Result> | null = null;
+  private readonly another: () => BranchSession;
   private readonly client: Client;
   private readonly id: string;
   private readonly branch: Branch;
@@ -59,6 +74,7 @@ export class BranchSession {
     this.scope = scope;
     this.isShared = isSharedTicket(ticket ?? "");
     this.leave = () => this.local.leave().then(leave, leave);
+    this.another = () => new BranchSession(scope, options, ticket, joined, leave);
     this.client = options.client;
     this.id = joined.id;
     this.branch = joined.on(options.participant);
@@ -83,14 +99,32 @@ export class BranchSession {
 
   /** Fails the scope for any error but the database's own, since the service does not expect it and might go on. */
   async send(text: string, values: readonly Parameter[] = [], native: NativeCommand = "query"): Promise<Result> {
-    return this.sendAsIs(await this.local.before(text), values, native);
+    return this.sendInOrder(await this.local.before(text), values, native);
   }
 
-  private async sendAsIs(
-    text: string,
-    values: readonly Parameter[] = [],
-    native: NativeCommand = "query",
-  ): Promise<Result> {
+  /** To be called before the first statement. Every participant that gives its answers an id knows `BEGINS_LOCAL`. */
+  expect(expectation: Expectation): void {
+    this.expectation = expectation;
+    this.local.isDeferring = true;
+  }
+
+  private sendInOrder(text: string, values: readonly Parameter[], native: NativeCommand): Promise<Result> {
+    const send = (statement = text): Promise<Result> => this.sendAsIs(statement, values, native);
+    if (this.expectation === null) return send();
+    if (this.first !== null) return this.first.then(() => send());
+    const { answerId, otherwise } = this.expectation;
+    this.first = send(withExpectation(text, answerId)).then(async (result) => {
+      const verdict = verdictIn(result);
+      if (verdict === "met") return result;
+      await otherwise(this.another()).catch((thrown: unknown) => Promise.reject(this.scope.fail(thrown)));
+      if (verdict === "unmet") return send();
+      const unchecked = new Error("A participant of an earlier release has taken over. Try again.");
+      throw this.scope.fail(Object.assign(unchecked, { code: "40001" }));
+    });
+    return this.first;
+  }
+
+  private async sendAsIs(text: string, values: readonly Parameter[], native: NativeCommand): Promise<Result> {
     try {
       return await this.branch.sql(text, values, { native });
     } catch (thrown) {
@@ -120,6 +154,8 @@ export class BranchSession {
     try {
       const reply = replyIn(result, database);
       this.local.isDeferring ||= this.isShared && "takesBegin" in reply.head;
+      const head: NativeHead = reply.head;
+      if (head.database === "postgres") this.answerId ??= head.answerId;
       return reply;
     } catch (thrown) {
       throw this.scope.fail(thrown);

@@ -4,9 +4,12 @@ import { WITHOUT_WAITING } from "../../../runtime/sql/index.ts";
 import { nativeReplyIn } from "../../../runtime/values/index.ts";
 import { statement, type SqlServer } from "../sql-common/server.ts";
 
+const BEFORE = { ...statement(WITHOUT_WAITING.before), isReused: true };
+const AFTER = { ...statement(WITHOUT_WAITING.after), isReused: true };
+
 export const guard: SqlServer["guard"] = (write, conflict) => ({
   atOnce: {
-    statements: [statement(WITHOUT_WAITING.before), write, statement(WITHOUT_WAITING.after)],
+    statements: [BEFORE, write, AFTER],
     results: (all) => all.slice(1),
   },
   write,

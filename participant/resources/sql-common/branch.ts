@@ -19,6 +19,7 @@ import type { DatabaseCall } from "../external/branch.ts";
 import { OWN_STATEMENT_MS, type ServerConnection } from "./connections.ts";
 import { convoyWork, MEMBER_MS, plainWork, SLOW_CONVOY } from "./convoy.ts";
 import { EnlistedBranch } from "./enlisted-branch.ts";
+import { runAsExpected } from "./known-answers.ts";
 import type { Ownership } from "./ownership.ts";
 import type { ConnectionPool } from "./pool.ts";
 import { refusal, type BranchEnding, type BranchFailure } from "../external/resource.ts";
@@ -94,7 +95,7 @@ export class SqlBranch implements LockHolder {
     const { request } = call;
     this.isExecuting = true;
     try {
-      const result = packResults(await this.runUntilTaken(call));
+      const result = packResults(await this.runCall(call));
       this.checkStopped();
       if (request.act === "work") return { kind: "worked", item: request.item, ok: true, result };
       this.phase = "work" in request && request.work !== null ? "voted-at-once" : "voted";
@@ -104,13 +105,33 @@ export class SqlBranch implements LockHolder {
       if (this.stopped !== null) return refusal(call, this.stopped);
       if (!(error instanceof Refusal)) throw error;
       const { reason, message: detail } = error;
-      const usable = reason !== "CONFLICT" && reason !== "RESOURCE_FAILED" && this.connection?.isOpen !== false;
-      const native = error instanceof ServerRefusal && reason !== "STATEMENT_REFUSED" ? error.nativeResult : null;
-      if (native !== null && usable && request.act === "work")
-        return { kind: "worked", item: request.item, ok: true, result: packResults([native]) };
-      return refusal(call, { reason, detail }, usable);
+      return refusal(call, { reason, detail }, this.isUsableAfter(error));
     } finally {
       this.isExecuting = false;
+    }
+  }
+
+  private isUsableAfter({ reason }: Refusal): boolean {
+    return reason !== "CONFLICT" && reason !== "RESOURCE_FAILED" && this.connection?.isOpen !== false;
+  }
+
+  private async runCall(call: DatabaseCall): Promise<OperationResult[]> {
+    const [first] = call.operations;
+    if (first?.kind !== "sql" || first.native === undefined || call.request.act !== "work")
+      return this.runUntilTaken(call);
+    return [await runAsExpected(first, (operation) => this.runNative(call, operation))];
+  }
+
+  /** A native statement is the only operation of its call. The server's error is its result, if the branch can go on. */
+  private async runNative(call: DatabaseCall, operation: SqlOperation): Promise<OperationResult> {
+    try {
+      const [result] = await this.runUntilTaken({ ...call, operations: [operation] });
+      assert(result !== undefined, "each statement has a result");
+      return result;
+    } catch (error) {
+      const isServers = error instanceof ServerRefusal && error.reason !== "STATEMENT_REFUSED";
+      if (isServers && error.nativeResult !== null && this.isUsableAfter(error)) return error.nativeResult;
+      throw error;
     }
   }
 

@@ -15,6 +15,7 @@ import {
 } from "../../../runtime/sql/index.ts";
 import { LOCAL_TRANSACTION, type SqlOperation } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
+import { isKnownQuery } from "./known-answers.ts";
 import type { CallerStatement, ServerGuard, SqlServer } from "./server.ts";
 
 const LOCAL_CONTROL = new Set<string>(Object.values(LOCAL_TRANSACTION));
@@ -71,11 +72,12 @@ export class EnlistedBranch {
   /** The caller's own statements rely on the participant's level to lose no update. At a weaker one their reads lock. */
   translate(operation: SqlOperation): CallerStatement {
     const needsLock = this.isWeakened && operation.native === undefined && operation.forUpdate !== true;
-    return this.server.translate(
+    const translated = this.server.translate(
       needsLock ? { ...operation, forUpdate: true, isLockOptional: true } : operation,
       "branches",
       this.level,
     );
+    return isKnownQuery(operation) ? { ...translated, isReused: true } : translated;
   }
 
   /**

@@ -131,6 +131,7 @@ export const notSimulated = [
       "participant/resources/sql-common/convoy.ts",
       "participant/resources/sql-common/database.ts",
       "participant/resources/sql-common/enlisted-branch.ts",
+      "participant/resources/sql-common/known-answers.ts",
       "participant/resources/sql-common/locks.ts",
       "participant/resources/sql-common/notification-sender.ts",
       "participant/resources/sql-common/own-rows.ts",
@@ -195,7 +196,12 @@ export const notSimulated = [
     ],
   },
   {
-    files: ["coordinator/transactions/local-turns.ts", "runtime/values/mysql-packets.ts", "runtime/values/native.ts"],
+    files: [
+      "coordinator/transactions/local-turns.ts",
+      "runtime/values/expected-settings.ts",
+      "runtime/values/mysql-packets.ts",
+      "runtime/values/native.ts",
+    ],
     tests: ["test/coordinator/transactions/shared-branch.test.ts", "test/integration/databases/enlist/branch.test.ts"],
   },
   {

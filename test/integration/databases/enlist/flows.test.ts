@@ -351,6 +351,36 @@ describe.skipIf(isMissing("postgres"))("flows", () => {
     expect(await flow((call) => call(a, work), { shared: ["carts"] })).toMatchObject({ error: saying("second pool") });
   });
 
+  test("a call that expects the usual settings and finds others runs each statement once, under its own", async () => {
+    const { flow, a, b, enlisted, asCaller, items } = open();
+    const tokyo = enlisted(asCaller, { options: "-c timezone=Asia/Tokyo" });
+    const put = (name: string) =>
+      `INSERT INTO item VALUES (concat('${name}-', current_setting('timezone') = 'Asia/Tokyo'))`;
+    const options = { shared: ["carts"] };
+    for (const worker of [a, b]) await flow((call) => call(worker, () => worker.value("SELECT 1")), options);
+    const ended = await flow(async (call) => {
+      await call(tokyo, () => tokyo.value(put("1")));
+      await call(a, () => Promise.all([a.value(put("2")), a.value(put("3"))]));
+      await call(tokyo, () => tokyo.value(put("4")));
+      await call(b, async () => {
+        const session = await b.pool.connect();
+        for (const text of ["BEGIN", put("undone"), "ROLLBACK", put("5")]) await session.query(text);
+        session.release();
+      });
+    }, options);
+    expect([ended.runs, (await items()).match(/\w+-\w/g)]).toEqual([1, ["1-t", "2-f", "3-f", "4-t", "5-f"]]);
+  });
+
+  test("a call that expects the usual settings has its pool's level, and the server's own errors", async () => {
+    const { flow, enlisted, asCaller } = open();
+    const worker = enlisted({ ...asCaller, isolation: "serializable" });
+    const run = (query: string) =>
+      flow((call) => call(worker, () => worker.value(query).catch((error) => error.position)), { shared: ["carts"] });
+    for (const _ of ["asks", "expects"])
+      expect(await run("SHOW transaction_isolation")).toMatchObject({ value: "serializable" });
+    expect(await run("SELECT (1 +")).toMatchObject({ value: "12", runs: 1 });
+  });
+
   test("each call has its own pool's settings, and nobody runs under those of another", async () => {
     const { flow, a, enlisted, asCaller } = open();
     const tokyo = enlisted(asCaller, { options: "-c timezone=Asia/Tokyo -c app.tenant=one" });
