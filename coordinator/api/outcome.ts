@@ -8,7 +8,7 @@ import { aborted, unknown, type TransactionOutcome } from "../../service/index.t
 
 export const UNDECIDED = "not decided yet; ask for the outcome by the transaction's id";
 
-/** Results are not stored, and with acceptors only one of them gets those of a branch: it may have died with them. */
+/** Results are not stored, and with acceptors only one of them gets large ones: it may have died with them. */
 const LOST = "it committed, and what its operations returned is no longer known: read the data again";
 
 /**

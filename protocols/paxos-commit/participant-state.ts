@@ -81,9 +81,13 @@ export function refuse(env: Env, state: State, reason: AbortReason, detail: stri
   };
 }
 
+/** Larger results cost too much to send through every acceptor. */
+const SMALL_RESULT_BYTES = 16_384;
+
 /**
- * The branch's proposal in ballot 0 (phase 2a), sent to F+1 acceptors (§C.6-1). Results of statements may be large, so
- * only the first acceptor gets them, with the begin of the commit. The reason of a refusal goes to all.
+ * The branch's proposal in ballot 0 (phase 2a), sent to F+1 acceptors (§C.6-1). A leader's ballot may find the vote at
+ * any one of them, so each gets the results or the reason of a refusal. Only the first acceptor gets large results, and
+ * the begin of the commit.
  */
 export function proposals(
   env: Env,
@@ -92,6 +96,7 @@ export function proposals(
   words: readonly VoteDetail[],
 ): Send[] {
   if (membership === null) return [];
+  const isSmall = words.every(({ result }) => result.length <= SMALL_RESULT_BYTES);
   return firstAcceptors(membership.group, (node) => env.isLinked(node)).map((to, at) => ({
     to,
     body: {
@@ -99,7 +104,7 @@ export function proposals(
       ballot: BALLOT_ZERO,
       membership,
       proposals: [{ participant: env.self, value }],
-      words: at === 0 || value === "aborted" ? words : [],
+      words: at === 0 || isSmall ? words : [],
       begins: at === 0 && begins,
     },
   }));

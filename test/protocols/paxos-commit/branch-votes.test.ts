@@ -102,7 +102,7 @@ describe("the vote", () => {
     expect(branch.step([...preparing, reads]).records).toMatchObject([{ record: { redo: null, result: none } }]);
   });
 
-  test("takes the results to the first acceptor only", () => {
+  test("takes small results to each acceptor, and large ones only to the first", () => {
     const vote = {
       kind: "phase-2a",
       ballot: BALLOT_ZERO,
@@ -112,8 +112,16 @@ describe("the vote", () => {
     };
     expect(branch.step(prepared).sends).toEqual([
       { to: "A1", body: { ...vote, words: [rowsOf("P")] } },
-      { to: "A2", body: { ...vote, words: [] } },
+      { to: "A2", body: { ...vote, words: [rowsOf("P")] } },
     ]);
+    const sentWith = (sizeBytes: number) =>
+      branch.bodies([
+        ...preparing,
+        resource({ kind: "prepared", vote: "yes", redo, result: new Uint8Array(sizeBytes) }),
+      ]);
+    const withResults = { words: [{ participant: "P" }] };
+    expect(sentWith(16_384)).toMatchObject([withResults, withResults]);
+    expect(sentWith(16_385)).toMatchObject([withResults, { words: [] }]);
   });
 
   test("says nothing of empty results", () => {

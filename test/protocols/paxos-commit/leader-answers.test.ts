@@ -2,13 +2,15 @@
 
 import { describe, expect, test } from "vitest";
 import type { Input } from "../../../protocols/index.ts";
-import { ack, at, closed, fresh, givenUp, none, operator, timeout } from "../two-phase/lines.ts";
+import { ack, at, closed, fresh, givenUp, message, none, operator, timeout } from "../two-phase/lines.ts";
 import {
   aborting,
   accepted,
+  acceptor,
   ask,
   beginning,
   bothPrepared,
+  branch,
   by,
   committing,
   down,
@@ -17,6 +19,8 @@ import {
   leader,
   lost,
   newBallot,
+  phase2a,
+  prepared,
   promise,
   promising,
   proposing,
@@ -42,6 +46,18 @@ describe("a commit", () => {
   test("has the results of the branches that returned any", () => {
     const words = [rowsOf("P"), rowsOf("Q", none)];
     expect(leader.answers([...voting, accepted("A1", bothPrepared, { words }), accepted("A2")])).toEqual([
+      { ...committed, results: new Map([["P", rows]]) },
+    ]);
+  });
+
+  test("has the results if the leader's ballot ends before a branch notices the first acceptor's death", () => {
+    const [, toSecond] = branch.bodies(prepared);
+    const votes = [at(fresh, message("P", toSecond!)), phase2a("Q", { Q: "prepared" })];
+    const fromSecond = (events: Events) => message("A2", acceptor.bodies(events, { self: "A2" })[0]!);
+    const waiting = [...voting, down("A1"), fromSecond(votes), timeout("ballot")];
+    const promises = [fromSecond([...votes, message("C", leader.bodies(waiting)[0]!)]), promise("A3")];
+    const acceptances = ["A2", "A3"].map((from) => accepted(from, bothPrepared, inBallot));
+    expect(leader.answers([...waiting, ...promises, ...acceptances])).toEqual([
       { ...committed, results: new Map([["P", rows]]) },
     ]);
   });
