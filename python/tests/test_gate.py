@@ -215,3 +215,19 @@ def test_the_histogram_counts_the_waits_up_to_each_bound() -> None:
 )
 def test_a_malformed_field_of_the_header_has_its_default(header: str, step: int) -> None:
     assert progress_in(header) == Progress(step, math.inf)
+
+
+@pytest.mark.parametrize(("work_s", "count"), [(0.2, 40), (2, 4)])
+def test_after_slow_work_a_burst_that_fits_is_admitted_whole(work_s: float, count: int) -> None:
+    pool = Pool(2)
+    slow = pool.arrive(left_s=10)
+    pool.now = 7
+    pool.gate.leave(slow)
+    burst = pool.crowd(count, left_s=10)
+    for _ in burst:
+        [holder] = [each for each in burst if each.has_place]
+        pool.now += work_s
+        for waiter in burst:
+            pool.gate.pause_s(waiter)
+        pool.gate.leave(holder)
+    assert all(each.admitted_at is not None for each in burst)

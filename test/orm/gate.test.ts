@@ -207,6 +207,28 @@ test.each([
   expect((await overload(workMs, times)).goodput).toBeGreaterThan(0.95);
 });
 
+test.each([
+  [200, 360],
+  [2_000, 36],
+])("after a slow burst, a burst of work of %i ms that fits is admitted whole", async (laterMs, count) => {
+  const { gate } = gateOf(10);
+  const burst = async (size: number, workMs: number) => {
+    const run = async (place: Place) => {
+      await sleep(workMs);
+      place.free();
+      gate.noteEnd(false, workMs, BEGIN.leftMs);
+    };
+    several(size, () => void gate.enter(BEGIN).then(run, String));
+    await pass(10_000);
+  };
+  await burst(9, 7_000);
+  await burst(count, laterMs);
+  expect(gate.counts.refused.begin).toBe(0);
+  await burst(9, 7_000);
+  await burst(10, 7_000);
+  expect(gate.counts.refused.begin, "work that is still slow").toBe(1);
+});
+
 test("most of the excess is refused at once, after a pause that lets other work run", async () => {
   expect((await overload(720, 4)).atOnce).toBeGreaterThan(0.8);
 });

@@ -90,6 +90,7 @@ export class Gate {
     const name = `${kind} ${step} ${this.served.has(transaction)}`;
     const queue = this.queues.get(name) ?? new GateQueue<Waiter>();
     this.queues.set(name, queue);
+    if (this.taken === 0 && this.counts.waiting[kind] === 0) this.usual[kind].noteIdle();
     if (queue.length === 0 && this.hasRoomFor(applicant)) return this.place(applicant, 0);
     const queued = { sinceMs: performance.now(), patienceMs: this.usual[kind].patienceMs(leftMs) };
     if (!queue.isTooLongFor(queued)) return this.wait(applicant, queue, queued);
@@ -131,10 +132,17 @@ export class Gate {
   }
 
   /** @returns what stops the timers */
-  private limitWait({ applicant, patienceMs }: Waiter, refuse: (why: string) => void): () => void {
+  private limitWait(waiter: Waiter, refuse: (why: string) => void): () => void {
+    const { applicant } = waiter;
     const { waitMs = applicant.kind === "begin" ? null : EXHAUSTED_MS } = this.options;
-    const onLate = (): void => refuse(`After a wait of ${Math.round(patienceMs)} ms, too little time is left.`);
-    const late = Number.isFinite(patienceMs) ? setTimeout(onLate, patienceMs) : undefined;
+    const onLate = (): void => {
+      // Work may have become faster during the wait.
+      waiter.patienceMs = this.usual[applicant.kind].patienceMs(applicant.leftMs);
+      const waitedMs = performance.now() - waiter.sinceMs;
+      if (waiter.patienceMs - waitedMs >= 1) late = setTimeout(onLate, waiter.patienceMs - waitedMs);
+      else refuse(`After a wait of ${Math.round(waitedMs)} ms, too little time is left.`);
+    };
+    let late = Number.isFinite(waiter.patienceMs) ? setTimeout(onLate, waiter.patienceMs) : undefined;
     let seen = this.progress;
     const checkProgress = (): void => {
       if (seen === this.progress) refuse(`Its pool has had no free connection for ${waitMs} ms (option waitMs).`);

@@ -3,7 +3,7 @@
 export interface Queued {
   readonly sinceMs: number;
   /** How long it can wait and still finish in time. */
-  readonly patienceMs: number;
+  patienceMs: number;
 }
 
 /** A shorter queue says too little about the rate at which it moves. */

@@ -82,6 +82,8 @@ class Gate:
         with self._lock:
             applicant.arrived_at = self._now()
             queue = self._queues[applicant.kind, applicant.step, applicant.transaction in self._served]
+            if self._taken == 0 and self._counts.waiting[applicant.kind] == 0:
+                self._usual[applicant.kind].note_idle()
             if applicant.waits_in == "nothing" or (not queue and self._has_room_for(applicant)):
                 self._admit(applicant)
                 return
@@ -104,6 +106,9 @@ class Gate:
                 return None
             now = self._now()
             halved_s = self._halved_until - now if now < self._halved_until else math.inf
+            if now >= applicant.arrived_at + applicant.patience_s:
+                # Work may have become faster during the wait.
+                applicant.patience_s = self._usual[applicant.kind].patience_s(applicant.left_s)
             late_at = applicant.arrived_at + applicant.patience_s
             exhausted_s = math.inf if applicant.kind == "begin" else self._limits().exhausted_s
             stuck_at = max(applicant.arrived_at, self._last_admitted_at) + exhausted_s
