@@ -4,6 +4,7 @@ import { subscribe } from "node:diagnostics_channel";
 import { CALL_HEADER, describeCall, FailedCall, FAILURE_HEADER, TICKET_HEADER } from "../../../runtime/values/index.ts";
 import { outside } from "../context.ts";
 import { warnOfBatch } from "./batches.ts";
+import { digestOf } from "./content.ts";
 import { isFailedCall, type Callee, type Callees, type CurrentCallees } from "./ports.ts";
 import { bodyForRedirect, fetchFailed, isRedirect, MOST_REDIRECTS, redirected } from "./redirects.ts";
 
@@ -65,7 +66,8 @@ async function follow(
     signal.throwIfAborted();
     const callee = callees(new URL(request.url));
     const isPlain = callee === null || callee.isInvited(request.headers.get(TICKET_HEADER));
-    const response = await (isPlain ? send() : sendWithTicket(request, callee, send, cancel));
+    const chunks = text === null && request.body === null ? [] : [init.body];
+    const response = await (isPlain ? send() : sendWithTicket(request, digestOf(chunks), callee, send, cancel));
     if (redirect === "manual" || !isRedirect(response))
       return redirects === 0 ? response : Object.defineProperty(response, "redirected", { value: true });
     await response.body?.cancel().catch(() => undefined);
@@ -79,29 +81,36 @@ async function follow(
 /** The application gets the response or the error that it would get without a ticket, also if the transaction aborts. */
 async function sendWithTicket(
   request: Request,
+  bodyDigest: string | null,
   callee: Callee,
   send: () => Promise<Response>,
   cancel: AbortController,
 ): Promise<Response> {
-  const call = describeCall(request.method, new URL(request.url));
+  const url = new URL(request.url);
+  const call = describeCall(request.method, url);
+  const content = { query: url.search, headers: Object.fromEntries(request.headers), bodyDigest };
   const answer = Promise.withResolvers<Response>();
   answer.promise.catch(() => undefined);
   let hasResponse = false;
   await callee
-    .call(async (ticket, progress) => {
-      if (ticket === null) request.headers.delete(TICKET_HEADER);
-      else request.headers.set(TICKET_HEADER, ticket);
-      if (progress !== undefined) request.headers.set(CALL_HEADER, progress);
-      const response = await send().catch((error: unknown) => {
-        answer.reject(error);
-        throw FailedCall.unanswered(call, error);
-      });
-      hasResponse = true;
-      answer.resolve(response);
-      const failure = response.headers.get(FAILURE_HEADER);
-      if (isFailedCall(response.status, failure)) throw FailedCall.answered(call, response.status, failure);
-      return response.status;
-    }, call)
+    .call(
+      async (ticket, progress) => {
+        if (ticket === null) request.headers.delete(TICKET_HEADER);
+        else request.headers.set(TICKET_HEADER, ticket);
+        if (progress !== undefined) request.headers.set(CALL_HEADER, progress);
+        const response = await send().catch((error: unknown) => {
+          answer.reject(error);
+          throw FailedCall.unanswered(call, error);
+        });
+        hasResponse = true;
+        answer.resolve(response);
+        const failure = response.headers.get(FAILURE_HEADER);
+        if (isFailedCall(response.status, failure)) throw FailedCall.answered(call, response.status, failure);
+        return response.status;
+      },
+      call,
+      () => content,
+    )
     .catch((error: unknown) => {
       answer.reject(error);
       if (!hasResponse) cancel.abort(error);

@@ -5,13 +5,21 @@
 
 import { subscribe } from "node:diagnostics_channel";
 import { Agent, type ClientRequest, type RequestOptions } from "node:http";
+import { isUint8Array } from "node:util/types";
 import { CALL_HEADER, describeCall, TICKET_HEADER } from "../../../runtime/values/index.ts";
 import { warnOfBatch } from "./batches.ts";
+import { digestOf, type CallContent } from "./content.ts";
 import { HttpAnswer } from "./http-answer.ts";
 import type { Callee, CurrentCallees } from "./ports.ts";
 
 type Method = (...given: unknown[]) => unknown;
 type AddRequest = (this: Agent, request: ClientRequest, options: RequestOptions, ...rest: unknown[]) => void;
+
+/** What the application has written while its request waits for a ticket. */
+interface HeldBody {
+  readonly chunks: (string | Uint8Array)[];
+  hasEnded: boolean;
+}
 
 /** Only a request's agent is told the port, and a forwarded Host header names another one. */
 const ports = new WeakMap<ClientRequest, RequestOptions["port"]>();
@@ -43,9 +51,9 @@ function urlOf(request: ClientRequest): URL | null {
 function carryTicket(request: ClientRequest, url: URL, callee: Callee): void {
   const call = describeCall(request.method, url);
   const answer = new HttpAnswer(request, call);
-  const start = (release: () => void, firstChunk: unknown): void => {
+  const start = (release: () => void, body: HeldBody): void => {
     if (request.destroyed || callee.isInvited(request.getHeader(TICKET_HEADER))) return release();
-    warnOfBatch(url, firstChunk);
+    warnOfBatch(url, body.chunks[0]);
     const send = (ticket: string | null, progress?: string): Promise<number> => {
       if (ticket === null) request.removeHeader(TICKET_HEADER);
       else request.setHeader(TICKET_HEADER, ticket);
@@ -53,7 +61,7 @@ function carryTicket(request: ClientRequest, url: URL, callee: Callee): void {
       release();
       return answer.succeeded;
     };
-    answer.follow(callee.call(send, call));
+    answer.follow(callee.call(send, call, () => contentOf(request, url, body)));
   };
   if (!request.headersSent) return holdOutput(request, start);
   if (callee.isInvited(request.getHeader(TICKET_HEADER))) return;
@@ -61,13 +69,23 @@ function carryTicket(request: ClientRequest, url: URL, callee: Callee): void {
   request.destroy(callee.refuse(why));
 }
 
+function contentOf(request: ClientRequest, url: URL, { chunks, hasEnded }: HeldBody): CallContent {
+  const headers = request.getHeaders();
+  // axios ends a request only after its body has been sent.
+  const sizeBytes = chunks.reduce((sum, chunk) => sum + Buffer.byteLength(chunk), 0);
+  const isWhole = hasEnded || sizeBytes === Number(headers["content-length"]);
+  return { query: url.search, headers, bodyDigest: isWhole ? digestOf(chunks) : null };
+}
+
 /** Calls `start` when the headers would be sent, and holds all output, with backpressure, until it calls `release`. */
-function holdOutput(request: ClientRequest, start: (release: () => void, firstChunk: unknown) => void): void {
+function holdOutput(request: ClientRequest, start: (release: () => void, body: HeldBody) => void): void {
   let held: (() => unknown)[] | null = [];
   let owesDrain = false;
+  const body: HeldBody = { chunks: [], hasEnded: false };
   const release = (): void => {
     const steps = held ?? [];
     held = null;
+    body.chunks.length = 0;
     for (const step of steps) step();
     if (owesDrain && !request.writableNeedDrain && !request.writableEnded)
       process.nextTick(() => request.emit("drain"));
@@ -78,7 +96,10 @@ function holdOutput(request: ClientRequest, start: (release: () => void, firstCh
     methods[name] = (...given) => {
       if (held === null) return plain(...given);
       owesDrain ||= name === "write";
-      if (held.push(() => plain(...given)) === 1) start(release, given[0]);
+      const [chunk] = given;
+      if (typeof chunk === "string" || isUint8Array(chunk)) body.chunks.push(chunk);
+      body.hasEnded ||= name === "end";
+      if (held.push(() => plain(...given)) === 1) start(release, body);
       return name === "write" ? false : request;
     };
   }

@@ -1,5 +1,7 @@
 /** What the HTTP and gRPC clients need from the request or transaction in which a call is made. */
 
+import type { CallContent } from "./content.ts";
+
 /** One of the `services`, as the current scope calls it. */
 export interface Callee {
   /** Whether this header is a ticket that the application has asked for itself, by `invite` or `fetch` of a branch. */
@@ -10,9 +12,14 @@ export interface Callee {
    *
    * @param send also gets the value of the header Nemcon-Call, and returns the HTTP status
    * @param name the same for a call and its repeats
+   * @param content is called asynchronously, so the client can first write the body
    * @throws if `send` throws or outlasts the deadline, or if there is no ticket for it
    */
-  call(send: (ticket: string | null, progress?: string) => Promise<number>, name: string): Promise<void>;
+  call(
+    send: (ticket: string | null, progress?: string) => Promise<number>,
+    name: string,
+    content: () => CallContent,
+  ): Promise<void>;
   /** Fails the scope, unless it has closed, since a call can't carry a ticket. @returns the error */
   refuse(why: string): Error;
 }

@@ -15,6 +15,7 @@ import { interceptFetch } from "./fetch.ts";
 import { interceptHttp } from "./http.ts";
 import { interceptHttp2 } from "./http2.ts";
 import type { Callee, Callees } from "./ports.ts";
+import { RefusedCalls } from "./refusals.ts";
 import { CallRepeats } from "./repeats.ts";
 
 interface NamedService {
@@ -95,28 +96,35 @@ function warnOfOtherSpelling(called: ServiceAddress): void {
 
 function calleeOf(scope: TransactionScope, { participant, client }: NamedService): Callee {
   const repeats = CallRepeats.of(scope);
-  const invite = async (send: (ticket: string) => Promise<void>, refusedTicket: string | undefined): Promise<void> => {
+  const refused = RefusedCalls.of(scope);
+  const invite: Callee["call"] = async (send, name, readContent) => {
     try {
       const transaction = await scope.transaction(scope.home.options.client ?? client);
       const branch: Branch & TicketReturner = transaction.on(participant);
+      const content = readContent();
+      const refusedTicket = refused.takeTicket(name, content);
+      const doubt = refusedTicket === undefined ? refused.doubtAbout(name, content) : null;
       if (refusedTicket !== undefined) await branch[RETURN_TICKET]?.(refusedTicket);
-      await branch.invite(send);
+      const sendWith = async (ticket: string): Promise<void> => {
+        if (doubt !== null) throw doubt;
+        const status = await send(ticket, callHeader(scope.nextCall()));
+        refused.noteAnswer({ name, content, ticket, status });
+      };
+      await branch.invite((ticket) => repeats.noteAnswer(name, ticket, sendWith(ticket)));
     } catch (thrown) {
       throw scope.fail(thrown);
     }
   };
   return {
     isInvited: (header) => header !== scope.ticket && String(header).startsWith(`${scope.transactionId}~`),
-    call: (send, name) => {
-      const refusedTicket = repeats.noteStart(name);
+    call: (send, name, content) => {
+      repeats.noteStart(name);
       if (scope.isClosed || scope.failure !== null)
         return delayShutdown(
           scope.home,
           scope.afterCommit().then(async () => void (await send(null))),
         );
-      const sendWith = (ticket: string): Promise<void> =>
-        repeats.noteAnswer(name, ticket, send(ticket, callHeader(scope.nextCall())));
-      return scope.track(outside(() => invite(sendWith, refusedTicket)));
+      return scope.track(outside(() => invite(send, name, content)));
     },
     refuse: (why) => (scope.isClosed ? invalid(why) : scope.refuse(why)),
   };

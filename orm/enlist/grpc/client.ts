@@ -4,6 +4,7 @@
  */
 
 import { CALL_HEADER, FailedCall, FAILURE_HEADER, TICKET_HEADER } from "../../../runtime/values/index.ts";
+import { digestOf } from "../calls/content.ts";
 import { isFailedCall, type Callee } from "../calls/ports.ts";
 import { currentContext, outside, within } from "../context.ts";
 import {
@@ -52,6 +53,7 @@ export class OutgoingCall implements ChannelCall {
   private call: ChannelCall | null = null;
   private readonly held: ((call: ChannelCall) => void)[] = [];
   private credentials: unknown;
+  private message: unknown;
 
   /** @param named null: the call goes to another service, and only keeps its context apart from that of the connection */
   constructor(create: () => ChannelCall, named: NamedCall | null) {
@@ -73,6 +75,7 @@ export class OutgoingCall implements ChannelCall {
   }
 
   sendMessageWithContext(context: unknown, message: unknown): void {
+    if (this.call === null) this.message = message;
     this.whenSent((call) => call.sendMessageWithContext(context, message));
   }
 
@@ -127,13 +130,17 @@ export class OutgoingCall implements ChannelCall {
   ): Promise<void> {
     const answer = Promise.withResolvers<GrpcStatus>();
     try {
-      await callee.call(async (ticket, progress) => {
-        if (ticket === null) metadata.remove(TICKET_HEADER);
-        else metadata.set(TICKET_HEADER, ticket);
-        if (progress !== undefined) metadata.set(CALL_HEADER, progress);
-        this.send(metadata, { ...listener, onReceiveStatus: answer.resolve });
-        return checkedStatus(name, await answer.promise);
-      }, name);
+      await callee.call(
+        async (ticket, progress) => {
+          if (ticket === null) metadata.remove(TICKET_HEADER);
+          else metadata.set(TICKET_HEADER, ticket);
+          if (progress !== undefined) metadata.set(CALL_HEADER, progress);
+          this.send(metadata, { ...listener, onReceiveStatus: answer.resolve });
+          return checkedStatus(name, await answer.promise);
+        },
+        name,
+        () => ({ query: "", headers: headersOf(metadata), bodyDigest: digestOf([this.message]) }),
+      );
     } catch (thrown) {
       answer.resolve({ code: CANCELLED, details: String(thrown), metadata: emptyLike(metadata) });
       this.cancelWithStatus(CANCELLED, "The transaction has aborted.");
@@ -142,6 +149,11 @@ export class OutgoingCall implements ChannelCall {
     // In a tick of its own, so that a callback's error is an uncaught exception, as it is otherwise.
     process.nextTick(() => listener.onReceiveStatus(status));
   }
+}
+
+/** `getMap` has only the first value of each name. */
+function headersOf(metadata: GrpcMetadata): Record<string, unknown> {
+  return Object.fromEntries(Object.keys(metadata.getMap()).map((name) => [name, metadata.get(name)]));
 }
 
 /** @returns the corresponding HTTP status @throws FailedCall */

@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import { cpSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { request as httpRequest } from "node:http";
 import { connect } from "node:http2";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
@@ -19,6 +20,17 @@ import { sharedShops } from "./shop.ts";
 
 const { status } = grpc;
 const carrying = (ticket: string) => grpc.Metadata.fromHttp2Headers({ "nemcon-ticket": ticket });
+
+type Post = (url: string, body: string, headers?: Record<string, string>) => Promise<unknown>;
+const POSTS: Record<string, Post> = {
+  fetch: (url, body, headers = {}) => fetch(url, { method: "POST", body, headers }),
+  "node:http": async (url, body, headers = {}) => {
+    const request = httpRequest(url, { method: "POST", headers });
+    request.write("item=");
+    const [response] = await once(request.end(body), "response");
+    response.resume();
+  },
+};
 
 describe.skipIf(isMissing("postgres"))("calls", () => {
   const shop = sharedShops()("called");
@@ -260,13 +272,13 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
     const url = await serveHttp((request, response) => {
       if (refusals.length > 0) return void response.writeHead(refusals.shift()!).end();
       return own.callee.service.middleware(request, response, async () => {
-        await own.callee.put(request.url!);
+        await own.callee.put(request.url! + (statuses.length > 0 ? " refused" : ""));
         response.writeHead(statuses.shift() ?? 200).end();
       });
     });
     const { service } = own.naming({ [`${url}/a/`]: "nobody", [`${url}/a/b`]: "called", [`${url}/c`]: "called" });
     const retrying = async () => {
-      for (let tries = 1; tries <= 3; tries += 1) if ((await fetch(`${url}/c?${tries}`).catch(() => null))?.ok) return;
+      for (let tries = 1; tries <= 3; tries += 1) if ((await fetch(`${url}/c?1`).catch(() => null))?.ok) return;
     };
     return { ...own, url, service, retrying };
   }
@@ -302,19 +314,70 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
   test("a repeat after a gateway's refusal commits once, also from a joined request", async () => {
     const refusals = [429, 401];
     const { url, service, retrying, calling, items } = await behindGateway(refusals);
-    expect([(await service.transact(retrying)).kind, await items()]).toEqual(["committed", "/c?3"]);
+    expect([(await service.transact(retrying)).kind, await items()]).toEqual(["committed", "/c?1"]);
     refusals.push(408);
     expect([await calling("commit", (ticket) => service.join(ticket, retrying)), await items()]).toEqual([
       ["committed", undefined],
-      "/c?2",
+      "/c?1",
     ]);
     refusals.push(429, 404);
     expect(await service.transact(() => fetch(`${url}/c`))).toMatchObject({ reason: "NOT_JOINED" });
     expect([await service.transact(retrying), await items()]).toMatchObject([{ reason: "NOT_JOINED" }, ""]);
   });
 
+  test.for(Object.entries(POSTS))("only the same request by %s makes up for a refused one", async ([, post]) => {
+    const refusals: number[] = [];
+    const { url, service, items } = await behindGateway(refusals);
+    const after = async (refusal: number, path: string, body: string, headers = {}) => {
+      refusals.push(refusal);
+      const work = () => post(`${url}/c`, "a").then(() => post(url + path, body, headers).catch(String));
+      return { ...(await service.transact(work, { attempts: 1 })), items: await items() };
+    };
+    const lost = { reason: "NOT_JOINED", items: "" };
+    expect(await after(429, "/c", "b")).toMatchObject(lost);
+    expect(await after(429, "/c?b", "a")).toMatchObject(lost);
+    expect(await after(401, "/c", "a", { tenant: "b" })).toMatchObject({ ...lost, retryable: true });
+    expect(await after(429, "/c", "a", { authorization: "b" })).toMatchObject({ ...lost, retryable: true });
+    expect(await after(401, "/c", "a", { authorization: "b" })).toMatchObject({ items: "/c" });
+    expect(await after(429, "/c", "a", { traceparent: "b" })).toMatchObject({ items: "/c" });
+  });
+
+  test("a repeat whose body can't be compared makes the work run again", async () => {
+    const { url, service, items } = await behindGateway([429]);
+    const upload = () => fetch(`${url}/c`, { method: "POST", body: new Blob(["a"]).stream(), duplex: "half" });
+    let runs = 0;
+    await service.transact(async () => {
+      runs += 1;
+      if (!(await upload()).ok) await upload();
+    });
+    expect([runs, await items()]).toEqual([2, "/c"]);
+  });
+
+  test("only the same message makes up for a refused gRPC call, also after other calls", async () => {
+    const { callee, naming, items } = open();
+    let refusals = 0;
+    const address = await serveGrpc(
+      [
+        (method, call) =>
+          refusals > 0 ? new grpc.ServerInterceptingCall(call) : callee.service.grpcInterceptor(method, call),
+      ],
+      (text) => (refusals-- > 0 ? Promise.reject(withCode(status.RESOURCE_EXHAUSTED)) : callee.put(text)),
+    );
+    const { service } = naming({ [`grpc://${address}`]: "called" });
+    const { sell } = grpcClient(address);
+    const selling = async (...texts: string[]) => {
+      refusals = 1;
+      const { kind } = await service.transact(async () => {
+        for (const text of texts) await sell(text);
+      });
+      return [kind, await items()];
+    };
+    expect(await selling("a", "b")).toEqual(["aborted", ""]);
+    expect(await selling("a", "b", "a")).toEqual(["committed", "a,b"]);
+  });
+
   test("a service that has joined before its 429 keeps that part when the call is repeated", async () => {
     const { service, retrying, items } = await behindGateway([], [429]);
-    expect([(await service.transact(retrying)).kind, await items()]).toEqual(["committed", "/c?1,/c?2"]);
+    expect([(await service.transact(retrying)).kind, await items()]).toEqual(["committed", "/c?1,/c?1 refused"]);
   });
 });
