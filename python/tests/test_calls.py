@@ -1,6 +1,7 @@
 """Calls to the addresses in the option `services`, by each HTTP client (docs/use/calls.md)."""
 
 import asyncio
+import io
 import socket
 import threading
 from collections.abc import Callable, Iterator
@@ -12,12 +13,15 @@ from urllib.request import Request
 
 import aiohttp
 import httpx
+import pycurl
 import pytest
 import requests
 import sqlalchemy
 import urllib3
 from conftest import IN_SOAK
 from stacks import NEVER_S, Regret, Stack, sell, serve_wsgi, sold, url_for, urlopen
+from tornado.curl_httpclient import CurlAsyncHTTPClient
+from tornado.httpclient import HTTPClient
 
 import nemcon
 from nemcon._calls.services import named_services
@@ -67,20 +71,20 @@ def gateway() -> Iterator[Gateway]:
     own.engine.dispose()
 
 
-def by_requests(url: str, headers: Any = None, retries: Any = 0) -> int:
+def by_requests(url: str, headers: Any = None, body: Any = None, retries: Any = 0) -> int:
     with requests.Session() as session:
         session.trust_env = False
         session.mount("http://", requests.adapters.HTTPAdapter(max_retries=retries))
-        return session.get(url, headers=headers).status_code
+        return session.get(url, headers=headers, data=body).status_code
 
 
 # Loading the certificates would take longer than the call.
 HTTPX: dict[str, Any] = {"trust_env": False, "verify": False, "follow_redirects": True, "timeout": None}
 
 
-def by_httpx(url: str, headers: Any = None) -> int:
+def by_httpx(url: str, headers: Any = None, body: Any = b"body") -> int:
     with httpx.Client(**HTTPX) as client:
-        return client.request("GET", url, headers=headers, content=b"body").status_code
+        return client.request("GET", url, headers=headers, content=body).status_code
 
 
 async def get_async(url: str, headers: Any = None) -> int:
@@ -92,9 +96,9 @@ def by_async_httpx(url: str, headers: Any = None) -> int:
     return asyncio.run(get_async(url, headers))
 
 
-def by_urllib(url: str, headers: Any = None) -> int:
+def by_urllib(url: str, headers: Any = None, body: Any = None) -> int:
     try:
-        with urlopen(Request(url, headers=headers or {})) as response:
+        with urlopen(Request(url, body, headers or {})) as response:
             return int(response.status)
     except HTTPError as error:
         return error.code
@@ -113,6 +117,33 @@ def by_aiohttp(url: str, headers: Any = None) -> int:
             return response.status
 
     return asyncio.run(get())
+
+
+def by_tornado(url: str, headers: Any = None) -> int:
+    with closing(HTTPClient()) as client:
+        return client.fetch(url, headers=headers).code
+
+
+def by_tornado_with_curl(url: str, headers: Any = None) -> int:
+    with closing(HTTPClient(CurlAsyncHTTPClient)) as client:
+        return client.fetch(url, headers=headers, prepare_curl_callback=lambda curl: curl.setopt(pycurl.PROXY, "")).code
+
+
+def by_pycurl(url: str, headers: Any = None, perform: Callable[[Any], object] = lambda curl: curl.perform()) -> int:
+    with closing(pycurl.Curl()) as curl:
+        curl.setopt(pycurl.PROXY, "")
+        curl.setopt(pycurl.URL, url)
+        curl.setopt(pycurl.HTTPHEADER, [f"{name}: {value}" for name, value in (headers or {}).items()])
+        perform(curl)
+        return int(curl.getinfo(pycurl.RESPONSE_CODE))
+
+
+def by_async_pycurl(url: str, headers: Any = None) -> int:
+    async def perform(curl: Any) -> None:
+        async with pycurl.AsyncCurlMulti() as multi:
+            await multi.perform(curl)
+
+    return by_pycurl(url.removeprefix("http://"), headers, lambda curl: asyncio.run(perform(curl)))
 
 
 CLIENTS = [by_requests, by_httpx, by_async_httpx, by_urllib]
@@ -160,7 +191,9 @@ def test_a_call_ends_at_the_deadline(gateway: Gateway, get: Get) -> None:
     assert abort.reason in ("TIMEOUT", "DEADLINE_EXCEEDED")
 
 
-@pytest.mark.parametrize("get", [by_http_client, by_aiohttp])
+@pytest.mark.parametrize(
+    "get", [by_http_client, by_aiohttp, by_tornado, by_tornado_with_curl, by_pycurl, by_async_pycurl]
+)
 def test_other_clients_are_refused_unless_they_are_invited(gateway: Gateway, get: Get) -> None:
     url = f"{gateway.stock}/a"
     assert "can't carry a ticket" in abort_of(gateway, lambda: get(url)).detail
@@ -228,6 +261,39 @@ def test_a_client_that_retries_commits_once_and_an_outage_has_three_reruns(gatew
     assert (abort_of(gateway, lambda: by_requests(f"{gateway.stock}/a")).retryable, len(gateway.refusals)) == (True, 7)
     assert (abort_of(gateway, retrying).retryable, len(gateway.refusals)) == (True, 3)
     assert (gateway.service.atomic(retrying), sold()) == (200, ["a"])
+
+
+@pytest.mark.parametrize("send", [by_requests, by_httpx, by_urllib])
+def test_only_the_same_request_makes_up_for_a_refused_one(gateway: Gateway, send: Get) -> None:
+    def after(refusal: int, query: str, body: bytes, **headers: str) -> Callable[[], None]:
+        def work() -> None:
+            runs.append(send(f"{gateway.stock}/a", None, b"a"))
+            if runs[-1] != 200:
+                send(f"{gateway.stock}/a{query}", headers, body)
+
+        gateway.refusals = [refusal]
+        runs.clear()
+        return work
+
+    runs: list[int] = []
+    assert abort_of(gateway, after(429, "", b"b")).reason == "NOT_JOINED"
+    assert abort_of(gateway, after(429, "?b", b"a")).reason == "NOT_JOINED"
+    gateway.service.atomic(after(401, "", b"a", Authorization="b", traceparent="b"))
+    assert (runs, sold()) == ([401], ["a"])
+    gateway.service.atomic(after(429, "", b"a", Authorization="b"))
+    assert (runs, sold()) == ([429, 200], ["a"])
+
+
+def test_a_repeat_whose_body_cannot_be_compared_makes_the_work_run_again(gateway: Gateway) -> None:
+    def work() -> None:
+        runs.append(by_requests(f"{gateway.stock}/a", body=io.BytesIO(b"a")))
+        if runs[-1] != 200:
+            by_requests(f"{gateway.stock}/a", body=io.BytesIO(b"a"))
+
+    runs: list[int] = []
+    gateway.refusals = [429]
+    gateway.service.atomic(work)
+    assert (runs, sold()) == ([429, 200], ["a"])
 
 
 def test_a_call_that_commits_alone_by_mistake_gives_a_warning(gateway: Gateway, caplog: Any) -> None:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from queue import Queue
+from types import SimpleNamespace
 from typing import Any
 
 import grpc
@@ -14,6 +15,7 @@ import pytest
 import sqlalchemy
 from conftest import IN_SOAK
 from grpc import StatusCode
+from grpclib.client import Channel, UnaryUnaryMethod
 from sqlalchemy.util import greenlet_spawn
 from stacks import NEVER_S, Alchemy, Django, Regret, sell, sold, url_for
 
@@ -31,6 +33,8 @@ class Shop:
 
     def __init__(self, kind: str) -> None:
         self.steps: list[Callable[[Any], object]] = []
+        # A gateway before the service answers with these codes first.
+        self.refusals: list[Any] = []
         self.stop: Callable[[], object]
         self.stack = Alchemy("asyncpg") if kind == "aio" else Django("wsgi")
         if kind == "aio":
@@ -39,13 +43,21 @@ class Shop:
             server = asyncio.run_coroutine_threadsafe(self._serve_async(), loop).result()
             self.stop = lambda: asyncio.run_coroutine_threadsafe(server.stop(None), loop).result()
         else:
-            server = grpc.server(ThreadPoolExecutor(2), interceptors=[Interceptor(self.stack.service)])
+            gateway = SimpleNamespace(intercept_service=lambda onward, details: self._refusal() or onward(details))
+            server = grpc.server(ThreadPoolExecutor(2), interceptors=[gateway, Interceptor(self.stack.service)])
             self._start(server, self._sell)
             self.stop = lambda: server.stop(None).wait()
         self.channel = grpc.insecure_channel(f"dns:///{self.address}", DIRECT)
         self.sell = self.channel.unary_unary(SELL)
         self.engine = sqlalchemy.create_engine(url_for("psycopg"))
         self.caller = enlist(self.engine, participant="stock", services={f"grpc://{self.address}/shop.Shop": "stock"})
+
+    def _refusal(self) -> Any:
+        def refuse(request: bytes, context: Any) -> bytes:
+            context.set_code(self.refusals.pop())
+            return request
+
+        return grpc.unary_unary_rpc_method_handler(refuse) if self.refusals else None
 
     def _start(self, server: Any, handle: Any) -> Any:
         methods = {
@@ -61,7 +73,13 @@ class Shop:
         async def handle(request: bytes, context: Any) -> bytes:
             return await greenlet_spawn(self._sell, request, context)
 
-        server = grpc.aio.server(interceptors=[AioInterceptor(self.stack.service)])
+        refusal = self._refusal
+
+        class Gateway(grpc.aio.ServerInterceptor):  # type: ignore[misc]
+            async def intercept_service(self, onward: Any, details: Any) -> Any:
+                return refusal() or await onward(details)
+
+        server = grpc.aio.server(interceptors=[Gateway(), AioInterceptor(self.stack.service)])
         await self._start(server, handle)
         return server
 
@@ -118,6 +136,34 @@ def test_a_call_follows_its_transaction_and_a_conflict_is_retried(shop: Shop, st
     with pytest.raises(nemcon.TransactionAborted, match="answered UNKNOWN"):
         shop.caller.atomic(lambda: code_of(lambda: shop.call(style, b"c")))
     assert (shop.call(style, b"plain"), sold()) == (b"plain", ["b", "plain"])
+
+
+def test_grpclib_is_refused_unless_it_is_invited(shop: Shop) -> None:
+    codec: Any = SimpleNamespace(__content_subtype__="proto", encode=lambda text, _: text, decode=lambda text, _: text)
+
+    async def call(metadata: dict[str, str]) -> None:
+        host, port = shop.address.split(":")
+        async with Channel(host, int(port), codec=codec) as channel:
+            await UnaryUnaryMethod(channel, SELL, bytes, bytes)(b"a", metadata=metadata)
+
+    with pytest.raises(nemcon.NemconError, match="sent by grpclib"):
+        shop.caller.atomic(lambda: asyncio.run(call({})))
+    assert sold() == []
+    shop.caller.transact(lambda tx: tx.on("stock").invite(lambda ticket: asyncio.run(call({"nemcon-ticket": ticket}))))
+    assert sold() == ["a"]
+
+
+@pytest.mark.parametrize("style", ["blocking", "future", "aio"])
+def test_only_the_same_message_makes_up_for_a_refused_call(shop: Shop, style: str) -> None:
+    def work(second: bytes) -> None:
+        shop.refusals = [StatusCode.RESOURCE_EXHAUSTED]
+        code_of(lambda: shop.call(style, b"a"))
+        shop.call(style, second)
+
+    with pytest.raises(nemcon.TransactionAborted):
+        shop.caller.atomic(lambda: work(b"b"))
+    shop.caller.atomic(lambda: work(b"a"))
+    assert sold() == ["a"]
 
 
 def test_only_the_codes_of_a_4xx_prepare(shop: Shop) -> None:

@@ -20,18 +20,22 @@ from .._gate.progress import CALL_HEADER
 from .._outbox import TIMEOUT_S
 from .._scope import Scope
 from .answer import Answer, no_answer
+from .content import Content
+from .scope_calls import RefusedCall
 
 T = TypeVar("T")
 # A timeout of 0 would make a socket non-blocking.
 SHORTEST_S = 0.001
+UNKNOWN_REPEAT = "the next call may not be its repeat: its headers differ, or its body can't be compared"
 
 
 class Call:
-    def __init__(self, scope: Scope, participant: str, name: str) -> None:
+    def __init__(self, scope: Scope, participant: str, name: str, content: Content) -> None:
         """`name` is the same for a call and its repeats."""
         self._scope = scope
         self._participant = participant
         self._name = name
+        self._content = content
         # These stay empty for a call that begins after its request has ended.
         self._branch: Branch | None = None
         self._ticket = ""
@@ -78,7 +82,7 @@ class Call:
         if self._branch is not None and answer.aborts:
             self._fail(self._abort(self._branch, answer))
         elif answer.may_be_from_gateway:
-            calls.refused_tickets.setdefault(self._name, []).append(self._ticket)
+            calls.refused.append(RefusedCall(self._name, self._content, self._ticket, answer.status))
         calls.under_way.discard(self)
 
     def refuse(self, why: str) -> None:
@@ -91,6 +95,17 @@ class Call:
         if not self._scope.is_open:
             await self._await_commit_async()
         self.refuse(why)
+
+    def refuse_on_loop(self, why: str, send: Callable[[], Awaitable[T]]) -> asyncio.Future[T]:
+        """For a client that returns a future. Nobody may await that, so an open request fails at once."""
+
+        async def send_after_commit() -> T:
+            await self.refuse_async(why)
+            return await send()
+
+        if self._scope.is_open:
+            self.refuse(why)
+        return asyncio.ensure_future(send_after_commit())
 
     def headers(self, given: Iterable[tuple[Any, Any]]) -> list[tuple[Any, Any]]:
         """The application's headers, with this call's ticket in place of a forwarded one."""
@@ -118,6 +133,8 @@ class Call:
     def _take_ticket(self) -> None:
         scope = self._scope
         scope.may_have_invited = True
+        repeated = scope.calls.take_refused(self._name, self._content, "same")
+        similar = None if repeated else scope.calls.take_refused(self._name, self._content, "unknown")
         left_s = TIMEOUT_S if math.isinf(scope.progress.deadline) else scope.progress.left_s
         try:
             own = scope.calls.own
@@ -125,10 +142,10 @@ class Call:
                 with scope.outbox.shared_join(None, left_s) as joined:
                     own = joined
             branch = own.transaction.on(self._participant)
-            # The coordinator keeps a ticket with which a service has joined.
-            with suppress(LookupError, NemconError):
-                refused = scope.calls.refused_tickets[self._name].pop()
-                own.transaction._api.post("leave", {"unused": True}, {TICKET_HEADER: refused})
+            if repeated is not None:
+                # The coordinator keeps a ticket with which a service has joined.
+                with suppress(NemconError):
+                    own.transaction._api.post("leave", {"unused": True}, {TICKET_HEADER: repeated.ticket})
             self._ticket = branch._new_ticket()
         except BaseException as error:
             self._fail(
@@ -136,6 +153,12 @@ class Call:
             )
             raise
         self._deadline = own.transaction._api.deadline
+        if similar is not None:
+            # Only a new run is right both for a repeat and for another request.
+            answer = Answer(503, summary=f"answered {similar.status}, and {UNKNOWN_REPEAT}", was_repeated=True)
+            failure = self._abort(branch, answer)
+            self._fail(failure)
+            raise failure
         self._branch = branch
 
     def _fail(self, failure: NemconError) -> None:

@@ -3,6 +3,7 @@
 import functools
 import importlib
 from collections.abc import Mapping
+from contextlib import suppress
 from importlib.util import find_spec
 
 from .._errors import NemconError
@@ -21,6 +22,10 @@ def name_services(services: Mapping[str, str] | None, strict: bool) -> None:
     if named:
         for package in ("urllib", "urllib3", "httpx", "aiohttp", "grpc"):
             _intercept(package)
+        for package in ("pycurl", "tornado", "grpclib"):
+            # A client that can't be imported, such as pycurl without its libcurl, makes no calls.
+            with suppress(ImportError):
+                _intercept(package)
     named_services.update(named)
 
 

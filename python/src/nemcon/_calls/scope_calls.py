@@ -1,9 +1,18 @@
 """What a scope knows of its outgoing calls."""
 
 import threading
+from typing import NamedTuple
 
 from .._client import Branch
 from .._errors import NemconError
+from .content import Content
+
+
+class RefusedCall(NamedTuple):
+    name: str
+    content: Content
+    ticket: str
+    status: int
 
 
 class ScopeCalls:
@@ -11,8 +20,8 @@ class ScopeCalls:
         """`own` is the service's branch, if the service has begun the transaction."""
         self.own = own
         self.under_way: set[object] = set()
-        # By the name of a call: the tickets of its tries that a gateway may have refused.
-        self.refused_tickets: dict[str, list[str]] = {}
+        # The calls that a gateway may have refused. Their tickets prevent a commit until the calls are repeated.
+        self.refused: list[RefusedCall] = []
         # By the name of a call: the abort that its callee's outage has caused.
         self.outages: dict[str, NemconError] = {}
         self._is_sealed = False
@@ -26,6 +35,14 @@ class ScopeCalls:
                 self.under_way.add(call)
                 self._has_called = True
             return not self._is_sealed
+
+    def take_refused(self, name: str, content: Content, sameness: str) -> RefusedCall | None:
+        with self._lock:
+            for call in self.refused:
+                if call.name == name and call.content.sameness(call.status, content) == sameness:
+                    self.refused.remove(call)
+                    return call
+        return None
 
     def seal(self) -> None:
         """The scope has waited for its calls, but another thread may have begun one since."""

@@ -10,6 +10,7 @@ from .._scope import Scope
 from .._warnings import warn
 from .addresses import Address, address_of
 from .call import Call
+from .content import UNREAD, Content
 
 CLIENT_TRANSACT = (
     "A call to a named service within nemcon.transact carries no ticket, and commits by itself. "
@@ -31,7 +32,7 @@ def is_in_transaction() -> bool:
     return isinstance(here, Scope) or (isinstance(here, ClientAttempt) and not here.is_over)
 
 
-def call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]]) -> Call | None:
+def call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]], body: object = UNREAD) -> Call | None:
     """Returns None if the request is to be sent as it is."""
     called = address_of(url) if is_in_transaction() else None
     service = called and _service_at(called)
@@ -39,17 +40,18 @@ def call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]]) -> Call |
         return None
     here = place.get()
     scope = here if isinstance(here, Scope) else None
-    if any(_is_invited(_text(value), scope) for name, value in headers if _text(name).lower() == TICKET_HEADER.lower()):
+    texts = [(text_of(name).lower(), text_of(value)) for name, value in headers]
+    if any(_is_invited(value, scope) for name, value in texts if name == TICKET_HEADER.lower()):
         return None
     if scope is not None:
-        return Call(scope, service.participant, f"{method} {called}".strip())
+        return Call(scope, service.participant, f"{method} {called}".strip(), Content(url, texts, body))
     if service.strict:
         raise NemconError("INVALID_REQUEST", f"strict: {CLIENT_TRANSACT}")
     warn("NEMCON_CLIENT_TRANSACT", CLIENT_TRANSACT)
     return None
 
 
-def _text(value: object) -> str:
+def text_of(value: object) -> str:
     return value.decode("latin-1") if isinstance(value, bytes) else str(value)
 
 

@@ -15,6 +15,7 @@ from .._errors import FAILURE_HEADER
 from .._patch import require_members
 from .answer import Answer
 from .call import Call
+from .content import UNREAD
 from .grpc_status import REPEAT_TRAILER, http_status_of
 from .services import call_to, is_in_transaction
 
@@ -49,7 +50,8 @@ def _patch(methods: Any, name: str, in_transaction: Callable[..., Any]) -> None:
         options.update(
             zip(("timeout", "metadata", "credentials", "wait_for_ready", "compression"), args[1:], strict=False)
         )
-        return in_transaction(method, options, lambda own, given: plain(own, *args[:1], **given))
+        request = args[0] if args else options.get("request")
+        return in_transaction(method, request, options, lambda own, given: plain(own, *args[:1], **given))
 
     setattr(methods, name, patched)
 
@@ -57,7 +59,7 @@ def _patch(methods: Any, name: str, in_transaction: Callable[..., Any]) -> None:
 Invoke = Callable[[Any, dict[str, Any]], Any]
 
 
-def _call_of(method: Any, metadata: Any) -> Call | None:
+def _call_of(method: Any, metadata: Any, body: object = UNREAD) -> Call | None:
     """A target is `host:port`, which may follow `dns:` or `dns://server/`, or `ipv4:` with a list of addresses."""
     if hasattr(method, "_target"):
         target = method._target
@@ -65,9 +67,22 @@ def _call_of(method: Any, metadata: Any) -> Call | None:
         require_members("grpcio", TESTED, {"MultiCallable._channel.target": method})
         target = method._channel.target
     for address in re.sub(r"^(\w+://[^/]*/|(dns|ipv4|ipv6):)", "", target.decode()).split(","):
-        if call := call_to("", f"grpc://{address}{method._method.decode()}", metadata or ()):
+        if call := call_to("", f"grpc://{address}{method._method.decode()}", metadata or (), body):
             return call
     return None
+
+
+def _unary_call_of(method: Any, metadata: Any, request: Any) -> Call | None:
+    """Only a call to a named service pays for serializing its message twice."""
+    call = _call_of(method, metadata)
+    if call is None:
+        return None
+    try:
+        body = method._request_serializer(request) if method._request_serializer else request
+    except Exception:
+        # grpcio reports a message that can't be serialized in its own way.
+        return call
+    return _call_of(method, metadata, body)
 
 
 def _with_ticket(call: Call, options: dict[str, Any]) -> dict[str, Any]:
@@ -94,8 +109,8 @@ def _answer_of(ended: Any) -> Answer:
     return _answer(ended.code(), ended.details(), ended.trailing_metadata())
 
 
-def _blocking(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
-    call = _call_of(method, options.get("metadata"))
+def _blocking(method: Any, request: Any, options: dict[str, Any], invoke: Invoke) -> Any:
+    call = _unary_call_of(method, options.get("metadata"), request)
     if call is None:
         return invoke(method, options)
 
@@ -111,8 +126,8 @@ def _blocking(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
     return result
 
 
-def _future(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
-    call = _call_of(method, options.get("metadata"))
+def _future(method: Any, request: Any, options: dict[str, Any], invoke: Invoke) -> Any:
+    call = _unary_call_of(method, options.get("metadata"), request)
 
     def send() -> Any:
         # A thread that the channel starts now goes on to run the callbacks of other requests.
@@ -127,13 +142,13 @@ def _future(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
     return future
 
 
-def _stream(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
+def _stream(method: Any, request: Any, options: dict[str, Any], invoke: Invoke) -> Any:
     if call := _call_of(method, options.get("metadata")):
         call.refuse(STREAM)
     return invoke(method, options)
 
 
-def _unary_async(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
+def _unary_async(method: Any, request: Any, options: dict[str, Any], invoke: Invoke) -> Any:
     if _call_of(method, options.get("metadata")) is None:
         return invoke(method, options)
     # As the last interceptor it gives a ticket to each try of an interceptor that retries.
@@ -147,7 +162,7 @@ class _TicketInterceptor:
         self._method = method
 
     async def intercept_unary_unary(self, continuation: Any, details: Any, request: Any) -> Any:
-        call = _call_of(self._method, details.metadata)
+        call = _unary_call_of(self._method, details.metadata, request)
         if call is None:
             return await continuation(details, request)
 

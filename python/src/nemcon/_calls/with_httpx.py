@@ -9,6 +9,7 @@ import httpx
 from .._errors import FAILURE_HEADER
 from .answer import Answer
 from .call import Call
+from .content import UNREAD
 from .services import call_to
 
 
@@ -22,7 +23,7 @@ def _intercept_sync(transports: Any) -> None:
 
     @functools.wraps(plain)
     def handle(transport: Any, request: httpx.Request) -> Any:
-        call = call_to(request.method, str(request.url), request.headers.raw)
+        call = _call_of(request)
         if call is None:
             return plain(transport, request)
         return call.run(lambda: plain(transport, _with_ticket(request, call)), _answer_of)
@@ -35,7 +36,7 @@ def _intercept_async(transports: Any) -> None:
 
     @functools.wraps(plain)
     async def handle(transport: Any, request: httpx.Request) -> Any:
-        call = call_to(request.method, str(request.url), request.headers.raw)
+        call = _call_of(request)
         if call is None:
             return await plain(transport, request)
 
@@ -46,6 +47,11 @@ def _intercept_async(transports: Any) -> None:
         return await call.run_async(send)
 
     transports.handle_async_request = handle
+
+
+def _call_of(request: httpx.Request) -> Call | None:
+    body = b"".join(request.stream) if isinstance(request.stream, httpx.ByteStream) else UNREAD
+    return call_to(request.method, str(request.url), request.headers.raw, body)
 
 
 def _with_ticket(request: httpx.Request, call: Call) -> httpx.Request:

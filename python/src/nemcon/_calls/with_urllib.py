@@ -28,7 +28,7 @@ def _carry_tickets(handlers: Any) -> None:
             # A gateway may serve the coordinator at the address of a named service.
             with outside():
                 return plain(handler, http_class, req, **options)
-        call = call_to(req.get_method(), req.full_url, req.header_items())
+        call = call_to(req.get_method(), req.full_url, req.header_items(), req.data)
         if call is None:
             return plain(handler, http_class, req, **options)
 

@@ -21,7 +21,8 @@ def intercept() -> None:
     @functools.wraps(plain)
     def make_request(pool: Any, conn: Any, method: str, url: str, *args: Any, **options: Any) -> Any:
         given = options.get("headers") or {}
-        call = call_to(method, url_of(pool.scheme, pool.host, pool.port, url), given.items())
+        body = args[0] if args else options.get("body")
+        call = call_to(method, url_of(pool.scheme, pool.host, pool.port, url), given.items(), body)
         if call is None:
             return plain(pool, conn, method, url, *args, **options)
 
