@@ -8,8 +8,17 @@ import { bytesIn, millisecondsIn } from "../text/index.ts";
 
 const PREFIX = "NEMCON_";
 
-/** Variables that the command line reads itself. */
-const ours: readonly string[] = ["NEMCON_AT", "NEMCON_COORDINATOR"];
+/** Variables that clients read, and those that a sidecar or a lock sets for its command. */
+const ours: readonly string[] = [
+  "NEMCON_AT",
+  "NEMCON_CALLER_TOKEN",
+  "NEMCON_COORDINATOR",
+  "NEMCON_LOCK",
+  "NEMCON_LOCK_AT",
+  "NEMCON_PARTICIPANT",
+  "NEMCON_TOKEN",
+  "NEMCON_URL",
+];
 
 /**
  * Variables that Kubernetes and Docker set for a service called nemcon or nemcon-something. They must be ignored, or

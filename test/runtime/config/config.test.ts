@@ -252,6 +252,12 @@ test("the environment of another role, of Kubernetes and of the command is not r
     NEMCON_PORT_7410_TCP_ADDR: "10.0.0.1",
     NEMCON_COORDINATOR: "127.0.0.1:7410",
     NEMCON_AT: "127.0.0.1:7420",
+    NEMCON_URL: "http://127.0.0.1:7400",
+    NEMCON_PARTICIPANT: "orders",
+    NEMCON_CALLER_TOKEN: "example",
+    NEMCON_LOCK: "leader",
+    NEMCON_LOCK_AT: "orders",
+    NEMCON_TOKEN: "1",
   };
   expect(load("coordinator", least.coordinator, { environment }).node).toBe("coordinator-1");
 });
