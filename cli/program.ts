@@ -23,7 +23,7 @@ const commands: readonly Entry[] = [
   },
   {
     name: "serve",
-    summary: "run all servers of one machine, from a shared cluster file",
+    summary: "run a coordinator and the participants of your databases in one process",
     load: () => import("./commands/serve.ts"),
   },
   {

@@ -14,6 +14,7 @@ import {
   type Faults,
   type Key,
   type Role,
+  type Sources,
 } from "../runtime/config/index.ts";
 import { openLog, type Log, type OpenLog } from "../runtime/logs/index.ts";
 import type { Misconfiguration } from "../runtime/node/index.ts";
@@ -65,7 +66,16 @@ function optionOf(key: Key, usual: string | undefined): Option {
  */
 export function withConfigOptions(command: Command, role: Role, usual: Readonly<Record<string, string>> = {}): Command {
   command.option("--config <file>", "a YAML file; NEMCON_… variables and flags override it");
-  for (const key of keysOf(role)) command.addOption(optionOf(key, usual[key.name]));
+  return withKeyOptions(command, keysOf(role), usual);
+}
+
+/** Adds a flag for each of these keys, and the hidden flags. */
+export function withKeyOptions(
+  command: Command,
+  keys: readonly Key[],
+  usual: Readonly<Record<string, string>> = {},
+): Command {
+  for (const key of keys) command.addOption(optionOf(key, usual[key.name]));
   for (const when of ["before", "after"])
     command.addOption(new Option(`--fault-kill-${when}-write <number>`).argParser(forcedWrite).hideHelp());
   command.addOption(new Option("--fault-no-sync").hideHelp());
@@ -79,9 +89,9 @@ export function withConfigOptions(command: Command, role: Role, usual: Readonly<
 }
 
 /** Returns the options by key name. commander names them in camel case; keys have dots. */
-function flagsOf(command: Command, role: Role): Record<string, string> {
+function flagsOf(command: Command, keys: readonly Key[]): Record<string, string> {
   const given = command.opts<Readonly<Record<string, string | undefined>>>();
-  const pairs = keysOf(role).map((key) => [key.name, given[new Option(key.flag).attributeName()]] as const);
+  const pairs = keys.map((key) => [key.name, given[new Option(key.flag).attributeName()]] as const);
   return Object.fromEntries(pairs.filter((pair): pair is readonly [string, string] => pair[1] !== undefined));
 }
 
@@ -141,14 +151,13 @@ export function configFrom<R extends Role>(
   role: R,
   usual: Readonly<Record<string, string>> = {},
 ): Configs[R] {
-  const options = command.opts<OwnOptions>();
-  return loadConfig(role, {
-    file: options.config ?? null,
-    environment: process.env,
-    flags: flagsOf(command, role),
-    usual,
-    faults: faultsOf(options),
-  });
+  const { config: file = null } = command.opts<OwnOptions>();
+  return loadConfig(role, { ...sourcesOf(command, keysOf(role)), file, usual });
+}
+
+/** What the environment and the flags of `withKeyOptions` say. */
+export function sourcesOf(command: Command, keys: readonly Key[]): Pick<Sources, "environment" | "flags" | "faults"> {
+  return { environment: process.env, flags: flagsOf(command, keys), faults: faultsOf(command.opts<OwnOptions>()) };
 }
 
 export interface RunServerOptions {

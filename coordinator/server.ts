@@ -12,13 +12,13 @@ import {
   systemScheduler,
   type NodeHost,
   type NodeParts,
-  type PreparedNode,
+  type ReplicableNode,
   type RunningNode,
   type ServeOptions,
 } from "../runtime/node/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
 import { journalFile } from "../runtime/journal/index.ts";
-import { services, unary } from "../runtime/grpc/index.ts";
+import { identityOf, services, unary } from "../runtime/grpc/index.ts";
 import { DOWN_AFTER_MS } from "./cluster/down-nodes.ts";
 import { serveTransactions } from "./api/handlers.ts";
 import { LinkedNodes } from "./cluster/linked.ts";
@@ -32,7 +32,7 @@ import { limits as fixedLimits } from "../runtime/values/index.ts";
 import type { HttpServices } from "../service/http/index.ts";
 import type { MembersRequest } from "../service/index.ts";
 import { consoleOf } from "./console/parts.ts";
-import { Members } from "./replicas/members.ts";
+import { coordinatorsIn, Members } from "./replicas/members.ts";
 import { OtherCoordinators } from "./replicas/others.ts";
 import { ofOwnNode } from "./replicas/own-services.ts";
 import { coordinatorReach } from "./replicas/reach.ts";
@@ -61,13 +61,30 @@ type CoordinatorParts = NodeParts & {
   readonly clientServices: Required<HttpServices>;
 };
 
-/** For `serveNodes`. @throws NemconError if the configuration is wrong */
+/** For `serveNodes` and `serveReplica`. @throws NemconError if the configuration is wrong */
 export function prepareCoordinator(
   input: ConfigInputs["coordinator"] & { readonly faults?: Faults },
   options: ServeOptions = {},
-): PreparedNode<CoordinatorParts> {
+): ReplicableNode<CoordinatorParts> {
   const fileOf = ({ directory }: CoordinatorConfig) => ({ file: journalFile(directory), own: true });
-  return prepareNode("coordinator", input, fileOf, options, partsOf);
+  const prepared = prepareNode("coordinator", input, fileOf, options, partsOf);
+  const config = prepared.config as CoordinatorConfig;
+  return {
+    ...prepared,
+    config,
+    replication: {
+      url: config.journal,
+      definitions: [services.coordinator, services.participant, services.messages, services.operator, services.console],
+      reach: (own) => coordinatorReach(config, own, options.servedTogether),
+      http: (http, own) =>
+        httpOf(http, config.node, {
+          transactions: ofOwnNode(own, ({ clientServices }) => clientServices.transactions),
+          messages: ofOwnNode(own, ({ clientServices }) => clientServices.messages),
+          members: ofOwnNode(own, ({ clientServices }) => clientServices.members),
+          console: ofOwnNode(own, ({ clientServices }) => clientServices.console),
+        }),
+    },
+  };
 }
 
 /** @throws NemconError if the configuration, the journal or the address is not usable */
@@ -76,24 +93,11 @@ export async function serveCoordinator(
   options: ServeOptions = {},
 ): Promise<RunningCoordinator> {
   const prepared = prepareCoordinator(input, options);
-  const { node, journal } = prepared.config as CoordinatorConfig;
-  if (journal === "") {
+  if (prepared.config.journal === "") {
     const { running, parts } = await serveNode(prepared);
     return { ...running, coordinator: parts.core };
   }
-  const replica = await serveReplica(prepared, {
-    url: journal,
-    definitions: [services.coordinator, services.participant, services.messages, services.operator, services.console],
-    isBesideApplication: false,
-    reach: (own) => coordinatorReach(prepared.config as CoordinatorConfig, own),
-    http: (http, own) =>
-      httpOf(http, node, {
-        transactions: ofOwnNode(own, ({ clientServices }) => clientServices.transactions),
-        messages: ofOwnNode(own, ({ clientServices }) => clientServices.messages),
-        members: ofOwnNode(own, ({ clientServices }) => clientServices.members),
-        console: ofOwnNode(own, ({ clientServices }) => clientServices.console),
-      }),
-  });
+  const replica = await serveReplica(prepared);
   return {
     ...replica.running,
     get node() {
@@ -216,7 +220,8 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
     participants: messagesOver(relay),
     pace: new RefusalPace(() => performance.now(), eventLoopIsBusy()),
   });
-  const members = new Members(host.replicas, () =>
+  const { operator, console, nodes } = consoleOf(host, coordinator, operated, served);
+  const peers = () =>
     [...coordinator.engine.cluster.allPeers()]
       .filter(([peer]) => isNeeded(peer) && !coordinator.engine.services.isRetired(peer))
       .map(([peer, { role }]) => {
@@ -226,12 +231,11 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
           zone = "",
         } = host.links.peers().find((each) => each.node === peer && each.up) ?? {};
         return { name: coordinator.engine.services.serviceOf(peer), role, address, holder, zone, up: linked.has(peer) };
-      }),
+      });
+  const members = new Members(host.replicas, peers, (caller) => nodes.survey(caller).then(coordinatorsIn));
+  const listMembers = unary((request: MembersRequest, call) =>
+    members.list({ identity: identityOf(call), leftMs: request.waitMs, signal: null }, request),
   );
-  const listMembers = unary((request: MembersRequest) =>
-    members.list({ leftMs: request.waitMs, signal: null }, request),
-  );
-  const { operator, console } = consoleOf(host, coordinator, operated, served);
   const clientServices = { transactions: served.transactionService, messages: served.messageService, members, console };
   return {
     core: coordinator,

@@ -43,7 +43,7 @@ export interface OpenResource {
   /** Why the database takes no work, and for how long; null: it does. */
   readonly outage: () => { readonly why: string; readonly forMs: number } | null;
   /** null: the database is no SQL server. */
-  readonly server: Pick<SqlDatabase, "capacity" | "locksOf"> | null;
+  readonly server: Pick<SqlDatabase, "capacity" | "locksOf" | "outageCause"> | null;
   /** Absent: the database commits with the journal. */
   readonly wasCommitted?: ExternalResource["wasCommitted"];
   /** Absent: the database commits with the journal. */
@@ -52,7 +52,7 @@ export interface OpenResource {
   readonly votes?: UnforcedVotes | undefined;
 }
 
-type Hooks = ReturnType<typeof hooksOf>;
+type Hooks = ReturnType<typeof hooksOf> & { readonly onMisconfigured: (error: NemconError) => void };
 
 /** A statement that runs for so long is named in the log. */
 const WARN_MS = 5_000;
@@ -87,8 +87,9 @@ export function openResource(
   config: ParticipantConfig,
   defined: DefinedOperations,
   messaging: Messaging,
+  onMisconfigured: Hooks["onMisconfigured"],
 ): OpenResource {
-  const hooks = hooksOf(host, defined, messaging);
+  const hooks = { ...hooksOf(host, defined, messaging), onMisconfigured };
   const kind = databaseKindOf(config.database);
   if (kind === "sqlite") return openEmbedded(host, config, hooks);
   if (defined.hasFunctions)
@@ -189,7 +190,8 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
       onRetry: warn,
     }),
   );
-  const resource = new WithOwnTables({ ...hooks, external, journal, hasTickets: store !== null });
+  const isReplaced = database instanceof SqlDatabase ? () => database.outageCause === "replaced" : undefined;
+  const resource = new WithOwnTables({ ...hooks, external, journal, isReplaced, hasTickets: store !== null });
   host.journal.setGuard({ valid: () => true, renew: () => undefined, rolledBack: () => resource.rolledBack() });
   return {
     resource,
@@ -226,7 +228,7 @@ function externalDatabase(
   host: NodeHost,
   config: ParticipantConfig,
   journal: JournalTables,
-  { warn, onOutsideWrite }: Hooks & { readonly warn: (message: string) => void },
+  { warn, onOutsideWrite, onMisconfigured }: Hooks & { readonly warn: (message: string) => void },
 ): { readonly database: SqlDatabase | Application; readonly earlier: EarlierBranches } {
   const { cluster, node: service, database: url, isolation, connections, times } = config;
   const kind = databaseKindOf(url);
@@ -258,6 +260,7 @@ function externalDatabase(
       ids: expectedIdsIn(inheritance),
     },
     isRestored: journals.length > 0,
+    directory: host.replicas === null ? config.directory : undefined,
     confirmedAfter: confirmedCommitsIn(host.journal),
     onCommittedAgain: (id) =>
       onOutsideWrite(
@@ -265,13 +268,16 @@ function externalDatabase(
         `The database had confirmed the commit of ${id} and lists it as prepared again, as after a restore or a failover. It is committed again.`,
       ),
     listLost: (copy) => logLostCommits({ journal: host.journal, isRestored: journals.length > 0, log: host.log }, copy),
-    onMisconfigured: host.onFatal,
+    onMisconfigured,
   });
   return { database, earlier };
 }
 
+/** Each with its name, since a replica's certificate need not contain its address. */
 function linkedCoordinators({ links }: NodeHost): string[] {
-  return links.peers().flatMap(({ role, up, address }) => (role === "coordinator" && up ? address : []));
+  return links
+    .peers()
+    .flatMap(({ node, role, up, address }) => (role === "coordinator" && up ? `${node}@${address}` : []));
 }
 
 /** @throws NemconError CONFIG_INVALID if the address has a part that can't be honoured */

@@ -20,6 +20,7 @@ import {
   type NodeParts,
   type PortOptions,
   type PreparedNode,
+  type ReplicableNode,
   type RunningNode,
   type ServeOptions,
 } from "../runtime/node/index.ts";
@@ -34,6 +35,7 @@ import { ParticipantDescription } from "./description.ts";
 import { whyNoNewJournal } from "./examine.ts";
 import { WorkForwarder } from "./forward.ts";
 import { Messaging } from "./messaging/messaging.ts";
+import { unavailable } from "./resources/external/resource.ts";
 import { RosterLinks } from "./roster-links.ts";
 import { ParticipantReach, type ParticipantLinks } from "./reach.ts";
 import { checkTakeoverRights } from "./takeover-rights.ts";
@@ -54,6 +56,8 @@ export interface RunningParticipant extends RunningNode {
 export interface ServeParticipantOptions extends ServeOptions, PortOptions {
   /** What this server passes on for clients that ask it over HTTP. Default: nothing. */
   readonly http?: HttpServices;
+  /** What it passes on for the application beside it over gRPC. Default: nothing. */
+  readonly localServices?: PreparedNode["localServices"];
   /** Operations that callers may name, beside those of the configuration's file (docs/use/defined-operations.md). Default: none. */
   readonly operations?: Readonly<Record<string, OperationFunction>>;
 }
@@ -78,23 +82,13 @@ export async function serveParticipant(
       "ADDRESS_NOT_LOOPBACK",
       `${localListen} can be reached from other machines, and whoever connects there acts as this participant. Use 127.0.0.1 or [::1].`,
     );
-  const prepared = prepareParticipant(input, options);
-  const { node, journal, database } = prepared.config as ParticipantConfig;
+  const prepared = { ...prepareParticipant(input, options), localServices: options.localServices };
+  const { node, journal } = prepared.config;
   if (journal === "") {
     const { running, parts } = await serveNode(prepared, { isBesideApplication, localListen });
     return { ...running, participant: parts.core };
   }
-  await checkTakeoverRights(prepared.config as ParticipantConfig, prepared.log);
-  const replica = await serveReplica(prepared, {
-    url: journal === "database" ? database : journal,
-    definitions: [services.participant, services.operator, services.console],
-    isBesideApplication,
-    localListen,
-    reach: (own, security) =>
-      new ParticipantReach(prepared.config as ParticipantConfig, security, () => own()?.parts.linked),
-    whyNotNew: () => whyNoNewJournal(prepared.config as ParticipantConfig),
-    http: (http) => httpOf(http, node, options.http ?? null),
-  });
+  const replica = await serveReplica(prepared, { isBesideApplication, localListen });
   return {
     ...replica.running,
     node,
@@ -117,10 +111,46 @@ async function httpOf(
   return httpListener({ ...http, role: "participant", node, services: http.isSecure ? null : clientServices });
 }
 
-/** For `serveNodes`. @throws NemconError if the configuration is wrong */
+/** For `serveNodes` and `serveReplica`. @throws NemconError if the configuration is wrong */
 export function prepareParticipant(
   input: ConfigInputs["participant"] & { readonly faults?: Faults },
   options: ServeParticipantOptions = {},
+): ReplicableNode<ParticipantParts> {
+  const prepared = prepareOwnNode(input, options);
+  const config = prepared.config as ParticipantConfig;
+  const { node, journal, database } = config;
+  const { log } = prepared;
+  return {
+    ...prepared,
+    config,
+    replication: {
+      url: journal === "database" ? database : journal,
+      definitions: [services.participant, services.operator, services.console],
+      check: () =>
+        checkTakeoverRights(config, log).catch((error: NemconError) => {
+          if (!outwaits(error, options)) throw error;
+          log.error(error.message);
+        }),
+      reach: (own, security) => new ParticipantReach(config, security, () => own()?.parts.linked),
+      whyNotNew: () =>
+        whyNoNewJournal(config).catch((error: unknown) => {
+          if (options.servedTogether === undefined) throw error;
+          // The replica would report this as a failure of the store, which the other nodes of the process share.
+          return `${node} starts when it can use its database. ${unavailable(error)}`;
+        }),
+      http: (http) => httpOf(http, node, options.http ?? null),
+    },
+  };
+}
+
+/** Whether the participant waits until this is mended, instead of ending its process. */
+function outwaits(error: NemconError, { servedTogether }: ServeOptions): boolean {
+  return servedTogether !== undefined && error.reason === "DATABASE_UNUSABLE";
+}
+
+function prepareOwnNode(
+  input: ConfigInputs["participant"] & { readonly faults?: Faults },
+  options: ServeParticipantOptions,
 ): PreparedNode<ParticipantParts> {
   return prepareNode("participant", input, journalOf, options, (host, config) => {
     const { times } = config;
@@ -146,7 +176,9 @@ export function prepareParticipant(
           `An operator asked ${name} to delete the consumer ${consumer} of ${topic}`,
         ),
     });
-    const opened = openResource(host, config, defined, messaging);
+    const opened = openResource(host, config, defined, messaging, (error) => {
+      if (!outwaits(error, options)) host.onFatal(error);
+    });
     const { resource } = opened;
     messaging.begin(resource, host.journal);
     host.closing(messaging);

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { isAddress } from "../../runtime/net/index.ts";
 import { positive } from "../arguments.ts";
 import { usage } from "../../runtime/errors/index.ts";
+import { POOL } from "../../runtime/values/index.ts";
 import type { Holder } from "../certificates/make.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
@@ -15,6 +16,8 @@ interface CertificatesOptions {
   readonly acceptors: ReturnType<typeof readList>;
   readonly nodes: ReturnType<typeof readList>;
   readonly callers: ReturnType<typeof readList>;
+  readonly serve: ReturnType<typeof readList>;
+  readonly hosts: readonly string[];
   readonly days: number;
   readonly renew?: true;
 }
@@ -51,6 +54,36 @@ function readList(list: string): Omit<Holder, "isNode">[] {
   });
 }
 
+function readHosts(list: string): string[] {
+  const hosts = list.split(",").map((host) => host.trim());
+  const wrong = hosts.find((host) => host === "" || isAddress(host));
+  if (wrong !== undefined) throw usage(`"${wrong}": write a host without a port, such as 10.0.0.1.`);
+  return hosts;
+}
+
+/**
+ * The one certificate of all processes of `nemcon serve NAME=DATABASE…`.
+ *
+ * @throws NemconError USAGE if the servers would refuse one of the other certificates
+ */
+async function servedIn({ serve, hosts }: CertificatesOptions, others: readonly Holder[]): Promise<Holder[]> {
+  if (serve.length === 0 && hosts.length > 0) throw usage("--hosts needs --serve.");
+  if (serve.length === 0) return [];
+  const { checkServedName, SERVE_CERTIFICATE } = await import("../../runtime/config/index.ts");
+  const names = serve.map(({ name }) => name);
+  for (const name of names) checkServedName(name);
+  const taken = others.find(({ name }) => [SERVE_CERTIFICATE, POOL, ...names].includes(name));
+  if (taken !== undefined)
+    throw usage(
+      `The certificate of --serve has the name ${taken.name} already. Choose another, such as ${taken.name}-service.`,
+    );
+  const roles = [
+    { node: POOL, role: "coordinator" } as const,
+    ...names.map((node) => ({ node, role: "participant" }) as const),
+  ];
+  return [{ name: SERVE_CERTIFICATE, hosts: [...hosts, ...serve.flatMap((each) => each.hosts)], isNode: true, roles }];
+}
+
 /** @throws NemconError USAGE if a name with a role is in another list, too */
 function listedIn(options: CertificatesOptions): Holder[] {
   const withRoles = (["coordinator", "participant", "acceptor"] as const).flatMap((role) =>
@@ -72,6 +105,13 @@ export function define(command: Command, shell: Shell): void {
     .description(
       "Creates TLS certificates: a certificate authority for the cluster on the first run, and a certificate for each name that has none. Copy to each machine only its own key.",
     )
+    .option(
+      "--serve <names>",
+      "the databases of `nemcon serve NAME=DATABASE`: one certificate for all its processes",
+      readList,
+      [],
+    )
+    .option("--hosts <hosts>", "with --serve: the DNS names and IP addresses to which clients connect", readHosts, [])
     .option("--config <file>", "a cluster's file (nemcon serve): certificates for all of its machines")
     .option(
       "--directory <directory>",
@@ -107,7 +147,8 @@ export function define(command: Command, shell: Shell): void {
       const described = config === undefined ? null : await machinesIn(config);
       const directory = given ?? described?.directory ?? null;
       if (directory === null) throw usage("Say where the files are written, with --directory.");
-      const listed = listedIn(options);
+      const singles = listedIn(options);
+      const listed = [...(await servedIn(options, singles)), ...singles];
       const all = [...(described?.holders ?? []), ...listed];
       const { holdersIn, makeCertificates } = await import("../certificates/make.ts");
       const isForAll = renew === true && listed.length === 0;
@@ -115,7 +156,7 @@ export function define(command: Command, shell: Shell): void {
       const named = [...all, ...others];
       if (named.length === 0)
         throw usage(
-          "Name a node or caller that needs a certificate, with --config, --coordinators, --participants, --acceptors or --callers.",
+          "Name a node or caller that needs a certificate, with --serve, --config, --coordinators, --participants, --acceptors or --callers.",
         );
       const made = await makeCertificates(directory, named, { days, renew: renew === true });
       const { output } = shell;
@@ -130,6 +171,10 @@ export function define(command: Command, shell: Shell): void {
       output.answer(lines.join("\n"));
     });
   withExamples(command, [
+    [
+      "nemcon certificates --directory certs --serve orders,stock --hosts 10.0.0.1,10.0.0.2 --callers shop",
+      "for the processes that serve two databases, and an application",
+    ],
     ["nemcon certificates --config cluster.yaml --callers shop", "for all machines of a cluster, and an application"],
     [
       "nemcon certificates --directory certs --coordinators coordinator-1@10.0.0.1 --participants payments@10.0.0.2 --callers shop",

@@ -7,9 +7,7 @@ import { withExamples, type Shell } from "../shell.ts";
 
 export function define(command: Command, shell: Shell): void {
   command
-    .description(
-      "Lists the shared journals, the replica that holds each journal, and the other nodes that the coordinator knows.",
-    )
+    .description("Lists the nodes of the cluster with their health, and the replica that holds each shared journal.")
     .addOption(coordinatorOption())
     .option("--after <version>", "wait until the list's version differs from this version")
     .option("--wait-ms <number>", "how long --after waits at most", milliseconds(0, 60_000), 30_000)

@@ -1,24 +1,93 @@
 /** `nemcon serve`: runs all nodes of one machine in this process, on one port. */
 
 import { Option, type Command } from "commander";
-import type { ServeMachineOptions } from "../machine/serve.ts";
+import {
+  commonKeys,
+  formatAddress,
+  loadDatabases,
+  parseAddress,
+  type ServedDatabases,
+} from "../../runtime/config/index.ts";
+import { usage } from "../../runtime/errors/index.ts";
+import { freePorts } from "../../runtime/process/index.ts";
+import type { RestoreOptions } from "../machine/restore.ts";
+import { sourcesOf, withKeyOptions } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
+
+interface ServeCommandOptions extends RestoreOptions {
+  readonly config?: string;
+  readonly machine?: string;
+  readonly tls?: string;
+  readonly restore?: boolean;
+  readonly stopWithStdin?: boolean;
+}
+
+const WITH_FILE = ["--config", "--machine", "--json", "--stop-with-stdin"];
+const WITH_RESTORE = ["--reason", "--yes", "--decision"];
 
 export function define(command: Command, shell: Shell): void {
   command
     .description(
-      "Runs all servers of one machine in one process, on one port and with one certificate: a coordinator, an acceptor of Paxos Commit, and the participants. All machines have the same file.",
+      "Runs a coordinator, and a participant for each database, in one process and on one port. With --journal, the same command on a second machine makes them highly available. With --config, it runs one machine of a cluster file instead.",
     )
-    .requiredOption("--config <file>", "the file that describes the cluster (docs/reference/configuration.md#cluster)")
-    .requiredOption("--machine <name>", "this machine's name in the cluster file")
-    .addOption(new Option("--stop-with-stdin").hideHelp())
-    .action(async (options: ServeMachineOptions) => {
-      const { serveMachine } = await import("../machine/serve.ts");
-      await serveMachine(shell, options);
-    });
+    .argument(
+      "[databases...]",
+      "NAME=DATABASE for each database. A password can come from PGPASSWORD, ~/.pgpass, or a ${VARIABLE} in single quotes",
+    )
+    .option("--tls <folder>", "the folder that `nemcon certificates --serve` has written")
+    .option("--config <file>", "the file that describes the cluster (docs/reference/configuration.md#cluster)")
+    .option("--machine <name>", "with --config: this machine's name in the cluster file")
+    .option("--restore", "restore all journals after the journal database was loaded from a backup, and exit")
+    .option("--reason <text>", "with --restore: the reason, which the journals record")
+    .option("--yes", "with --restore: don't ask for confirmation")
+    .addOption(
+      new Option(
+        "--decision <what>",
+        "with --restore: how prepared branches end if no journal has the decision",
+      ).choices(["commit", "abort"]),
+    );
+  withKeyOptions(command, commonKeys()).action((databases: string[]) => run(command, shell, databases));
   withExamples(command, [
+    ["nemcon serve orders=postgres://app@127.0.0.1/orders stock=postgres://app@127.0.0.1/stock", "two databases"],
+    [
+      "nemcon serve 'orders=${ORDERS_URL}' 'stock=${STOCK_URL}' --journal postgres://nemcon@db/journal --tls certs --listen 10.0.0.1:7410",
+      "highly available: on each of two machines, with its own address",
+    ],
     ["nemcon serve --config cluster.yaml --machine m1", "on each machine, with its own name in the file"],
-    ["nemcon certificates --config cluster.yaml", "before the first start: a certificate for each machine"],
-    ["nemcon tx list --coordinator 10.0.0.1:7410", "each machine answers clients at its address"],
   ]);
+}
+
+async function run(command: Command, shell: Shell, databases: readonly string[]): Promise<void> {
+  const options = command.opts<ServeCommandOptions>();
+  const { config, machine, restore = false, stopWithStdin = false } = options;
+  const given = command.options
+    .filter((option) => command.getOptionValueSource(option.attributeName()) === "cli")
+    .map(({ long = "" }) => long);
+  if (config !== undefined || machine !== undefined) {
+    const extra = databases.length > 0 ? "NAME=DATABASE" : given.find((flag) => !WITH_FILE.includes(flag));
+    if (config === undefined || machine === undefined) throw usage("--config and --machine need each other.");
+    if (extra !== undefined) throw usage(`${extra} can't be used with --config, whose file has all settings.`);
+    return (await import("../machine/serve.ts")).serveMachine(shell, { config, machine, stopWithStdin });
+  }
+  if (databases.length === 0)
+    throw usage("Name the databases, such as orders=postgres://app@127.0.0.1/orders, or give --config and --machine.");
+  const stray = given.find((flag) => WITH_RESTORE.includes(flag));
+  if (!restore && stray !== undefined) throw usage(`${stray} needs --restore.`);
+  const served = await configure(command, databases, options.tls ?? null);
+  if (restore) return (await import("../machine/restore.ts")).restoreJournals(shell, served, options);
+  return (await import("../machine/databases.ts")).serveDatabases(shell, served, stopWithStdin);
+}
+
+async function configure(
+  command: Command,
+  databases: readonly string[],
+  certificates: string | null,
+): Promise<ServedDatabases> {
+  const sources = { ...sourcesOf(command, commonKeys()), databases, certificates };
+  const served = loadDatabases(sources);
+  const { host, port } = parseAddress(served.coordinator.listen);
+  if (port !== 0) return served;
+  // The participants are configured with the coordinator's port, so it is chosen before the process listens.
+  const [free = 0] = await freePorts(1, host);
+  return loadDatabases({ ...sources, flags: { ...sources.flags, listen: formatAddress({ host, port: free }) } });
 }

@@ -65,7 +65,7 @@ const ABOUT = {
 } as const;
 
 /** @throws NemconError USAGE where no node knows the decision on a branch and --decision is not given */
-function checkDecided({ compared: { prepared, forced }, decision, report }: RestorePlan): void {
+export function checkDecided({ compared: { prepared, forced }, decision, report }: RestorePlan): void {
   const unknown = [...prepared, ...forced].filter(([, known]) => known === null).map(([transaction]) => transaction);
   if (unknown.length > 0 && decision === null)
     throw usage(

@@ -17,7 +17,7 @@ export function consoleOf(
   coordinator: Coordinator,
   operated: OperatedNode,
   { transactions, messageService: messages }: ServedTransactions,
-): { readonly operator: OperatorCalls; readonly console: ConsoleService } {
+): { readonly operator: OperatorCalls; readonly console: ConsoleService; readonly nodes: ClusterNodes } {
   const description = host.closing(new CoordinatorDescription(coordinator, operated, host.ports.clock));
   const operator: OperatorCalls = {
     ...consoleCalls(operated, host.described, description),
@@ -34,5 +34,5 @@ export function consoleOf(
   };
   const farewellOf = (node: string): string => coordinator.downNodes.farewellOf(node);
   const nodes = host.closing(new ClusterNodes({ host, own: operator, farewellOf }));
-  return { operator, console: new ClusterConsole({ host, nodes, transactions, messages }) };
+  return { operator, nodes, console: new ClusterConsole({ host, nodes, transactions, messages }) };
 }

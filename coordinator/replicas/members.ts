@@ -4,21 +4,37 @@ import { hash } from "node:crypto";
 import type { Replicas } from "../../runtime/node/index.ts";
 import { shortHolder } from "../../runtime/shared-journal/index.ts";
 import type { Caller, MemberList, MemberPeer, MemberService, MembersRequest } from "../../service/index.ts";
+import { byRole, isSilent, type Survey } from "../console/nodes.ts";
 
 const LONGEST_WAIT_MS = 60_000;
 
 export class Members implements MemberService {
   private readonly replicas: Replicas | null;
   private readonly peers: () => readonly MemberPeer[];
+  private readonly coordinators: (caller: string) => Promise<readonly MemberPeer[]>;
   private readonly waiting = new Set<() => void>();
 
-  /** @param replicas null: the coordinator's journal is a local one, and there are only peers */
-  constructor(replicas: Replicas | null, peers: () => readonly MemberPeer[]) {
+  /**
+   * @param replicas null: the coordinator's journal is a local one, and there are only peers
+   * @param coordinators finds the coordinators if no store lists them, since they have no links with each other
+   */
+  constructor(
+    replicas: Replicas | null,
+    peers: () => readonly MemberPeer[],
+    coordinators: Members["coordinators"] = () => Promise.resolve([]),
+  ) {
+    this.coordinators = coordinators;
     this.replicas = replicas;
     this.peers = peers;
   }
 
-  async list({ signal }: Caller, { after, waitMs }: MembersRequest): Promise<MemberList> {
+  async list(caller: Caller, request: MembersRequest): Promise<MemberList> {
+    const list = await this.changed(caller, request);
+    if (this.replicas !== null) return list;
+    return { ...list, peers: [...(await this.coordinators(caller.identity ?? "")), ...list.peers] };
+  }
+
+  private async changed({ signal }: Caller, { after, waitMs }: MembersRequest): Promise<MemberList> {
     if (after !== this.now().version || signal?.aborted === true) return this.now();
     const { promise, resolve: end } = Promise.withResolvers<void>();
     const watch = this.replicas?.watch(() => after === this.now().version || end());
@@ -54,4 +70,15 @@ export class Members implements MemberService {
       peers: this.peers().filter(({ name }) => !heads.some((head) => head.name === name)),
     };
   }
+}
+
+/** The coordinators that the console shows. */
+export function coordinatorsIn({ answers, unanswered }: Survey): MemberPeer[] {
+  return [
+    ...answers.map((each) => ({ ...each, up: true })),
+    ...unanswered.map((each) => ({ ...each, up: !isSilent(each) })),
+  ]
+    .filter(({ role }) => role === "coordinator")
+    .toSorted(byRole)
+    .map(({ node: name, role, address, up }) => ({ name, role, address, holder: "", zone: "", up }));
 }

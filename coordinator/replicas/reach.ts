@@ -13,12 +13,24 @@ interface LinkedCoordinator {
 /** No node can have this name. */
 const ACCEPTORS = "a majority of the acceptors";
 
-/** @param own the node under its own name, if it has one */
-export function coordinatorReach(config: CoordinatorConfig, own: () => LinkedCoordinator | undefined): ReplicaReach {
+/**
+ * @param own the node under its own name, if it has one
+ * @param servedTogether the participants that have a replica in the process of each coordinator
+ */
+export function coordinatorReach(
+  config: CoordinatorConfig,
+  own: () => LinkedCoordinator | undefined,
+  servedTogether: readonly string[] = [],
+): ReplicaReach {
+  // Two processes that are cut off from each other may each hold some of the participants, and then neither reaches more
+  // than the other. So no participant counts without the first one, and all names gather where that one is.
+  const [first] = servedTogether.toSorted();
+  const lacksFirst = ({ parts, links }: LinkedCoordinator): boolean =>
+    first !== undefined && !links.isUp(parts.core.engine.services.nodeOf(first));
   const isLacking = (need: string): boolean => {
     const node = own();
     if (node === undefined) return true;
-    if (need !== ACCEPTORS) return !node.links.isUp(need);
+    if (need !== ACCEPTORS) return !node.links.isUp(need) || lacksFirst(node);
     const all = node.parts.core.groups.members();
     return all.length > 0 && 2 * all.filter((each) => node.links.isUp(each.node)).length <= all.length;
   };

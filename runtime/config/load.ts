@@ -23,6 +23,10 @@ export interface Sources {
   /** Values that apply where no other source has one, in place of the key's default; written like flags. */
   readonly usual?: Readonly<Record<string, string>>;
   readonly faults?: Faults;
+  /** Variables that the command line refers to, and that are therefore no misspelt keys. */
+  readonly named?: readonly string[];
+  /** What a message calls the configuration. Default: that of the role. */
+  readonly subject?: string;
 }
 
 /** Replicas of a coordinator are alike, and get their names from the store. */
@@ -124,7 +128,7 @@ export function loadConfig<R extends Role>(role: R, sources: Sources): Configs[R
   const { file, environment, flags, usual = {}, faults = noFaults } = sources;
   const keys = keysOf(role);
   const inFile = file === null ? none : withPathFrom(file, readConfigFile(file, keys, environment));
-  const named = [...inFile.values.values()].flatMap(({ written }) => variablesIn(written));
+  const named = [...inFile.values.values()].flatMap(({ written }) => variablesIn(written)).concat(sources.named ?? []);
   const layers = [readFlags(usual, keys), inFile, readEnvironment(environment, keys, named), readFlags(flags, keys)];
   const values = new Map(layers.flatMap((layer) => [...layer.values]));
   const isReplica = role === "coordinator" && Boolean(values.get("journal")?.value);
@@ -135,7 +139,7 @@ export function loadConfig<R extends Role>(role: R, sources: Sources): Configs[R
     ...[...values].flatMap(([key, { at, unset = [] }]) => unset.map((message) => ({ at, key, message }))),
     ...(parsed.success ? [] : faultsOf(parsed.error.issues, values, keys, file)),
   ];
-  if (wrong.length > 0 || !parsed.success) return refuse(configurationOf(role), wrong);
+  if (wrong.length > 0 || !parsed.success) return refuse(sources.subject ?? configurationOf(role), wrong);
   return finished(parsed.data as unknown as Configs[R], faults);
 }
 

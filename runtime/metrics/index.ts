@@ -76,11 +76,12 @@ export function metricsText(metrics: readonly Metric[]): string {
 /** The metrics of several nodes, each metric once. Where there are several, each sample says whose it is. */
 export function joinMetrics(
   nodes: readonly { readonly node: string; metrics(): readonly Metric[] }[],
+  isAlwaysLabelled = false,
 ): readonly Metric[] {
   const joined = new Map<string, Metric>();
   for (const each of nodes)
     for (const metric of each.metrics()) {
-      const own: Sample["labels"] = nodes.length === 1 ? {} : { node: each.node };
+      const own: Sample["labels"] = nodes.length === 1 && !isAlwaysLabelled ? {} : { node: each.node };
       const samples = metric.samples.map((sample) => ({ ...sample, labels: { ...sample.labels, ...own } }));
       joined.set(metric.name, { ...metric, samples: [...(joined.get(metric.name)?.samples ?? []), ...samples] });
     }

@@ -78,7 +78,7 @@ export class TlsIdentity {
   /** For gRPC connections to a server whose certificate has to name the host, or the node that is asked for. */
   channelCredentials(host: string, node: string | null = null): ChannelCredentials {
     return ChannelCredentials.createFromSecureContext(this.currentContext(), {
-      checkServerIdentity: checkOf(host, node),
+      checkServerIdentity: checkOf(host, node, this.context),
     });
   }
 
@@ -91,7 +91,7 @@ export class TlsIdentity {
       ...name,
       secureContext: this.currentContext(),
       rejectUnauthorized: true,
-      checkServerIdentity: checkOf(host, node),
+      checkServerIdentity: checkOf(host, node, this.context),
     };
   }
 
@@ -135,10 +135,16 @@ export class TlsIdentity {
   }
 }
 
-/** A replica's address is not known when its certificate is made. */
-function checkOf(host: string, node: string | null): typeof checkServerIdentity {
-  return (_name, certificate) =>
-    node !== null && isOfNode(certificate, node) ? undefined : checkServerIdentity(host, certificate);
+/**
+ * A replica's address is not known when its certificate is made. So the host is not checked if the certificate names the
+ * node, or is this process's own, as when a participant connects to the coordinator behind its own port.
+ */
+function checkOf(host: string, node: string | null, { cert: own }: Pem): typeof checkServerIdentity {
+  return (_name, certificate) => {
+    if (node !== null && isOfNode(certificate, node)) return undefined;
+    if (own !== undefined && new X509Certificate(own).raw.equals(certificate.raw)) return undefined;
+    return checkServerIdentity(host, certificate);
+  };
 }
 
 /** gRPC asks for HTTP/2 alone. Browsers and curl would take it, too, and get HTTP/1.1: only that is spoken beside gRPC. */

@@ -14,7 +14,8 @@ export {
 export type { NodeFile } from "./opening.ts";
 export { loggedObserver } from "./peering.ts";
 export { serveNode, serveNodes, type PortOptions, type RunningNode, type RunningPort } from "./port.ts";
-export { serveReplica, type PresentNode } from "./replica.ts";
+export type { PresentNode, ReplicableNode } from "./replica.ts";
+export { serveReplica } from "./replica-port.ts";
 export type { ReplicaReach } from "../shared-journal/index.ts";
 export { exitWith, type Misconfiguration } from "./serving.ts";
 export { systemScheduler } from "./system.ts";

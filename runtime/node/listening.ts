@@ -25,6 +25,8 @@ export interface Front {
   readonly absent?: (name: string) => NemconError;
   /** Beside those of the nodes. */
   readonly metrics?: () => readonly Metric[];
+  /** Whether metrics name their node also while there is only one, so that a takeover keeps the series. Default: false. */
+  readonly hasNodeLabels?: boolean;
 }
 
 export interface Listening extends Pick<RunningServer, "address" | "localAddress" | "setServing" | "hangUp"> {
@@ -58,7 +60,11 @@ function watchCertificate({ identity }: Security, server: Pick<RunningServer, "r
 }
 
 /** @throws NemconError PORT_TAKEN, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID */
-export async function listen({ config, log }: PreparedNode, security: Security, front: Front): Promise<Listening> {
+export async function listen(
+  { config, log, localServices }: PreparedNode,
+  security: Security,
+  front: Front,
+): Promise<Listening> {
   const { nodes, callers, services, isBesideApplication, localListen, absent } = front;
   const authorize: Authorize = (...request) => callers.authorize(...request);
   const server = await serve({
@@ -78,7 +84,11 @@ export async function listen({ config, log }: PreparedNode, security: Security, 
           isLocal: host.isApart === true || (!host.isSecure && isLoopback(hostOf(config.listen))),
         },
         metrics: () =>
-          metricsText([...joinMetrics(nodes), ...(front.metrics?.() ?? []), ...processMetrics(security.identity)]),
+          metricsText([
+            ...joinMetrics(nodes, front.hasNodeLabels),
+            ...(front.metrics?.() ?? []),
+            ...processMetrics(security.identity),
+          ]),
         waiting: () =>
           nodes
             .flatMap((each) =>
@@ -90,6 +100,7 @@ export async function listen({ config, log }: PreparedNode, security: Security, 
     security,
     isBesideApplication,
     localListen,
+    localServices,
     probes: config.probes,
     takesTokens: () => callers.haveTokens,
     ...(config.callers === "" && security.identity === null ? {} : { authorize }),

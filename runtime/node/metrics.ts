@@ -6,6 +6,7 @@ import type { Links } from "../link/index.ts";
 import type { TlsIdentity } from "../net/index.ts";
 import type { Metric, Sample } from "../metrics/index.ts";
 import type { WaitingTransaction } from "../operator/index.ts";
+import type { Replica } from "../shared-journal/index.ts";
 
 export type MeasuredEngine = Pick<Engine, "liveIds" | "live" | "queuedCount" | "counts"> & {
   readonly waits: Pick<Engine["waits"], "count" | "durations">;
@@ -152,6 +153,43 @@ export function processMetrics(identity: Pick<TlsIdentity, "validToMs"> | null):
       help: "When the process started, in seconds since 1970.",
       // The same at every scrape, since each change counts as a restart.
       samples: one(performance.timeOrigin / 1_000),
+    },
+  ];
+}
+
+interface MeasuredReplica {
+  readonly replica: Pick<Replica, "trouble" | "takeovers" | "failovers">;
+  readonly nodes: readonly unknown[];
+}
+
+/** What all replicas of a process count together. */
+export function replicaMetrics(replicas: readonly MeasuredReplica[]): readonly Metric[] {
+  const sum = (of: (each: MeasuredReplica) => number): Sample[] =>
+    one(replicas.reduce((total, each) => total + of(each), 0));
+  return [
+    {
+      name: "nemcon_journal_store_up",
+      type: "gauge",
+      help: "Whether the PostgreSQL with the shared journals answers.",
+      samples: one(Number(replicas.every(({ replica }) => replica.trouble === null))),
+    },
+    {
+      name: "nemcon_journals_held",
+      type: "gauge",
+      help: "Shared journals that this replica holds; 0 at a standby.",
+      samples: sum(({ nodes }) => nodes.length),
+    },
+    {
+      name: "nemcon_takeovers_total",
+      type: "counter",
+      help: "Shared journals that this replica has taken from an earlier holder.",
+      samples: sum(({ replica }) => replica.takeovers),
+    },
+    {
+      name: "nemcon_failovers_total",
+      type: "counter",
+      help: "Takeovers from a replica that had died or lost its lease. Graceful stops and starts are not counted.",
+      samples: sum(({ replica }) => replica.failovers),
     },
   ];
 }

@@ -47,6 +47,11 @@ export interface ServeOptions {
    * whether this node is ready. Default: none.
    */
   readonly keptWith?: readonly string[];
+  /**
+   * The participants that share one process with their coordinator, in every replica. An unusable database then does not
+   * end the process: its participant waits until it is mended. Default: none.
+   */
+  readonly servedTogether?: readonly string[];
 }
 
 /** What a role's parts are made with. */
@@ -154,6 +159,8 @@ export interface PreparedNode<Parts extends NodeParts = NodeParts> {
   readonly config: Configs[Role];
   readonly log: Log;
   readonly onFatal: (error: NemconError) => never;
+  /** The gRPC services for the application beside this node. Default: none. */
+  readonly localServices?: AddressedNode["services"] | undefined;
   /** @throws NemconError if the configuration or the journal does not allow to serve */
   open(port: NodePort): Promise<OpenedNode<Parts>>;
 }

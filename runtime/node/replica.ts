@@ -1,15 +1,13 @@
-/** A process whose journals are in a shared store. Its port stays, and its nodes come and go with the names that it holds. */
+/** One replica of a coordinator or a participant. Its nodes come and go with the names that it holds in the shared store. */
 
 import type { ServiceDefinition } from "@grpc/grpc-js";
 import { NemconError } from "../errors/index.ts";
-import { changingServices, joinServices, OpenCalls, type ServedService } from "../grpc/index.ts";
+import { joinServices, OpenCalls, type ServedService } from "../grpc/index.ts";
 import { refusal } from "../link/index.ts";
-import type { Metric } from "../metrics/index.ts";
-import { hostOf, securityOf, type Security } from "../net/index.ts";
+import type { Security } from "../net/index.ts";
 import { Replica, type Claimed, type HeldNode, type ReplicaReach } from "../shared-journal/index.ts";
-import { POOL } from "../values/index.ts";
 import type { Configs } from "../config/index.ts";
-import { listen, type Listening } from "./listening.ts";
+import type { Callers } from "./callers.ts";
 import {
   callersOf,
   type MeasuredHttpHost,
@@ -18,7 +16,6 @@ import {
   type PreparedNode,
   type Replicas,
 } from "./node.ts";
-import type { RunningPort } from "./port.ts";
 import { systemScheduler } from "./system.ts";
 
 /** A node while this process holds its name. */
@@ -26,12 +23,12 @@ export interface PresentNode<Parts extends NodeParts> extends OpenedNode<Parts> 
   readonly calls: OpenCalls;
 }
 
-export interface ReplicaRole<Parts extends NodeParts> {
+interface ReplicaRole<Parts extends NodeParts> {
   /** The address of the store. */
   readonly url: string;
   readonly definitions: readonly ServiceDefinition[];
-  readonly isBesideApplication: boolean;
-  readonly localListen?: string | undefined;
+  /** Runs before the replica starts. @throws NemconError if it must not start */
+  readonly check?: () => Promise<void>;
   /** Why no new journal may be made, as a sentence. Default: one may. */
   readonly whyNotNew?: () => Promise<string | null>;
   /** @param own returns the node under its own name, if there is one */
@@ -40,62 +37,57 @@ export interface ReplicaRole<Parts extends NodeParts> {
   http(host: MeasuredHttpHost, own: () => PresentNode<Parts>): ReturnType<NodeParts["http"]>;
 }
 
-export interface RunningReplica<Parts extends NodeParts> {
-  readonly running: RunningPort;
-  /** @throws NemconError JOURNAL_UNAVAILABLE */
-  own(): PresentNode<Parts>;
+/** A node that can also run as a replica. */
+export interface ReplicableNode<Parts extends NodeParts = NodeParts> extends PreparedNode<Parts> {
+  readonly config: Configs["coordinator" | "participant"];
+  readonly replication: ReplicaRole<Parts>;
+}
+
+export interface RoutedNode<Parts extends NodeParts> extends PresentNode<Parts> {
+  readonly routed: readonly ServedService[];
+  isReady: boolean;
+}
+
+/** The port behind which a replica runs. */
+export interface ReplicaHost {
+  readonly security: Security;
+  /** `host:port` where others reach it. */
+  readonly address: string;
+  readonly isStopping: boolean;
+  onNodesChanged(): void;
+  /** Called whenever the replica's readiness may have changed. */
+  onLook(): void;
 }
 
 /** When a refused caller should try again, in milliseconds. */
 const AGAIN_MS = 200;
 /** How long a node's last answers may take to leave. */
 const LAST_ANSWERS_MS = 20;
-/** How long a client stays connected to a coordinator without a name, and is told why. */
-const SHED_MS = 1_000;
 /** A coordinator with a new name refuses participants that it has not met. So long they have, after the first one. */
 const MEET_MS = 1_000;
 
-/** @throws NemconError where the configuration, the store or the address does not allow to serve */
-export async function serveReplica<Parts extends NodeParts>(
-  prepared: PreparedNode<Parts>,
-  role: ReplicaRole<Parts>,
-): Promise<RunningReplica<Parts>> {
-  const port = new ReplicaPort(prepared, role);
-  return { running: await port.start(), own: () => port.own() };
-}
-
-class ReplicaPort<Parts extends NodeParts> {
-  private readonly prepared: PreparedNode<Parts>;
-  private readonly role: ReplicaRole<Parts>;
-  private readonly config: Configs["coordinator" | "participant"];
-  private readonly security;
-  private readonly callers;
-  private readonly replica: Replica;
+export class ReplicaNodes<Parts extends NodeParts> {
+  readonly callers: Callers;
+  readonly replica: Replica;
   /** That with its own name comes first. */
-  private readonly nodes: (PresentNode<Parts> & { readonly routed: readonly ServedService[]; isReady: boolean })[] = [];
+  readonly nodes: RoutedNode<Parts>[] = [];
+  private readonly prepared: ReplicableNode<Parts>;
+  private readonly host: ReplicaHost;
   private readonly watchers = new Set<() => void>();
-  private readonly ready = Promise.withResolvers<void>();
-  private server: Listening | null = null;
-  private shedding: NodeJS.Timeout | undefined;
-  private isStopping = false;
 
-  constructor(prepared: PreparedNode<Parts>, role: ReplicaRole<Parts>) {
-    const { log, onFatal } = prepared;
-    const config = (this.config = prepared.config as Configs["coordinator" | "participant"]);
+  /** @throws NemconError if the store's address, the directory or the file of callers can't be used */
+  constructor(prepared: ReplicableNode<Parts>, host: ReplicaHost) {
+    const { config, replication: role, log, onFatal } = prepared;
     const isCoordinator = prepared.role === "coordinator";
-    [this.prepared, this.role] = [prepared, role];
-    if (config.address === "" && ["0.0.0.0", "::"].includes(hostOf(config.listen)))
-      throw new NemconError(
-        "CONFIG_INVALID",
-        `Other nodes can't reach this replica at ${config.listen}. Give it its own address too, such as --address $POD_IP:PORT.`,
-      );
-    const names = isCoordinator ? [config.node, POOL] : [config.node];
-    this.security = securityOf(
-      config,
-      names.map((node) => ({ node, role: prepared.role })),
-    );
+    this.prepared = prepared;
+    this.host = host;
     const parts = (): Parts[] => this.nodes.map((node) => node.parts);
-    this.callers = callersOf(prepared, this.security, parts, (secret) => isCoordinator && this.replica.holds(secret));
+    this.callers = callersOf(
+      prepared,
+      this.host.security,
+      parts,
+      (secret) => isCoordinator && this.replica.holds(secret),
+    );
     try {
       this.replica = new Replica({
         ...config,
@@ -105,10 +97,10 @@ class ReplicaPort<Parts extends NodeParts> {
         scheduler: systemScheduler,
         log,
         onFatal,
-        address: () => this.address,
+        address: () => this.host.address,
         open: (claimed) => this.open(claimed),
         whyNotNew: role.whyNotNew ?? (() => Promise.resolve(null)),
-        reach: role.reach(() => this.nodes[0], this.security),
+        reach: role.reach(() => this.nodes[0], this.host.security),
         onLook: () => this.onLook(),
       });
     } catch (thrown) {
@@ -117,70 +109,41 @@ class ReplicaPort<Parts extends NodeParts> {
     }
   }
 
-  private get address(): string {
-    return this.config.address || (this.server?.address ?? this.config.listen);
+  /** A participant's standby is ready, since its application is served. A coordinator needs a name. */
+  get isReady(): boolean {
+    const isStandby = this.prepared.role === "participant" && this.replica.isFollowing;
+    return (this.nodes[0]?.isReady === true && this.replica.cutOffFrom.length === 0) || isStandby;
   }
 
-  async start(): Promise<RunningPort> {
-    const { nodes, callers, role } = this;
-    try {
-      const server = (this.server = await listen(this.prepared, this.security, {
-        nodes,
-        callers,
-        services: changingServices(role.definitions, (name) => this.named(name)),
-        http: (host) => this.http(host),
-        isBesideApplication: role.isBesideApplication,
-        localListen: role.localListen,
-        absent: (name) => this.absent(name),
-        metrics: () => this.metrics(),
-      }));
-      this.shedding = setInterval(() => this.isNameless && server.hangUp(), SHED_MS).unref();
-      await this.replica.start();
-      const { address, localAddress } = server;
-      return { address, localAddress, ready: this.ready.promise, close: () => this.close() };
-    } catch (thrown) {
-      await this.close();
-      throw thrown;
-    }
+  /** Whether this is the configured name, or the name that a restore has given to the node. */
+  answersFor(name: string): boolean {
+    const { prepared, nodes, replica } = this;
+    return name === prepared.config.node || [...nodes, ...replica.heads].some(({ node }) => node === name);
   }
 
-  /** A coordinator without a name keeps no client: its next connection may lead to another replica. */
-  private get isNameless(): boolean {
-    return this.prepared.role === "coordinator" && this.nodes.length === 0;
-  }
-
-  private async http(host: MeasuredHttpHost): ReturnType<NodeParts["http"]> {
-    const listener = await this.role.http(host, () => this.own());
-    return (request, response) => {
-      if (this.isNameless) response.setHeader("Connection", "close");
-      listener(request, response);
-    };
-  }
-
-  own(): PresentNode<Parts> {
-    return this.named("");
-  }
-
-  private named(name: string) {
+  /** @param name empty: its own name @throws NemconError JOURNAL_UNAVAILABLE */
+  named(name: string): RoutedNode<Parts> {
     const node = this.nodes.find(({ names }) => name === "" || names.includes(name));
     if (node === undefined) throw this.absent(name);
     return node;
   }
 
-  private absent(name: string): NemconError {
+  absent(name: string): NemconError {
     const { trouble, heads } = this.replica;
-    const wanted = name || this.config.node;
-    const holder = heads.find((head) => head.name === wanted && head.free === null && head.address !== this.address);
+    const wanted = name || this.prepared.config.node;
+    const holder = heads.find(
+      (head) => [head.name, head.node].includes(wanted) && head.free === null && head.address !== this.host.address,
+    );
     const why =
       trouble === null
         ? `This replica does not hold ${wanted} now${holder === undefined ? "" : `: the one at ${holder.address} does`}.`
         : `The PostgreSQL with the journal of ${wanted} is not available: ${trouble}`;
-    if (this.isStopping) return new NemconError("SHUTTING_DOWN", "The server is stopping.");
+    if (this.host.isStopping) return new NemconError("SHUTTING_DOWN", "The server is stopping.");
     return new NemconError("JOURNAL_UNAVAILABLE", why, { retryAfterMs: AGAIN_MS });
   }
 
   private async open(claimed: Claimed): Promise<HeldNode> {
-    const { replica, watchers, security, callers } = this;
+    const { replica, watchers, callers } = this;
     const replicas: Replicas = {
       get heads() {
         return replica.heads;
@@ -188,8 +151,8 @@ class ReplicaPort<Parts extends NodeParts> {
       watch: (listener) => (watchers.add(listener), { close: () => void watchers.delete(listener) }),
     };
     const opened = await this.prepared.open({
-      security,
-      address: () => this.address,
+      security: this.host.security,
+      address: () => this.host.address,
       shared: { claimed, replicas, callers },
     });
     const node = { ...opened, calls: new OpenCalls(), routed: joinServices([opened]), isReady: false };
@@ -197,6 +160,7 @@ class ReplicaPort<Parts extends NodeParts> {
       node: node.node,
       serve: () => {
         this.nodes.push(node);
+        this.host.onNodesChanged();
         node.parts.serving?.();
         const isNew = node.role === "coordinator" && node.incarnation === 1;
         const ready = (): void => ((node.isReady = true), this.onLook());
@@ -204,73 +168,21 @@ class ReplicaPort<Parts extends NodeParts> {
       },
       close: () => {
         if (this.nodes.includes(node)) this.nodes.splice(this.nodes.indexOf(node), 1);
+        this.host.onNodesChanged();
         node.parts.answerWaiting?.();
-        const isAway = replica.trouble !== null && !this.isStopping;
+        const isAway = replica.trouble !== null && !this.host.isStopping;
         node.links.close(isAway ? refusal("JOURNAL_UNAVAILABLE", this.absent(claimed.name).message) : undefined);
         node.close();
         const gone = new NemconError("COORDINATOR_UNREACHABLE", `This replica no longer holds ${claimed.name}.`);
         // After the answers that were just given. A stop ends what is left by itself.
-        if (!this.isStopping) setTimeout(() => node.calls.fail(gone), LAST_ANSWERS_MS);
+        if (!this.host.isStopping) setTimeout(() => node.calls.fail(gone), LAST_ANSWERS_MS);
       },
     };
   }
 
-  /** A participant's standby is ready, since its application is served. A coordinator needs a name. */
   private onLook(): void {
-    if (this.isStopping) return;
-    const [own] = this.nodes;
-    const isStandby = this.prepared.role === "participant" && this.replica.isFollowing;
-    const isReady = (own?.isReady === true && this.replica.cutOffFrom.length === 0) || isStandby;
-    // Requests for a participant go through coordinators, which say what is away.
-    if (isReady || this.prepared.role === "coordinator") this.server?.setServing(isReady);
-    if (isReady) this.ready.resolve();
+    if (this.host.isStopping) return;
+    this.host.onLook();
     for (const listener of this.watchers) listener();
-  }
-
-  private metrics(): readonly Metric[] {
-    const { trouble, takeovers, failovers } = this.replica;
-    const one = (name: string, type: "gauge" | "counter", help: string, value: number): Metric => ({
-      name,
-      type,
-      help,
-      samples: [{ value }],
-    });
-    return [
-      one(
-        "nemcon_journal_store_up",
-        "gauge",
-        "Whether the PostgreSQL with the shared journals answers.",
-        Number(trouble === null),
-      ),
-      one(
-        "nemcon_journals_held",
-        "gauge",
-        "Shared journals that this replica holds; 0 at a standby.",
-        this.nodes.length,
-      ),
-      one(
-        "nemcon_takeovers_total",
-        "counter",
-        "Shared journals that this replica has taken from an earlier holder.",
-        takeovers,
-      ),
-      one(
-        "nemcon_failovers_total",
-        "counter",
-        "Takeovers from a replica that had died or lost its lease. Graceful stops and starts are not counted.",
-        failovers,
-      ),
-    ];
-  }
-
-  private async close(): Promise<void> {
-    const { replica, server } = this;
-    this.isStopping = true;
-    clearInterval(this.shedding);
-    await replica.stop();
-    await server?.drain(this.config.times.stopMs);
-    // Others can take its names while its clients read their last answers.
-    await Promise.all([replica.close(), server?.close()]);
-    this.callers.close();
   }
 }

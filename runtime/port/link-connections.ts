@@ -9,6 +9,8 @@ import { wrongNode, type Authorize } from "../grpc/index.ts";
 export interface LinkTarget {
   /** Its own name, and the one that clients use. */
   readonly names: readonly string[];
+  /** true: it never gets a link that names nobody, even while it is the first node. */
+  readonly needsName?: boolean;
   readonly links: { accept(link: LinkSocket): void };
 }
 
@@ -61,7 +63,7 @@ export class LinkConnections {
     try {
       // A link needs no right. But a caller's certificate with a node's name is refused, and a node's names are noted.
       this.authorize?.({ certificate: link.certificate, authorization: "" }, []);
-      const node = this.nodes.find(({ names }) => name === "" || names.includes(name));
+      const node = this.nodes.find(({ names, needsName = false }) => (name === "" ? !needsName : names.includes(name)));
       if (node === undefined) throw this.absent(name);
       node.links.accept(link);
     } catch (thrown) {

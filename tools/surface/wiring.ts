@@ -46,8 +46,9 @@ const wiring: Readonly<Record<string, readonly string[]>> = {
   OfferedParticipant: node,
   PreparedNode: ["open"],
   JournalCopy: ["final", "meta"],
-  ServeOptions: ["keptWith"],
-  ServeParticipantOptions: ["keptWith", "http"],
+  ReplicableNode: ["open", "replication"],
+  ServeOptions: ["keptWith", "servedTogether"],
+  ServeParticipantOptions: ["keptWith", "servedTogether", "http"],
   SqliteResource: ["apply", "applied", "confirm", "execute", "hasReleased", "restored", "sharesLog"],
   SqliteResourceOptions: ["fullStore", "resolve", "onTablesChanged"],
 };

@@ -162,6 +162,7 @@ export const notSimulated = [
     files: [
       "runtime/shared-journal/",
       "runtime/node/replica.ts",
+      "runtime/node/replica-port.ts",
       "runtime/node/listening.ts",
       "runtime/values/pool.ts",
       "coordinator/replicas/",

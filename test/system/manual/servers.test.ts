@@ -39,14 +39,14 @@ test("the tutorial and README's services, from a PostgreSQL as it is installed",
   await postgres.kill();
   await postgres.start();
   await terminal.run(page("CREATE DATABASE"));
-  await terminal.run(page("nemcon participant"));
+  await terminal.run(`export NEMCON_LISTEN=127.0.0.1:7410\n${page("nemcon serve")}`);
   await terminal.save(page("// stock.mts"));
   await terminal.run(page("node stock.mts"));
   await terminal.save(page("// order.mts"));
   const serves = () => terminal.until("curl http://127.0.0.1:3000/reserve/nothing/1", "error: 409");
   await serves();
   const linked = (): Promise<void> =>
-    terminal.until("curl http://127.0.0.1:7410/metrics | grep -c '^nemcon_peer_up.* 1$'", "2");
+    terminal.until("curl http://127.0.0.1:7410/metrics | grep -c '^nemcon_peer_up.* 1$'", "6");
   await linked();
   expect(await terminal.run(page("order-2"))).toMatch(/^committed\naborted: .* answered 409/);
   await terminal.run(page("kill -9"));
@@ -54,6 +54,9 @@ test("the tutorial and README's services, from a PostgreSQL as it is installed",
   expect(await terminal.run(page("SELECT"))).toBe("committed\norder-1|lamp|2\nlamp|3\n");
 
   const readme = (words: string): string => examplesOf("README.md").find((each) => each.includes(words)) ?? "";
+  await terminal.run("kill %?nemcon.log; wait %?nemcon.log");
+  await terminal.run(`${readme("nemcon serve").replaceAll("postgres://app@127.0.0.1", "$PG").trim()} 2> nemcon.log &`);
+  await linked();
   mkdirSync(join(terminal.directory, "express"));
   const node = await nodeOrms(join(terminal.directory, "express"));
   await terminal.save(stockService(readme(".middleware")), "express/stock.mts");
@@ -73,7 +76,8 @@ test("the tutorial and README's services, from a PostgreSQL as it is installed",
 
   // The example of the page on recovery that needs a database server.
   const lostJournal = examplesOf("docs/operate/recovery.md").find((each) => each.includes("--node orders"));
-  await terminal.run("kill -9 %2; wait %2 || true; rm -r data/orders");
+  await terminal.run("kill -9 %?nemcon.log; wait %?nemcon.log || true; rm -r data/orders");
+  await terminal.run("nemcon serve stock=$PG/stock");
   expect(await terminal.run(lostJournal ?? "false")).toMatch(/orders-[\da-f]{8}/);
 });
 

@@ -12,9 +12,9 @@ import { main, shortLog } from "../../support/command.ts";
 import { eventually, RECOVERY_MS } from "../processes.ts";
 
 const ADDRESS = /\b(127\.0\.0\.1|10\.0\.0\.\d):74\d\d\b/g;
-const SERVER = /\bnemcon (coordinator|participant|acceptor|serve|dev) /g;
+const SERVER = /\bnemcon (coordinator|participant|acceptor|serve|dev) (?!--restore)/g;
 /** A command that runs until it is stopped, for which a reader opens another terminal. */
-const ENDLESS = /\bnemcon (coordinator|participant|acceptor|serve|dev|relay) (.*\\\n)*.*[^&\\\n]$/gm;
+const ENDLESS = /\bnemcon (coordinator|participant|acceptor|serve|dev|relay) (?!--restore)(.*\\\n)*.*[^&\\\n]$/gm;
 const READY = /^\{"ready":true.*$/gm;
 
 export class Terminal {

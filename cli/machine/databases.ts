@@ -1,0 +1,56 @@
+/** Runs a coordinator, and a participant for each database of the command line, in this process. */
+
+import { prepareCoordinator } from "../../coordinator/index.ts";
+import { prepareParticipant } from "../../participant/index.ts";
+import type { Configs, Role, ServedDatabases } from "../../runtime/config/index.ts";
+import { openLog } from "../../runtime/logs/index.ts";
+import {
+  serveNodes,
+  serveReplica,
+  type Misconfiguration,
+  type NodeParts,
+  type ServeOptions,
+} from "../../runtime/node/index.ts";
+import { runServer, type Server } from "../serve.ts";
+import type { Shell } from "../shell.ts";
+
+export async function serveDatabases(
+  shell: Shell,
+  { coordinator, participants }: ServedDatabases,
+  stopsWithStdin: boolean,
+): Promise<void> {
+  const { output } = shell;
+  const { cluster, journal, tls } = coordinator;
+  const log = openLog({ level: coordinator.log.level, bindings: {} });
+  const names = participants.map(({ node }) => node);
+  const optionsOf = (role: Role, { node }: Configs[Role]): ServeOptions => ({
+    log: log.log.child({ role, node }),
+    servedTogether: names,
+    onNotReady: (why, address) => announce(address, { node, ...why }),
+  });
+
+  async function start(): Promise<Server> {
+    const main = prepareCoordinator(coordinator, optionsOf("coordinator", coordinator));
+    const neighbours = participants.map((config) => prepareParticipant(config, optionsOf("participant", config)));
+    if (journal === "") return (await serveNodes<NodeParts>([main, ...neighbours])).running;
+    return (await serveReplica(main, { neighbours })).running;
+  }
+
+  function announce(listened: string, refused: (Misconfiguration & { readonly node: string }) | null = null): void {
+    const address = coordinator.address || listened;
+    const nodes = [
+      { node: coordinator.node, role: "coordinator" },
+      ...names.map((node) => ({ node, role: "participant" })),
+    ];
+    const page = `${tls.certificate === "" ? "http" : "https"}://${address}/`;
+    if (output.json)
+      output.document({ ready: refused === null, cluster, address, pid: process.pid, nodes, ...refused });
+    else if (refused !== null) output.note(`${refused.node} is not ready: ${refused.message}`);
+    else
+      output.note(
+        `The coordinator serves on ${address}, with ${names.join(", ")}. Its console is ${page}. Ctrl-C stops it.`,
+      );
+  }
+
+  await runServer(shell, { log, stopsWithStdin, onReady: announce }, start);
+}

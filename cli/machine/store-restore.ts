@@ -1,0 +1,125 @@
+/**
+ * Takes an operator's steps for a restored store (docs/operate/replicas.md) for all its names: each journal moves out, is
+ * restored, and moves in again. The files in the directory show how far an interrupted run has come.
+ */
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { serveCoordinator } from "../../coordinator/index.ts";
+import { serveParticipant } from "../../participant/index.ts";
+import { carryOut, planRestore, type KnownDecision, type RestoredReport } from "../../recovery/index.ts";
+import type { ServedDatabases } from "../../runtime/config/index.ts";
+import { usage } from "../../runtime/errors/index.ts";
+import { isEmpty, journalFile, movedFiles } from "../../runtime/journal/index.ts";
+import type { Log } from "../../runtime/logs/index.ts";
+import type { RunningPort } from "../../runtime/node/index.ts";
+import { moveOut, PostgresStore, type Head } from "../../runtime/shared-journal/index.ts";
+import { checkDecided } from "../operator/restore.ts";
+
+export interface StoreRestoreOptions {
+  readonly served: ServedDatabases;
+  readonly reason: string;
+  readonly decision: KnownDecision | null;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+}
+
+/** The nodes run only to answer the restore and to move in, so they listen where no client looks for them. */
+const UNLISTED = { listen: "127.0.0.1:0", address: "", probes: "", callers: "" };
+const POLL_MS = 50;
+/** The SQLSTATE of a missing table. */
+const NO_TABLE = "42P01";
+
+export class StoreRestore {
+  private readonly options: StoreRestoreOptions;
+  private readonly running: RunningPort[] = [];
+  private readonly reports: RestoredReport[] = [];
+
+  constructor(options: StoreRestoreOptions) {
+    this.options = options;
+  }
+
+  /** @throws NemconError USAGE, JOURNAL_LOCKED; Error if the store gives no answer */
+  async run(): Promise<RestoredReport[]> {
+    const { served, log } = this.options;
+    const heads = await this.heads();
+    const names = heads.filter(({ role }) => role === "coordinator").map(({ name }) => name);
+    const participants = served.participants.filter(({ node }) => heads.some(({ name }) => name === node));
+    const servedTogether = participants.map(({ node }) => node);
+    const optionsOf = (node: string) => ({ log: log.child({ node }), servedTogether });
+    const placeOf = (node: string) => ({ ...UNLISTED, node, directory: this.directoryOf(node) });
+    // A journal that a process still holds refuses to move, and should do so before any other has moved.
+    for (const { name } of heads.toSorted((one, other) => Number(other.isConnected) - Number(one.isConnected)))
+      await this.moveOut(name);
+    try {
+      await this.restore(names, []);
+      for (const name of names)
+        this.running.push(await serveCoordinator({ ...served.coordinator, ...placeOf(name) }, optionsOf(name)));
+      await this.untilMovedIn(names);
+      const coordinators = this.running.map(({ address }) => address);
+      await this.restore(servedTogether, coordinators);
+      for (const config of participants)
+        this.running.push(
+          await serveParticipant({ ...config, ...placeOf(config.node), coordinators }, optionsOf(config.node)),
+        );
+      await this.untilMovedIn(servedTogether);
+      return this.reports;
+    } finally {
+      await Promise.all(this.running.map((each) => each.close()));
+    }
+  }
+
+  private async heads(): Promise<Head[]> {
+    const { coordinator, participants } = this.options.served;
+    const store = PostgresStore.at(coordinator.journal, coordinator.cluster);
+    const heads = await store
+      .heads(null)
+      .catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== NO_TABLE) throw error;
+        return [];
+      })
+      .finally(() => store.close());
+    if (heads.every(({ role }) => role !== "coordinator"))
+      throw usage(`The journal database has no journals of the cluster ${coordinator.cluster}. Load its backup first.`);
+    const unnamed = heads.filter(
+      ({ name, role }) => role === "participant" && participants.every(({ node }) => node !== name),
+    );
+    if (unnamed.length > 0)
+      throw usage(
+        `The journal database also has the journals of ${unnamed.map(({ name }) => name).join(", ")}. Add each as NAME=DATABASE, since all journals are restored together.`,
+      );
+    return heads;
+  }
+
+  private async moveOut(name: string): Promise<void> {
+    const { journal: url, cluster, times } = this.options.served.coordinator;
+    if (this.isOutside(name)) return;
+    await moveOut({ url, cluster, name, directory: this.directoryOf(name), leaseMs: times.leaseMs });
+  }
+
+  /** @param asked the addresses of the nodes that know the decisions */
+  private async restore(names: readonly string[], asked: readonly string[]): Promise<void> {
+    const { decision, reason, signal } = this.options;
+    const request = { at: asked.join(), isAtGiven: true, node: null, cluster: null, decision, isDryRun: false };
+    // A journal that has begun to move in was restored by an earlier run.
+    const targets = names.map((name) => this.directoryOf(name)).filter((each) => !isEmpty(journalFile(each)));
+    const plans = await Promise.all(targets.map((target) => planRestore({ ...request, target }, signal)));
+    for (const plan of plans) checkDecided(plan);
+    for (const plan of plans) this.reports.push(carryOut(plan, reason));
+  }
+
+  private async untilMovedIn(names: readonly string[]): Promise<void> {
+    while (names.some((name) => this.isOutside(name))) await delay(POLL_MS, null, { signal: this.options.signal });
+  }
+
+  private isOutside(name: string): boolean {
+    const file = journalFile(this.directoryOf(name));
+    return !isEmpty(file) || existsSync(movedFiles(file).moving);
+  }
+
+  /** It is apart from the nodes' own folders, from which a normal start would move a journal in without restoring it. */
+  private directoryOf(name: string): string {
+    return join(this.options.served.directory, `${name}.restore`);
+  }
+}

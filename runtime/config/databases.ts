@@ -1,0 +1,121 @@
+/** The nodes of `nemcon serve NAME=DATABASE…`: a coordinator and a participant for each database, with common settings. */
+
+import { join } from "node:path";
+import { NemconError, usage } from "../errors/index.ts";
+import { isOfPool, isUrl, POOL } from "../values/index.ts";
+import { formatAddress, parseAddress } from "./address.ts";
+import { keysOf, type Key } from "./keys.ts";
+import { nodeName } from "./kinds.ts";
+import { loadConfig, type Sources } from "./load.ts";
+import type { CoordinatorConfig, ParticipantConfig } from "./roles.ts";
+import { meaningOf, variablesIn, type Environment } from "./variables.ts";
+
+/** The name of the certificate that all processes of the command share. */
+export const SERVE_CERTIFICATE = "serve";
+
+export interface DatabaseSources extends Pick<Sources, "environment" | "flags" | "faults"> {
+  /** `NAME=DATABASE`, where the database may contain `${VARIABLE}`. */
+  readonly databases: readonly string[];
+  /** The folder that `nemcon certificates --serve` has written; null: the keys of `tls` count. */
+  readonly certificates: string | null;
+}
+
+export interface ServedDatabases {
+  /** It has a folder for each node. */
+  readonly directory: string;
+  readonly coordinator: CoordinatorConfig;
+  readonly participants: readonly ParticipantConfig[];
+}
+
+/** Keys that differ from node to node. */
+const PER_NODE = ["node", "database", "coordinators", "operations"];
+const DIRECTORY = "data";
+/** The loopback address at which a process reaches itself if it listens on all addresses. */
+const WILDCARDS = new Map([
+  ["0.0.0.0", "127.0.0.1"],
+  ["::", "::1"],
+]);
+
+const MEANINGS: Readonly<Record<string, Partial<Key>>> = {
+  directory: { description: "The directory that holds a folder for each node's journal.", standard: DIRECTORY },
+  journal: {
+    description:
+      "The address (postgres://…) of a database for all journals. Processes with the same journal database take over from each other (docs/operate/production.md).",
+  },
+};
+
+/** The settings of the command. One that both roles have applies to both. */
+export function commonKeys(): readonly Key[] {
+  const all = [...keysOf("coordinator"), ...keysOf("participant")].filter(({ name }) => !PER_NODE.includes(name));
+  return all
+    .filter((key) => all.find(({ name }) => name === key.name) === key)
+    .map((key) => ({ ...key, ...MEANINGS[key.name] }));
+}
+
+/** @throws NemconError USAGE, CONFIG_INVALID, ADDRESS_NOT_LOOPBACK */
+export function loadDatabases({ databases, certificates, ...given }: DatabaseSources): ServedDatabases {
+  const urls = readDatabases(databases, given.environment);
+  const directory = given.flags["directory"] ?? given.environment["NEMCON_DIRECTORY"] ?? DIRECTORY;
+  const sources = { ...given, file: null, named: variablesIn(databases) };
+  const flagsOf = (node: string): Sources["flags"] => ({
+    ...tlsFlags(certificates),
+    ...given.flags,
+    node,
+    directory: join(directory, node),
+  });
+  const coordinator = loadConfig("coordinator", { ...sources, flags: flagsOf(POOL) });
+  checkShared(coordinator);
+  const { listen } = coordinator;
+  const { host, port } = parseAddress(listen);
+  const coordinators = formatAddress({ host: WILDCARDS.get(host) ?? host, port });
+  const participants = Array.from(urls, ([node, database]) => {
+    const flags = { ...flagsOf(node), database, listen, coordinators, ...(!isUrl(database) && { directory: "" }) };
+    return loadConfig("participant", { ...sources, flags, subject: `The configuration of ${node}` });
+  });
+  return { directory, coordinator, participants };
+}
+
+/** @throws NemconError USAGE if the name can't be that of a participant beside the coordinator */
+export function checkServedName(name: string): void {
+  if (name === POOL || isOfPool(name)) throw usage(`${name} is a coordinator's name. Give the database another name.`);
+}
+
+/** No message repeats an argument, since it may contain a password. @returns the databases by name */
+function readDatabases(written: readonly string[], environment: Environment): Map<string, string> {
+  const databases = new Map<string, string>();
+  for (const [index, text] of written.entries()) {
+    const [, name = "", value = ""] = /^([^=]*)=(.*)$/s.exec(text) ?? [];
+    if (!nodeName().safeParse(name).success)
+      throw usage(
+        `Database ${index + 1} has no valid name. Write NAME=DATABASE, such as orders=postgres://app@127.0.0.1/orders. A name is a letter, then up to 62 letters, digits, "_" or "-".`,
+      );
+    checkServedName(name);
+    if (databases.has(name)) throw usage(`${name} is named twice. Give each database a name of its own.`);
+    const database = meaningOf(value, undefined, environment, (message) => {
+      throw new NemconError("CONFIG_INVALID", `In the database of ${name}, ${message}.`);
+    });
+    if (database === "") throw usage(`The database of ${name} is empty. Is it a variable without a value?`);
+    databases.set(name, String(database));
+  }
+  return databases;
+}
+
+/** @throws NemconError CONFIG_INVALID if several nodes can't share these settings */
+function checkShared({ listen, address, trace }: CoordinatorConfig): void {
+  if (address === "" && WILDCARDS.has(parseAddress(listen).host))
+    throw new NemconError(
+      "CONFIG_INVALID",
+      `Others can't reach this process at ${listen}. Give it its own address too, such as --address 10.0.0.1:7410.`,
+    );
+  if (trace !== "" && !trace.includes("{node}"))
+    throw new NemconError("CONFIG_INVALID", "Each node needs a trace of its own: put {node} into the path of --trace.");
+}
+
+function tlsFlags(folder: string | null): Sources["flags"] {
+  if (folder === null) return {};
+  return {
+    "tls.certificate": join(folder, `${SERVE_CERTIFICATE}.pem`),
+    "tls.key": join(folder, `${SERVE_CERTIFICATE}.key`),
+    "tls.authority": join(folder, "authority.pem"),
+  };
+}

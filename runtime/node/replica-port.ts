@@ -1,0 +1,153 @@
+/** The port of a process whose journals are in a shared store. It stays while the nodes behind it come and go. */
+
+import { assert } from "../../protocols/index.ts";
+import { NemconError } from "../errors/index.ts";
+import { changingServices } from "../grpc/index.ts";
+import { hostOf, securityOf, type Security } from "../net/index.ts";
+import { POOL } from "../values/index.ts";
+import { listen, type Listening } from "./listening.ts";
+import { replicaMetrics } from "./metrics.ts";
+import type { MeasuredHttpHost, NodeParts } from "./node.ts";
+import type { PortOptions, RunningPort } from "./port.ts";
+import { ReplicaNodes, type PresentNode, type ReplicableNode, type ReplicaHost, type RoutedNode } from "./replica.ts";
+
+export interface RunningReplica<Parts extends NodeParts> {
+  readonly running: RunningPort;
+  /** @throws NemconError JOURNAL_UNAVAILABLE */
+  own(): PresentNode<Parts>;
+}
+
+export interface ReplicaPortOptions extends Omit<PortOptions, "address"> {
+  /** Replicas of participants behind the same port. Each claims and loses its name by itself. Default: none. */
+  readonly neighbours?: readonly ReplicableNode[];
+}
+
+/** How long a client stays connected to a coordinator without a name, and is told why. */
+const SHED_MS = 1_000;
+
+/**
+ * @param prepared answers HTTP, health checks, and the calls and links that name no node
+ * @throws NemconError where the configuration, the store or the address does not allow to serve
+ */
+export async function serveReplica<Parts extends NodeParts>(
+  prepared: ReplicableNode<Parts>,
+  options: ReplicaPortOptions = {},
+): Promise<RunningReplica<Parts>> {
+  const port = new ReplicaPort(prepared, options);
+  try {
+    return await port.start();
+  } catch (thrown) {
+    await port.close();
+    throw thrown;
+  }
+}
+
+class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
+  readonly security: Security;
+  isStopping = false;
+  private readonly prepared: ReplicableNode<Parts>;
+  private readonly options: ReplicaPortOptions;
+  private readonly main: ReplicaNodes<Parts>;
+  private readonly neighbours: ReplicaNodes<NodeParts>[] = [];
+  /** The nodes of all replicas. The server keeps this array, so it is changed in place. */
+  private readonly nodes: (RoutedNode<NodeParts> & { readonly needsName?: boolean })[] = [];
+  private readonly ready = Promise.withResolvers<void>();
+  private server: Listening | null = null;
+  private shedding: NodeJS.Timeout | undefined;
+  private hasStarted = false;
+
+  constructor(prepared: ReplicableNode<Parts>, options: ReplicaPortOptions) {
+    const { config } = prepared;
+    this.prepared = prepared;
+    this.options = options;
+    if (config.address === "" && ["0.0.0.0", "::"].includes(hostOf(config.listen)))
+      throw new NemconError(
+        "CONFIG_INVALID",
+        `Other nodes can't reach this replica at ${config.listen}. Give it its own address too, such as --address $POD_IP:PORT.`,
+      );
+    const named = [prepared, ...(options.neighbours ?? [])].map(({ role, config: { node } }) => ({ node, role }));
+    if (prepared.role === "coordinator") named.push({ node: POOL, role: prepared.role });
+    this.security = securityOf(config, named);
+    this.main = new ReplicaNodes(prepared, this);
+  }
+
+  get address(): string {
+    const { config } = this.prepared;
+    return config.address || (this.server?.address ?? config.listen);
+  }
+
+  private get all(): readonly ReplicaNodes<NodeParts>[] {
+    return [this.main, ...this.neighbours];
+  }
+
+  async start(): Promise<RunningReplica<Parts>> {
+    const { main, prepared, nodes } = this;
+    const { neighbours = [], isBesideApplication = false, localListen } = this.options;
+    assert(neighbours.length === 0 || prepared.role === "coordinator", "only a coordinator shares its port");
+    for (const each of neighbours) this.neighbours.push(new ReplicaNodes(each, this));
+    await Promise.all([prepared, ...neighbours].map(async ({ replication }) => replication.check?.()));
+    const server = await listen(prepared, this.security, {
+      nodes,
+      callers: main.callers,
+      services: changingServices(prepared.replication.definitions, (name) => this.replicaOf(name).named(name)),
+      http: (host) => this.http(host),
+      isBesideApplication,
+      localListen,
+      absent: (name) => this.replicaOf(name).absent(name),
+      metrics: () => replicaMetrics(this.all),
+      hasNodeLabels: neighbours.length > 0,
+    });
+    this.server = server;
+    this.shedding = setInterval(() => this.isNameless && server.hangUp(), SHED_MS).unref();
+    await main.replica.start();
+    // All first looks end before a failure closes the replicas.
+    const looks = await Promise.allSettled(this.neighbours.map(({ replica }) => replica.start()));
+    for (const look of looks) if (look.status === "rejected") throw look.reason;
+    this.hasStarted = true;
+    this.onLook();
+    const { address, localAddress } = server;
+    const running = { address, localAddress, ready: this.ready.promise, close: () => this.close() };
+    return { running, own: () => main.named("") };
+  }
+
+  onNodesChanged(): void {
+    const beside = this.neighbours.flatMap(({ nodes }) => nodes).map((node) => ({ ...node, needsName: true }));
+    this.nodes.splice(0, this.nodes.length, ...this.main.nodes, ...beside);
+  }
+
+  /** Neighbours count only until they have read their logs: clients can go on without one of the participants. */
+  onLook(): void {
+    const isReady = this.hasStarted && this.main.isReady;
+    // Requests for a participant go through coordinators, which say what is away.
+    if (isReady || this.prepared.role === "coordinator") this.server?.setServing(isReady);
+    if (isReady) this.ready.resolve();
+  }
+
+  async close(): Promise<void> {
+    const { all, server } = this;
+    this.isStopping = true;
+    clearInterval(this.shedding);
+    await Promise.all(all.map(({ replica }) => replica.stop()));
+    await server?.drain(this.prepared.config.times.stopMs);
+    // Others can take its names while its clients read their last answers.
+    await Promise.all([...all.map(({ replica }) => replica.close()), server?.close()]);
+    for (const { callers } of all) callers.close();
+  }
+
+  private replicaOf(name: string): ReplicaNodes<NodeParts> {
+    return this.neighbours.find((each) => each.answersFor(name)) ?? this.main;
+  }
+
+  /** A coordinator without a name keeps no client: its next connection may lead to another replica. */
+  private get isNameless(): boolean {
+    return this.prepared.role === "coordinator" && this.main.nodes.length === 0;
+  }
+
+  private async http(host: MeasuredHttpHost): ReturnType<NodeParts["http"]> {
+    const listener = await this.prepared.replication.http(host, () => this.main.named(""));
+    return (request, response) => {
+      if (this.isNameless) response.setHeader("Connection", "close");
+      listener(request, response);
+    };
+  }
+}

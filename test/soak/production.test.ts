@@ -1,0 +1,87 @@
+/** The tutorial's services take the steps of the page on production as they stand, and keep their data. */
+
+import { fileURLToPath } from "node:url";
+import { expect, onTestFinished, test } from "vitest";
+import { freePorts } from "../../runtime/process/ports.ts";
+import { startServer } from "../support/database-servers.ts";
+import { hasManyLoopbacks } from "../system/deployment/containers.ts";
+import { examplesOf, pageOf } from "../system/manual/page.ts";
+import { Terminal } from "../system/manual/terminal.ts";
+
+const root = fileURLToPath(new URL("../../", import.meta.url));
+const tutorial = (words: string): string => examplesOf("docs/use/tutorial.md").find((each) => each.includes(words))!;
+
+test.skipIf(!hasManyLoopbacks)(
+  "from the tutorial to two processes with TLS, alerts and a restore",
+  { timeout: 600_000 },
+  async () => {
+    const postgres = await startServer("postgres");
+    onTestFinished(() => postgres.close());
+    const programs = String(await postgres.sql("", "SELECT setting FROM pg_config WHERE name = 'BINDIR'"));
+    const terminal = new Terminal();
+    const [stockPort, prometheusPort] = await freePorts(2);
+    terminal.replaced.set("127.0.0.1:3000", `127.0.0.1:${stockPort}`).set("listen(3000", `listen(${stockPort}`);
+    const order = (id: string) => terminal.until(`node order.mts ${id} 1`, "committed\n");
+    const stop = (signal: string, pids: string) => terminal.run(`kill -${signal} ${pids}; wait ${pids} || true`);
+
+    await terminal.run(`ln -s ${root}node_modules/pg node_modules/pg; cp ${root}docs/prometheus-rules.yaml .
+    export PATH=${programs}:$PATH PG=postgres://postgres@127.0.0.1:${postgres.port} NEMCON_LISTEN=127.0.0.1:7410`);
+    await terminal.run(`${tutorial("CREATE DATABASE")}${tutorial("nemcon serve")}first=$!`);
+    await postgres.sql("stock", "UPDATE stock SET free = 100");
+    for (const file of ["// stock.mts", "// order.mts"]) await terminal.save(tutorial(file));
+    await terminal.run(tutorial("node stock.mts"));
+    await order("tutorial");
+    const listed = await terminal.run("nemcon tx list --state committed --coordinator 127.0.0.1:7410");
+    const [earlier] = /coordinator\.\S+/.exec(listed)!;
+    await stop("TERM", "$first");
+
+    const page = pageOf("docs/operate/production.md");
+    await terminal.run(page("CREATE DATABASE"));
+    await terminal.run(
+      `${page("nemcon certificates")}mkdir -p second/certs; cp certs/{authority.pem,serve.*} second/certs`,
+    );
+    const starts = {
+      first: `${page("--listen 10.0.0.1")}first=$!`,
+      second: `cd second\n${page("--listen 10.0.0.2")}second=$!; cd ..`,
+    };
+    await terminal.run(starts.first);
+    await terminal.run(starts.second);
+    const asShop = page("shop.pem");
+    await terminal.run(asShop);
+    await terminal.save(tutorial("// order.mts").replace(/^const client = .*\n/m, page("connect(")));
+    for (const [name, start] of Object.entries(starts)) {
+      await stop("KILL", `$${name}`);
+      await order(`without-${name}`);
+      await terminal.run(start);
+    }
+    expect(await terminal.run(page("nemcon members"))).toMatch(/orders +participant +up[^]*stock +participant +up/);
+    await terminal.until(`nemcon tx show ${earlier} --coordinator 10.0.0.2:7410`, "committed");
+    await terminal.run("nemcon operator locks orders --at 10.0.0.2:7410");
+
+    await terminal.save(page("# prometheus.yml"));
+    const prometheus = `127.0.0.1:${prometheusPort}`;
+    await terminal.run(
+      `prometheus --config.file prometheus.yml --storage.tsdb.path metrics --web.listen-address ${prometheus} 2> prometheus.log &`,
+    );
+    const shows = (query: string, words: string) =>
+      terminal.until(`promtool query instant http://${prometheus} '${query}'`, words);
+    await shows("sum(nemcon_journal_store_up)", "=> 2 ");
+    await shows("sum(nemcon_database_up)", "=> 2 ");
+    await shows("min(nemcon_peer_up)", "=> 1 ");
+    await terminal.until(`curl http://${prometheus}/api/v1/rules`, "NemconServerDown");
+
+    await terminal.run(asShop + page("pg_dump"));
+    await order("after-backup");
+    await stop("TERM", "$first $second");
+    expect((await terminal.run(page("--restore"))).match(/"restoredAt"/g)).toHaveLength(4);
+    await terminal.run(starts.first);
+    await terminal.run(starts.second);
+    // The backup has the key of the first of these orders, which therefore takes no second lamp.
+    for (const id of ["without-first", "after-restore"]) await order(id);
+    await terminal.until(page("in-doubt").trim(), "No transaction waits");
+    await stop("KILL", "$first");
+    await order("last");
+    expect(await postgres.sql("orders", "SELECT count(*) FROM orders")).toEqual([["6"]]);
+    await expect.poll(() => postgres.sql("stock", "SELECT free FROM stock")).toEqual([["94"]]);
+  },
+);

@@ -1,0 +1,198 @@
+/** The nodes of `nemcon serve NAME=DATABASE…` share a process, but not their failures. */
+
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { connect } from "../../../client/index.ts";
+import { LinkProxies } from "../../../lab/cluster/link-proxies.ts";
+import { nemcon, nemconAlone } from "../../cli/nemcon.ts";
+import { inSoak } from "../../support/counts.ts";
+import { isMissing, startServer } from "../../support/database-servers.ts";
+import { hasManyLoopbacks } from "../deployment/containers.ts";
+import { cutBetween } from "./network.ts";
+import { ReplicaProcess, replicas } from "./replicas.ts";
+import { freePorts } from "../../../runtime/process/ports.ts";
+
+const SERVICES = ["orders", "stock"];
+const PASSWORD = "never-shown";
+const END_SESSION_OF_STOCK = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name IN (
+  SELECT 'nemcon-journal ' || left(encode(sha256(convert_to(holder, 'UTF8')), 'hex'), 12) FROM nemcon.log WHERE name = 'stock')`;
+
+async function setUp() {
+  const postgres = await startServer("postgres");
+  onTestFinished(() => postgres.close());
+  await postgres.create("journal", "SELECT 1");
+  for (const name of SERVICES)
+    await postgres.create(
+      name,
+      "CREATE TABLE entry (id text)",
+      `CREATE ROLE ${name} SUPERUSER LOGIN PASSWORD '${PASSWORD}'`,
+    );
+  const serve = ["serve", ...SERVICES.map((name) => `${name}=${postgres.urlOf(name, `${name}:${PASSWORD}`)}`)];
+  return { postgres, group: replicas(), serve, journal: ["--journal", postgres.urlOf("journal")] };
+}
+
+describe.skipIf(isMissing("postgres"))("one process for several databases", () => {
+  test("outlasts a refused login, moves its keys into the store, and is taken over", async () => {
+    const { postgres, group, serve, journal } = await setUp();
+    await postgres.sql("", "ALTER ROLE stock NOLOGIN");
+    const first = await group.add("first", ...serve);
+    expect(await first.start(), first.stderr).toBe(true);
+    const transaction = await group.commit(first.address, "early", "orders");
+    await group.until("the log says why", () => first.stderr.includes("not permitted to log in"));
+    expect(await first.metric(String.raw`nemcon_database_up\{.*node="stock"\}`)).toBe(0);
+    expect((await nemcon(["members", "--coordinator", first.address])).stdout).toMatch(
+      /^coordinator +coordinator +up/m,
+    );
+    await postgres.sql("", "ALTER ROLE stock LOGIN");
+    await group.commit(first.address, "mended", "stock");
+
+    await first.kill();
+    const second = await group.add("second", ...serve);
+    for (const each of [first, second]) expect(await each.start(journal), each.stderr).toBe(true);
+    const atStandby = await nemcon(["operator", "in-doubt", "--at", `stock@${second.address}`]);
+    expect(atStandby.stderr).toContain(`the one at ${first.address} does`);
+    await first.lose();
+    expect(await group.commit(second.address, "early", "orders")).toBe(transaction);
+    await group.commit(second.address, "late", "stock");
+    expect(group.all.map(({ stdout, stderr }) => stdout + stderr).join()).not.toContain(PASSWORD);
+  });
+
+  test.runIf(inSoak)("outlasts a refused login with a store, at its first start and at a later one", async () => {
+    const { postgres, group, serve, journal } = await setUp();
+    const server = await group.add("only", ...serve, ...journal);
+    for (const life of ["first", "later"]) {
+      server.stderr = "";
+      await postgres.sql("", "ALTER ROLE orders NOLOGIN");
+      expect(await server.start(), server.stderr).toBe(true);
+      await group.commit(server.address, `${life} beside`, "stock");
+      await group.until("the log says why", () => server.stderr.includes("not permitted to log in"));
+      expect(server.stderr).not.toContain("store is not available");
+      await postgres.sql("", "ALTER ROLE orders LOGIN");
+      await group.commit(server.address, `${life} mended`, "orders");
+      await server.kill("SIGTERM");
+    }
+  });
+
+  test.runIf(inSoak)(
+    "keeps its other nodes when one is taken over, and all gather on one side of a cut",
+    async () => {
+      const { postgres, group, serve, journal } = await setUp();
+      const network = new LinkProxies();
+      onTestFinished(() => network.close());
+      const start = async (name: string): Promise<ReplicaProcess> => {
+        const server = await group.add(
+          name,
+          ...serve,
+          ...journal,
+          "--fault-links-through",
+          await network.proxyFor(name),
+        );
+        network.name(server.address, name);
+        await server.start(["--times-lease-ms", "5000", "--links-ping-ms", "1000"]);
+        return server;
+      };
+      const first = await start("first");
+      const second = await start("second");
+      const holds = (server: ReplicaProcess, count: number) =>
+        group.until(
+          `${server.name} holds ${count}`,
+          async () => (await server.metric("nemcon_journals_held")) === count,
+        );
+      const client = connect(first.address, { defaultTimeoutMs: 60_000 });
+      onTestFinished(() => client.close());
+      let runs = 0;
+      const outcome = await client.transact(async (tx) => {
+        runs += 1;
+        await tx.on("orders").sql("INSERT INTO entry VALUES ('open')");
+        // The pause keeps the holder from reconnecting before the other process has noticed.
+        first.signal("SIGSTOP");
+        await postgres.sql("journal", END_SESSION_OF_STOCK);
+        await holds(second, 2);
+        first.signal("SIGCONT");
+        await holds(first, 2);
+      });
+      expect({ kind: outcome.kind, runs }).toEqual({ kind: "committed", runs: 1 });
+      await group.commit(first.address, "apart", "stock");
+
+      cutBetween(network, ["first"], ["second"]);
+      await holds(second, 1);
+      await group.commit(first.address, "gathered", "stock");
+    },
+    240_000,
+  );
+
+  test.runIf(inSoak && hasManyLoopbacks)("links with itself at an address that its certificate lacks", async () => {
+    const { group, serve, journal } = await setUp();
+    await nemcon(["certificates", "--directory", group.directory, "--serve", SERVICES.join()]);
+    const address = `127.0.0.2:${String(await freePorts(1))}`;
+    const server = new ReplicaProcess("only", address, join(group.directory, "only"), [...serve, ...journal]);
+    group.all.push(server);
+    await server.start(["--tls", group.directory, "--log-level", "info"]);
+    const environment = {
+      NEMCON_TLS_AUTHORITY: join(group.directory, "authority.pem"),
+      NEMCON_TLS_CERTIFICATE: join(group.directory, "serve.pem"),
+      NEMCON_TLS_KEY: join(group.directory, "serve.key"),
+    };
+    const submit = ["tx", "submit", "--coordinator", address, "--on", "orders", "SELECT 1"];
+    expect(await nemconAlone(submit, { environment })).toMatchObject({ code: 0 });
+  });
+
+  test.runIf(inSoak)(
+    "restores a backup with an undecided branch in a second run, and only when all have stopped",
+    async () => {
+      const { postgres, group, serve, journal } = await setUp();
+      const programs = String(await postgres.sql("", "SELECT setting FROM pg_config WHERE name = 'BINDIR'"));
+      const server = await group.add("only", ...serve, ...journal);
+      const restore = (...more: string[]) =>
+        nemconAlone([
+          ...serve,
+          ...journal,
+          "--directory",
+          server.directory,
+          "--restore",
+          "--reason=drill",
+          "--yes",
+          ...more,
+        ]);
+      expect((await restore()).stderr).toContain("Load its backup first");
+      await server.start();
+      for (const name of SERVICES) await group.commit(server.address, `first at ${name}`, name);
+      expect((await restore()).stderr).toContain("Stop all its replicas first");
+
+      await postgres.sql(
+        "stock",
+        "CREATE SEQUENCE gate",
+        `CREATE FUNCTION await_gate() RETURNS void LANGUAGE plpgsql AS
+      'BEGIN WHILE NOT (SELECT is_called FROM gate) LOOP PERFORM pg_sleep(0.05); END LOOP; END'`,
+      );
+      const client = connect(server.address, { defaultTimeoutMs: 60_000 });
+      onTestFinished(() => client.close());
+      const insert = { sql: "INSERT INTO entry VALUES ('undecided')" };
+      const branches = [
+        { participant: "orders", operations: [insert] },
+        { participant: "stock", operations: [insert, { sql: "SELECT await_gate()::text" }] },
+      ];
+      const submitting = client.submit({ branches });
+      await group.until("orders has voted", async () =>
+        (await nemcon(["operator", "in-doubt", "--at", server.address])).stdout.includes("At the participant orders"),
+      );
+      const input = execFileSync(join(programs, "pg_dump"), ["-Fc", postgres.urlOf("journal")]);
+      await postgres.sql("stock", "SELECT nextval('gate')");
+      expect(await submitting).toMatchObject({ kind: "committed" });
+      await server.kill("SIGTERM");
+      execFileSync(join(programs, "pg_restore"), ["--clean", "-d", postgres.urlOf("journal")], { input });
+      expect(await server.start()).toBe(false);
+
+      expect((await restore()).stderr).toContain("--decision commit or abort");
+      expect(await restore("--decision", "abort")).toMatchObject({ code: 0 });
+      expect(await server.start(), server.stderr).toBe(true);
+      for (const name of SERVICES) {
+        for (const key of ["first", "last"]) await group.commit(server.address, `${key} at ${name}`, name);
+        const rows = await postgres.sql(name, "SELECT id FROM entry ORDER BY id");
+        expect(rows.flat()).toEqual([`first at ${name}`, `last at ${name}`, "undecided"]);
+      }
+    },
+    240_000,
+  );
+});
