@@ -12,10 +12,8 @@ import {
   type ContenderName,
 } from "../../lab/compare/contenders.ts";
 import { comparedFaultNames, moments, type ComparedFaultName, type Moment } from "../../lab/compare/faults.ts";
-import type { ComparedRun } from "../../lab/compare/index.ts";
 import { isProtocolName, protocols as machines } from "../../protocols/index.ts";
 import { exit, suggestion, usage } from "../../runtime/errors/index.ts";
-import type { Json } from "../../service/index.ts";
 import { between, count } from "../arguments.ts";
 import { codeOf } from "../../runtime/process/index.ts";
 import { withExamples, type Shell } from "../shell.ts";
@@ -27,6 +25,7 @@ interface Options {
   readonly at?: Moment;
   readonly seconds: number;
   readonly rate: number;
+  readonly repeat: number;
   readonly acceptors: readonly number[];
   readonly workload?: string;
   readonly seed: number;
@@ -65,6 +64,7 @@ export function define(command: Command, shell: Shell): void {
       ),
     )
     .option("--seconds <number>", "how long each fault lasts", between(1, 3_600), 5)
+    .option("--repeat <number>", "how often each fault strikes; a winner is named only from 3 on", between(1, 100), 1)
     .option("--rate <number>", "transactions a second under each protocol", between(1, 10_000), 25)
     .option(
       "--acceptors <numbers>",
@@ -200,14 +200,27 @@ async function run(options: Options, shell: Shell): Promise<void> {
   if (options.simulated === true) return compareRegions(options, shell);
   if (options.regions !== undefined) throw usage("--regions describes simulated regions, so it needs --simulated.");
   const { output, signal } = shell;
-  const { protocols, faults, at = null, seconds, rate: perSecond, seed, acceptors } = options;
+  const { protocols, faults, at = null, seconds, rate: perSecond, seed, acceptors, repeat } = options;
   const { directory = null, workload = null } = options;
   const caution = await cautionNow();
   if (caution !== null) output.note(caution);
-  const { compare, writeReport } = await import("../../lab/compare/index.ts");
-  const { tableOf, verdictOf } = await import("../compare/tell.ts");
+  const { compare, situationOf, writeReport } = await import("../../lab/compare/index.ts");
+  const { comparisonText, figuresJson, verdictOf } = await import("../compare/tell.ts");
+  const asked = {
+    protocols,
+    faults,
+    moment: at,
+    perSecond,
+    outageMs: seconds * 1_000,
+    acceptors,
+    workload,
+    repeat,
+    seed,
+    directory,
+  };
+  const situation = situationOf(asked);
   const comparison = await compare(
-    { protocols, faults, moment: at, perSecond, outageMs: seconds * 1_000, acceptors, workload, seed, directory },
+    asked,
     {
       working: (label, work) => output.progress(label, work),
       died: (name, how) => output.note(`${name} ended (${how}), which no fault of this run explains.`),
@@ -223,16 +236,23 @@ async function run(options: Options, shell: Shell): Promise<void> {
     return;
   }
   const written = writeReport(options.report, comparison, {
-    command: `nemcon compare --protocols ${protocols.join(",")} --faults ${faults.join(",")}${at === null ? "" : ` --at ${at}`} --seconds ${seconds} --rate ${perSecond}${protocols.some(hasAcceptors) ? ` --acceptors ${acceptors.join(",")}` : ""}${workload === null ? "" : ` --workload ${workload}`} --seed ${seed}`,
-    outage: `${seconds} s, and until servers that were killed have started again`,
+    command: `nemcon compare --protocols ${protocols.join(",")} --faults ${faults.join(",")}${at === null ? "" : ` --at ${at}`} --seconds ${seconds} --rate ${perSecond}${protocols.some(hasAcceptors) ? ` --acceptors ${acceptors.join(",")}` : ""}${workload === null ? "" : ` --workload ${workload}`}${repeat === 1 ? "" : ` --repeat ${repeat}`} --seed ${seed}`,
+    situation,
     acceptors,
     caution,
     workload,
   });
-  if (output.json) output.document({ verdict, why: cutShort, runs: runs.map(jsonOf), report: written.file });
+  if (output.json)
+    output.document({
+      verdict,
+      why: cutShort,
+      situation: Object.fromEntries(situation),
+      ...figuresJson(runs, workload !== null),
+      report: written.file,
+    });
   const kept = comparison.directories.map((each) => `\nDatabases, traces and logs: ${each}`).join("");
   const report = written.file === null ? "" : `\n\nThe report with charts: ${written.file}`;
-  output.answer(`${tableOf(runs, output, workload)}${report}${kept}`);
+  output.answer(`${comparisonText(runs, situation, output, workload)}${report}${kept}`);
   if (written.file !== null) return;
   output.note(`The report can't be written: ${written.why}.`);
   shell.exitCode ||= exit.usage;
@@ -252,8 +272,4 @@ async function compareRegions({ protocols, regions }: Options, shell: Shell): Pr
   const runs = await output.progress(() => `Simulating ${step}`, compared);
   if (output.json) output.document({ simulated: runs.map((each) => ({ ...each })) });
   else output.answer(distanceTable(runs));
-}
-
-function jsonOf({ times: _times, answers: _answers, branches: _branches, ...run }: ComparedRun): Json {
-  return { ...run, throughput: Math.round(run.throughput * 10) / 10 } as unknown as Json;
 }

@@ -1,17 +1,24 @@
 /** What `nemcon compare` prints for people. */
 
-import { SHARED_2PC } from "../../lab/compare/contenders.ts";
 import { comparedFaults } from "../../lab/compare/faults.ts";
 import {
   abortsText,
   durationText,
+  conclusions,
+  findingsOf,
   isSplit,
+  labelOf,
+  resultsOf,
+  spreadText,
+  type Circumstances,
+  type ComparedResult,
   type ComparedRun,
   type RunVerdict,
   type DistanceRun,
   type Contender,
 } from "../../lab/compare/index.ts";
 import { limits } from "../../runtime/values/index.ts";
+import type { Json } from "../../service/index.ts";
 import { table, type Output } from "../output.ts";
 
 interface Judged {
@@ -29,38 +36,75 @@ export function verdictOf({ runs, cutShort }: Judged): RunVerdict {
 
 const verdicts: Readonly<Record<RunVerdict, string>> = { valid: "agree", invalid: "disagree", unknown: "no verdict" };
 
+type Run = ComparedRun & Contender;
+
 /** @param workload the one that the user chose; null: the usual one */
-export function tableOf(
-  runs: readonly (ComparedRun & Contender)[],
+export function comparisonText(
+  runs: readonly Run[],
+  situation: Circumstances,
   output: Output,
-  workload: string | null = null,
+  workload: string | null,
 ): string {
-  const parts = [...Map.groupBy(runs, ({ fault }) => fault)].map(([fault, all]) => {
+  const parts = [...Map.groupBy(resultsOf(runs), ({ fault }) => fault)].map(([fault, all]) => {
     const { title, what } = comparedFaults[fault];
-    const rows = all.map((run) => [
-      labelOf(run),
-      run.verdict === "invalid" && !isSplit(run, workload) ? "a condition fails" : verdicts[run.verdict],
-      String(run.committed),
-      String(run.aborted),
-      String(run.unknown),
-      durationText(run.latencyMs.p50),
-      durationText(run.latencyMs.p99),
-      durationText(run.inDoubtMs.max),
-    ]);
-    const head = ["protocol", "databases", "committed", "aborted", "unknown", "p50", "p99", "rows locked for"];
-    const why = all.filter((run) => run.why !== "").map((run) => `  ${labelOf(run)}: ${run.why}`);
-    const aborts = all.flatMap((run) => {
-      const text = abortsText(run);
-      return text === "" ? [] : [`  ${labelOf(run)}, aborted: ${text}`];
-    });
-    return [`${output.style("bold", title)}: ${what}`, table(head, rows), ...aborts, ...why].join("\n");
+    const sides = all.some(({ lockedAtStruckMs }) => lockedAtStruckMs !== null)
+      ? ["struck participant", "the others"]
+      : [];
+    const head = [
+      "protocol",
+      "databases",
+      "committed",
+      "aborted",
+      "unknown",
+      "p50",
+      "p99",
+      "rows locked for",
+      ...sides,
+    ];
+    const rows = all.map((result) => rowOf(result, workload));
+    return [`${output.style("bold", title)}: ${what}`, table(head, rows), ...all.flatMap(remarksOn)].join("\n");
   });
-  return parts.join("\n\n");
+  const first = situation.map(([name, value]) => `${name}: ${value}`);
+  return [first.join("\n"), ...parts, conclusions(runs, workload).join("\n")].join("\n\n");
 }
 
-function labelOf({ protocol, acceptors, journal }: Contender): string {
-  if (journal === "shared") return SHARED_2PC;
-  return acceptors === null ? protocol : `${protocol}, ${acceptors} acceptor${acceptors === 1 ? "" : "s"}`;
+function rowOf(result: ComparedResult, workload: string | null): string[] {
+  const { verdict, runs, committed, aborted, unknown, lockedMs, lockedAtStruckMs, lockedAtOthersMs } = result;
+  const isOfWorkload = verdict === "invalid" && !runs.some((run) => isSplit(run, workload));
+  return [
+    labelOf(result),
+    isOfWorkload ? "a condition fails" : verdicts[verdict],
+    ...[committed, aborted, unknown].map(String),
+    ...[result.latencyP50Ms, result.latencyP99Ms].map(({ median }) => durationText(median)),
+    ...[lockedMs, lockedAtStruckMs, lockedAtOthersMs].flatMap((spread) => (spread === null ? [] : spreadText(spread))),
+  ];
+}
+
+function remarksOn(result: ComparedResult): string[] {
+  const { runs } = result;
+  const aborts = abortsText(...runs);
+  const reasons = runs.flatMap(({ why, round }) =>
+    why === "" ? [] : `${runs.length > 1 ? `, run ${round}` : ""}: ${why}`,
+  );
+  return [...(aborts === "" ? [] : [`, aborted: ${aborts}`]), ...reasons].map((text) => `  ${labelOf(result)}${text}`);
+}
+
+/** The figures for programs. @param ranAlone whether each protocol had a cluster of its own */
+export function figuresJson(runs: readonly Run[], ranAlone: boolean): Readonly<Record<string, Json>> {
+  const results = resultsOf(runs);
+  const figures = {
+    runs: runs.map(({ times: _times, answers: _answers, locks: _locks, ...run }) => ({
+      ...run,
+      throughput: Math.round(run.throughput * 10) / 10,
+    })),
+    results: results.map(({ runs: _runs, typical: _typical, ...result }) => result),
+    findings: findingsOf(results, ranAlone).map((each) => ({
+      ...each,
+      better: labelOf(each.better),
+      worse: labelOf(each.worse),
+    })),
+  };
+  return figures as unknown as Record<string, Json>;
 }
 
 export function distanceTable(runs: readonly DistanceRun[]): string {

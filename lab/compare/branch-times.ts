@@ -28,20 +28,30 @@ export class BranchWatch {
 
   private take(event: TraceEvent): void {
     if (event.kind !== "step") return;
-    const { node, transaction, protocol, atMs, records, outcome } = event;
+    const { node, transaction, protocol, atMs } = event;
     const key = `${node} ${transaction}`;
-    if (!this.open.has(key) && records.some(({ kind }) => kind === "prepare" || kind === "paxos-prepare")) {
+    if (!this.open.has(key) && prepares(event)) {
       const branch = { transaction, protocol, node, preparedMs: atMs, endedMs: null };
       this.open.set(key, branch);
       this.branches.push(branch);
     }
     const branch = this.open.get(key);
-    // Under three-phase commit a participant that decides has committed, though it waits for acknowledgements.
-    const isDecided = records.some(
-      ({ kind, decision }) => decision !== undefined || kind === "commit" || kind === "abort",
-    );
-    if ((outcome === null && !isDecided) || branch === undefined) return;
+    if (!decides(event) || branch === undefined) return;
     branch.endedMs = atMs;
     this.open.delete(key);
   }
+}
+
+type Step = TraceEvent & { readonly kind: "step" };
+
+export function prepares({ records }: Step): boolean {
+  return records.some(({ kind }) => kind === "prepare" || kind === "paxos-prepare");
+}
+
+/** Under three-phase commit a participant that decides has committed, though it waits for acknowledgements. */
+export function decides({ records, outcome }: Step): boolean {
+  return (
+    outcome !== null ||
+    records.some(({ kind, decision }) => decision !== undefined || kind === "commit" || kind === "abort")
+  );
 }

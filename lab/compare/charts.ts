@@ -2,7 +2,7 @@
 
 import type { ComparedRun } from "./run.ts";
 import { escaped } from "../../trace/index.ts";
-import { titleOf, type Contender } from "./summary.ts";
+import { titleOf, type Contender } from "./names.ts";
 
 /** Time that a step of a curve covers, in milliseconds. */
 const BIN_MS = 500;
@@ -18,14 +18,14 @@ const TICKS_AT_MOST = 8;
 
 type ChartedRun = ComparedRun & Contender;
 
-/** How many branches were in doubt at the end of each step of time. */
-export function inDoubtChart(runs: readonly ChartedRun[], colours: readonly string[]): string {
+/** How many branches held locks at the end of each step of time. */
+export function locksChart(runs: readonly ChartedRun[], colours: readonly string[]): string {
   const axis = new TimeAxis(runs);
-  const curves = runs.map(({ branches, times: { beganMs } }) => {
+  const curves = runs.map(({ locks, times: { beganMs } }) => {
     const changes = axis.zeros;
-    for (const { preparedMs, endedMs } of branches) {
-      axis.add(changes, preparedMs - beganMs, 1);
-      if (endedMs !== null) axis.add(changes, endedMs - beganMs, -1);
+    for (const { fromMs, untilMs } of locks) {
+      axis.add(changes, fromMs - beganMs, 1);
+      if (untilMs !== null) axis.add(changes, untilMs - beganMs, -1);
     }
     let count = 0;
     return changes.map((change) => (count += change));
@@ -51,10 +51,10 @@ class TimeAxis {
 
   constructor(runs: readonly ComparedRun[]) {
     let longestMs = 0;
-    for (const { times, branches, answers } of runs) {
+    for (const { times, locks, answers } of runs) {
       const note = (atMs: number): void => void (longestMs = Math.max(longestMs, atMs - times.beganMs));
       note(times.stoppedMs);
-      for (const { endedMs } of branches) note(endedMs ?? times.endedMs);
+      for (const { untilMs } of locks) note(untilMs ?? times.endedMs);
       for (const { dueMs, tookMs } of answers) note(dueMs + tookMs);
     }
     this.bins = Math.floor(longestMs / BIN_MS) + 1;

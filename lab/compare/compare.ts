@@ -5,47 +5,31 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect } from "../../client/index.ts";
-import { BranchWatch } from "./branch-times.ts";
-import { compared, type ComparedRun, type SeenRun } from "./run.ts";
+import { judged, writeHistory, type JudgedRun } from "./judged.ts";
+import type { SeenRun } from "./run.ts";
 import { comparedFaults, type ComparedFaultName } from "./faults.ts";
-import { eventsAbout, judgeTrace, withViolations } from "../index.ts";
 import { FixedRateLoad } from "./fixed-rate-load.ts";
-import { shareOf } from "./message-shares.ts";
 import { protocols as machines, type ProtocolName } from "../../protocols/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { TraceFiles } from "../../runtime/node/index.ts";
-import { countsOf, diagramElement, diagramOf, type Counts } from "../../trace/index.ts";
 import { openCluster, type ComparedCluster } from "./cluster.ts";
-import type { JournalKind } from "./contenders.ts";
 import { requirePostgres } from "./journal-store.ts";
 import type { ReportDrawing } from "./page.ts";
 import {
   contestantsOf,
-  isConcerned,
   clusterPlansOf,
+  roundsOf,
   type CompareOptions,
   type Contestant,
   type ClusterPlan,
 } from "./plan.ts";
-import { calmCommit, longestOfKind, shownOf } from "./shown.ts";
 import { TraceDisk } from "./space.ts";
 import { injectFault } from "./inject.ts";
-import type { Contender } from "./summary.ts";
+import type { Contender } from "./names.ts";
 
 export interface CompareTeller {
   working<T>(label: string, work: Promise<T>): Promise<T>;
   died(name: string, how: string): void;
 }
-
-/** As the papers count: messages between computers, forced writes, and the longest chain of messages. */
-interface CommitCost {
-  readonly messages: number;
-  readonly forcedWrites: number;
-  readonly messageDelays: number;
-}
-
-/** `perCommit`: what a commit costs without a fault; null: there was none to count. */
-type JudgedRun = ComparedRun & { readonly perCommit: CommitCost | null };
 
 export interface Comparison {
   readonly runs: readonly (JudgedRun & Contender)[];
@@ -67,8 +51,6 @@ const CALM_MS = 1_500;
 const SETTLE_MS = 20_000;
 /** How long a client waits for an outcome, in milliseconds. */
 const CLIENT_MS = 10_000;
-/** How many rows a drawing has at most. */
-const MOST_ROWS = 40;
 
 export async function compare(
   options: CompareOptions,
@@ -78,7 +60,10 @@ export async function compare(
   const plans = clusterPlansOf(options);
   if (plans.some(({ journal }) => journal === "shared")) await requirePostgres();
   const disk = new TraceDisk(options.directory ?? tmpdir());
-  const runCount = plans.reduce((count, { protocols, faults }) => count + protocols.length * faults.length, 0);
+  const runCount = plans.reduce(
+    (count, { protocols, faults }) => count + protocols.length * faults.length * options.repeat,
+    0,
+  );
   const runMs = options.outageMs + WARM_UP_MS + 2 * CALM_MS;
   disk.checkFor((runCount * options.perSecond * runMs) / 1_000);
   const halted = new AbortController();
@@ -161,7 +146,7 @@ async function compareOnOneCluster(
   const seen: SeenRun[] = [];
   try {
     let isWarm = false;
-    for (const fault of faults) {
+    for (const { fault, round } of roundsOf(faults, options.repeat)) {
       const sinceMs = Date.now();
       const violations = isWarm
         ? null
@@ -170,7 +155,7 @@ async function compareOnOneCluster(
       const all = await teller.working(title, runs(fault, cluster, contestants, options, signal));
       const [died = null] = deaths.splice(0);
       for (const run of all)
-        seen.push({ ...run, died, before: { sinceMs, violations: violations?.get(run.protocol) ?? [] } });
+        seen.push({ ...run, round, died, before: { sinceMs, violations: violations?.get(run.protocol) ?? [] } });
       // A replica that has lost its name opens its node again, whatever the fault was.
       isWarm = journal === "shared" ? fault === "none" : !restarts;
     }
@@ -180,9 +165,10 @@ async function compareOnOneCluster(
   } finally {
     await teller.working("Stopping the cluster", cluster.close());
   }
-  const { runs: judgedRuns, drawings } = judged(seen, await cluster.traces(), journal);
+  const { runs: judgedRuns, drawings } = judged(seen, await cluster.traces(), { journal, acceptors });
   const isKept = directory !== null || judgedRuns.some(({ verdict }) => verdict === "invalid");
-  if (!isKept) rmSync(cluster.layout.directory, { recursive: true });
+  if (isKept) writeHistory(cluster.layout.directory, seen);
+  else rmSync(cluster.layout.directory, { recursive: true });
   // Named only where there are several to tell apart.
   const named = options.acceptors.length > 1 ? acceptors : null;
   const acceptorsOf = (protocol: ProtocolName): number | null => (machines[protocol].acceptor === null ? null : named);
@@ -292,46 +278,4 @@ async function runs(
   } finally {
     for (const each of loads) each.close();
   }
-}
-
-/** Judges the runs by databases and traces, and draws the transactions that people will ask about. */
-function judged(
-  seen: readonly SeenRun[],
-  traces: readonly string[],
-  journal: JournalKind,
-): { readonly runs: readonly JudgedRun[]; readonly drawings: readonly Omit<ReportDrawing, "acceptors" | "journal">[] } {
-  const trace = new TraceFiles(traces);
-  const watch = new BranchWatch();
-  const judgement = judgeTrace(watch.notedFrom(trace));
-  const runs = seen.map((run) =>
-    compared(run, {
-      branches: watch.branches,
-      judgement,
-      isUnsafe: machines[run.protocol].unsafe !== null,
-      isConcerned: isConcerned(run),
-    }),
-  );
-  const typical = new Map(runs.flatMap((run) => calmCommit(run).map((id) => [run.protocol, id] as const)).toReversed());
-  const shown = longestOfKind(runs.flatMap((run) => shownOf(run, typical.get(run.protocol), journal)));
-  const ids = new Set([...typical.values(), ...shown.map(({ transaction }) => transaction)]);
-  const events = eventsAbout(trace, ids);
-  const counts = countsOf(events, shareOf);
-  const told = withViolations(events, judgement.violations);
-  const drawings = shown.map(({ transaction, run: { protocol, fault, times }, caption }) => {
-    const ends = watch.branches.flatMap((each) => (each.transaction === transaction ? [each.endedMs] : []));
-    // What follows the last branch's end are acknowledgements.
-    const untilMs = fault === "none" ? times.endedMs : Math.max(...ends.map((endedMs) => endedMs ?? times.endedMs));
-    const diagram = diagramOf(told, { transaction, untilMs, mostRows: MOST_ROWS });
-    return { protocol, fault, caption, svg: diagramElement(diagram) };
-  });
-  return {
-    runs: runs.map((run) => ({ ...run, perCommit: costIn(counts.get(typical.get(run.protocol) ?? "")) })),
-    drawings,
-  };
-}
-
-function costIn(counts: Counts | undefined): CommitCost | null {
-  if (counts === undefined) return null;
-  const { paperMessages: messages, forcedWrites, messageDelays } = counts;
-  return { messages, forcedWrites, messageDelays };
 }

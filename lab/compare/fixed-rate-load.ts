@@ -48,17 +48,13 @@ export class FixedRateLoad {
     return this.underway.size > this.options.perSecond;
   }
 
-  /** Begins no more transactions, and waits for those under way. Outcomes that are unknown are asked for once more. */
+  /** Begins no more transactions, and waits for those under way. Only the judge learns the outcomes that clients did not. */
   async stop(): Promise<void> {
     this.close();
     await Promise.all(this.underway);
     const { client, judge } = this.options;
     const answers = this.answers.map(({ answered }) => answered);
     for (const learned of await askAgain(answers, client)) judge.hear(learned);
-    for (const [index, answered] of answers.entries()) {
-      const known = this.answers[index];
-      if (known !== undefined) this.answers[index] = { ...known, answered };
-    }
   }
 
   /** Begins no more transactions. */

@@ -7,4 +7,7 @@ export { shareOf } from "./message-shares.ts";
 export { compareDistances, readRegions, type DistanceRun } from "./regions.ts";
 export { writeReport } from "./report.ts";
 export { compared, type ComparedRun, type RunVerdict } from "./run.ts";
-export { abortsText, durationText, isSplit, type Contender } from "./summary.ts";
+export { durationText, labelOf, spreadText, type Contender } from "./names.ts";
+export { findingsOf, resultsOf, type ComparedResult } from "./results.ts";
+export { situationOf, type Circumstances } from "./situation.ts";
+export { abortsText, conclusions, isSplit } from "./summary.ts";

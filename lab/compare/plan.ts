@@ -18,6 +18,8 @@ export interface CompareOptions {
   readonly acceptors: readonly number[];
   /** The name of a workload or a .sql file, with which each protocol runs alone; null: rows of its own for each. */
   readonly workload: string | null;
+  /** How often each fault strikes. */
+  readonly repeat: number;
   readonly seed: number;
   readonly directory: string | null;
 }
@@ -61,6 +63,14 @@ function localPlansOf({ protocols: contenders, faults, acceptors, workload }: Co
           .map((group) => ({ protocols: some, faults: group, acceptors: count, journal: "local" as const })),
       );
   });
+}
+
+/** All faults strike once before any is repeated, so a slow minute of the machine widens the ranges of several. */
+export function roundsOf(
+  faults: readonly ComparedFaultName[],
+  repeat: number,
+): { fault: ComparedFaultName; round: number }[] {
+  return Array.from({ length: repeat }, (_, at) => faults.map((fault) => ({ fault, round: at + 1 }))).flat();
 }
 
 const participants = ["bank-a", "bank-b", "bank-c"] as const;

@@ -7,11 +7,12 @@ import { version } from "../../runtime/process/index.ts";
 import { settings } from "./cluster.ts";
 import type { Comparison } from "./compare.ts";
 import { pageOf } from "./page.ts";
+import type { Circumstances } from "./situation.ts";
 
 export interface ReportContext {
   /** The command that repeats the comparison. */
   readonly command: string;
-  readonly outage: string;
+  readonly situation: Circumstances;
   readonly acceptors: readonly number[];
   readonly caution: string | null;
   readonly workload: string | null;
@@ -39,6 +40,7 @@ export function writeReport(
     cutShort,
     caution: context.caution,
     workload: context.workload,
+    situation: context.situation,
     circumstances: [
       ["Command", context.command],
       ["When", now.toISOString().slice(0, 16).replace("T", " ")],
@@ -46,14 +48,9 @@ export function writeReport(
       ["Machine", `${cpus()[0]?.model.trim() ?? "unknown processor"}, ${cpus().length} cores, ${platform()} ${arch()}`],
       [
         "Servers",
-        `2 coordinators, 3 databases, ${context.acceptors.join(", ")} acceptors, each a process with forced writes`,
+        `2 coordinators, a participant for each database, ${context.acceptors.join(", ")} acceptors, each a process with forced writes`,
       ],
       ...(runs.some(({ journal }) => journal === "shared") ? [SHARED_JOURNAL] : []),
-      ["Each fault lasts", context.outage],
-      [
-        "Timeouts",
-        `votes ${settings.voteMs} ms, a participant in doubt asks for the decision after ${settings.decisionMs} ms, a silent connection is broken after ${2 * settings.pingMs} ms`,
-      ],
       ["Latency", "is measured from each transaction's scheduled start, so it includes waiting during an outage"],
     ],
   });

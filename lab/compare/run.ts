@@ -5,6 +5,7 @@ import { latencyOf, Samples, type Judgement, type Latency, type Verdict } from "
 import type { BranchTimes } from "./branch-times.ts";
 import { comparedFaults, type ComparedFaultName } from "./faults.ts";
 import type { TimedAnswer } from "./fixed-rate-load.ts";
+import type { LockTimes } from "./lock-times.ts";
 
 export type RunVerdict = "valid" | "invalid" | "unknown";
 
@@ -24,6 +25,8 @@ export interface RunTimes {
 export interface SeenRun {
   readonly protocol: ProtocolName;
   readonly fault: ComparedFaultName;
+  /** Which repetition it is. Default: 1. */
+  readonly round?: number;
   readonly times: RunTimes;
   readonly answers: readonly TimedAnswer[];
   readonly perSecond: number;
@@ -49,6 +52,7 @@ export interface RunViolation {
 export interface ComparedRun {
   readonly protocol: ProtocolName;
   readonly fault: ComparedFaultName;
+  readonly round: number;
   readonly verdict: RunVerdict;
   /** Why the verdict is not "valid"; empty if it is. */
   readonly why: string;
@@ -64,18 +68,20 @@ export interface ComparedRun {
   readonly latencyMs: Latency;
   /** How long branches were in doubt, except at participants that the fault cut off: no protocol can help those. */
   readonly inDoubtMs: Pick<Latency, "p50" | "p99" | "max">;
+  /** The longest lock at any participant, and on each side of a fault that strikes participants; null: it strikes none. */
+  readonly lockedMs: { readonly max: number; readonly struck: number | null; readonly others: number | null };
   /** Branches that were in doubt when the fault struck. */
   readonly inDoubtAtFault: number;
   readonly violations: readonly RunViolation[];
   readonly times: RunTimes;
   readonly answers: readonly TimedAnswer[];
-  /** Without those of participants that the fault cut off. */
-  readonly branches: readonly BranchTimes[];
+  readonly locks: readonly LockTimes[];
 }
 
 /** The part of the traces that belongs to a run. */
 export interface TraceEvidence {
   readonly branches: readonly BranchTimes[];
+  readonly locks: readonly LockTimes[];
   readonly judgement: Judgement;
   readonly isUnsafe: boolean;
   /** Whether the protocol uses the server that the fault strikes, so that it can leave participants in doubt. */
@@ -85,7 +91,8 @@ export interface TraceEvidence {
 /** If transactions begin later than this, or take as long without a fault, the machine is too slow for the load. */
 const TOO_SLOW_MS = 1_000;
 
-export function compared(seen: SeenRun, { branches, judgement, isUnsafe, isConcerned }: TraceEvidence): ComparedRun {
+export function compared(seen: SeenRun, evidence: TraceEvidence): ComparedRun {
+  const { branches, judgement, isUnsafe, isConcerned } = evidence;
   const { protocol, fault, times, answers } = seen;
   const { beganMs, struckMs, stoppedMs, endedMs } = times;
   const { before = { sinceMs: beganMs, violations: [] }, died = null } = seen;
@@ -125,6 +132,9 @@ export function compared(seen: SeenRun, { branches, judgement, isUnsafe, isConce
   for (const { tookMs } of answers) latency.add(tookMs);
   const reachable = own.filter(({ node }) => !seen.isolated.includes(node));
   for (const { preparedMs, endedMs: ended } of reachable) doubt.add((ended ?? endedMs) - preparedMs);
+  const locks = evidence.locks.filter(
+    (lock) => lock.protocol === protocol && lock.fromMs >= beganMs && lock.fromMs < endedMs,
+  );
   const seconds = (stoppedMs - beganMs) / 1_000;
   const latencyMs = latencyOf(latency);
   const isSlow = seen.latestMs > TOO_SLOW_MS || (fault === "none" && latencyMs.p50 > TOO_SLOW_MS);
@@ -141,6 +151,7 @@ export function compared(seen: SeenRun, { branches, judgement, isUnsafe, isConce
   return {
     protocol,
     fault,
+    round: seen.round ?? 1,
     verdict: violations.length > 0 ? "invalid" : why === "" ? "valid" : "unknown",
     why,
     expected: isUnsafe && fault !== "none" ? "invalid" : "valid",
@@ -151,11 +162,24 @@ export function compared(seen: SeenRun, { branches, judgement, isUnsafe, isConce
     throughput: committed / seconds,
     latencyMs,
     inDoubtMs: { p50, p99, max },
+    lockedMs: longestOf(locks, seen),
     inDoubtAtFault: atFault.length,
     violations,
     times,
     answers,
-    branches: reachable,
+    locks,
+  };
+}
+
+function longestOf(locks: readonly LockTimes[], { isolated, times }: SeenRun): ComparedRun["lockedMs"] {
+  const sides = { struck: 0, others: 0 };
+  for (const { node, fromMs, untilMs } of locks) {
+    const side = isolated.includes(node) ? "struck" : "others";
+    sides[side] = Math.max(sides[side], (untilMs ?? times.endedMs) - fromMs);
+  }
+  return {
+    max: Math.max(sides.struck, sides.others),
+    ...(isolated.length > 0 ? sides : { struck: null, others: null }),
   };
 }
 

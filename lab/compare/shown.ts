@@ -1,19 +1,26 @@
 /** Which transactions a report draws. */
 
-import type { BranchTimes } from "./branch-times.ts";
+import type { LockTimes } from "./lock-times.ts";
 import type { JournalKind } from "./contenders.ts";
 import type { ComparedRun } from "./run.ts";
-import { durationText, kindOf, titleOf } from "./summary.ts";
+import { durationText, kindOf, titleOf } from "./names.ts";
 
-/** A transaction that committed before the fault: what a commit looks like, and what it costs. */
-export function calmCommit({ answers, times: { struckMs } }: ComparedRun): string[] {
-  const before = answers.filter(
-    ({ answered, dueMs, tookMs }) =>
-      answered.outcome.kind === "committed" && dueMs + tookMs < (struckMs ?? Number.POSITIVE_INFINITY),
+/** The events of so many commits of a protocol are kept in memory. */
+const MOST_CALM = 1_000;
+/** A fault's aim slows links down, and it begins no earlier than this after a run's start, in milliseconds. */
+const UNTOUCHED_MS = 1_500;
+
+/** The commits that no fault has touched, or an even sample of them, the quickest first. */
+export function calmCommits(runs: readonly ComparedRun[]): string[] {
+  const calm = runs.flatMap(({ answers, times: { beganMs, struckMs } }) =>
+    answers.filter(
+      ({ dueMs, tookMs }) => struckMs === null || dueMs + tookMs < Math.min(struckMs, beganMs + UNTOUCHED_MS),
+    ),
   );
-  const inOrder = before.toSorted((a, b) => a.tookMs - b.tookMs);
-  const outcome = inOrder[Math.floor(inOrder.length / 2)]?.answered.outcome;
-  return outcome?.kind === "committed" ? [outcome.transaction] : [];
+  const ids = calm
+    .toSorted((a, b) => a.tookMs - b.tookMs)
+    .flatMap(({ answered: { outcome } }) => (outcome.kind === "committed" ? [outcome.transaction] : []));
+  return ids.filter((_, at) => at % Math.ceil(ids.length / MOST_CALM) === 0);
 }
 
 /** A transaction that held its locks for less is not drawn, in milliseconds. */
@@ -28,7 +35,7 @@ interface Shown {
 }
 
 export function shownOf(run: ComparedRun, typical: string | undefined, journal: JournalKind = "local"): Shown[] {
-  const { protocol, fault, violations, branches } = run;
+  const { protocol, fault, violations, locks, round } = run;
   const title = titleOf({ protocol, acceptors: null, journal });
   const broken = violations.find(({ transaction }) => transaction !== null)?.transaction;
   if (typeof broken === "string") {
@@ -36,11 +43,11 @@ export function shownOf(run: ComparedRun, typical: string | undefined, journal: 
     return [{ run, transaction: broken, caption, heldMs: null }];
   }
   if (fault === "none")
-    return typical === undefined
+    return typical === undefined || round > 1
       ? []
       : [{ run, transaction: typical, caption: `${title}: a typical transaction`, heldMs: null }];
-  const held = ({ preparedMs, endedMs }: BranchTimes): number => (endedMs ?? run.times.endedMs) - preparedMs;
-  const [longest] = branches.toSorted((a, b) => held(b) - held(a));
+  const held = ({ fromMs, untilMs }: LockTimes): number => (untilMs ?? run.times.endedMs) - fromMs;
+  const [longest] = locks.toSorted((a, b) => held(b) - held(a));
   if (longest === undefined || held(longest) < WORTH_DRAWING_MS) return [];
   const caption = `${title}: rows locked for ${durationText(held(longest))}`;
   return [{ run, transaction: longest.transaction, caption, heldMs: held(longest) }];

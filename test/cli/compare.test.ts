@@ -40,7 +40,7 @@ vi.mock("../../lab/compare/compare.ts", () => ({ compare }));
 vi.mock("../../lab/bench/postgres/server.ts", () => ({ postgresPrograms: () => null }));
 
 function finds(found: Parameters<typeof comparedRun>[0], cutShort: string | null = null): void {
-  const runs = [{ ...comparedRun(found), perCommit: null }];
+  const runs = [{ ...comparedRun(found), perCommit: null, costs: null }];
   compare.mockResolvedValue({ runs, drawings: [], cutShort, directories: [] });
 }
 
@@ -65,9 +65,9 @@ test("a comparison that was stopped early has no verdict, unless databases disag
   expect(await nemcon(["compare", "--report", directory])).toMatchObject({ code: 1 });
 });
 
-test("the table has outcomes, p50 and p99, and the longest doubt", async () => {
+test("the table has outcomes, p50 and p99, and the longest lock", async () => {
   const latencyMs = { p50: 12, p90: 40, p99: 900, max: 1_300 };
-  finds({ committed: 100, aborted: 20, unknown: 3, latencyMs, inDoubtMs: { p50: 5, p99: 800, max: 7_000 } });
+  finds({ committed: 100, aborted: 20, unknown: 3, latencyMs, lockedMs: { max: 7_000, struck: null, others: null } });
   const { stdout } = await nemcon(["compare", "--report", directory]);
   expect(stdout).toMatch(/committed +aborted +unknown +p50 +p99 +rows locked for\n/);
   expect(stdout).toMatch(/2pc +agree +100 +20 +3 +12\sms +900\sms +7\.0\ss\n/);
@@ -76,7 +76,7 @@ test("the table has outcomes, p50 and p99, and the longest doubt", async () => {
 test("the options reach the cluster, and the report has the command that repeats the comparison", async () => {
   finds({});
   const asked =
-    "compare --protocols paxos-commit --faults pause --at voted --seconds 7 --rate 30 --acceptors 1,5 --workload kv --seed 42";
+    "compare --protocols paxos-commit --faults pause --at voted --seconds 7 --rate 30 --acceptors 1,5 --workload kv --repeat 3 --seed 42";
   const { stdout } = await nemcon([...asked.split(" "), "--report", directory, "--json"]);
   expect(compare.mock.lastCall?.[0]).toEqual({
     protocols: ["paxos-commit"],
@@ -86,6 +86,7 @@ test("the options reach the cluster, and the report has the command that repeats
     perSecond: 30,
     acceptors: [1, 5],
     workload: "kv",
+    repeat: 3,
     seed: 42,
     directory: null,
   });

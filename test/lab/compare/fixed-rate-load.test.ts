@@ -67,7 +67,7 @@ test("a transaction that is begun late was waited for since it was due", async (
   expect(load.latestMs).toBe(nowMs);
 });
 
-test("an outcome that a client did not learn is asked for at the end, and judged", async () => {
+test("an outcome that a client did not learn stays unknown, and is asked for at the end for the judge", async () => {
   const id = "c.0001.00000001";
   const heard: string[] = [];
   const asked = Promise.withResolvers<void>();
@@ -89,5 +89,5 @@ test("an outcome that a client did not learn is asked for at the end, and judged
   await asked.promise;
   await load.stop();
   expect(heard).toEqual(["unknown", "committed"]);
-  expect(load.answers).toMatchObject([{ answered: { outcome: { kind: "committed" } } }]);
+  expect(load.answers).toMatchObject([{ answered: { outcome: { kind: "unknown" } } }]);
 });

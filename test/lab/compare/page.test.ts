@@ -2,15 +2,22 @@
 
 import { parseHTML } from "linkedom";
 import { expect, test } from "vitest";
-import { commitsChart, inDoubtChart } from "../../../lab/compare/charts.ts";
+import { commitsChart, locksChart } from "../../../lab/compare/charts.ts";
 import { pageOf } from "../../../lab/compare/page.ts";
-import { committedAt, comparedRun } from "./runs.ts";
-
-const lockedFor = (max: number) => ({ inDoubtMs: { p50: 10, p99: 10, max } });
+import { committedAt, comparedRun, lockedFor } from "./runs.ts";
 
 function readPage(runs: Parameters<typeof pageOf>[0]["runs"]) {
-  return parseHTML(pageOf({ runs, drawings: [], circumstances: [], cutShort: null, caution: null, workload: null }))
-    .document;
+  return parseHTML(
+    pageOf({
+      runs,
+      drawings: [],
+      situation: [["Databases", "SQLite"]],
+      circumstances: [],
+      cutShort: null,
+      caution: null,
+      workload: null,
+    }),
+  ).document;
 }
 
 test("the summary has the figures of each protocol under each fault", () => {
@@ -26,6 +33,21 @@ test("the summary has the figures of each protocol under each fault", () => {
     ["", "Two-phase commit", "Paxos Commit"],
     ["The coordinator is lost", expect.stringMatching(/^7\.0\ss.*\d\sms$/), expect.stringMatching(/^500\sms/)],
     ["The network is cut", "", expect.stringMatching(/^3\.0\ss.*no verdict$/)],
+  ]);
+});
+
+test("the page begins with the situation, and a cell has medians and ranges on both sides of the fault", () => {
+  const document = readPage([7, 5, 6].map((s) => comparedRun({ unknown: 2, ...lockedFor(s * 1_000, s * 100) })));
+  expect(document.querySelector("header dd")?.textContent).toBe("SQLite");
+  const lines = [...document.querySelectorAll(".matrix td > *")].map((each) =>
+    each.textContent.replaceAll("\u00A0", " "),
+  );
+  expect(lines).toEqual([
+    "6.0 s 5.0 s – 7.0 s",
+    "struck participant: 6.0 s (5.0 s – 7.0 s)",
+    "the others: 600 ms (500 ms – 700 ms)",
+    "latency 10 ms / 10 ms",
+    "6 unknown",
   ]);
 });
 
@@ -154,13 +176,13 @@ test("commits are counted for a second, and the fault is where it was", () => {
   expect([2.2, 2.7, 3.2].map(chart.at)).toEqual([0, 20, 0].map((value) => expect.closeTo(value)));
 });
 
-test("a branch that never learned the decision is in doubt to the end of the chart", () => {
+test("a branch that never learned the decision has its locks to the end of the chart", () => {
   const branch = { transaction: "c.0001.00000001", protocol: "2pc", node: "bank-a" };
-  const branches = [
-    { ...branch, preparedMs: BEGAN_MS + 1_200, endedMs: BEGAN_MS + 3_200 },
-    { ...branch, preparedMs: BEGAN_MS + 2_200, endedMs: null },
+  const locks = [
+    { ...branch, fromMs: BEGAN_MS + 1_200, untilMs: BEGAN_MS + 3_200 },
+    { ...branch, fromMs: BEGAN_MS + 2_200, untilMs: null },
   ];
-  const chart = readChart(inDoubtChart([comparedRun({ times, branches })], ["red"]));
+  const chart = readChart(locksChart([comparedRun({ times, locks })], ["red"]));
   expect([0.7, 1.7, 2.7, 3.7, 5.7].map(chart.at)).toEqual([0, 1, 2, 1, 1].map((value) => expect.closeTo(value)));
 });
 

@@ -11,6 +11,7 @@ const options: CompareOptions = {
   outageMs: 5_000,
   acceptors: [3],
   workload: null,
+  repeat: 1,
   seed: 42,
   directory: null,
 };

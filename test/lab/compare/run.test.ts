@@ -61,6 +61,7 @@ function run(seen: Seen) {
     },
     {
       branches,
+      locks: branches.map(({ preparedMs, endedMs, ...rest }) => ({ ...rest, fromMs: preparedMs, untilMs: endedMs })),
       judgement: { ...nothing, ...judgement },
       isUnsafe: seen.isUnsafe ?? false,
       isConcerned: fault !== "acceptor-loss",
@@ -155,4 +156,12 @@ test("a branch is in doubt from its prepare record until it has the decision, an
   const watch = new BranchWatch();
   expect([...watch.notedFrom(all.merged)]).toEqual(all.merged);
   expect(watch.branches).toMatchObject([{ node: "P", preparedMs: 10, endedMs: 30 }]);
+});
+
+test("the longest lock covers both sides of a fault, and the time in doubt only the side that is not cut off", () => {
+  const branches = [branch, { ...branch, node: "cut off", endedMs: 4_990 }];
+  expect(run({ branches })).toMatchObject({
+    lockedMs: { max: 3_000, struck: 3_000, others: 20 },
+    inDoubtMs: { max: 20 },
+  });
 });

@@ -3,6 +3,11 @@
 import type { ReportRun } from "../../../lab/compare/page.ts";
 import type { TimedAnswer } from "../../../lab/compare/index.ts";
 
+/** @param others the longest lock beside a struck participant */
+export const lockedFor = (max: number, others: number | null = null) => ({
+  lockedMs: { max, struck: others && max, others },
+});
+
 /** A run in which nothing was noticed of the fault, unless told otherwise. */
 export function comparedRun(more: Partial<ReportRun>): ReportRun {
   return {
@@ -20,11 +25,13 @@ export function comparedRun(more: Partial<ReportRun>): ReportRun {
     throughput: 0,
     latencyMs: { p50: 10, p90: 10, p99: 10, max: 10 },
     inDoubtMs: { p50: 10, p99: 10, max: 10 },
+    round: 1,
+    ...lockedFor(10),
     inDoubtAtFault: 1,
     violations: [],
     times: { beganMs: 0, struckMs: 2_000, healedMs: 4_000, stoppedMs: 5_000, endedMs: 6_000 },
     answers: [],
-    branches: [],
+    locks: [],
     ...more,
   };
 }

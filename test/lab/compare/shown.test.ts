@@ -1,7 +1,7 @@
 /** Which transactions stand for a run. */
 
 import { expect, test } from "vitest";
-import { calmCommit, longestOfKind, shownOf } from "../../../lab/compare/shown.ts";
+import { calmCommits, longestOfKind, shownOf } from "../../../lab/compare/shown.ts";
 import type { ProtocolName } from "../../../protocols/index.ts";
 import { comparedRun, committedAt } from "./runs.ts";
 
@@ -9,21 +9,21 @@ const branch = { protocol: "2pc", node: "bank-a" };
 
 test("a typical commit had ended when the fault struck", () => {
   const answers = [committedAt(1_000, "calm"), committedAt(2_010, "struck"), committedAt(3_000, "later")];
-  expect(calmCommit(comparedRun({ answers }))).toEqual(["calm"]);
+  expect(calmCommits([comparedRun({ answers })])).toEqual(["calm"]);
 });
 
 test("under a fault the transaction is drawn that held its locks longest, also if it never ended", () => {
-  const branches = [
-    { ...branch, transaction: "ended", preparedMs: 1_900, endedMs: 5_000 },
-    { ...branch, transaction: "never ended", preparedMs: 2_000, endedMs: null },
+  const locks = [
+    { ...branch, transaction: "ended", fromMs: 1_900, untilMs: 5_000 },
+    { ...branch, transaction: "never ended", fromMs: 2_000, untilMs: null },
   ];
-  expect(shownOf(comparedRun({ branches }), "typical")).toMatchObject([{ transaction: "never ended" }]);
+  expect(shownOf(comparedRun({ locks }), "typical")).toMatchObject([{ transaction: "never ended" }]);
 });
 
 test("of variants of one protocol the one is drawn that held its locks longest, and broken ones always", () => {
   const held = (protocol: ProtocolName, ms: number) =>
     shownOf(
-      comparedRun({ protocol, branches: [{ ...branch, protocol, transaction: protocol, preparedMs: 0, endedMs: ms }] }),
+      comparedRun({ protocol, locks: [{ ...branch, protocol, transaction: protocol, fromMs: 0, untilMs: ms }] }),
       "typical",
     );
   const violations = [{ rule: "agreement", transaction: "broken", what: "" }];

@@ -2,21 +2,44 @@
 
 import { expect, test } from "vitest";
 import { abortsText, conclusions } from "../../../lab/compare/summary.ts";
-import { comparedRun } from "./runs.ts";
+import { comparedRun, lockedFor } from "./runs.ts";
 
-const inDoubtFor = (max: number) => ({ inDoubtMs: { p50: 10, p99: 10, max } });
+type Run = Parameters<typeof comparedRun>[0];
+const runsOf = (run: Run, ...longestMs: number[]) => longestMs.map((ms) => comparedRun({ ...lockedFor(ms), ...run }));
 /** Numbers and their units have a space between them that does not break. */
 const told = (runs: Parameters<typeof conclusions>[0]): string =>
   conclusions(runs).join("\n").replaceAll("\u00A0", " ");
 
-test("a fault's sentence says how long each protocol locked rows, and what clients noticed", () => {
+test("a fault's sentence names each protocol that is clearly better than another, with the medians", () => {
   const runs = [
-    comparedRun({ protocol: "3pc", ...inDoubtFor(3_900) }),
-    comparedRun({ protocol: "paxos-commit", ...inDoubtFor(480) }),
-    comparedRun({ protocol: "2pc", ...inDoubtFor(7_000) }),
+    ...runsOf({ protocol: "3pc" }, 3_900, 3_000, 4_000),
+    ...runsOf({ protocol: "paxos-commit" }, 400, 480, 900),
+    ...runsOf({ protocol: "2pc" }, 7_500, 6_900, 7_000),
   ];
   expect(told(runs)).toContain(
-    "When the coordinator was lost, rows stayed locked for up to 7.0 s under two-phase commit, 3.9 s under three-phase commit and 480 ms under Paxos Commit. The slowest client waited 10 ms, 10 ms and 10 ms, respectively.",
+    "When the coordinator was lost, Paxos Commit (480 ms) unlocked all rows sooner than three-phase commit (3.9 s) and two-phase commit (7.0 s); three-phase commit (3.9 s) unlocked all rows sooner than two-phase commit (7.0 s).",
+  );
+});
+
+test.for([
+  ["ranges overlap", [400, 500, 7_000], [6_900, 7_000, 7_100], "no protocol"],
+  ["ranges are less than a second apart", [10, 20, 30], [900, 950, 990], "no protocol"],
+  ["ranges are less than a quarter apart", [60_000, 60_000, 60_000], [63_000, 63_000, 63_000], "no protocol"],
+  ["each has two runs", [400, 500], [7_000, 7_100], "No winner is named"],
+  ["one has two runs", [400, 500], [7_000, 7_100, 7_200], "too few runs of Paxos Commit"],
+] as const)("no winner is named where %s", ([, one, other, words]) => {
+  const text = told([...runsOf({ protocol: "paxos-commit" }, ...one), ...runsOf({}, ...other)]);
+  expect(text).toContain(words);
+  expect(text).not.toMatch(/\) unlocked/);
+});
+
+test("a protocol that helps only one side of a fault is not said to unlock all rows", () => {
+  const runs = [1, 2, 3].flatMap(() => [
+    comparedRun({ fault: "partition", protocol: "paxos-commit", ...lockedFor(6_500, 3_600) }),
+    comparedRun({ fault: "partition", ...lockedFor(6_500, 6_400) }),
+  ]);
+  expect(told(runs)).toContain(
+    "no protocol unlocked all rows clearly sooner than another; Paxos Commit (3.6 s) unlocked the other participants' rows sooner",
   );
 });
 
@@ -30,13 +53,13 @@ test("a protocol that lost changes is not among those under which databases agre
 test("nothing is concluded from a run without a verdict, and the reason is told", () => {
   const why = "no branch was in doubt when the fault struck";
   const runs = [
-    comparedRun({ protocol: "2pc", ...inDoubtFor(7_000) }),
-    comparedRun({ protocol: "paxos-commit", ...inDoubtFor(480) }),
-    comparedRun({ protocol: "3pc", verdict: "unknown", why, ...inDoubtFor(20) }),
+    ...runsOf({ protocol: "2pc" }, 7_000, 7_000, 7_000),
+    ...runsOf({ protocol: "paxos-commit" }, 480, 480, 480),
+    ...runsOf({ protocol: "3pc", verdict: "unknown", why }, 20, 20, 20),
   ];
   expect(told(runs)).toMatch(/^Two-phase commit and Paxos Commit: under every fault/);
   expect(told(runs)).toContain(`Some runs say nothing about three-phase commit: ${why}.`);
-  expect(told(runs)).toMatch(/under two-phase commit and 480 ms under Paxos Commit/);
+  expect(told(runs)).toMatch(/Paxos Commit \(480 ms\) unlocked all rows sooner than two-phase commit \(7.0 s\)\.$/);
 });
 
 test("a condition of one's own workload that does not hold is not called lost atomicity", () => {
@@ -48,14 +71,13 @@ test("a condition of one's own workload that does not hold is not called lost at
 });
 
 test("replicas that ran alone are not called quicker than protocols that ran together", () => {
-  const latencyMs = { p50: 1, p90: 1, p99: 1, max: 1 };
+  const latencyMs = { p50: 100, p90: 100, p99: 100, max: 100 };
   const runs = [
-    comparedRun({ fault: "none" }),
-    comparedRun({ fault: "none", protocol: "paxos-commit" }),
-    comparedRun({ fault: "none", journal: "shared", latencyMs }),
+    ...runsOf({ fault: "none", latencyMs }, 1, 1, 1),
+    ...runsOf({ fault: "none", journal: "shared" }, 1, 1, 1),
   ];
-  expect(conclusions(runs).join()).not.toContain("quickest");
-  expect(conclusions(runs, "kv").join()).toContain("two-phase commit with a shared journal is the quickest");
+  expect(conclusions(runs).join()).not.toContain("answered sooner");
+  expect(conclusions(runs, "kv").join()).toMatch(/with a shared journal \(10.ms\) answered sooner/);
 });
 
 test("the reasons for aborts include the refused requests, which a run counts as aborted", () => {

@@ -1,0 +1,77 @@
+/** Judges the runs of one cluster by its databases and traces, and draws the transactions that people will ask about. */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { protocols as machines } from "../../protocols/index.ts";
+import { TraceFiles } from "../../runtime/node/index.ts";
+import { countsOf, diagramElement, diagramOf } from "../../trace/index.ts";
+import { eventsAbout, judgeTrace, withViolations } from "../index.ts";
+import { BranchWatch } from "./branch-times.ts";
+import { explained, medianCost, type CommitCost, type Costs } from "./costs.ts";
+import { LockWatch } from "./lock-times.ts";
+import { shareOf } from "./message-shares.ts";
+import type { ReportDrawing } from "./page.ts";
+import { isConcerned, type ClusterPlan } from "./plan.ts";
+import { compared, type ComparedRun, type SeenRun } from "./run.ts";
+import { calmCommits, longestOfKind, shownOf } from "./shown.ts";
+
+export interface JudgedRun extends ComparedRun {
+  /** The median cost of the protocol's commits without a fault; null: there was none to count. */
+  readonly perCommit: CommitCost | null;
+  readonly costs: Costs | null;
+}
+
+/** How many rows a drawing has at most. */
+const MOST_ROWS = 40;
+
+export function judged(
+  seen: readonly SeenRun[],
+  traces: readonly string[],
+  { journal, acceptors }: Pick<ClusterPlan, "journal" | "acceptors">,
+): { readonly runs: readonly JudgedRun[]; readonly drawings: readonly Omit<ReportDrawing, "acceptors" | "journal">[] } {
+  const trace = new TraceFiles(traces);
+  const watch = new BranchWatch();
+  const lockWatch = new LockWatch();
+  const judgement = judgeTrace(lockWatch.notedFrom(watch.notedFrom(trace)));
+  const evidence = { branches: watch.branches, locks: lockWatch.locks, judgement };
+  const runs = seen.map((run) =>
+    compared(run, { ...evidence, isUnsafe: machines[run.protocol].unsafe !== null, isConcerned: isConcerned(run) }),
+  );
+  const byProtocol = Map.groupBy(runs, ({ protocol }) => protocol);
+  const calm = new Map(Array.from(byProtocol, ([protocol, own]) => [protocol, calmCommits(own)]));
+  const typicalOf = (ids: readonly string[] = []): string | undefined => ids[Math.floor(ids.length / 2)];
+  const shown = longestOfKind(runs.flatMap((run) => shownOf(run, typicalOf(calm.get(run.protocol)), journal)));
+  const events = eventsAbout(trace, new Set([...calm.values(), shown.map(({ transaction }) => transaction)].flat()));
+  const counts = countsOf(events, shareOf);
+  const branchesOf = Map.groupBy(watch.branches, ({ transaction }) => transaction);
+  const drawn = eventsAbout(events, new Set(shown.map(({ transaction }) => transaction)));
+  const told = withViolations(drawn, judgement.violations);
+  const drawings = shown.map(({ transaction, run: { protocol, fault, times, locks }, caption }) => {
+    const ends = locks.flatMap((each) => (each.transaction === transaction ? [each.untilMs ?? times.endedMs] : []));
+    // What follows the last branch's end are acknowledgements.
+    const untilMs = fault === "none" || ends.length === 0 ? times.endedMs : Math.max(...ends);
+    const diagram = diagramOf(told, { transaction, untilMs, mostRows: MOST_ROWS });
+    return { protocol, fault, caption, svg: diagramElement(diagram) };
+  });
+  const withCosts = (run: ComparedRun): JudgedRun => {
+    const ids = (calm.get(run.protocol) ?? []).filter((id) => counts.has(id));
+    const perCommit = medianCost(ids.flatMap((id) => counts.get(id) ?? []));
+    const votes = ids.map((id) => branchesOf.get(id)?.length ?? 0);
+    return { ...run, perCommit, costs: perCommit && explained(run.protocol, perCommit, votes, acceptors) };
+  };
+  return { runs: runs.map(withCosts), drawings };
+}
+
+/** Writes what the clients saw beside the traces, a line for each run, so that all figures can be computed again. */
+export function writeHistory(directory: string, seen: readonly SeenRun[]): void {
+  const lines = seen.map(({ protocol, fault, round = 1, times, isolated, answers }) => {
+    const told = answers.map(({ answered: { outcome }, dueMs, tookMs }) => ({
+      transaction: "transaction" in outcome ? outcome.transaction : null,
+      outcome: outcome.kind,
+      dueMs,
+      tookMs,
+    }));
+    return `${JSON.stringify({ protocol, fault, round, times, struck: isolated, answers: told })}\n`;
+  });
+  writeFileSync(join(directory, "history.jsonl"), lines.join(""));
+}

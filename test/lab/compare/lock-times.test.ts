@@ -1,0 +1,28 @@
+/** From when until when a branch counts as holding locks. */
+
+import { expect, test } from "vitest";
+import { LockWatch } from "../../../lab/compare/lock-times.ts";
+import type { TraceEvent } from "../../../trace/index.ts";
+
+const step = { kind: "step", node: "P", transaction: "T", records: [], outcome: null, sends: [], resource: [] };
+const events = {
+  waits: { ...step, resource: ["work"] },
+  worked: { ...step, sends: ["worked"] },
+  votes: { ...step, records: [{ kind: "prepare" }] },
+  undoes: { ...step, resource: ["abort"] },
+  ends: { ...step, outcome: { outcome: "committed" } },
+  restarts: { kind: "start", node: "P" },
+};
+
+test.for([
+  [["waits", "worked", "worked", "votes", "ends"], 1, 4],
+  [["waits", "votes", "restarts", "ends"], 1, 3],
+  [["worked", "waits", "restarts"], 0, 1],
+  [["worked", "undoes"], 0, 1],
+  [["votes"], 0, null],
+] as const)("a branch that %j holds locks from %i until %s", ([names, fromMs, untilMs]) => {
+  const watch = new LockWatch();
+  const trace = names.map((name, atMs) => ({ ...events[name], atMs }) as unknown as TraceEvent);
+  expect([...watch.notedFrom(trace)]).toEqual(trace);
+  expect(watch.locks).toMatchObject([{ fromMs, untilMs }]);
+});
