@@ -18,7 +18,7 @@ export function define(command: Command, shell: Shell): void {
     .argument("[command...]", "the application, after --")
     .option(
       "--local <address>",
-      "serve the HTTP API for the application at this loopback host:port; without a command, run until a signal arrives",
+      "serve the application, by HTTP and for the library, at this loopback host:port; without a command, run until a signal arrives",
     );
   withConfigOptions(command, "participant", usual).action(async (words: string[]) => {
     const { local } = command.opts<{ readonly local?: string }>();

@@ -13,6 +13,8 @@ import { Child } from "../../runtime/process/index.ts";
 import type { Shell } from "../shell.ts";
 import { startTelemetry } from "../telemetry.ts";
 import { securityOf } from "../../runtime/net/index.ts";
+import { libraryServices } from "./library-services.ts";
+import { Upstream } from "./upstream.ts";
 
 /** With these the application's own clients reach the coordinators, too. */
 function tlsVariables({ tls: { certificate, key, authority } }: ParticipantConfig): Readonly<Record<string, string>> {
@@ -54,12 +56,15 @@ export async function runBeside(
     );
   }
   const telemetry = await startTelemetry(process.env, log);
-  const service = new AnyCoordinator(coordinators, securityOf(config, [{ node, role: "participant" }]));
+  const security = securityOf(config, [{ node, role: "participant" }]);
+  const service = new AnyCoordinator(coordinators, security);
+  const upstream = new Upstream(coordinators, security);
   try {
     const server = await serveParticipant(config, {
       log,
       isBesideApplication: true,
       localListen,
+      localServices: libraryServices(upstream),
       http: { transactions: service, messages: service.messages },
       onNotReady: ({ message }) => output.note(`The participant ${node} is not ready: ${message}`),
       onFatal: (error) => {
@@ -88,6 +93,7 @@ export async function runBeside(
     }
   } finally {
     service.close();
+    upstream.close();
     await telemetry?.shutdown();
     flush();
   }

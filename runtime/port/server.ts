@@ -4,7 +4,14 @@ import { createServer } from "node:net";
 import type { ServerHttp2Stream } from "node:http2";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Duplex } from "node:stream";
-import { logVerbosity, Server, ServerCredentials, setLogVerbosity, type ServiceDefinition } from "@grpc/grpc-js";
+import {
+  logVerbosity,
+  Server,
+  ServerCredentials,
+  setLogVerbosity,
+  type ServerOptions,
+  type ServiceDefinition,
+} from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
 import { isError, NemconError } from "../errors/index.ts";
 import { limits } from "../values/index.ts";
@@ -56,6 +63,8 @@ export interface GrpcServerOptions {
   readonly isBesideApplication?: boolean;
   /** `host:port` of that other port, on loopback. Default: any free one, if the server's own is not open to the application. */
   readonly localListen?: string | undefined;
+  /** The gRPC services at that other port, whose callers are not checked. Default: none. */
+  readonly localServices?: readonly ServedService[] | undefined;
   /** `host:port` for health probes without TLS. Default: none. */
   readonly probes?: string;
   /** What answers HTTP/1.1 on the same port; default: nothing is found there. */
@@ -98,7 +107,7 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
   if (isOwnProcess() && process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
   const endless = new EndlessCalls();
   const checks = options.authorize === undefined ? null : new CallerChecks(options.authorize);
-  const server = new Server({
+  const settings = {
     "grpc.max_receive_message_length": linkMessageBytes,
     "grpc.max_send_message_length": linkMessageBytes,
     // Detects dead connections, so that their streams and locks are released.
@@ -106,14 +115,12 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
     "grpc.keepalive_timeout_ms": keepalive.timeoutMs,
     "grpc.enable_channelz": 0,
     "grpc.max_concurrent_streams": CALLS_AT_ONCE,
-    interceptors: [
-      ...(checks === null ? [] : [checks.interceptor]),
-      refuseTooLarge(limits.messageBytes),
-      endless.interceptor,
-    ],
+  };
+  const interceptors = [refuseTooLarge(limits.messageBytes), endless.interceptor];
+  const server = grpcServer([...options.services, earlierLinks], {
+    ...settings,
+    interceptors: checks === null ? interceptors : [checks.interceptor, ...interceptors],
   });
-  for (const { definition, implementation } of [...options.services, earlierLinks])
-    server.addService(limitRequests(definition, limits.messageBytes), implementation);
   const health = new HealthImplementation({});
   health.addToServer(server);
   const names = options.services.flatMap(({ definition }) => serviceName(definition));
@@ -126,7 +133,6 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
     for (const name of ["", ...names]) health.setStatus(name, serving ? "SERVING" : "NOT_SERVING");
   };
   setServing(false);
-  ignoreCancelled(server);
   // Connections come here after their TLS handshake.
   const grpc = server.createConnectionInjector(ServerCredentials.createInsecure());
   const { identity } = security;
@@ -139,14 +145,21 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
     identity,
     takesTokens,
   });
-  // Without gRPC and links: a caller or a node there would not have to say who it is.
-  const refuse = { injectConnection: (socket: Duplex) => void socket.destroy() };
   const isOpen = identity === null && isLoopback(hostOf(address));
   const { isBesideApplication = false, localListen, probes: probesAt = "" } = options;
-  const local =
+  // It has neither links nor the node's own services: a caller or a node there would not have to say who it is.
+  const localServer =
     isBesideApplication && (!isOpen || localListen !== undefined)
-      ? new OnePort({ grpc: refuse, http: options.http ?? nothing, isServing: () => isServing, isApart: true })
+      ? grpcServer(options.localServices ?? [], { ...settings, interceptors })
       : null;
+  const local =
+    localServer &&
+    new OnePort({
+      grpc: localServer.createConnectionInjector(ServerCredentials.createInsecure()),
+      http: options.http ?? nothing,
+      isServing: () => isServing,
+      isApart: true,
+    });
   const listeners = local === null ? [listener] : [listener, local];
   const probes =
     probesAt === ""
@@ -184,11 +197,23 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
       // What is on its way would be lost. Until then clients learn from a refusal that they have to go elsewhere.
       if (endless.areOpen) await pause(Math.min(graceMs, Math.max(0, leftMs + REFUSALS_MS - performance.now())));
       endless.end();
-      await Promise.all([shutdown(server, closed, graceMs), ...listeners.map((each) => each.close(graceMs))]);
+      await Promise.all([
+        shutdown(server, closed, graceMs),
+        localServer && shutdown(localServer, closed, graceMs),
+        ...listeners.map((each) => each.close(graceMs)),
+      ]);
       await atMost(FORCED_MS, links.end());
       probes?.close();
     },
   };
+}
+
+function grpcServer(services: readonly ServedService[], options: ServerOptions): Server {
+  const server = new Server(options);
+  for (const { definition, implementation } of services)
+    server.addService(limitRequests(definition, limits.messageBytes), implementation);
+  ignoreCancelled(server);
+  return server;
 }
 
 type HandleStream = (interceptors: unknown, stream: ServerHttp2Stream, headers: unknown) => void;

@@ -2,7 +2,13 @@
 
 export { asPlainMessage, plainAnswerFrom } from "./earlier/notes.ts";
 export { outcomeMessageIn, refusalIn } from "./earlier/packing-1.ts";
-export { callersOf, submitRequest, transactionHandlers, type HandlerOptions } from "./handlers.ts";
+export {
+  callersOf,
+  submitRequest,
+  transactionHandlers,
+  type HandlerOptions,
+  type TransactionHandlers,
+} from "./handlers.ts";
 export { outcomeFrom, outcomeMessage } from "./messages.ts";
 export {
   idInBlock,
