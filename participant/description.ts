@@ -47,7 +47,10 @@ export class ParticipantDescription implements DescribedRole {
     // Released consoles know an application by this name.
     const kind = this.options.kind === "application" ? "http" : this.options.kind;
     const down = outage();
-    const database = down === null ? { kind, ...server?.capacity } : { kind, outage: down.why, outageMs: down.forMs };
+    const database =
+      down === null
+        ? { kind, ...server?.capacity }
+        : { kind, outage: down.why, outageMs: down.forMs, outageCause: server?.outageCause ?? "" };
     return { database, ...this.tables.get() };
   }
 

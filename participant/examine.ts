@@ -15,7 +15,7 @@ import {
   type SqlServer,
 } from "./resources/sql-common/server.ts";
 import { Application } from "./resources/application/index.ts";
-import { Refusal } from "./sql/refusal.ts";
+import { isMissingTable } from "./sql/refusal.ts";
 
 /** Without the keys that programs of earlier releases do not give. */
 type ExaminedConfig = Omit<ParticipantConfig, "names" | "journal" | "address" | "zone" | "probes" | "times"> & {
@@ -29,8 +29,6 @@ export interface Examination extends Inspection {
 
 /** No participant has this owner, so none takes these sessions for its own. */
 const OWNER = "doctor";
-/** The SQLSTATEs of a missing table. */
-const NO_TABLE = ["42P01", "42S02"];
 
 /** Connects to the server or the application of a participant. @throws NemconError if it will not let one in */
 export async function examineDatabase(config: ExaminedConfig): Promise<Examination> {
@@ -89,7 +87,7 @@ export async function whyNoNewJournal(config: ParticipantConfig): Promise<string
     if (rows.length === 0) return null;
     return `The database was served by ${service} with a journal that the store does not have. This replica waits until that journal has moved in: start ${service} once on its directory, with \`journal\`. To begin with an empty journal, start it once on a new directory without \`journal\`, and move the new journal in (docs/operate/replicas.md).`;
   } catch (error) {
-    if (error instanceof Refusal && NO_TABLE.includes(error.code)) return null;
+    if (isMissingTable(error)) return null;
     throw error;
   } finally {
     connection.close();

@@ -267,6 +267,22 @@ export function define(command: Command, shell: Shell): void {
   withExamples(
     withJson(
       command
+        .command("reset <directory>")
+        .description(
+          "Starts afresh after you have recreated a database in development. It deletes the idempotency keys, messages and locks of the participants in the directory. Stop them first.",
+        )
+        .option("--yes", "do not ask for a confirmation"),
+    ),
+    [
+      ["nemcon operator reset data/orders", "one participant"],
+      ["nemcon operator reset data --yes", "all participants whose directories are in data, from a script"],
+    ],
+  ).action(async (directory: string, options: { readonly yes?: boolean }) =>
+    (await import("../operator/reset.ts")).reset(shell, directory, options),
+  );
+  withExamples(
+    withJson(
+      command
         .command("move-out <directory>")
         .description(
           "Moves a node's journal from the PostgreSQL that its replicas share into a directory: to run the node on a disk again, or to restore it. Stop its replicas first.",

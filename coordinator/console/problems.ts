@@ -133,6 +133,15 @@ export function sentence(text: string): string {
   return /[.!?]$/.test(text) ? text : `${text}.`;
 }
 
+/** By `outageCause`: the server answers, so it is not down. */
+const OUTAGES: Readonly<Record<string, readonly [state: string, remedy: string]>> = {
+  replaced: [
+    "has a recreated database, or an older copy",
+    "In production, connect the participant to the database that has its commits, or repair the lost commits (docs/operate/recovery.md). In development, start afresh (docs/use/testing.md).",
+  ],
+  unusable: ["answers, but can't be used", "Remove that cause. The participant then resumes automatically."],
+};
+
 function ofNode({ node, service, database, diskFull }: Described): Told[] {
   const found: Told[] = [];
   if (diskFull)
@@ -145,17 +154,17 @@ function ofNode({ node, service, database, diskFull }: Described): Told[] {
   if (database === null) return found;
   const whose = `The ${databaseName(database.kind)} of ${service}`;
   const { outage, outageMs, preparedSlots: slots, serverConnections: connections } = database;
+  const [state, remedy] = OUTAGES[database.outageCause] ?? [
+    "is down",
+    `Start the database, or repair the connection to it. ${service} then finishes the decided transactions: do not end prepared transactions in the database itself.`,
+  ];
   if (outage !== "")
     found.push({
       kind: "database",
-      title: `${whose} is down`,
+      title: `${whose} ${state}`,
       why: `${sentence(outage)} New transactions there abort, and decided ones wait.`,
       forMs: outageMs,
-      next: [
-        step(
-          `Start the database, or repair the connection to it. ${service} then finishes the decided transactions: do not end prepared transactions in the database itself.`,
-        ),
-      ],
+      next: [step(remedy)],
     });
   if (slots !== null && slots.size > 0 && slots.free === 0)
     found.push({

@@ -20,3 +20,8 @@ export class Refusal extends Error {
 export function refused(detail: string): Refusal {
   return new Refusal("STATEMENT_REFUSED", detail);
 }
+
+/** Whether PostgreSQL or MariaDB has refused a statement since one of its tables does not exist. */
+export function isMissingTable(error: unknown): boolean {
+  return error instanceof Refusal && ["42P01", "42S02"].includes(error.code);
+}

@@ -53,6 +53,8 @@ export interface WithOwnTablesOptions {
   readonly journal: JournalTables;
   /** Whether services can join in the database itself (tickets.ts). Default: false. */
   readonly hasTickets?: boolean;
+  /** Whether the database lacks commits that the journal has. Absent: the database can't tell. */
+  readonly isReplaced?: (() => boolean) | undefined;
   /** Puts statements in place of calls, or says why the work can't be done. */
   readonly resolve: (work: BranchWork) => ResolvedWork | BranchFailure;
   /** Why the journal's disk has no room for more branches; null: it has. */
@@ -183,6 +185,10 @@ export class WithOwnTables implements Resource {
           others: () => this.branches.values().flatMap((other) => (other === branch ? [] : [other.changes])),
         }),
     });
+    const isRecalled = work.heading.kind === "recall" && done.kind === "done" && done.results[0]?.rows.length === 1;
+    const isKeyUsed = isRecalled || (done.kind === "refused" && ["KEY_USED", "KEY_REUSED"].includes(done.reason));
+    const doubt = isKeyUsed ? this.doubtOfUsedKey(call) : null;
+    if (doubt !== null) return doubt;
     if (done.kind === "refused") return refusal(call, done);
     const convoy = work.heading.kind === "convoy" ? work.heading : null;
     // All members would wait for one.
@@ -197,6 +203,15 @@ export class WithOwnTables implements Resource {
     );
     branch.hasTickets ||= operations.some(({ kind }) => kind === "ticket");
     return { done, operations, convoy: convoy?.counts, memberKeys: convoy?.keys ?? [] };
+  }
+
+  /** A used key tells its caller that the rows are committed, which is untrue of a replaced database. null: it is true. */
+  private doubtOfUsedKey(call: ResourceCall): ResourceAnswer | null {
+    const { external, isReplaced } = this.options;
+    if (isReplaced === undefined) return null;
+    if (external.waitForFirstScan(call.transaction)) return LATER;
+    const detail = external.outage ?? "The database was replaced.";
+    return isReplaced() ? refusal(call, { reason: "RESOURCE_FAILED", detail }) : null;
   }
 
   private read(bytes: Uint8Array): ResolvedWork | BranchFailure {

@@ -135,6 +135,13 @@ export class ExternalResource<Call extends ResourceCall = ResourceCall> implemen
     return this.committedBefore.has(transaction);
   }
 
+  /** Calls the branch again after the first scan. @returns false: that scan has ended or failed already */
+  waitForFirstScan(transaction: TransactionId): boolean {
+    if (this.beforeScan === null || this.unavailable !== null) return false;
+    this.beforeScan.push(transaction);
+    return true;
+  }
+
   attach(host: ResourceHost): void {
     this.host = host;
     this.options.database.attach?.(host);

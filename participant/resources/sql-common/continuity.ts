@@ -3,6 +3,7 @@
  * generation rises in both about once a second while branches commit, and marks prove the commits since then.
  */
 
+import { command } from "../../../runtime/text/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { JournalTables } from "../external/journal-tables.ts";
 import type { DatabaseCopy } from "../external/lost-commits.ts";
@@ -29,6 +30,8 @@ export interface ContinuityOptions {
     | undefined;
   /** Whether the journal was restored from a copy. Default: false. */
   readonly isRestored?: boolean;
+  /** The journal's directory, for the advice to reset it. Absent: the journal is shared, and can't be reset. */
+  readonly directory?: string | undefined;
 }
 
 /** Journal and database do not belong together. */
@@ -40,6 +43,8 @@ export class Continuity {
    * have differed. A reconnect alone does not raise it, since that would outdate a complete copy of an idle database.
    */
   mustAdvance = true;
+  /** Whether the last comparison has found a database that lacks commits of this journal. */
+  isReplaced = false;
   private readonly options: ContinuityOptions;
   /** Confirmed commits whose marks were not seen since the server may have changed. */
   private unproven: readonly string[] = [];
@@ -71,16 +76,21 @@ export class Continuity {
 
   /** The database's generation is raised first, so a crash leaves it ahead by one at most. @throws Discontinuity */
   async compare(run: RunStatements): Promise<void> {
-    const { server, owner, service, journal } = this.options;
+    const { server, owner, service, journal, directory } = this.options;
     await this.prove(run);
     const theirs = (await this.numberOf(run, owner)) ?? (await this.register(run));
     const ours = journal.generation;
     if (theirs !== ours) this.mustAdvance = true;
+    this.isReplaced = theirs < ours;
     if (theirs >= ours) this.refused = null;
     if (theirs === ours || theirs === ours + 1) return;
+    const afresh =
+      directory === undefined
+        ? ""
+        : ` If you have recreated it in development, stop ${service} and run: ${command("operator", "reset", directory)} (docs/use/testing.md).`;
     const what =
       theirs < ours
-        ? `it is an older copy of the database that ${service} has served, or another database. ${await this.report(run, theirs)}`
+        ? `it is an older copy of the database that ${service} has served, or another database.${afresh} ${await this.report(run, theirs)}`
         : `the journal of ${service} is an older copy, which may lack votes.`;
     throw new Discontinuity(
       `${what} To go on nevertheless, end the prepared transactions named nc1:${owner}:… manually, compare the data, and run: UPDATE ${server.tables.nodes} SET generation = ${ours} WHERE owner = '${owner}' (docs/operate/recovery.md).`,

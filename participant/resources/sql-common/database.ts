@@ -100,6 +100,10 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     return this.ownership.cannotPrepare === null;
   }
 
+  get outageCause(): Ownership["outageCause"] {
+    return this.ownership.outageCause;
+  }
+
   /** The free room of the pool for branches, and that of the server when it was last asked. */
   get capacity(): Partial<ServerCapacity> & { readonly connections: Capacity } {
     return { connections: { size: this.options.connections, free: this.setting.pool.free }, ...this.server?.capacity };

@@ -6,7 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
-import { Refusal } from "../../sql/refusal.ts";
+import { isMissingTable, Refusal } from "../../sql/refusal.ts";
 import { ServerConnection } from "./connections.ts";
 import { Continuity, Discontinuity, type ContinuityOptions } from "./continuity.ts";
 import { statement, type ConnectionUse, type RunStatements } from "./server.ts";
@@ -41,6 +41,8 @@ export class Ownership {
   /** All connections whose sessions may still be there, closed ones too. */
   private readonly connections = new Set<ServerConnection>();
   private readonly continuity: Continuity;
+  /** Whether the last claim has failed although the server answered. */
+  private isUnusable = false;
   private isClosed = false;
 
   constructor(options: OwnershipOptions) {
@@ -51,6 +53,12 @@ export class Ownership {
   /** Whether the generation has to rise even if nothing has committed. */
   get mustAdvance(): boolean {
     return this.continuity.mustAdvance;
+  }
+
+  /** Why a server that answers is not used; empty: it is used, or does not answer. */
+  get outageCause(): "replaced" | "unusable" | "" {
+    if (this.continuity.isReplaced) return "replaced";
+    return this.isUnusable ? "unusable" : "";
   }
 
   /** The connection that holds the lock. It is for short statements. */
@@ -89,7 +97,8 @@ export class Ownership {
     await this.leaveOldPrimary(holder.run);
     await this.endLostSessions(holder.run);
     await this.continuity.compare(holder.run).catch((error: unknown) => {
-      if (error instanceof Discontinuity) this.closeAll();
+      // Sessions outlive a dropped schema, and in MariaDB a dropped database. The next claim sets it up and compares it.
+      if (error instanceof Discontinuity || isMissingTable(error)) this.closeAll();
       throw error;
     });
   }
@@ -168,8 +177,10 @@ export class Ownership {
       this.beacon = randomUUID();
       await server.lock(run, this.beacon);
       this.cannotPrepare = cannotPrepare;
+      this.isUnusable = false;
       return (this.holder = holder);
     } catch (error) {
+      this.isUnusable = error instanceof NemconError || this.connections.values().some(({ isOpen }) => isOpen);
       this.closeAll();
       if (error instanceof NemconError && this.holder === null && !this.isClosed) onMisconfigured(error);
       throw error;

@@ -45,6 +45,42 @@ for (const kind of inSoak ? allServerKinds : serverKinds)
       await waiter.abort();
     });
 
+    test.each(inSoak ? ["stopped", "running"] : [isPostgres(kind) ? "stopped" : "running"])(
+      "a database that is recreated under a %s participant is named, confirms no key, and serves after a reset",
+      async (state) => {
+        const { cluster, bank, api } = await oneBank();
+        const pay = (timeoutMs = 20_000) => cluster.client.submit({ key: "pay-1", branches: [add("a", 1)], timeoutMs });
+        const reset = (...flags: string[]) => nemcon(["operator", "reset", cluster.directory, ...flags]);
+        expect((await pay()).kind).toBe("committed");
+        await cluster.settled();
+        if (state === "stopped") await cluster.stop("a");
+        const dropping = isPostgres(kind)
+          ? ["DROP SCHEMA nemcon CASCADE", "DROP TABLE account"]
+          : [`DROP DATABASE ${bank.database}`, `CREATE DATABASE ${bank.database}`];
+        await bank.sql(...dropping);
+        await bank.sql("CREATE TABLE account (id INT PRIMARY KEY, balance INT)", "INSERT INTO account VALUES (1, 0)");
+        await (state === "stopped" ? cluster.serve("a") : cluster.logs("another database"));
+
+        expect(await pay(300).catch((error: unknown) => error)).not.toMatchObject({ kind: "committed" });
+        await expect
+          .poll(async () => (await api.overview()).problems[0])
+          .toMatchObject({
+            title: expect.stringContaining("of a has a recreated database"),
+            why: expect.stringContaining(`nemcon operator reset ${cluster.directory}/a`),
+          });
+        expect((await reset("--yes", "--json")).stdout).toContain("JOURNAL_LOCKED");
+        for (const balance of [1, 2]) {
+          await cluster.stop("a");
+          expect((await reset()).stderr).toContain("Confirm it with --yes");
+          expect(await reset("--yes")).toMatchObject({ code: 0 });
+          await cluster.serve("a");
+          expect((await pay()).kind).toBe("committed");
+          expect(await bank.balances()).toEqual([balance]);
+        }
+        await expect.poll(api.titles).not.toContainEqual(expect.stringMatching(/database|answer/));
+      },
+    );
+
     test("a branch of another journal is shown as orphaned, until it has ended", async () => {
       const { cluster, bank } = await oneBank();
       const { id } = await cluster.inDoubt([add("a", 1)]);
