@@ -2,12 +2,12 @@
 
 import { aborts } from "../../runtime/errors/index.ts";
 import { ownerOf } from "../../protocols/index.ts";
-import { risksOf } from "../../runtime/text/index.ts";
+import { command, risksOf } from "../../runtime/text/index.ts";
 import type { ActView, ListedView, Step } from "../../service/http/index.ts";
 import { isSilent, type Described, type Unanswered } from "./nodes.ts";
 import { sentence } from "./problems.ts";
 import { atCoordinator, type Sighting } from "./transactions.ts";
-import { command, databaseName, listed, placeOf, step } from "./words.ts";
+import { databaseName, listed, placeOf, step } from "./words.ts";
 
 type Decision = "commit" | "abort";
 
@@ -20,7 +20,7 @@ export interface Findings {
   readonly asking: string;
 }
 
-const DECIDED: Readonly<Record<string, Decision>> = {
+export const DECIDED: Readonly<Record<string, Decision>> = {
   committing: "commit",
   committed: "commit",
   aborting: "abort",
@@ -28,7 +28,9 @@ const DECIDED: Readonly<Record<string, Decision>> = {
 };
 
 /** A participant's abort may be older than the work that others have voted on, so only its commit proves the decision. */
-function decisionIn(sightings: readonly Sighting[]): { readonly decision: Decision; readonly proof: string } | null {
+export function decisionIn(
+  sightings: readonly Sighting[],
+): { readonly decision: Decision; readonly proof: string } | null {
   const found = sightings.find(
     ({ state, at }) => DECIDED[state] === "commit" || (state in DECIDED && at.role === "coordinator"),
   );
@@ -52,7 +54,7 @@ function accepts(branch: Sighting, decision: Decision): boolean {
   );
 }
 
-function inDoubtOf(sightings: readonly Sighting[]): Sighting[] {
+export function inDoubtOf(sightings: readonly Sighting[]): Sighting[] {
   return sightings.filter(({ state, at }) => state === "in-doubt" && at.role === "participant");
 }
 
@@ -83,7 +85,7 @@ function areParticipantsKnown(sightings: readonly Sighting[]): boolean {
 }
 
 /** The participants that gave no answer, and have or may have a branch. */
-function silentParticipants({ summary, sightings, unanswered }: Findings): string[] {
+export function silentParticipants({ summary, sightings, unanswered }: Findings): string[] {
   const mayBeAny = !areParticipantsKnown(sightings);
   return unanswered
     .filter(({ node, role }) => summary.participants.includes(node) || (mayBeAny && role === "participant"))
@@ -117,7 +119,7 @@ export function actsOf(findings: Findings): ActView[] {
             ),
           ...(each.at.database?.outage
             ? [
-                `The ${databaseName(each.at.database.kind)} of ${each.at.service} is down. The branch ends there when it is back.`,
+                `The ${databaseName(each.at.database.kind)} of ${each.at.service} ${each.at.database.outageCause === "" ? "is down" : "can't be used"}. The branch ends there when it is back.`,
               ]
             : []),
           ...(known === null && decision === "abort" ? unreadDatabases(sightings) : []),

@@ -13,6 +13,7 @@ import type {
   ListView,
   ParkedAct,
   ParkedView,
+  ResolveAllAct,
   TransactionAct,
   TransactionView,
 } from "../../service/http/index.ts";
@@ -21,6 +22,7 @@ import { checkState } from "../transactions/pages.ts";
 import { actsOf, nextStepsOf } from "./advice.ts";
 import { unansweredBy, type ClusterNodes, type Described, type Survey, type Unanswered } from "./nodes.ts";
 import { overviewOf } from "./overview.ts";
+import { resolveAll, resolveAllOffers } from "./resolve-all.ts";
 import { atCoordinator, branchOf, diagramIn, pageOfAll, summaryOf, type Sighting } from "./transactions.ts";
 
 export interface ClusterConsoleOptions {
@@ -37,6 +39,7 @@ interface Found {
   readonly unanswered: Unanswered[];
 }
 
+const DECISIONS = { commit: "DECISION_COMMIT", abort: "DECISION_ABORT" } as const;
 const PARKED_ON_PAGE = 50;
 const PARKED_RISKS = {
   retry:
@@ -90,6 +93,7 @@ export class ClusterConsole implements ConsoleService {
       branches: summary.participants.map((participant) => branchOf(participant, sightings, found)),
       next: nextStepsOf(findings),
       acts: actsOf(findings),
+      resolveAll: resolveAllOffers(findings),
       mayOperate: this.mayOperate(caller),
       diagram: diagramIn(transaction, events),
       unanswered,
@@ -125,7 +129,7 @@ export class ClusterConsole implements ConsoleService {
       throw new NemconError("WRONG_NODE", `This cluster has no node ${node}. GET /v1/cluster lists its nodes.`);
     try {
       if (act.act === "resolve") {
-        const decision = act.decision === "commit" ? "DECISION_COMMIT" : "DECISION_ABORT";
+        const decision = DECISIONS[act.decision];
         const { state } = await nodes.ask(at, "Resolve", { transaction, decision, reason }, name);
         return { text: `${transaction} was ended as ${act.decision} at ${node}, manually. It is ${state} there now.` };
       }
@@ -138,6 +142,22 @@ export class ClusterConsole implements ConsoleService {
       if (state === "unknown")
         throw new NemconError("DEADLINE_EXCEEDED", `It is not known yet whether ${transaction} commits or aborts.`);
       throw new NemconError("NOT_ACTIVE", `${transaction} was not aborted: its outcome is ${state}.`);
+    } finally {
+      nodes.dropSurveys();
+    }
+  }
+
+  async resolveAll(caller: Caller, { transaction, decision, reason }: ResolveAllAct): Promise<Acted> {
+    const { nodes, host } = this.options;
+    checkId(transaction);
+    checkReason(reason);
+    // The operator's page may be minutes old, so all nodes are asked again.
+    nodes.dropSurveys();
+    const found = await this.find(caller, { transaction });
+    const findings = { ...found, summary: summaryOf(transaction, found.sightings), asking: host.address() };
+    const request = { transaction, decision: DECISIONS[decision], reason };
+    try {
+      return { text: await resolveAll(findings, decision, (at) => nodes.ask(at, "Resolve", request, nameOf(caller))) };
     } finally {
       nodes.dropSurveys();
     }

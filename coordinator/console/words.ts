@@ -1,5 +1,6 @@
 /** Words and commands that the console's advice shares. */
 
+import { command } from "../../runtime/text/index.ts";
 import type { Step } from "../../service/http/index.ts";
 import type { NodePlace } from "./nodes.ts";
 
@@ -21,12 +22,6 @@ export function counted(count: number, noun: string, verbs: readonly [string, st
 
 export function listed(names: Iterable<string>): string {
   return new Intl.ListFormat("en-GB").format(new Set(names));
-}
-
-/** A command to paste into a shell. Callers choose some names, so each word is quoted where it has to be. */
-export function command(...words: readonly string[]): string {
-  const quoted = (word: string): string => (/^[\w@:.,/-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);
-  return ["nemcon", ...words.map(quoted)].join(" ");
 }
 
 export function placeOf({ node, address }: NodePlace): string {

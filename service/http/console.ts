@@ -16,6 +16,7 @@ const parked = { participant: name, topic: name, consumer: name };
 export const consoleRequests = {
   operatorAbort: z.strictObject(atNode),
   operatorResolve: z.strictObject({ ...atNode, decision: z.enum(["commit", "abort"]) }),
+  operatorResolveAll: z.strictObject({ decision: z.enum(["commit", "abort"]), reason }),
   operatorForget: z.strictObject(atNode),
   operatorParked: z.strictObject({ ...parked, position: z.int().min(1), reason }),
 };
@@ -26,6 +27,7 @@ export type TransactionAct = { readonly transaction: string; readonly node: stri
   | { readonly act: "abort" | "forget" }
   | { readonly act: "resolve"; readonly decision: "commit" | "abort" }
 );
+export type ResolveAllAct = z.infer<typeof consoleRequests.operatorResolveAll> & { readonly transaction: string };
 export type ConsumerPlace = Readonly<Record<keyof typeof parked, string>>;
 export type ParkedAct = z.infer<typeof consoleRequests.operatorParked> & { readonly act: "retry" | "drop" };
 /** An empty filter lets all through. `page` is `next` of the page before. */
@@ -36,6 +38,7 @@ export interface ConsoleService {
   list(caller: Caller, filters: ListFilters): Promise<ListView>;
   transaction(caller: Caller, transaction: string): Promise<TransactionView>;
   act(caller: Caller, act: TransactionAct): Promise<Acted>;
+  resolveAll(caller: Caller, act: ResolveAllAct): Promise<Acted>;
   parked(caller: Caller, place: ConsumerPlace, after: number): Promise<ParkedView>;
   settle(caller: Caller, act: ParkedAct): Promise<Acted>;
 }
@@ -64,6 +67,10 @@ export function consoleRoutes(service: ConsoleService): Hono {
   routes.post("/transactions/:id/resolve", async (context) => {
     const body = await read(context, consoleRequests.operatorResolve);
     return done(context, { ...body, act: "resolve", transaction: context.req.param("id") });
+  });
+  routes.post("/transactions/:id/resolve-all", async (context) => {
+    const body = await read(context, consoleRequests.operatorResolveAll);
+    return context.json(await service.resolveAll(callerOf(context), { ...body, transaction: context.req.param("id") }));
   });
   routes.get("/parked", async (context) => {
     const { at: participant = "", topic = "", consumer = "" } = context.req.query();

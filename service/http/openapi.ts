@@ -127,6 +127,11 @@ const cluster = {
   },
   "/v1/cluster/transactions/{id}/abort": act("Abort a transaction at its coordinator", [id], "operatorAbort"),
   "/v1/cluster/transactions/{id}/resolve": act("End a branch in doubt, against the protocol", [id], "operatorResolve"),
+  "/v1/cluster/transactions/{id}/resolve-all": act(
+    "End a transaction in doubt the same way at all its participants",
+    [id],
+    "operatorResolveAll",
+  ),
   "/v1/cluster/transactions/{id}/forget": act(
     "Forget a heuristic outcome whose data is repaired",
     [id],

@@ -61,6 +61,7 @@ export const rightsOfRoutes: Readonly<Record<string, readonly Right[]>> = {
   "GET /v1/cluster/parked": look,
   "POST /v1/cluster/transactions/:id/abort": operate,
   "POST /v1/cluster/transactions/:id/resolve": operate,
+  "POST /v1/cluster/transactions/:id/resolve-all": operate,
   "POST /v1/cluster/transactions/:id/forget": operate,
   "POST /v1/cluster/parked/retry": operate,
   "POST /v1/cluster/parked/drop": operate,

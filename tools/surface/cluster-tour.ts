@@ -213,6 +213,10 @@ async function consoleRoutes(nemcon: Recorder, url: string, transaction: string)
   await nemcon.http("POST /v1/cluster/transactions/{id}/abort", `${own}/abort`, { node, reason });
   const atBank = { node: "bank-a", reason };
   await nemcon.http("POST /v1/cluster/transactions/{id}/resolve", `${own}/resolve`, { ...atBank, decision: "abort" });
+  await nemcon.http("POST /v1/cluster/transactions/{id}/resolve-all", `${own}/resolve-all`, {
+    reason: atBank.reason,
+    decision: "abort",
+  });
   await nemcon.http("POST /v1/cluster/transactions/{id}/forget", `${own}/forget`, atBank);
   await nemcon.http("GET /v1/cluster/parked", `${url}/parked?at=bank-a&topic=orders&consumer=shipping`);
   const none = { participant: "bank-a", topic: "orders", consumer: "shipping", position: 99, reason };
@@ -265,6 +269,7 @@ async function failures(nemcon: Recorder, cluster: Cluster, hasHttp: boolean): P
     nemcon.run("tx list, without a coordinator", ...via),
     journal(nemcon),
     nemcon.run("operator unguard", "copy.db"),
+    nemcon.run("operator reset, without a journal", "nowhere", "--yes"),
     nemcon.run(
       "operator move-out, without a store",
       "moved",

@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { actsOf, nextStepsOf, type Findings } from "../../../coordinator/console/advice.ts";
+import { resolveAll, resolveAllOffers } from "../../../coordinator/console/resolve-all.ts";
 import { summaryOf, type Sighting } from "../../../coordinator/console/transactions.ts";
 import { described, ID, seen, silent } from "./answers.ts";
 
@@ -186,4 +187,37 @@ test.each<[string, Sighting[], string]>([
   ["the decision of an orphan from an abort", [seen("c", "aborted"), seen("a", "orphaned")], "Find the decision first"],
 ])("the advice does not infer %s", (_rule, sightings, text) => {
   expect(nextStepsOf(findings(sightings, ["b"])).at(-1)?.text).toContain(text);
+});
+
+const ofThree = { participants: ["a", "b", "d"] };
+const twoInDoubt = [seen("a", "in-doubt", ofThree), seen("b", "in-doubt", ofThree)];
+const withoutDatabase = { ...seen("d", "in-doubt"), at: described("d", { database: { outage: "It is down" } }) };
+
+test.each<[string, Sighting[], string[], string[]]>([
+  ["either way if nobody knows the decision", [seen("d", "in-doubt")], [], ["abort", "commit"]],
+  ["only as a participant has committed", [seen("d", "committed")], [], ["commit"]],
+  ["only as a participant has rolled back", [seen("d", "aborted")], [], ["abort"]],
+  ["only as an operator has begun", [seen("d", "heuristic", { did: "commit" })], [], ["commit"]],
+  ["not by a commit without all votes", [seen("d", "active")], [], ["abort"]],
+  ["not by the commit of a convoy", [seen("d", "in-doubt", { isConvoy: true })], [], ["abort"]],
+  ["not while a participant is silent", [], ["d"], []],
+  ["not while a database is down", [withoutDatabase], [], []],
+  ["not while the coordinator can abort", [seen("c", "preparing"), seen("d", "in-doubt")], [], []],
+])("one action ends all branches %s", async (_, others, dead, allowed) => {
+  const found = findings([...twoInDoubt, ...others], dead);
+  expect(resolveAllOffers(found).map(({ decision }) => decision)).toEqual(allowed);
+  const sent = new Set<string>();
+  for (const decision of ["abort", "commit"] as const)
+    await resolveAll(found, decision, async () => sent.add(decision)).catch(() => null);
+  expect([...sent]).toEqual(allowed);
+});
+
+test("that action stops at a participant that refuses, and names those that have ended", async () => {
+  const asked: string[] = [];
+  const ending = resolveAll(findings([...twoInDoubt, seen("d", "in-doubt")]), "abort", async ({ node }) => {
+    asked.push(node);
+    if (node === "b") throw new Error("It has committed.");
+  });
+  await expect(ending).rejects.toThrow("was rolled back at a, manually. The action has stopped at b");
+  expect(asked).toEqual(["a", "b"]);
 });

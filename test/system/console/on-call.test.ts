@@ -100,7 +100,7 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("on call", () =>
     await lookAt(page, "healthy");
   });
 
-  test("a dead coordinator's branches are found and ended, and so is the heuristic outcome that follows", async () => {
+  async function leaveInDoubt(key: string): Promise<void> {
     const { coordinator } = cluster;
     await coordinator.kill();
     // It dies with its decision to commit in its journal.
@@ -109,12 +109,17 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("on call", () =>
       "both answer",
       async () => (await cluster.caller.reaches("orders")) && cluster.caller.reaches("bank-a"),
     );
-    const submit = { method: "POST", headers: { "Content-Type": "application/json", "Idempotency-Key": "order-4711" } };
+    const submit = { method: "POST", headers: { "Content-Type": "application/json", "Idempotency-Key": key } };
     await fetch(`http://${coordinator.address}/v1/transactions`, {
       ...submit,
       body: JSON.stringify({ branches: order }),
     }).catch(() => null);
     await coordinator.ended;
+  }
+
+  test("a dead coordinator's branches are found and ended, and so is the heuristic outcome that follows", async () => {
+    const { coordinator } = cluster;
+    await leaveInDoubt("order-4711");
     const waiter = postgres.sql("orders", "UPDATE stock SET items = items + 1000 WHERE id = 1");
 
     await page.goto(api.url);
@@ -165,6 +170,25 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("on call", () =>
     await page.getByText(MARKUP).first().waitFor();
     await act("Forget at c …", "Its record is the only sign", "the item is booked");
     expect(coordinator.stderr).toContain(`An operator asked c for acknowledge of ${id}`);
+    await isFine();
+  });
+
+  test("one action ends a transaction at all its participants", async () => {
+    const before = await items();
+    await leaveInDoubt("order-4712");
+    await expect.poll(async () => (await api.overview()).inDoubt).toHaveLength(2);
+    const id = (await api.overview()).inDoubt[0]?.transaction ?? "";
+    await page.goto(`${api.url}/#/transactions/${id}`);
+    await click("button", "Commit at all participants");
+    await lookAt(page, "resolve-all");
+    await page.keyboard.press("Escape");
+    await act("Commit at all participants", "the client may have been told the opposite", "its client was told");
+    await page.getByRole("status").getByText("was committed at bank-a and orders").waitFor();
+    await expect.poll(items).toBe(before - 1);
+    expect(cluster.participants[0]?.stderr).toContain(`An operator asked bank-a for force-commit of ${id}`);
+    const stale = await api.post(`/transactions/${id}/resolve-all`, { decision: "abort", reason: "an old page" });
+    expect(stale.reason).toBe("NOT_IN_DOUBT");
+    await cluster.coordinator.start();
     await isFine();
   });
 

@@ -204,7 +204,7 @@ function nodeRow({
         : ""
       : [
           `${databases[database.kind] ?? database.kind} `,
-          database.up ? badge("up", "good") : badge("down", "bad"),
+          database.up ? badge("up", "good") : badge(database.outageCause || "down", "bad"),
           free.length > 0 && h("div", { class: "soft" }, `free: ${free.join(", ")}`),
         ];
   return [

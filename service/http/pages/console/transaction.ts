@@ -76,7 +76,7 @@ function facts(view: TransactionView): ComponentChild {
 }
 
 function acts(
-  { transaction, acts: offered, mayOperate }: TransactionView,
+  { transaction, acts: offered, resolveAll, mayOperate }: TransactionView,
   path: string,
   { button }: Acting,
 ): ComponentChild {
@@ -90,7 +90,10 @@ function acts(
       body: { node, ...(decision !== "" && { decision }) },
     }),
   );
-  return h("div", { class: "buttons" }, buttons);
+  const atAll = resolveAll.map(({ decision, ...told }) =>
+    button({ ...told, subject: transaction, path: `${path}/resolve-all`, body: { decision } }),
+  );
+  return [atAll, buttons].map((row) => row.length > 0 && h("div", { class: "buttons" }, row));
 }
 
 function branches(view: TransactionView): ComponentChild {

@@ -48,6 +48,7 @@ const node = z.object({
     .object({
       kind: text,
       up: flag,
+      outageCause: text.describe("`replaced` or `unusable` if the server answers but takes no work; otherwise empty."),
       why: text,
       connections: capacity,
       serverConnections: capacity,
@@ -150,6 +151,9 @@ const transaction = listed.extend({
   branches: z.array(branch),
   next: z.array(step),
   acts: z.array(act),
+  resolveAll: z
+    .array(z.object({ decision: z.enum(["commit", "abort"]), nodes: texts, label: text, risks: texts, command: text }))
+    .describe("The ways in which all participants can end it by one action."),
   mayOperate: flag,
   diagram: text.nullable().describe("SVG, from the nodes that write a trace."),
   unanswered,
