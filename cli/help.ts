@@ -8,6 +8,11 @@ const WIDEST_TERM = 28;
 
 export const helpLayout: HelpConfiguration = {
   minWidthToWrap: 10,
+  commandUsage(this: Help, command) {
+    const indent = " ".repeat("Usage: ".length);
+    const usage = Help.prototype.commandUsage.call(this, command);
+    return this.boxWrap(usage, (this.helpWidth ?? 80) - indent.length).replaceAll("\n", `\n${indent}`);
+  },
   formatItem(term, termWidth, description, helper) {
     const width = Math.min(termWidth, WIDEST_TERM);
     const item = (label: string): string => Help.prototype.formatItem.call(helper, label, width, description, helper);
