@@ -8,7 +8,7 @@ import { countsOf, diagramElement, diagramOf } from "../../trace/index.ts";
 import { eventsAbout, judgeTrace, withViolations } from "../index.ts";
 import { BranchWatch } from "./branch-times.ts";
 import { explained, medianCost, type CommitCost, type Costs } from "./costs.ts";
-import { LockWatch } from "./lock-times.ts";
+import { LockTimeWatch } from "./lock-times.ts";
 import { shareOf } from "./message-shares.ts";
 import type { ReportDrawing } from "./page.ts";
 import { isConcerned, type ClusterPlan } from "./plan.ts";
@@ -31,7 +31,7 @@ export function judged(
 ): { readonly runs: readonly JudgedRun[]; readonly drawings: readonly Omit<ReportDrawing, "acceptors" | "journal">[] } {
   const trace = new TraceFiles(traces);
   const watch = new BranchWatch();
-  const lockWatch = new LockWatch();
+  const lockWatch = new LockTimeWatch();
   const judgement = judgeTrace(lockWatch.notedFrom(watch.notedFrom(trace)));
   const evidence = { branches: watch.branches, locks: lockWatch.locks, judgement };
   const runs = seen.map((run) =>

@@ -14,7 +14,7 @@ export interface LockTimes {
   untilMs: number | null;
 }
 
-export class LockWatch {
+export class LockTimeWatch {
   readonly locks: LockTimes[] = [];
   /** By node and transaction. */
   private readonly open = new Map<string, LockTimes>();

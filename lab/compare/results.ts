@@ -85,7 +85,7 @@ const margins = {
 
 export type RankedFigure = keyof typeof margins;
 
-export interface Finding {
+export interface Advantage {
   readonly fault: ComparedFaultName;
   readonly figure: RankedFigure;
   readonly better: ComparedResult;
@@ -93,7 +93,7 @@ export interface Finding {
 }
 
 /** @param ranAlone whether each protocol had the machine to itself, as replicas always have */
-export function findingsOf(results: readonly ComparedResult[], ranAlone: boolean): Finding[] {
+export function findingsOf(results: readonly ComparedResult[], ranAlone: boolean): Advantage[] {
   const ranked = results.filter(({ verdict, counted }) => verdict === "valid" && counted >= FEWEST_RUNS);
   return ranked.flatMap((better) => {
     const { fault, journal } = better;

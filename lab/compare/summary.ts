@@ -3,7 +3,14 @@
 import { protocols as machines } from "../../protocols/index.ts";
 import { comparedFaults, type ComparedFaultName } from "./faults.ts";
 import { capitalized, durationText, nameOf, titleOf, type Contender } from "./names.ts";
-import { FEWEST_RUNS, findingsOf, resultsOf, type ComparedResult, type Finding, type RankedFigure } from "./results.ts";
+import {
+  FEWEST_RUNS,
+  findingsOf,
+  resultsOf,
+  type ComparedResult,
+  type Advantage,
+  type RankedFigure,
+} from "./results.ts";
 import type { ComparedRun } from "./run.ts";
 
 /**
@@ -51,7 +58,7 @@ const claims: readonly (readonly [RankedFigure, string])[] = [
   ["lockedAtOthersMs", "unlocked the other participants' rows sooner"],
 ];
 
-function ranking(fault: ComparedFaultName, under: readonly ComparedResult[], findings: readonly Finding[]): string {
+function ranking(fault: ComparedFaultName, under: readonly ComparedResult[], findings: readonly Advantage[]): string {
   const { when } = comparedFaults[fault];
   const few = under.filter(({ counted }) => counted < FEWEST_RUNS).map(nameOf);
   const unranked = `too few runs of ${listed(few)} had a verdict for a ranking.`;

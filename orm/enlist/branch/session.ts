@@ -41,7 +41,7 @@ export function branchOptions(options: EnlistOptions): BranchOptions {
 }
 
 /** What a part takes the branch's settings to be, without having asked (runtime/values/expected-settings.ts). */
-export interface Expectation {
+export interface ExpectedSettings {
   readonly answerId: string;
   /** Asks after all, through a session whose statements go ahead of the waiting ones. */
   readonly otherwise: (session: BranchSession) => Promise<unknown>;
@@ -56,7 +56,7 @@ export class BranchSession {
   readonly isShared: boolean;
   /** The participant's id for its answer to this part's join. */
   answerId: string | undefined;
-  private expectation: Expectation | null = null;
+  private expectation: ExpectedSettings | null = null;
   /** The statement that carries the expectation. All others wait for it. */
   private first: Promise<Result> | null = null;
   private readonly another: () => BranchSession;
@@ -103,7 +103,7 @@ export class BranchSession {
   }
 
   /** To be called before the first statement. Every participant that gives its answers an id knows `BEGINS_LOCAL`. */
-  expect(expectation: Expectation): void {
+  expect(expectation: ExpectedSettings): void {
     this.expectation = expectation;
     this.local.isDeferring = true;
   }

@@ -1,7 +1,7 @@
 /** From when until when a branch counts as holding locks. */
 
 import { expect, test } from "vitest";
-import { LockWatch } from "../../../lab/compare/lock-times.ts";
+import { LockTimeWatch } from "../../../lab/compare/lock-times.ts";
 import type { TraceEvent } from "../../../trace/index.ts";
 
 const step = { kind: "step", node: "P", transaction: "T", records: [], outcome: null, sends: [], resource: [] };
@@ -21,7 +21,7 @@ test.for([
   [["worked", "undoes"], 0, 1],
   [["votes"], 0, null],
 ] as const)("a branch that %j holds locks from %i until %s", ([names, fromMs, untilMs]) => {
-  const watch = new LockWatch();
+  const watch = new LockTimeWatch();
   const trace = names.map((name, atMs) => ({ ...events[name], atMs }) as unknown as TraceEvent);
   expect([...watch.notedFrom(trace)]).toEqual(trace);
   expect(watch.locks).toMatchObject([{ fromMs, untilMs }]);
