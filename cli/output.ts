@@ -102,6 +102,12 @@ export class Output {
     if (stderr.isTTY === true) stderr.write(`\r\u001b[K${printable(oneLine(text))}`);
   }
 
+  /** Says what long work does now: as the progress line on a terminal, and as a line of its own in a log. */
+  step(text: string): void {
+    if (this.options.stderr.isTTY === true) this.status(text);
+    else this.note(oneLine(text));
+  }
+
   /** Notes once that the answer of `node` is overdue, also where stderr is no terminal. */
   waitingFor<T>(node: string, answer: Promise<T>): Promise<T> {
     const timer = setTimeout(() => {

@@ -29,6 +29,7 @@ export {
 export type { Host } from "./simulate/world/host.ts";
 export type { CoordinatorHost } from "./simulate/world/hosts.ts";
 export { World } from "./simulate/world/world.ts";
+export { roughTime } from "./rough-time.ts";
 export { latencyOf, percentile, Samples, spreadOf, type Latency, type Spread } from "./statistics.ts";
 export { answerTo, askAgain } from "./workloads/answers.ts";
 export { judge, openBooks, readBooks, type Books } from "./workloads/books.ts";

@@ -9,6 +9,7 @@ import type { Benchmark } from "../../lab/bench/index.ts";
 import { version } from "../../runtime/process/index.ts";
 import { exit, usage } from "../../runtime/errors/index.ts";
 import { between, count, positive } from "../arguments.ts";
+import { expectedMs, type BenchSize } from "../bench/duration.ts";
 import type { Json } from "../../service/index.ts";
 import { withExamples, type Shell } from "../shell.ts";
 import { hasTracing } from "../telemetry.ts";
@@ -69,7 +70,7 @@ export function define(command: Command, shell: Shell): void {
     .addOption(
       new Option(
         "--shop",
-        "start two PostgreSQL servers, and measure enlisted services with pools of 10: the parts random, hot, slow, transfers, mutual, burst, overload and gateway; " +
+        "start two PostgreSQL servers, and measure enlisted services with pools of 10: the parts random, hot, slow, transfers, mutual, flow, burst, overload and gateway; " +
           `by default ${SHOP_DEFAULTS.rounds} rounds of ${SHOP_DEFAULTS.seconds} s on ${SHOP_DEFAULTS.rows} rows`,
       ).conflicts(["databases", "replicas", "keys", "transactions", "openSnapshot", "plant"]),
     )
@@ -169,37 +170,43 @@ async function run(options: Options, shell: Shell): Promise<void> {
   const size = quick ? SIZE.quick : SIZE.usual;
   const { keys = size, transactions = size, openSnapshot = false } = options;
   const { shop = false, overloadSeconds = quick ? OVERLOAD_SECONDS.quick : OVERLOAD_SECONDS.usual } = options;
-  const measure = async <Results>(benchmark: Benchmark<Results>): Promise<void> => {
+  const measure = async <Results>(kind: BenchSize["kind"], benchmark: Benchmark<Results>): Promise<void> => {
     const only = partsOf(options, benchmark.parts);
-    if (shop) output.note("With all parts and the default lengths, this takes about eight minutes on two cores.");
-    const report = await lab.runBenchmark(benchmark, {
-      directory,
+    const lengths = {
       rounds: quick ? 1 : rounds,
       seconds: quick ? QUICK_SECONDS : options.seconds,
       warmUpSeconds: quick ? 0 : options.seconds * WARM_UP_PART,
+    };
+    const expected = lab.roughTime(expectedMs({ kind, only, profile, overloadSeconds, transactions, ...lengths }));
+    output.note(`This takes ${expected} on two cores. If you stop it, it reports what it has measured.`);
+    const report = await lab.runBenchmark(benchmark, {
+      directory,
+      ...lengths,
       workload: { seed, records: rows, valueBytes: VALUE_BYTES },
       only,
       profile,
       signal,
-      progress: (what) => (shop ? output.note(what) : output.status(what)),
+      progress: (what) => output.step(what),
     });
     output.status("");
     const contents = lab.contentsOf(benchmark, report);
     if (write !== undefined) writeFileSync(write, lab.pageOf(contents, version(), commandLine(options)));
     if (output.json) output.document(JSON.parse(JSON.stringify({ nemcon: version(), ...report })) as Json);
     output.answer(reportText(output, contents));
-    shell.exitCode = report.verdict === "valid" ? exit.done : exit.failed;
+    if (report.cutShort && output.json) output.note(report.cutShort);
+    const ofEarlyEnd = signal.aborted ? exit.unknown : exit.failed;
+    shell.exitCode = report.verdict === "invalid" ? exit.failed : report.cutShort ? ofEarlyEnd : exit.done;
   };
   try {
-    if (shop) await measure(lab.shopBenchmark(overloadSeconds));
-    else if (options.events === true) await measure(lab.eventsBenchmark);
-    else if (options.replicas === true) await measure(lab.replicasBenchmark({ keys, transactions }));
-    else if (options.databases === "postgres") await measure(lab.postgresBenchmark({ openSnapshot }));
-    else await measure(lab.sqliteBenchmark(plant));
+    if (shop) await measure("shop", lab.shopBenchmark(overloadSeconds));
+    else if (options.events === true) await measure("events", lab.eventsBenchmark);
+    else if (options.replicas === true) await measure("replicas", lab.replicasBenchmark({ keys, transactions }));
+    else if (options.databases === "postgres") await measure("postgres", lab.postgresBenchmark({ openSnapshot }));
+    else await measure("sqlite", lab.sqliteBenchmark(plant));
   } catch (thrown) {
     output.status("");
     if (!signal.aborted) throw thrown;
-    output.note("Stopped before the end: there is no report.");
+    output.note("Stopped before the first measurement: there is no report.");
     shell.exitCode = exit.unknown;
   }
 }

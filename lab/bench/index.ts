@@ -6,5 +6,6 @@ export { postgresBenchmark } from "./postgres/benchmark.ts";
 export { replicasBenchmark } from "./replicas/benchmark.ts";
 export { pageOf } from "./report/page.ts";
 export { contentsOf, type BenchReport, type ReportContents } from "./report/report.ts";
+export { roughTime } from "../index.ts";
 export { shopBenchmark } from "./shop/benchmark.ts";
 export { sqliteBenchmark } from "./sqlite/benchmark.ts";

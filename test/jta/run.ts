@@ -111,6 +111,7 @@ try {
     signal: new AbortController().signal,
     progress: (what) => void process.stderr.write(`${what}\n`),
   });
+  if (report.cutShort) throw new Error(report.cutShort);
   if (report.verdict !== "valid") throw new Error("nemcon's answers contradict the databases.");
   results.push(...report.measurements.map((each) => ({ ...each, p50: each.latencyMs.p50 })));
 } finally {

@@ -1,9 +1,10 @@
 /** The round loop of all benchmarks, and the turns that compared measurements take within a round. */
 
+import { roughTime } from "../../index.ts";
 import type { Loop } from "../load/drive.ts";
 import type { TurnTaker } from "../load/turns.ts";
 import type { StartedWorker } from "../processes/processes.ts";
-import type { BenchRun } from "./stage.ts";
+import type { Stage } from "./stage.ts";
 
 export interface RoundStep<Result> {
   readonly title: string;
@@ -13,10 +14,11 @@ export interface RoundStep<Result> {
 
 /** Runs the warm-up once, if the run has one, and then the steps in each round. @returns the results of the rounds */
 export async function runRounds<Result>(
-  { rounds, warmUpSeconds, progress }: Pick<BenchRun, "rounds" | "warmUpSeconds" | "progress">,
+  stage: Pick<Stage, "rounds" | "warmUpSeconds" | "progress" | "earlyEnd" | "interrupted">,
   steps: readonly RoundStep<Result>[],
   warmUp: readonly RoundStep<unknown>[] = [],
 ): Promise<Result[]> {
+  const { rounds, warmUpSeconds, progress, earlyEnd, interrupted } = stage;
   const first = warmUpSeconds > 0 ? warmUp : [];
   let begun = 0;
   const announce = (what: string): void =>
@@ -26,11 +28,18 @@ export async function runRounds<Result>(
     await step.run(0);
   }
   const results: Result[] = [];
-  for (let round = 1; round <= rounds; round += 1)
-    for (const step of steps) {
-      announce(`round ${round} of ${rounds}: ${step.title}`);
-      results.push(...(await step.run(round)));
+  const beganMs = performance.now();
+  for (let round = 1; round <= rounds; round += 1) {
+    const roundMs = (performance.now() - beganMs) / (round - 1);
+    for (const [at, step] of steps.entries()) {
+      const left = round === 1 ? "" : `; ${roughTime(roundMs * (rounds - round + 1 - at / steps.length))} left`;
+      announce(`round ${round} of ${rounds}: ${step.title}${left}`);
+      const measured = await earlyEnd.attempt(() => Promise.race([step.run(round), interrupted]));
+      if (measured === null) return results;
+      results.push(...measured);
+      earlyEnd.hasResults ||= measured.length > 0;
     }
+  }
   return results;
 }
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { readProfiles } from "../processes/profile.ts";
 import { thisMachine } from "../report/machine.ts";
 import type { BenchReport, Reporter } from "../report/report.ts";
+import { EarlyEnd } from "./early-end.ts";
 import type { BenchOptions, BenchRun } from "./stage.ts";
 
 export interface Benchmark<Results> extends Reporter<Results> {
@@ -20,7 +21,7 @@ export interface Benchmark<Results> extends Reporter<Results> {
 /** How much longer the profiled measurement is than others, so that little of it runs code that is not compiled yet. */
 const PROFILED_TIMES = 4;
 
-/** @throws the signal's reason; NemconError if a process can't be started or ends too early */
+/** @throws before the first measurement: the signal's reason; NemconError if a process can't be started or ends too early */
 export async function runBenchmark<Results>(
   benchmark: Benchmark<Results>,
   options: BenchOptions,
@@ -31,14 +32,16 @@ export async function runBenchmark<Results>(
   mkdirSync(parentDirectory, { recursive: true });
   const directory = mkdtempSync(join(parentDirectory, "nemcon-bench-"));
   try {
-    const run = { ...options, directory, parentDirectory, profiles: null };
+    const earlyEnd = new EarlyEnd(options.signal);
+    const run = { ...options, directory, parentDirectory, profiles: null, earlyEnd };
     const results = await benchmark.measure(run);
-    const profiled = options.profile ? await profile(benchmark, run) : null;
+    const profiled = options.profile ? await earlyEnd.attempt(() => profile(benchmark, run)) : null;
     const checks = [...benchmark.checks(results), ...(profiled === null ? [] : [profiled.check])];
     const elapsedSeconds = (performance.now() - beganMs) / 1_000;
     const facts = { startedAt, elapsedSeconds, machine: thisMachine(directory), rounds, seconds, workload };
     return {
       verdict: checks.every(({ violations }) => violations.length === 0) ? "valid" : "invalid",
+      cutShort: earlyEnd.why,
       ...facts,
       figures: benchmark.figures(results, facts),
       ...results,
@@ -57,6 +60,7 @@ async function profile<Results>(benchmark: Benchmark<Results>, run: BenchRun) {
     ...run,
     directory,
     profiles: directory,
+    earlyEnd: new EarlyEnd(run.signal),
     only: new Set([name]),
     rounds: 1,
     seconds: run.seconds * PROFILED_TIMES,

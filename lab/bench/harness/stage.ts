@@ -1,9 +1,11 @@
 /** The options of a run, and the processes and the directory that its measurements work with. */
 
 import { mkdirSync } from "node:fs";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { WorkerRole } from "../processes/calls.ts";
 import { Processes, type StartedWorker } from "../processes/processes.ts";
 import type { RunFacts } from "../report/report.ts";
+import type { EarlyEnd } from "./early-end.ts";
 
 export interface BenchOptions extends Pick<RunFacts, "rounds" | "seconds" | "workload"> {
   /** A new directory for the data is created here and removed afterwards; null: in the system's temporary directory. */
@@ -14,7 +16,7 @@ export interface BenchOptions extends Pick<RunFacts, "rounds" | "seconds" | "wor
   readonly only: ReadonlySet<string>;
   /** Whether one measurement is repeated at the end, with a CPU profile of each process. */
   readonly profile: boolean;
-  /** Ends the run early. Its measurements are lost then. */
+  /** Ends the run early. It then reports the measurements that are complete. */
   readonly signal: AbortSignal;
   /** Called before each step. */
   readonly progress: (what: string) => void;
@@ -27,12 +29,15 @@ export interface BenchRun extends Omit<BenchOptions, "directory" | "profile"> {
   readonly parentDirectory: string;
   /** Where each process writes its CPU profile; null: this is not the profiled run. */
   readonly profiles: string | null;
+  readonly earlyEnd: EarlyEnd;
 }
 
 export interface Stage extends BenchRun {
   readonly processes: Processes;
   /** The client process. */
   readonly load: StartedWorker;
+  /** Rejects when the run is stopped, or a process is lost. */
+  readonly interrupted: Promise<never>;
 }
 
 /** Starts a client process, runs `work`, and then always stops all processes of the stage. */
@@ -45,8 +50,10 @@ export async function withStage<Result>(
   const processes = new Processes(run.directory, run.profiles);
   try {
     run.progress("starting");
-    const stage = { ...run, processes, load: processes.worker("load", client) };
-    return await Promise.race([work(stage), stopped(run.signal), processes.lost]);
+    const interrupted = Promise.race([stopped(run.signal), processes.lost]);
+    const stage = { ...run, processes, interrupted, load: processes.worker("load", client) };
+    // Rounds that are interrupted return their results within one turn of the event loop.
+    return await Promise.race([work(stage), interrupted.finally(nextTurn)]);
   } finally {
     await processes.stop();
   }

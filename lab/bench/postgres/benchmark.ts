@@ -92,7 +92,9 @@ async function measure(
   measurements.sort(
     (a, b) => a.round - b.round || a.concurrency - b.concurrency || ways.indexOf(a.way) - ways.indexOf(b.way),
   );
-  return { measurements, sidecar: only.has("sidecar") ? await measureSidecar(stage, urls) : [], snapshot };
+  const measuring = () => Promise.race([measureSidecar(stage, urls), stage.interrupted]);
+  const sidecar = only.has("sidecar") ? await stage.earlyEnd.attempt(measuring) : null;
+  return { measurements, sidecar: sidecar ?? [], snapshot };
 }
 
 /** A step that adds no measurement. */

@@ -26,6 +26,8 @@ export interface RunFacts {
 interface Findings extends RunFacts {
   /** `invalid`: an answer contradicts the databases. */
   readonly verdict: "valid" | "invalid";
+  /** Why some measurements of the `rounds` are missing; null: the run is complete. */
+  readonly cutShort?: string | null;
   readonly figures: readonly Figure[];
   /** The part that was profiled, and its profiles; null and empty without `--profile`. */
   readonly profiled: NamedCheck | null;
@@ -98,6 +100,7 @@ export function contentsOf<Results>(reporter: Reporter<Results>, report: BenchRe
     facts: report,
     sections: [...sections, ...common].filter(({ tables }) => tables.some(({ rows }) => rows.length > 0)),
     warnings: [
+      ...(report.cutShort ? [report.cutShort] : []),
       ...warnings,
       ...(rounds === 1 ? [ONE_ROUND] : []),
       ...figures.flatMap(({ name, invalid }) => (invalid === null ? [] : `${name}: ${invalid}`)),

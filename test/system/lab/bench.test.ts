@@ -10,6 +10,7 @@ import { nemconAlone, start } from "../../cli/nemcon.ts";
 import { isAlive } from "../dev.ts";
 import { eventually } from "../processes.ts";
 import { inCi, inSoak } from "../../support/counts.ts";
+import { withoutProgress } from "./progress.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-bench-test-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -55,7 +56,7 @@ test.runIf(inCi)(
       "slow-baseline",
       ...(inSoak ? [] : ["--only", IN_CI]),
     ]);
-    expect({ code, stderr }).toEqual({ code: 0, stderr: "" });
+    expect({ code, stderr: withoutProgress(stderr) }).toEqual({ code: 0, stderr: "" });
     const report = JSON.parse(stdout) as Report;
     expect(report.verdict).toBe("valid");
     expect(report.machine).toMatchObject({ cores: expect.any(Number), node: process.versions.node });
@@ -159,10 +160,28 @@ test.runIf(inSoak)("Ctrl-C ends every process and leaves nothing behind", async 
   expect(readdirSync(directory).filter((name) => name.startsWith("nemcon-bench-"))).toEqual([]);
 });
 
+test.runIf(inSoak)(
+  "a run that is stopped has shown its progress in a log, and reports what it has measured",
+  async () => {
+    const { child, finished } = start(
+      "bench --databases postgres --only raw,local --rows 1000 --seconds 0.1 --rounds 999 --json".split(" "),
+    );
+    onTestFinished(() => void child.kill("SIGKILL"));
+    let log = "";
+    child.stderr?.on("data", (text) => (log += text));
+    await expect.poll(() => log, { timeout: 300_000 }).toMatch(/^This takes about [^]* round 2 of 999: .* left/);
+    child.kill("SIGTERM");
+    const { code, stdout } = await finished;
+    const { verdict, cutShort, measurements } = JSON.parse(stdout);
+    expect([code, verdict, cutShort]).toEqual([2, "valid", expect.stringMatching(/^Stopped before the end:/)]);
+    expect(measurements[0].committed).toBeGreaterThan(0);
+  },
+);
+
 test.runIf(inSoak)("with PostgreSQL it measures each way, and compares their answers with the databases", async () => {
   // Not in the test's own folder, which PostgreSQL's user can't enter.
   const { code, stdout, stderr } = await nemconAlone(["bench", "--databases", "postgres", "--quick", "--json"]);
-  expect({ code, stderr }, stdout).toEqual({ code: 0, stderr: "" });
+  expect({ code, stderr: withoutProgress(stderr) }, stdout).toEqual({ code: 0, stderr: "" });
   const { verdict, figures, measurements } = JSON.parse(stdout) as Report;
   expect(verdict).toBe("valid");
   expect(figures.map(({ name }) => name)).toEqual(
@@ -186,7 +205,7 @@ test.runIf(inSoak)("with PostgreSQL it measures each way, and compares their ans
 test.runIf(inSoak)("one snapshot stays open through all rounds, and tickets are profiled", async () => {
   const args = "bench --databases postgres --only tickets --rounds 3 --seconds 0.1 --rows 5000";
   const { code, stdout, stderr } = await nemconAlone([...args.split(" "), "--open-snapshot", "--profile", "--json"]);
-  expect({ code, stderr }, stdout).toEqual({ code: 0, stderr: "" });
+  expect({ code, stderr: withoutProgress(stderr) }, stdout).toEqual({ code: 0, stderr: "" });
   const { snapshot, measurements, profiles } = JSON.parse(stdout) as BenchReport<PostgresResults>;
   expect(snapshot.map(({ round }) => round)).toEqual([1, 2, 3]);
   const earlier = measurements.filter(({ round }) => round < 3).reduce((sum, { compared }) => sum + compared, 0);

@@ -3,6 +3,12 @@
 import { expect, test } from "vitest";
 import { inTurns, runRounds } from "../../../../lab/bench/harness/rounds.ts";
 import type { Loop } from "../../../../lab/bench/load/drive.ts";
+import { EarlyEnd } from "../../../../lab/bench/harness/early-end.ts";
+
+function stageOf(interrupted = new Promise<never>(() => undefined)) {
+  const earlyEnd = new EarlyEnd(new AbortController().signal);
+  return { rounds: 2, warmUpSeconds: 0, progress: () => undefined, earlyEnd, interrupted };
+}
 
 test.each([
   { subjects: ["a", "b"], round: 1, turns: "a 50+400, b 50+400, b 5+400, a 5+400" },
@@ -29,6 +35,19 @@ test.each([
     return [round];
   };
   const steps = [{ title: "step", run }];
-  expect(await runRounds({ rounds: 2, warmUpSeconds, progress: () => undefined }, steps, steps)).toEqual([1, 2]);
+  expect(await runRounds({ ...stageOf(), warmUpSeconds }, steps, steps)).toEqual([1, 2]);
   expect(ran).toEqual(expected);
+});
+
+test("rounds that lose a process keep their results, and nothing runs afterwards", async () => {
+  const lost = Promise.withResolvers<never>();
+  const run = async (round: number) =>
+    round === 1 ? [round] : new Promise<never>(() => lost.reject(new Error("lost")));
+  const stage = stageOf(lost.promise);
+  expect(await runRounds(stage, [{ title: "step", run }])).toEqual([1]);
+  expect([stage.earlyEnd.why, await stage.earlyEnd.attempt(async () => "later")]).toEqual([
+    expect.stringContaining("(lost)"),
+    null,
+  ]);
+  await expect(runRounds(stageOf(lost.promise), [{ title: "step", run: () => run(2) }])).rejects.toThrow("lost");
 });
