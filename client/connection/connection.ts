@@ -55,9 +55,20 @@ const TRY_AGAIN_MS = 10_000;
 /** How many bytes a server may send on a stream before the client has read them. */
 const FLOW_CONTROL_BYTES = 1024 * 1024;
 
+const IN_PROCESS = Symbol.for("nemcon.coordinators");
+/**
+ * By address, the test clusters of this process, for all copies of this module. They are called without a socket, since
+ * HTTP/2 can't connect while nock or msw intercepts sockets.
+ */
+export const inProcess: Map<string, () => OpenConnection> = ((
+  globalThis as { [IN_PROCESS]?: Map<string, () => OpenConnection> }
+)[IN_PROCESS] ??= new Map());
+
 /** Connects over gRPC. @param security default: that of the environment */
 export function grpcDial(security: Security = environmentSecurity()): Dial {
   return async (address, signal) => {
+    const openDirect = inProcess.get(address);
+    if (openDirect !== undefined) return openDirect();
     const { credentials, options } = channelTo(address, security);
     const client = new GrpcClient(address, credentials, {
       ...channelOptions,

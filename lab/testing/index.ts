@@ -2,6 +2,18 @@
 
 import { VirtualCluster, type SimulatedCluster, type SimulatedClusterOptions } from "./cluster.ts";
 import { runAtEveryCrash } from "./crashes.ts";
+import type { TestCluster } from "./fixture/cluster.ts";
+import type { TestClusterOptions } from "./fixture/options.ts";
+
+/**
+ * Starts a real cluster in this process, for the tests of enlisted services (docs/use/testing.md). Call its `close` when
+ * the tests are over.
+ *
+ * @throws NemconError INVALID_REQUEST, DATABASE_UNUSABLE
+ */
+export async function testCluster(options: TestClusterOptions): Promise<TestCluster> {
+  return (await import("./fixture/cluster.ts")).openTestCluster(options);
+}
 
 /**
  * Creates a simulated cluster in virtual time, for tests (docs/use/testing.md). Call its `close` when the test is over.
@@ -26,6 +38,7 @@ export function atEveryCrash(test: (open: typeof simulatedCluster) => Promise<vo
   return runAtEveryCrash(simulatedCluster, test);
 }
 
+export type { TestCluster, TestClusterOptions };
 export type {
   Delivery,
   Delivery as Fate,
