@@ -81,7 +81,7 @@ const allowed: Readonly<Record<string, Row>> = {
   },
   // It knows ORMs by their shape, so that a service loads only its own.
   embedded: { folders: [...server, "runtime/process", "coordinator", "participant", "client"], packages: /^node:/ },
-  orm: { folders: ["leaf"], packages: /^node:/, entries: ["enlist/context.ts"] },
+  orm: { folders: ["leaf"], packages: /^node:/ },
   relay: { folders: ["leaf", "client"], packages: /^(node:|@nats-io\/)/, entries: ["marks.ts"] },
   recovery: { folders: [...server, "participant", "client"], packages: grpc },
   lab: {
@@ -94,7 +94,7 @@ const allowed: Readonly<Record<string, Row>> = {
     folders: [...base, ...runtime("engine", "journal", "logs", "shared-journal"), "lab", ...roles],
     packages: /^node:/,
   },
-  "lab/testing": { folders: [...processes, ...roles, "orm"], packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/ },
+  "lab/testing": { folders: [...processes, ...roles], packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/ },
   "lab/bench": {
     folders: [...processes, "lab/cluster", "embedded", "orm"],
     packages: /^(node:|better-sqlite3$|pg$|@grpc\/grpc-js$)/,

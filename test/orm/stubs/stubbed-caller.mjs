@@ -1,6 +1,6 @@
 /** Calls a callee that is stubbed as the first argument says, and prints the outcome for each client and status. */
 
-import { get } from "node:http";
+import nodeHttp from "node:http";
 import pg from "pg";
 import { connect } from "nemcon";
 import { enlist } from "nemcon/orm";
@@ -29,7 +29,7 @@ if (way === "msw") {
 await cluster.reset();
 
 const byHttp = (url) =>
-  new Promise((resolve, reject) => get(url, (answer) => resolve(answer.resume())).on("error", reject));
+  new Promise((resolve, reject) => nodeHttp.get(url, (answer) => resolve(answer.resume())).on("error", reject));
 for (const call of way.endsWith("fetch") ? [fetch] : [fetch, byHttp])
   for (const status of [200, 500]) {
     const { kind } = await service.transact(async () => {
