@@ -1,13 +1,7 @@
 /** `nemcon serve`: runs all nodes of one machine in this process, on one port. */
 
 import { Option, type Command } from "commander";
-import {
-  commonKeys,
-  formatAddress,
-  loadDatabases,
-  parseAddress,
-  type ServedDatabases,
-} from "../../runtime/config/index.ts";
+import { commonKeys, loadDatabases } from "../../runtime/config/index.ts";
 import { usage } from "../../runtime/errors/index.ts";
 import { freePorts } from "../../runtime/process/index.ts";
 import type { RestoreOptions } from "../machine/restore.ts";
@@ -59,7 +53,7 @@ export function define(command: Command, shell: Shell): void {
 
 async function run(command: Command, shell: Shell, databases: readonly string[]): Promise<void> {
   const options = command.opts<ServeCommandOptions>();
-  const { config, machine, restore = false, stopWithStdin = false } = options;
+  const { config, machine, tls: certificates = null, restore = false, stopWithStdin = false } = options;
   const given = command.options
     .filter((option) => command.getOptionValueSource(option.attributeName()) === "cli")
     .map(({ long = "" }) => long);
@@ -73,21 +67,12 @@ async function run(command: Command, shell: Shell, databases: readonly string[])
     throw usage("Name the databases, such as orders=postgres://app@127.0.0.1/orders, or give --config and --machine.");
   const stray = given.find((flag) => WITH_RESTORE.includes(flag));
   if (!restore && stray !== undefined) throw usage(`${stray} needs --restore.`);
-  const served = await configure(command, databases, options.tls ?? null);
+  const served = await loadDatabases({ ...sourcesOf(command, commonKeys()), databases, certificates, freePort });
   if (restore) return (await import("../machine/restore.ts")).restoreJournals(shell, served, options);
   return (await import("../machine/databases.ts")).serveDatabases(shell, served, stopWithStdin);
 }
 
-async function configure(
-  command: Command,
-  databases: readonly string[],
-  certificates: string | null,
-): Promise<ServedDatabases> {
-  const sources = { ...sourcesOf(command, commonKeys()), databases, certificates };
-  const served = loadDatabases(sources);
-  const { host, port } = parseAddress(served.coordinator.listen);
-  if (port !== 0) return served;
-  // The participants are configured with the coordinator's port, so it is chosen before the process listens.
-  const [free = 0] = await freePorts(1, host);
-  return loadDatabases({ ...sources, flags: { ...sources.flags, listen: formatAddress({ host, port: free }) } });
+async function freePort(host: string): Promise<number> {
+  const [port = 0] = await freePorts(1, host);
+  return port;
 }

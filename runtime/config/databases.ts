@@ -18,6 +18,8 @@ export interface DatabaseSources extends Pick<Sources, "environment" | "flags" |
   readonly databases: readonly string[];
   /** The folder that `nemcon certificates --serve` has written; null: the keys of `tls` count. */
   readonly certificates: string | null;
+  /** Replaces the port 0, since the participants are configured with the coordinator's port. */
+  readonly freePort: (host: string) => Promise<number>;
 }
 
 export interface ServedDatabases {
@@ -53,7 +55,12 @@ export function commonKeys(): readonly Key[] {
 }
 
 /** @throws NemconError USAGE, CONFIG_INVALID, ADDRESS_NOT_LOOPBACK */
-export function loadDatabases({ databases, certificates, ...given }: DatabaseSources): ServedDatabases {
+export async function loadDatabases({
+  databases,
+  certificates,
+  freePort,
+  ...given
+}: DatabaseSources): Promise<ServedDatabases> {
   const urls = readDatabases(databases, given.environment);
   const directory = given.flags["directory"] ?? given.environment["NEMCON_DIRECTORY"] ?? DIRECTORY;
   const sources = { ...given, file: null, named: variablesIn(databases) };
@@ -65,14 +72,15 @@ export function loadDatabases({ databases, certificates, ...given }: DatabaseSou
   });
   const coordinator = loadConfig("coordinator", { ...sources, flags: flagsOf(POOL) });
   checkShared(coordinator);
-  const { listen } = coordinator;
-  const { host, port } = parseAddress(listen);
+  const { host, port: configured } = parseAddress(coordinator.listen);
+  const port = configured === 0 ? await freePort(host) : configured;
+  const listen = formatAddress({ host, port });
   const coordinators = formatAddress({ host: WILDCARDS.get(host) ?? host, port });
   const participants = Array.from(urls, ([node, database]) => {
     const flags = { ...flagsOf(node), database, listen, coordinators, ...(!isUrl(database) && { directory: "" }) };
     return loadConfig("participant", { ...sources, flags, subject: `The configuration of ${node}` });
   });
-  return { directory, coordinator, participants };
+  return { directory, coordinator: { ...coordinator, listen }, participants };
 }
 
 /** @throws NemconError USAGE if the name can't be that of a participant beside the coordinator */

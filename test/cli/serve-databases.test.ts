@@ -8,14 +8,19 @@ import { freshDirectory, nemcon } from "./nemcon.ts";
 const DATABASE = "postgres://app:hidden@127.0.0.1:1/orders";
 const ORDERS = `orders=${DATABASE}`;
 
-test("each node gets its own folder, the common settings of its role, and the variables of its address", () => {
-  const { coordinator, participants } = loadDatabases({
+test("each node gets its own folder, the common settings of its role, and the variables of its address", async () => {
+  const { coordinator, participants } = await loadDatabases({
     databases: ["orders=postgres://app:${NEMCON_ORDERS_PASSWORD}@127.0.0.1:1/orders"],
     environment: { NEMCON_ORDERS_PASSWORD: "hidden", NEMCON_DIRECTORY: "state" },
-    flags: { listen: "0.0.0.0:7411", address: "10.0.0.1:7411", "times.idleMs": "2s", sql: "refused" },
+    flags: { listen: "0.0.0.0:0", address: "10.0.0.1:7411", "times.idleMs": "2s", sql: "refused" },
     certificates: "certs",
+    freePort: () => Promise.resolve(7411),
   });
-  const common = { times: { idleMs: 2_000 }, tls: { key: expect.stringMatching(/^certs.serve\.key$/) } };
+  const common = {
+    listen: "0.0.0.0:7411",
+    times: { idleMs: 2_000 },
+    tls: { key: expect.stringMatching(/^certs.serve\.key$/) },
+  };
   expect(coordinator).toMatchObject({ ...common, directory: resolve("state/coordinator") });
   expect(participants).toMatchObject([
     {
