@@ -33,12 +33,15 @@ export { roughTime } from "./rough-time.ts";
 export { latencyOf, percentile, Samples, spreadOf, type Latency, type Spread } from "./statistics.ts";
 export { answerTo, askAgain } from "./workloads/answers.ts";
 export { judge, openBooks, readBooks, type Books } from "./workloads/books.ts";
+export { compareLedgers } from "./workloads/compare.ts";
 export { coreWorkloads, type KeyDistribution, type KeyValueOptions } from "./workloads/key-value-draws.ts";
 export { KeyValue } from "./workloads/key-value.ts";
 export { workloadNamed, workloadNames } from "./workloads/named.ts";
 export { oneShot } from "./workloads/one-shot.ts";
+export { bankNames, workloadParticipants } from "./workloads/participants.ts";
 export { SqlScript } from "./workloads/script/script.ts";
 export { mix, SmallBank, type SmallBankOptions } from "./workloads/smallbank.ts";
+export { WorkGate, type WantedWork } from "./workloads/work-gate.ts";
 export type {
   Answered,
   Bank,

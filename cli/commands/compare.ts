@@ -28,6 +28,11 @@ interface Options {
   readonly repeat: number;
   readonly acceptors: readonly number[];
   readonly workload?: string;
+  readonly timeouts: string;
+  readonly databases: "sqlite" | "postgres";
+  readonly enlisted?: true;
+  readonly participants?: number;
+  readonly latency: number;
   readonly seed: number;
   readonly simulated?: true;
   readonly regions?: string;
@@ -36,16 +41,15 @@ interface Options {
 }
 
 const usual: readonly ContenderName[] = mainProtocols;
+/** Beyond this a commit takes so long that the load counts as too much for the machine. `--simulated` goes further. */
+const MOST_LATENCY_MS = 100;
 
 export function define(command: Command, shell: Shell): void {
   command
     .description(
       "Runs commit protocols on a cluster on this machine, under the same load and the same faults, and reports for each protocol whether the databases agree, how long rows stay locked, and the latency that clients see.",
     )
-    .option(
-      "--quick",
-      "three protocols under three faults, in less than a minute; this also runs if you give no options",
-    )
+    .option("--quick", "three protocols under three faults, in about a minute; this also runs if you give no options")
     .option(
       "--protocols <names>",
       `protocols, separated by commas; all: every protocol except ${SHARED_2PC}, which is 2pc with a shared journal and needs PostgreSQL installed`,
@@ -76,7 +80,27 @@ export function define(command: Command, shell: Shell): void {
       "--workload <name>",
       "transactions of your own in a .sql file (docs/use/comparing.md), or smallbank, kv, …; each protocol then runs alone",
     )
-    .option("--seed <number>", "seed of the random transactions", count, 1)
+    .option("--timeouts <which>", "the servers' timeouts: short, shipped, or those of a configuration file", "short")
+    .addOption(
+      new Option(
+        "--databases <kind>",
+        "postgres starts a PostgreSQL server for each participant, and needs it installed",
+      )
+        .choices(["sqlite", "postgres"])
+        .default("sqlite"),
+    )
+    .addOption(
+      new Option("--enlisted", "two enlisted services on PostgreSQL do the work, and one calls the other").implies({
+        databases: "postgres",
+      }),
+    )
+    .option(
+      "--participants <number>",
+      "how many databases each transaction changes (default: two of three)",
+      between(2, 16),
+    )
+    .option("--latency <ms>", "how long each message between servers takes, one way", between(0, MOST_LATENCY_MS), 0)
+    .option("--seed <number>", "seed of the random transactions, and of the fault mix", count, 1)
     .option(
       "--simulated",
       "compare latency between distant regions instead, in virtual time: within a city, a continent and the world",
@@ -96,10 +120,13 @@ export function define(command: Command, shell: Shell): void {
     )
     .action(() => {
       refuseIdle(command);
+      refuseContradictions(command.opts<Options>());
       return run(command.opts<Options>(), shell);
     });
   withExamples(command, [
     ["nemcon compare --quick", "which protocol should I run?"],
+    ["nemcon compare --databases postgres --timeouts shipped --repeat 3", "figures to decide by"],
+    ["nemcon compare --enlisted --faults coordinator-loss,early-coordinator-loss", "what enlisted services meet"],
     ["nemcon compare --protocols 2pc,paxos-commit --faults coordinator-loss --seconds 20", "a longer outage"],
     [
       "nemcon compare --protocols 2pc,2pc-shared,paxos-commit --faults coordinator-loss",
@@ -159,9 +186,11 @@ function refuseIdle(command: Command): void {
   const given = command.options
     .filter((option) => command.getOptionValueSource(option.attributeName()) === "cli")
     .map(({ long }) => long ?? "");
-  const idle = given.find((name) => !["--simulated", "--protocols", "--regions", "--json"].includes(name));
+  const idle = given.find(
+    (name) => !["--simulated", "--protocols", "--regions", "--timeouts", "--json"].includes(name),
+  );
   if (given.includes("--simulated") && idle !== undefined)
-    throw usage(`--simulated takes --protocols and --regions only: ${idle} would change nothing.`);
+    throw usage(`--simulated takes --protocols, --regions and --timeouts only: ${idle} would change nothing.`);
   const { protocols, faults, simulated } = command.opts<Options>();
   if (protocols.includes(SHARED_2PC) && simulated === true)
     throw usage(`${SHARED_2PC} runs on real processes only: leave out either it or --simulated.`);
@@ -171,6 +200,70 @@ function refuseIdle(command: Command): void {
     );
   if (given.includes("--acceptors") && !protocols.some(hasAcceptors))
     throw usage(`${protocols.join(" and ")} has no acceptors, so --acceptors would change nothing.`);
+}
+
+/** @throws NemconError USAGE */
+function refuseContradictions({ enlisted, databases, participants = 2, workload, faults, at }: Options): void {
+  if (enlisted === true && databases === "sqlite")
+    throw usage("The services of --enlisted run on PostgreSQL: leave out --databases sqlite.");
+  if (enlisted === true && participants !== 2)
+    throw usage("--enlisted runs two services, each with its participant: leave out --participants.");
+  if (databases === "postgres" && workload !== undefined)
+    throw usage(
+      `--workload runs on SQLite only: leave out either it or ${enlisted === true ? "--enlisted" : "--databases postgres"}.`,
+    );
+  if (faults === comparedFaultNames) return;
+  if (faults.includes("database-crash") && databases === "sqlite")
+    throw usage(
+      "database-crash needs --databases postgres. SQLite crashes with its participant: see participant-crash.",
+    );
+  if (faults.includes("early-coordinator-loss") && (at ?? "working") !== "working")
+    throw usage(`early-coordinator-loss always strikes before the vote: leave out either it or --at ${at}.`);
+}
+
+/** `all` means those that can strike here. */
+function possibleFaults(
+  { faults, databases, at }: Options,
+  mayMount: () => boolean,
+  { output }: Shell,
+): readonly ComparedFaultName[] {
+  if (faults !== comparedFaultNames) return faults;
+  const leftOut = new Map<ComparedFaultName, string>();
+  if (!mayMount()) leftOut.set("full-disk", "needs the right to mount a small disk");
+  if (databases === "sqlite") leftOut.set("database-crash", "needs --databases postgres");
+  if (at !== undefined) leftOut.set("early-coordinator-loss", "does not follow --at");
+  for (const [fault, why] of leftOut) output.note(`The fault ${fault} is left out, since it ${why}.`);
+  return faults.filter((fault) => !leftOut.has(fault));
+}
+
+/** The command that repeats a comparison. */
+function commandOf(options: Options): string {
+  const { protocols, faults, at, seconds, rate, acceptors, workload, repeat, seed } = options;
+  const { timeouts, databases, enlisted, participants, latency } = options;
+  const flag = (name: string, value: string | number | undefined, standard?: string | number): string[] =>
+    value === standard ? [] : [`--${name}`, quoted(String(value))];
+  return [
+    "nemcon compare",
+    flag("protocols", protocols.join()),
+    flag("faults", faults.join()),
+    flag("at", at),
+    flag("seconds", seconds),
+    flag("rate", rate),
+    protocols.some(hasAcceptors) ? flag("acceptors", acceptors.join()) : [],
+    flag("workload", workload),
+    flag("timeouts", timeouts, "short"),
+    enlisted === true ? "--enlisted" : flag("databases", databases, "sqlite"),
+    flag("participants", participants),
+    flag("latency", latency, 0),
+    flag("repeat", repeat, 1),
+    flag("seed", seed),
+  ]
+    .flat()
+    .join(" ");
+}
+
+function quoted(word: string): string {
+  return /^[\w,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }
 
 /** How much of the processors others may use, and for how long they are watched, in milliseconds. */
@@ -200,12 +293,14 @@ async function run(options: Options, shell: Shell): Promise<void> {
   if (options.simulated === true) return compareRegions(options, shell);
   if (options.regions !== undefined) throw usage("--regions describes simulated regions, so it needs --simulated.");
   const { output, signal } = shell;
-  const { protocols, faults, at = null, seconds, rate: perSecond, seed, acceptors, repeat } = options;
+  const { protocols, at = null, seconds, rate: perSecond, seed, acceptors, repeat } = options;
   const { directory = null, workload = null } = options;
   const caution = await cautionNow();
   if (caution !== null) output.note(caution);
-  const { compare, situationOf, writeReport } = await import("../../lab/compare/index.ts");
+  const { compare, mayMount, situationOf, timeoutsFrom, writeReport } = await import("../../lab/compare/index.ts");
   const { comparisonText, figuresJson, verdictOf } = await import("../compare/tell.ts");
+  const { roughTime } = await import("../../lab/index.ts");
+  const faults = possibleFaults(options, mayMount, shell);
   const asked = {
     protocols,
     faults,
@@ -214,6 +309,11 @@ async function run(options: Options, shell: Shell): Promise<void> {
     outageMs: seconds * 1_000,
     acceptors,
     workload,
+    timeouts: timeoutsFrom(options.timeouts),
+    databases: options.databases,
+    isEnlisted: options.enlisted === true,
+    participants: options.participants ?? null,
+    latencyMs: options.latency,
     repeat,
     seed,
     directory,
@@ -222,7 +322,12 @@ async function run(options: Options, shell: Shell): Promise<void> {
   const comparison = await compare(
     asked,
     {
-      working: (label, work) => output.progress(label, work),
+      begins: (estimatedMs) =>
+        output.note(`This takes ${roughTime(estimatedMs)}. Ctrl-C stops it, and reports the runs that have ended.`),
+      working: (label, work) => {
+        output.step(label);
+        return output.progress(label, work).finally(() => output.status(""));
+      },
       died: (name, how) => output.note(`${name} ended (${how}), which no fault of this run explains.`),
     },
     signal,
@@ -236,7 +341,7 @@ async function run(options: Options, shell: Shell): Promise<void> {
     return;
   }
   const written = writeReport(options.report, comparison, {
-    command: `nemcon compare --protocols ${protocols.join(",")} --faults ${faults.join(",")}${at === null ? "" : ` --at ${at}`} --seconds ${seconds} --rate ${perSecond}${protocols.some(hasAcceptors) ? ` --acceptors ${acceptors.join(",")}` : ""}${workload === null ? "" : ` --workload ${workload}`}${repeat === 1 ? "" : ` --repeat ${repeat}`} --seed ${seed}`,
+    command: commandOf({ ...options, faults }),
     situation,
     acceptors,
     caution,
@@ -258,18 +363,25 @@ async function run(options: Options, shell: Shell): Promise<void> {
   shell.exitCode ||= exit.usage;
 }
 
-async function compareRegions({ protocols, regions }: Options, shell: Shell): Promise<void> {
+async function compareRegions({ protocols, regions, timeouts: source }: Options, shell: Shell): Promise<void> {
   const { output } = shell;
-  const { compareDistances, readRegions } = await import("../../lab/compare/index.ts");
+  const { compareDistances, readRegions, simulatedSituation, timeoutsFrom } =
+    await import("../../lab/compare/index.ts");
   const { distanceTable } = await import("../compare/tell.ts");
   const place = regions === undefined ? null : readRegions(regions);
+  const timeouts = timeoutsFrom(source);
+  const situation = simulatedSituation(timeouts);
   // What was simulated so far is not worth an answer. A process that exits removes its databases.
   shell.onSignal((name) => process.exit(codeOf(name)));
   let step = "";
-  const compared = compareDistances(protocols.filter(isProtocolName), place, (text) => {
+  const compared = compareDistances(protocols.filter(isProtocolName), place, timeouts, (text) => {
     step = text;
+    // The usual regions take seconds, while hundreds take minutes.
+    if (place !== null) output.step(`Simulating ${text}`);
   });
   const runs = await output.progress(() => `Simulating ${step}`, compared);
-  if (output.json) output.document({ simulated: runs.map((each) => ({ ...each })) });
-  else output.answer(distanceTable(runs));
+  output.status("");
+  if (output.json)
+    output.document({ situation: Object.fromEntries(situation), simulated: runs.map((each) => ({ ...each })) });
+  else output.answer([...situation.map(([name, value]) => `${name}: ${value}`), "", distanceTable(runs)].join("\n"));
 }

@@ -65,7 +65,7 @@ export function define(command: Command, shell: Shell): void {
     .addOption(new Option("--customers <number>").argParser(positive).default(10_000).hideHelp())
     .addOption(new Option("--seconds <number>").argParser(positive).default(4).hideHelp())
     .addOption(new Option("--concurrency <number>").argParser(positive).default(64).hideHelp())
-    .action(() => dev(command.opts<DevOptions>(), shell));
+    .action(() => dev(command.opts<DevOptions>(), command.getOptionValueSource("participants") === "cli", shell));
   withExamples(command, [
     ["nemcon dev", "two coordinators, three participants and three acceptors, until Ctrl-C"],
     ["nemcon dev --participant orders=orders.sql --participant payments=payments.sql", "with tables of your own"],
@@ -78,16 +78,17 @@ export function define(command: Command, shell: Shell): void {
 
 const DEMONSTRATING = "The demonstration stops and starts servers itself. Wait for its verdict.";
 
-async function dev(options: DevOptions, shell: Shell): Promise<void> {
+async function dev(options: DevOptions, isCountGiven: boolean, shell: Shell): Promise<void> {
   const { output, signal } = shell;
   // Loaded here, so that --help and usage errors don't wait for it.
   const { layOut, linked, startCluster } = await import("../../lab/cluster/index.ts");
   const { banksOf, databasesWithoutParticipant, demonstrate, DevPage, makeDatabases, takeProjectDirectory } =
     await import("../../lab/demo/index.ts");
   const { describeLayout, supervisorNotes, teller, verdictText, whatNext } = await import("../dev/tell.ts");
-  const { workloadNamed } = await import("../../lab/index.ts");
+  const { workloadNamed, workloadParticipants } = await import("../../lab/index.ts");
 
-  const { directory = null, coordinators, participants, acceptors, port: first } = options;
+  const { directory = null, coordinators, acceptors, port: first } = options;
+  const participants = workloadParticipants(options.workload, isCountGiven ? options.participants : null);
   const { customers, seed, seconds, concurrency, participant: own = [] } = options;
   const isDemo = options.demo === true || options.once === true;
   if (isDemo && own.length > 0)

@@ -8,6 +8,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { describePortHolder } from "../../runtime/port/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
 import { freePorts, whyTaken } from "../../runtime/process/index.ts";
+import { bankNames } from "../index.ts";
 import { databaseOf, type OwnParticipant } from "./own-participants.ts";
 import { Supervisor, type SupervisorEvents } from "./supervisor.ts";
 
@@ -15,7 +16,8 @@ export interface ClusterOptions {
   /** null: a new temporary directory. */
   readonly directory: string | null;
   readonly coordinators: number;
-  readonly participants: number;
+  /** How many banks there are, or their names. */
+  readonly participants: number | readonly string[];
   /** The user's own participants, which replace the banks; empty: the banks are used. */
   readonly own: readonly OwnParticipant[];
   /** 1, 3 or 5; or 0 for none. */
@@ -61,7 +63,8 @@ export async function layOut({
   acceptors,
   port,
 }: ClusterOptions): Promise<DevLayout> {
-  const participants = own.length === 0 ? banks : own.length;
+  const names = typeof banks === "number" ? bankNames(banks) : banks;
+  const participants = own.length === 0 ? names.length : own.length;
   if (coordinators < 1 || participants < 1)
     throw new NemconError("USAGE", "A cluster needs at least one coordinator and one participant.");
   if (coordinators > MOST || participants > LETTERS)
@@ -98,7 +101,7 @@ export async function layOut({
       const at = { address: address(coordinators + index) };
       const named = own[index];
       if (named !== undefined) return { ...at, name: named.name, database: databaseOf(named, where) };
-      const name = `bank-${String.fromCharCode(97 + index)}`;
+      const name = names[index] ?? "";
       return { ...at, name, database: join(where, `${name}.db`) };
     }),
     acceptors: Array.from({ length: acceptors }, (_, index) => ({

@@ -36,6 +36,13 @@ export class LinkProxies {
     readonly begin: () => void;
   }[] = [];
 
+  private readonly latencyMs: number;
+
+  /** @param latencyMs how long all data takes one way, also in a whole network; a condition's delay adds to it */
+  constructor(latencyMs = 0) {
+    this.latencyMs = latencyMs;
+  }
+
   /** Starts the proxy through which a node connects to the others. @returns its address */
   async proxyFor(node: string): Promise<string> {
     const server = createServer((_request, response) => response.writeHead(405).end());
@@ -150,7 +157,7 @@ export class LinkProxies {
   /** @returns in milliseconds; null: the connection is cut */
   private delayOf(from: string, to: string): number | null {
     const { isCut = false, delayMs = 0, jitterMs = 0 } = this.condition(from, to);
-    return isCut ? null : delayMs + jitterMs * this.random.next();
+    return isCut ? null : this.latencyMs + delayMs + jitterMs * this.random.next();
   }
 }
 

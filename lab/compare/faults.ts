@@ -2,6 +2,7 @@
 
 /** At which moment of a transaction a fault strikes. */
 export const moments = {
+  working: "a transaction has changed its rows, and has not asked for the commit yet",
   prepared: "a participant has voted yes, and its vote is in flight",
   voted: "all participants have voted yes, and the coordinator's next message is in flight",
   decided: "the coordinator has decided, and its decision is in flight",
@@ -32,14 +33,14 @@ export const comparedFaults = {
   "coordinator-loss": {
     title: "the coordinator is lost",
     when: "When the coordinator was lost",
-    what: "the coordinator's process is killed while its decisions are in flight, and comes back after the outage",
+    what: "the coordinator's process is killed, and comes back after the outage",
     at: "decided",
     restarts: true,
   },
   "coordinator-crash": {
     title: "the coordinator crashes",
     when: "When the coordinator crashed",
-    what: "the coordinator's process is killed while its decisions are in flight, and starts again at once",
+    what: "the coordinator's process is killed, and starts again at once",
     at: "decided",
     restarts: true,
   },
@@ -67,7 +68,7 @@ export const comparedFaults = {
   "participant-crash": {
     title: "a participant crashes",
     when: "When a participant crashed",
-    what: "the process of one participant is killed after it has voted yes, and starts again at once",
+    what: "the process of one participant is killed, and starts again at once",
     at: "prepared",
     restarts: true,
   },
@@ -99,7 +100,54 @@ export const comparedFaults = {
     at: "prepared",
     restarts: false,
   },
+  "early-coordinator-loss": {
+    title: "the coordinator is lost before the vote",
+    when: "When the coordinator was lost before the vote",
+    what: "the coordinator's process is killed when a transaction has changed its rows and has not asked for the commit yet, and comes back after the outage",
+    at: "working",
+    restarts: true,
+  },
+  "machine-loss": {
+    title: "a whole machine is lost",
+    when: "When a whole machine was lost",
+    what: "the coordinator, an acceptor and a participant with its database stop at once without closing their links, and come back after the outage",
+    at: "decided",
+    restarts: true,
+  },
+  "acceptor-majority-loss": {
+    title: "most acceptors are lost",
+    when: "When most acceptors were lost",
+    what: "a majority of the servers that keep votes under Paxos Commit is killed, and comes back after the outage",
+    at: "prepared",
+    restarts: true,
+  },
+  "database-crash": {
+    title: "a database crashes",
+    when: "When a database crashed",
+    what: "the PostgreSQL server of one participant crashes, and recovers with its prepared transactions after the outage",
+    at: "decided",
+    restarts: true,
+  },
+  mix: {
+    title: "several faults follow each other",
+    when: "When several faults followed each other",
+    what: "four faults that the seed chooses strike one after the other, while the load goes on",
+    at: null,
+    restarts: true,
+  },
 } as const satisfies Readonly<Record<string, ComparedFault>>;
 
 export type ComparedFaultName = keyof typeof comparedFaults;
 export const comparedFaultNames = Object.keys(comparedFaults) as readonly ComparedFaultName[];
+
+export type SingleFault = Exclude<ComparedFaultName, "none" | "mix">;
+
+/** @param asked the moment of `--at`, if any @returns null: the fault as a whole aims at no moment */
+export function momentOf(fault: ComparedFaultName, asked: Moment | null): Moment | null {
+  const { at } = comparedFaults[fault];
+  return fault === "none" || fault === "mix" || fault === "early-coordinator-loss" ? at : (asked ?? at);
+}
+
+export function strikesOnlyAcceptors(fault: ComparedFaultName): boolean {
+  return fault === "acceptor-loss" || fault === "acceptor-majority-loss";
+}

@@ -5,7 +5,8 @@
  */
 
 import type { Client } from "../../client/index.ts";
-import { answerTo, askAgain, type Answered, type Judge, type Workload } from "../index.ts";
+import { answerTo, askAgain, type Answered, type Workload } from "../index.ts";
+import type { LoadJudge } from "./loads/load.ts";
 
 export interface TimedAnswer {
   readonly answered: Answered;
@@ -17,8 +18,8 @@ export interface TimedAnswer {
 
 export interface FixedRateOptions {
   readonly client: Client;
-  readonly workload: Workload;
-  readonly judge: Judge;
+  readonly workload: Pick<Workload, "next">;
+  readonly judge: LoadJudge;
   readonly perSecond: number;
   readonly timeoutMs: number;
 }
@@ -34,6 +35,8 @@ export class FixedRateLoad {
   private readonly underway = new Set<Promise<void>>();
   private readonly beganMs: number;
   private begun = 0;
+  /** The first error of a transaction. `stop` throws it, since it would end the process if nobody awaited it. */
+  private failure: { readonly thrown: unknown } | null = null;
   private timer: NodeJS.Timeout | null;
 
   /** Begins at once. */
@@ -52,6 +55,7 @@ export class FixedRateLoad {
   async stop(): Promise<void> {
     this.close();
     await Promise.all(this.underway);
+    if (this.failure !== null) throw this.failure.thrown;
     const { client, judge } = this.options;
     const answers = this.answers.map(({ answered }) => answered);
     for (const learned of await askAgain(answers, client)) judge.hear(learned);
@@ -71,7 +75,11 @@ export class FixedRateLoad {
       if (dueMs > nowMs) return;
       this.latestMs = Math.max(this.latestMs, nowMs - dueMs);
       this.begun += 1;
-      const running = this.run(dueMs).finally(() => this.underway.delete(running));
+      const running = this.run(dueMs)
+        .catch((thrown: unknown) => {
+          this.failure ??= { thrown };
+        })
+        .finally(() => this.underway.delete(running));
       this.underway.add(running);
     }
   }

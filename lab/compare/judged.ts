@@ -12,6 +12,7 @@ import { LockTimeWatch } from "./lock-times.ts";
 import { shareOf } from "./message-shares.ts";
 import type { ReportDrawing } from "./page.ts";
 import { isConcerned, type ClusterPlan } from "./plan.ts";
+import type { SampledLocks } from "./postgres/locks.ts";
 import { compared, type ComparedRun, type SeenRun } from "./run.ts";
 import { calmCommits, longestOfKind, shownOf } from "./shown.ts";
 
@@ -28,12 +29,14 @@ export function judged(
   seen: readonly SeenRun[],
   traces: readonly string[],
   { journal, acceptors }: Pick<ClusterPlan, "journal" | "acceptors">,
+  sampled: readonly SampledLocks[] = [],
 ): { readonly runs: readonly JudgedRun[]; readonly drawings: readonly Omit<ReportDrawing, "acceptors" | "journal">[] } {
   const trace = new TraceFiles(traces);
   const watch = new BranchWatch();
   const lockWatch = new LockTimeWatch();
   const judgement = judgeTrace(lockWatch.notedFrom(watch.notedFrom(trace)));
-  const evidence = { branches: watch.branches, locks: lockWatch.locks, judgement };
+  const held = sampled.length === 0 ? lockWatch.locks : sampled.flatMap((each) => each.lockTimes(watch.branches));
+  const evidence = { branches: watch.branches, locks: held, judgement };
   const runs = seen.map((run) =>
     compared(run, { ...evidence, isUnsafe: machines[run.protocol].unsafe !== null, isConcerned: isConcerned(run) }),
   );

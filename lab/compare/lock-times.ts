@@ -1,4 +1,7 @@
-/** How long branches held their locks, out of a trace. Unlike the time in doubt, this includes the time before the vote. */
+/**
+ * How long branches in SQLite held their locks, out of a trace: the participant itself keeps these locks. Unlike the time
+ * in doubt, this includes the time before the vote.
+ */
 
 import type { TraceEvent } from "../../trace/index.ts";
 import { decides, prepares } from "./branch-times.ts";

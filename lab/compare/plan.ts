@@ -1,9 +1,12 @@
 /** What is compared: which protocols and faults share a cluster, and the transactions of each protocol. */
 
-import { KeyValue, workloadNamed, type Workload } from "../index.ts";
+import { join } from "node:path";
+import { SHOP_SERVICES } from "../bench/shop/pair.ts";
+import { KeyValue, workloadNamed, workloadParticipants, type Workload } from "../index.ts";
 import { SHARED_2PC, strikesReplicas, type ContenderName, type JournalKind } from "./contenders.ts";
-import type { ComparedFaultName, Moment } from "./faults.ts";
+import { comparedFaults, strikesOnlyAcceptors, type ComparedFaultName, type Moment } from "./faults.ts";
 import type { SeenRun } from "./run.ts";
+import type { ComparedTimeouts } from "./timeouts.ts";
 import { protocols as machines, type ProtocolName } from "../../protocols/index.ts";
 
 export interface CompareOptions {
@@ -20,13 +23,19 @@ export interface CompareOptions {
   readonly workload: string | null;
   /** How often each fault strikes. */
   readonly repeat: number;
+  readonly timeouts: ComparedTimeouts;
+  readonly databases: "sqlite" | "postgres";
+  /** Whether enlisted services do the work, in place of statements that a client submits. */
+  readonly isEnlisted: boolean;
+  /** How many there are, which all take part in each transaction of the usual load; null: two of three take part. */
+  readonly participants: number | null;
+  /** How long each message between servers takes. */
+  readonly latencyMs: number;
   readonly seed: number;
   readonly directory: string | null;
 }
 
-const RECORDS = 5_000;
-/** Each transaction changes a row at so many of the three participants. */
-const SPAN = 2;
+export const RECORDS = 5_000;
 
 export interface Contestant {
   readonly protocol: ProtocolName;
@@ -73,21 +82,41 @@ export function roundsOf(
   return Array.from({ length: repeat }, (_, at) => faults.map((fault) => ({ fault, round: at + 1 }))).flat();
 }
 
-const participants = ["bank-a", "bank-b", "bank-c"] as const;
+/** Whether servers have to warm up again after a fault. A replica that has lost its name opens its node again. */
+export function leavesCold(fault: ComparedFaultName, journal: JournalKind): boolean {
+  return journal === "shared" ? fault !== "none" : comparedFaults[fault].restarts;
+}
 
-export function contestantsOf({ workload, seed }: CompareOptions, protocols: readonly ProtocolName[]): Contestant[] {
+/** @returns null: it is a temporary one */
+export function clusterDirectory({ directory }: CompareOptions, number: number): string | null {
+  return directory === null ? null : join(directory, `cluster-${number + 1}`);
+}
+
+export function participantsOf({ isEnlisted, workload, participants }: CompareOptions): readonly string[] {
+  return isEnlisted ? SHOP_SERVICES : workloadParticipants(workload, participants);
+}
+
+/** At how many participants each transaction of the usual load changes a row. */
+export function spanOf({ participants }: CompareOptions): number {
+  return participants ?? 2;
+}
+
+/** The workloads over SQLite. */
+export function contestantsOf(options: CompareOptions, protocols: readonly ProtocolName[]): Contestant[] {
+  const { workload, seed } = options;
+  const participants = participantsOf(options);
   return protocols.map((protocol, index) => {
     if (workload !== null)
       return { protocol, workload: workloadNamed(workload, { participants, seed, rows: RECORDS }) };
     const table = `kv_${index + 1}`;
-    const own = new KeyValue({ participants, seed: seed + index, records: RECORDS, span: SPAN, table });
+    const own = new KeyValue({ participants, seed: seed + index, records: RECORDS, span: spanOf(options), table });
     return { protocol, workload: own };
   });
 }
 
 /** Whether the protocol uses the server that the fault strikes. */
 export function isConcerned({ protocol, fault }: Pick<SeenRun, "protocol" | "fault">): boolean {
-  if (fault === "acceptor-loss") return machines[protocol].acceptor !== null;
+  if (strikesOnlyAcceptors(fault)) return machines[protocol].acceptor !== null;
   // There acceptors tell the participants themselves, without the coordinator.
   return protocol !== "paxos-commit-fast";
 }

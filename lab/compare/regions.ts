@@ -4,11 +4,14 @@
  */
 
 import { z } from "zod";
-import { percentile } from "../index.ts";
+import { percentile, simulatedTimes } from "../index.ts";
 import { yamlContentOf } from "../../runtime/config/index.ts";
-import type { ProtocolName } from "../../protocols/index.ts";
-import { simulatedCluster, type SimulatedCluster } from "../testing/index.ts";
+import type { ProtocolName, Times } from "../../protocols/index.ts";
+import { VirtualCluster } from "../testing/cluster.ts";
+import type { SimulatedCluster } from "../testing/index.ts";
 import { usage } from "../../runtime/errors/index.ts";
+import { timeoutsText, type Circumstances } from "./situation.ts";
+import { silenceMs, type ComparedTimeouts } from "./timeouts.ts";
 
 export interface Regions {
   readonly title: string;
@@ -97,10 +100,40 @@ const MOST_ONE_WAY_MS = 500;
 const TRANSACTIONS = { most: 20, least: 5, branches: 1_500 };
 /** How long a transaction may take, in virtual milliseconds. */
 const LONGEST_MS = 60_000;
-/** How long a region is lost. A protocol that can go on without it does so much sooner. */
+/** How long a region is lost at least. A protocol that can go on without it does so much sooner. */
 const LOST_MS = 20_000;
 /** Time for the nodes to link, and between transactions. */
 const CALM_MS = 3_000;
+
+const LINK_MS = 100;
+
+interface Timing {
+  readonly times: Times;
+  /** How long it takes until the links to a lost region count as broken. */
+  readonly noticeMs: number;
+}
+
+/** Simulated nodes share one set of timeouts, so each is taken from the role that waits for it after a loss. */
+function timingOf(timeouts: ComparedTimeouts): Timing {
+  if (timeouts.source === "short") return { times: simulatedTimes, noticeMs: 0 };
+  const { acknowledgementMs } = timeouts.coordinator.times;
+  const { voteMs, decisionMs, retryCapMs, idleMs } = timeouts.participant.times;
+  const { flushMs } = timeouts.acceptor.times;
+  return {
+    times: { voteMs, acknowledgementMs, decisionMs, retryCapMs, idleMs, flushMs },
+    noticeMs: silenceMs(timeouts),
+  };
+}
+
+export function simulatedSituation(timeouts: ComparedTimeouts): Circumstances {
+  const { voteMs, decisionMs } = simulatedTimes;
+  const short = `shorter than shipped: ${decisionMs} ms until a participant asks for the decision (under 3pc up to ${voteMs} ms more), and a lost region is noticed at once`;
+  return [
+    ["Databases", "one of SQLite in each region, in virtual time"],
+    ["Timeouts", timeouts.source === "short" ? short : timeoutsText(timeouts)],
+    ["Load", "one transaction at a time, which changes a row in every region"],
+  ];
+}
 
 /**
  * @param regions null: a city, a continent and the world
@@ -109,13 +142,15 @@ const CALM_MS = 3_000;
 export async function compareDistances(
   protocols: readonly ProtocolName[],
   regions: Regions | null,
+  timeouts: ComparedTimeouts,
   onStep: (text: string) => void,
 ): Promise<readonly DistanceRun[]> {
+  const timing = timingOf(timeouts);
   const runs: DistanceRun[] = [];
   for (const place of regions === null ? usual : [regions]) {
     const participants = place.names.length;
     // One cluster serves all protocols: the nodes of a large one take longer to link than to commit.
-    const commits = await inCluster(place, 1, onStep, async (cluster) => {
+    const commits = await inCluster(place, 1, timing, onStep, async (cluster) => {
       const found: DistanceRun["commitMs"][] = [];
       for (const protocol of protocols) {
         onStep(`commits of ${protocol} over ${participants} regions`);
@@ -124,10 +159,10 @@ export async function compareDistances(
       return found;
     });
     // Another coordinator is in another region.
-    await inCluster(place, 2, onStep, async (cluster) => {
+    await inCluster(place, 2, timing, onStep, async (cluster) => {
       for (const [index, protocol] of protocols.entries()) {
         onStep(`the loss of a region under ${protocol}`);
-        const regionLossMs = await loseRegion(cluster, place, protocol);
+        const regionLossMs = await loseRegion(cluster, place, protocol, timing);
         const commitMs = commits[index];
         if (commitMs !== undefined) runs.push({ protocol, regions: place.title, participants, commitMs, regionLossMs });
       }
@@ -142,17 +177,20 @@ const ACCEPTORS = 3;
 async function inCluster<T>(
   place: Regions,
   coordinators: number,
+  { times }: Timing,
   onStep: (text: string) => void,
   use: (cluster: SimulatedCluster) => Promise<T>,
 ): Promise<T> {
   onStep(`the start of servers in ${place.names.length} regions`);
-  const cluster = await simulatedCluster({
+  const options = {
     participants: Object.fromEntries(place.names.map((_, index) => [`bank-${index + 1}`, SCHEMA])),
     coordinators,
     acceptors: ACCEPTORS,
     limits: { participants: place.names.length },
-  });
+  };
+  const cluster = new VirtualCluster(options, times);
   try {
+    await cluster.run(LINK_MS);
     cluster.messages(({ from, to }) => delayed(place, from, to));
     await cluster.run(CALM_MS);
     return await use(cluster);
@@ -201,7 +239,12 @@ async function commitsOn(
  * Loses the region of a transaction's coordinator while the decision is on its way to the databases elsewhere. The
  * region is back when this returns.
  */
-async function loseRegion(cluster: SimulatedCluster, place: Regions, protocol: ProtocolName): Promise<number | null> {
+async function loseRegion(
+  cluster: SimulatedCluster,
+  place: Regions,
+  protocol: ProtocolName,
+  { times, noticeMs }: Timing,
+): Promise<number | null> {
   const servers = [...cluster.writes.keys()];
   let coordinator: string | null = null;
   let lost: number | null = null;
@@ -222,10 +265,16 @@ async function loseRegion(cluster: SimulatedCluster, place: Regions, protocol: P
   const before = new Map(place.names.map((_, index) => [`bank-${index + 1}`, valueAt(`bank-${index + 1}`)]));
   submit(cluster, protocol, place.names.length).catch(() => undefined);
   await cluster.until(decided.promise, LONGEST_MS);
-  cluster.partition(...servers.filter(isLost));
+  const partition = (): void => cluster.partition(...servers.filter(isLost));
+  const outageMs = Math.max(LOST_MS, 2 * (noticeMs + times.voteMs + times.decisionMs));
+  let isNoticed = false;
   const lostMs = cluster.nowMs;
   const waiting = new Map([...before].filter(([bank]) => !isLost(bank)));
-  while (waiting.size > 0 && cluster.nowMs - lostMs <= LOST_MS) {
+  while (waiting.size > 0 && cluster.nowMs - lostMs <= outageMs) {
+    if (!isNoticed && cluster.nowMs - lostMs >= noticeMs) {
+      partition();
+      isNoticed = true;
+    }
     await cluster.run(10);
     for (const [bank, value] of waiting) {
       if (valueAt(bank) === value) break;
@@ -233,6 +282,8 @@ async function loseRegion(cluster: SimulatedCluster, place: Regions, protocol: P
     }
   }
   const tookMs = cluster.nowMs - lostMs;
+  // Links that have lost messages must break, as real connections do.
+  if (!isNoticed) partition();
   cluster.heal();
   await cluster.run(CALM_MS);
   await cluster.settled();

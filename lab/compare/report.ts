@@ -4,7 +4,6 @@ import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { arch, cpus, platform } from "node:os";
 import { join, resolve } from "node:path";
 import { version } from "../../runtime/process/index.ts";
-import { settings } from "./cluster.ts";
 import type { Comparison } from "./compare.ts";
 import { pageOf } from "./page.ts";
 import type { Circumstances } from "./situation.ts";
@@ -25,7 +24,7 @@ export type WrittenReport =
 
 const SHARED_JOURNAL = [
   "Shared journal",
-  `one PostgreSQL without a standby, which no fault strikes, and no acceptors; a silent replica loses its lease after ${settings.leaseMs} ms`,
+  "one PostgreSQL without a standby, which no fault strikes, and no acceptors",
 ] as const;
 
 export function writeReport(

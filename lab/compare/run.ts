@@ -3,7 +3,7 @@
 import type { ProtocolName } from "../../protocols/index.ts";
 import { latencyOf, Samples, type Judgement, type Latency, type Verdict } from "../index.ts";
 import type { BranchTimes } from "./branch-times.ts";
-import { comparedFaults, type ComparedFaultName } from "./faults.ts";
+import { comparedFaults, type ComparedFaultName, type Moment } from "./faults.ts";
 import type { TimedAnswer } from "./fixed-rate-load.ts";
 import type { LockTimes } from "./lock-times.ts";
 
@@ -27,6 +27,10 @@ export interface SeenRun {
   readonly fault: ComparedFaultName;
   /** Which repetition it is. Default: 1. */
   readonly round?: number;
+  /** What the fault aimed at. Default: its usual moment. */
+  readonly moment?: Moment | null;
+  /** Whether it struck while no transaction of this protocol was at that moment. Default: false. */
+  readonly isMissed?: boolean;
   readonly times: RunTimes;
   readonly answers: readonly TimedAnswer[];
   readonly perSecond: number;
@@ -138,12 +142,14 @@ export function compared(seen: SeenRun, evidence: TraceEvidence): ComparedRun {
   const seconds = (stoppedMs - beganMs) / 1_000;
   const latencyMs = latencyOf(latency);
   const isSlow = seen.latestMs > TOO_SLOW_MS || (fault === "none" && latencyMs.p50 > TOO_SLOW_MS);
-  const isAimed = comparedFaults[fault].at !== null && isConcerned;
+  const isAimed = comparedFaults[fault].at !== null && isConcerned && seen.moment !== "working";
   const { p50, p99, max } = doubt.count === 0 ? { p50: 0, p99: 0, max: 0 } : latencyOf(doubt);
   const reasons: readonly (readonly [boolean, string])[] = [
     [died !== null, `${died}, which the fault does not explain`],
     [isStuck, "branches were in doubt when the databases were read"],
     [isAimed && atFault.length === 0, "no branch was in doubt when the fault struck"],
+    [seen.isMissed === true, "no transaction was at the moment that the fault aims at"],
+    [locks.some(({ untilMs }) => (untilMs ?? Infinity) > endedMs), "rows were still locked when the run ended"],
     [answers.length > 0 && committed === 0, "no transaction committed"],
     [isSlow, `this machine is too slow for ${seen.perSecond} transactions a second`],
   ];

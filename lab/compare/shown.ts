@@ -47,7 +47,10 @@ export function shownOf(run: ComparedRun, typical: string | undefined, journal: 
       ? []
       : [{ run, transaction: typical, caption: `${title}: a typical transaction`, heldMs: null }];
   const held = ({ fromMs, untilMs }: LockTimes): number => (untilMs ?? run.times.endedMs) - fromMs;
-  const [longest] = locks.toSorted((a, b) => held(b) - held(a));
+  // Work that was never prepared has only the id that PostgreSQL gave it, which no trace knows.
+  const [longest] = locks
+    .filter(({ transaction }) => !transaction.startsWith("xid "))
+    .toSorted((a, b) => held(b) - held(a));
   if (longest === undefined || held(longest) < WORTH_DRAWING_MS) return [];
   const caption = `${title}: rows locked for ${durationText(held(longest))}`;
   return [{ run, transaction: longest.transaction, caption, heldMs: held(longest) }];

@@ -1,22 +1,51 @@
 /** What a comparison's figures are of, as names and values. Table and report show this before any figure. */
 
-import { settings } from "./cluster.ts";
-import type { CompareOptions } from "./plan.ts";
+import { SHARED_2PC } from "./contenders.ts";
+import { moments } from "./faults.ts";
+import { strikesOf } from "./mix.ts";
+import { participantsOf, spanOf, type CompareOptions } from "./plan.ts";
+import { SAMPLE_MS } from "./postgres/locks.ts";
+import { CLIENT_MS, silenceMs, type ComparedTimeouts } from "./timeouts.ts";
 
 export type Circumstances = readonly (readonly [name: string, value: string])[];
 
-export function situationOf({ perSecond, workload, outageMs, repeat }: CompareOptions): Circumstances {
-  const each = workload === null ? "each changes a row in two databases" : `of the workload ${workload}`;
+export function situationOf(options: CompareOptions): Circumstances {
+  const { perSecond, databases, timeouts, protocols, latencyMs } = options;
+  const kind =
+    databases === "sqlite"
+      ? "SQLite, each inside its participant"
+      : `PostgreSQL, each a server of its own, whose locks are sampled every ${SAMPLE_MS} ms`;
+  const lease = protocols.includes(SHARED_2PC)
+    ? `, ${timeouts.coordinator.times.leaseMs} ms for a replica's lease`
+    : "";
   return [
-    ["Databases", "3 of SQLite, each inside its participant"],
-    [
-      "Timeouts",
-      `shorter than shipped: ${settings.voteMs} ms for votes, ${settings.decisionMs} ms until a participant asks for the decision, ${2 * settings.pingMs} ms for a silent connection`,
-    ],
-    ["Load", `${perSecond} transactions a second under each protocol; ${each}`],
-    [
-      "Faults",
-      `each strikes ${repeat === 1 ? "once" : `${repeat} times`}, and lasts ${outageMs / 1_000} s and until killed servers have started again`,
-    ],
+    ["Databases", `${participantsOf(options).length} of ${kind}`],
+    ["Timeouts", `${timeoutsText(timeouts)}${lease}; clients give each transaction ${CLIENT_MS / 1_000} s`],
+    ["Load", `${perSecond} transactions a second under each protocol; ${transactionsText(options)}`],
+    ...(latencyMs > 0 ? [["Network", `each message between servers takes ${latencyMs} ms more`] as const] : []),
+    ["Faults", faultsText(options)],
   ];
+}
+
+export function timeoutsText(timeouts: ComparedTimeouts): string {
+  const { source, participant } = timeouts;
+  const whose =
+    source === "short" ? "shorter than shipped" : source === "shipped" ? "as shipped" : `those of ${source}`;
+  return `${whose}: ${participant.times.decisionMs} ms until a participant asks for the decision (under 3pc up to ${participant.times.voteMs} ms more), ${silenceMs(timeouts)} ms for a silent connection`;
+}
+
+function transactionsText(options: CompareOptions): string {
+  if (options.isEnlisted) return "in each, an enlisted service changes a row and calls another, which does so too";
+  if (options.workload !== null) return `of the workload ${options.workload}`;
+  return `each is submitted whole, and changes a row in ${spanOf(options)} databases`;
+}
+
+function faultsText(options: CompareOptions): string {
+  const { repeat, outageMs, moment, faults } = options;
+  const mixed = strikesOf("mix", options).map((each) => `${each.fault} (${each.outageMs / 1_000} s)`);
+  return [
+    `each strikes ${repeat === 1 ? "once" : `${repeat} times`}, and lasts ${outageMs / 1_000} s and until killed servers have started again`,
+    ...(moment === null ? [] : [`it strikes when ${moments[moment]}`]),
+    ...(faults.includes("mix") ? [`the mix is ${mixed.join(", ")}`] : []),
+  ].join("; ");
 }

@@ -9,6 +9,7 @@ const TRANSACTION_BYTES = 16 * 1_024;
 const MIB = 2 ** 20;
 /** A comparison ends before less than this is left. */
 const RESERVE_MIB = 64;
+const POSTGRES_MIB = 64;
 const CHECK_MS = 100;
 
 /** The disk under a directory, which need not exist yet. */
@@ -22,8 +23,9 @@ export class TraceDisk {
   }
 
   /** @throws NemconError USAGE if so many transactions would fill it */
-  checkFor(transactions: number): void {
-    const neededMiB = Math.ceil((transactions * TRANSACTION_BYTES) / MIB) + RESERVE_MIB;
+  checkFor(transactions: number, postgresServers = 0): void {
+    const neededMiB =
+      Math.ceil((transactions * TRANSACTION_BYTES) / MIB) + postgresServers * POSTGRES_MIB + RESERVE_MIB;
     if (neededMiB > this.freeMiB)
       throw usage(
         `The traces of this comparison need some ${neededMiB} MiB, and ${this.path} has ${this.freeMiB} left. ${ADVICE}`,

@@ -120,7 +120,7 @@ export class VirtualCluster {
   private closed = false;
 
   /** @throws NemconError INVALID_REQUEST; an SqliteError if a schema is wrong */
-  constructor(options: SimulatedClusterOptions) {
+  constructor(options: SimulatedClusterOptions, times = simulatedTimes) {
     const { participants, coordinators = 1, acceptors = 0, seed = 1 } = options;
     const names = Object.keys(participants);
     if (names.length === 0 || coordinators < 1 || (acceptors !== 0 && acceptors % 2 === 0))
@@ -159,7 +159,7 @@ export class VirtualCluster {
           acceptors: numbered("acceptor", acceptors),
         },
         store: (name) => stores.get(name) ?? null,
-        times: simulatedTimes,
+        times,
         ...(options.limits && { branches: options.limits.participants }),
         trace: (event) => this.events.push(event),
       },

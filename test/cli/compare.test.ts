@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { afterAll, beforeEach, expect, test, vi } from "vitest";
 import type { Comparison } from "../../lab/compare/compare.ts";
 import type { CompareOptions } from "../../lab/compare/plan.ts";
+import { timeoutsFrom } from "../../lab/compare/timeouts.ts";
 import { distanceTable, verdictOf } from "../../cli/compare/tell.ts";
 import type { ComparedRun, RunVerdict } from "../../lab/compare/index.ts";
 import { comparedRun } from "../lab/compare/runs.ts";
@@ -87,6 +88,11 @@ test("the options reach the cluster, and the report has the command that repeats
     acceptors: [1, 5],
     workload: "kv",
     repeat: 3,
+    timeouts: timeoutsFrom("short"),
+    databases: "sqlite",
+    isEnlisted: false,
+    participants: null,
+    latencyMs: 0,
     seed: 42,
     directory: null,
   });

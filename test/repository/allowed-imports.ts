@@ -94,11 +94,15 @@ const allowed: Readonly<Record<string, Row>> = {
     folders: [...base, ...runtime("engine", "journal", "logs", "shared-journal"), "lab", ...roles],
     packages: /^node:/,
   },
-  "lab/testing": { folders: [...processes, ...roles], packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/ },
+  "lab/testing": {
+    folders: [...processes, ...roles],
+    packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/,
+    entries: ["cluster.ts"],
+  },
   "lab/bench": {
     folders: [...processes, "lab/cluster", "embedded", "orm"],
     packages: /^(node:|better-sqlite3$|pg$|@grpc\/grpc-js$)/,
-    entries: ["postgres/server.ts"],
+    entries: ["postgres/server.ts", "shop/pair.ts"],
   },
   // These entries load no gRPC, so that --help need not wait for it.
   "lab/cluster": { folders: processes, packages: any, entries: ["own-participants.ts"] },

@@ -1,7 +1,7 @@
 /** The README's way: the pool is enlisted, and `transact` runs around the service's ordinary code. */
 
 import type { Pool } from "pg";
-import { connect, NemconError } from "../../../client/index.ts";
+import { connect, NemconError, type Transaction } from "../../../client/index.ts";
 import { enlist } from "../../../orm/index.ts";
 import { inTransaction } from "../databases/service.ts";
 import {
@@ -24,7 +24,7 @@ export function enlistedApplication(
 ): ShopApplication {
   const callees = SHOP_SERVICES.filter((service) => service !== name);
   const enlisted = enlist(pool, {
-    client: connect(coordinator),
+    client: connect(coordinator.split(",")),
     participant: name === "gateway" ? "orders" : name,
     independentCalls,
     services: Object.fromEntries(callees.map((service) => [origins[service], service])),
@@ -36,10 +36,11 @@ export function enlistedApplication(
       await session.query("COMMIT");
     });
 
-  async function place({ parts, timeoutMs, onRun }: ShopOrder): Promise<OrderOutcome> {
-    const work = async (): Promise<void> => {
+  async function place({ parts, timeoutMs, protocol, onRun, onWorked }: ShopOrder): Promise<OrderOutcome> {
+    const work = async (transaction: Transaction): Promise<void> => {
       onRun();
       for (const part of parts) await (part.service === name ? handle(part) : postPart(origins, "/book", part));
+      await onWorked?.(transaction.id);
     };
     const shared = parts.length > 2 && !independentCalls ? [parts[1].service] : [];
     try {
@@ -47,8 +48,10 @@ export function enlistedApplication(
         tickets: parts.map(({ service }) => service),
         shared,
         timeoutMs,
+        ...(protocol !== undefined && { protocol }),
       });
-      return outcome.kind === "committed" || outcome.kind === "aborted" ? outcome : { kind: "unknown" };
+      if (outcome.kind === "aborted") return { kind: "aborted", reason: outcome.reason, told: outcome };
+      return { kind: outcome.kind === "committed" ? "committed" : "unknown", told: outcome };
     } catch (thrown) {
       return { kind: "aborted", reason: thrown instanceof NemconError ? thrown.reason : "handler failed" };
     }

@@ -2,7 +2,9 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import type { PoolClient } from "pg";
+import type { Outcome } from "../../../client/index.ts";
 import type { EnlistedService } from "../../../orm/index.ts";
+import type { ProtocolName } from "../../../protocols/index.ts";
 import { book, type ServiceCall } from "../databases/service.ts";
 import type { WayAnswer } from "../ways/way.ts";
 import type { ShopServiceName } from "./situations.ts";
@@ -18,11 +20,17 @@ export interface ShopOrder {
   readonly timeoutMs: number;
   /** Called whenever the order's work begins. */
   readonly onRun: () => void;
+  /** For enlisted services. Default: the coordinator's. */
+  readonly protocol?: ProtocolName;
+  /** For enlisted services: the commit waits for this. */
+  readonly onWorked?: (transaction: string) => Promise<void>;
 }
 
 export interface OrderOutcome {
   readonly kind: WayAnswer;
   readonly reason?: string;
+  /** What `transact` has returned, if it has. */
+  readonly told?: Outcome;
 }
 
 export type ShopOrigins = Readonly<Record<ShopServiceName, string>>;

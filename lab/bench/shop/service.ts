@@ -4,13 +4,14 @@ import assert from "node:assert/strict";
 import type { IncomingMessage } from "node:http";
 import { json } from "node:stream/consumers";
 import pg, { type Pool } from "pg";
+import { WorkGate, type WantedWork } from "../../index.ts";
 import { listen, READ } from "../databases/service.ts";
 import type { WorkloadOptions } from "../report/report.ts";
 import { ShopBuyers, type ShopDemand } from "./buyers.ts";
 import { enlistedApplication } from "./enlisted.ts";
 import { manualApplication } from "./manual.ts";
-import type { OrderPart, ShopApplication, ShopOrigins } from "./order.ts";
-import type { ShopCaller } from "./situations.ts";
+import type { OrderPart, ShopApplication, ShopOrder, ShopOrigins } from "./order.ts";
+import { SHOP_SERVICES, type ShopCaller } from "./situations.ts";
 
 export interface ShopServicePlan {
   readonly name: ShopCaller;
@@ -22,12 +23,16 @@ export interface ShopServicePlan {
   /** 0: there is none. */
   readonly lockTimeoutMs: number;
   readonly independentCalls: boolean;
-  readonly workload: WorkloadOptions;
+  /** null: it has no buyers of its own, and gets single orders. */
+  readonly workload: WorkloadOptions | null;
 }
+
+export type SingleOrder = Pick<ShopOrder, "parts" | "timeoutMs" | "protocol">;
 
 /** The default of `pg`. */
 const POOL_SIZE = 10;
 
+const gate = new WorkGate();
 let pool: Pool;
 let application: ShopApplication;
 let buyers: ShopBuyers;
@@ -47,12 +52,19 @@ export const methods = {
     const options = { connectionString: url, max: POOL_SIZE, idleTimeoutMillis: 0, lock_timeout: lockTimeoutMs };
     // The pool replaces an idle connection that was lost.
     pool = new pg.Pool(options).on("error", () => undefined);
+    // A connection that is lost while it is in use fails its next statement.
+    pool.on("connect", (session) => session.on("error", () => undefined));
     application =
       coordinator === null
         ? manualApplication(pool, origins, new pg.Pool(options))
         : enlistedApplication(pool, origins, name, coordinator, independentCalls);
-    buyers = new ShopBuyers(name, application.place, workload.records, workload.seed);
+    if (workload !== null) buyers = new ShopBuyers(name, application.place, workload.records, workload.seed);
   },
 
   buy: (demand: ShopDemand) => buyers.run(demand),
+
+  place: (order: SingleOrder) =>
+    application.place({ ...order, onRun: () => undefined, onWorked: (id) => gate.pass(id, SHOP_SERVICES) }),
+  hold: (wanted: WantedWork) => gate.hold(wanted),
+  release: () => gate.release(),
 };

@@ -41,6 +41,12 @@ interface State {
   readonly sums: ReadonlyMap<string, number>;
 }
 
+/** Where the setups and the transactions of a file run. @throws NemconError USAGE */
+export function targetsIn(file: string): ScriptTarget[] {
+  const { setups, transactions } = parseScript(file, textOf(file));
+  return [...setups, ...transactions.flatMap(({ parts }) => parts)].map(({ on }) => on);
+}
+
 export class SqlScript implements Workload {
   readonly name: string;
   readonly seed: number;

@@ -5,10 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import type { ComparedCluster } from "../../../lab/compare/cluster.ts";
-import { FirstSends, injectFault } from "../../../lab/compare/inject.ts";
+import { FirstSends } from "../../../lab/compare/aim.ts";
+import { injectFault } from "../../../lab/compare/inject.ts";
 import { TraceTail } from "../../../lab/cluster/trace-tail.ts";
 import { LinkProxies } from "../../../lab/cluster/index.ts";
-import type { ComparedFaultName, Moment } from "../../../lab/compare/faults.ts";
+import type { Moment, SingleFault } from "../../../lab/compare/faults.ts";
 import type { ProtocolName } from "../../../protocols/index.ts";
 import type { Fields } from "../../../trace/index.ts";
 
@@ -44,7 +45,7 @@ interface Struck {
   readonly unreachable: readonly string[];
 }
 
-test.each<[fault: Exclude<ComparedFaultName, "none">, struck: Struck]>([
+test.each<[fault: SingleFault, struck: Struck]>([
   ["partition", { isCut: (from, to) => isCutOff(from) !== isCutOff(to), unreachable: ["bank-a"] }],
   ["one-way-partition", { isCut: (from) => from === "coordinator-1", unreachable: [] }],
   ["slow-disk", { isCut: () => false, unreachable: [] }],
@@ -70,7 +71,7 @@ test.each<[moment: Moment, protocol: ProtocolName, from: string, to: string, mes
 ])(
   "%s: under %s the fault strikes as soon as %s has sent %s its message",
   async (moment, protocol, from, to, message) => {
-    // The clock stands still: after five seconds a fault would strike whatever is under way.
+    // The clock stands still: after some seconds a fault would strike whatever is under way.
     vi.useFakeTimers({ toFake: ["Date"] });
     onTestFinished(() => void vi.useRealTimers());
     const struck = injectFault("partition", clusterWith(new LinkProxies()), [protocol], { moment, perSecond: 25 });

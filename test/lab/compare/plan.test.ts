@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { contestantsOf, isConcerned, clusterPlansOf, type CompareOptions } from "../../../lab/compare/plan.ts";
+import { timeoutsFrom } from "../../../lab/compare/timeouts.ts";
 
 const options: CompareOptions = {
   protocols: ["2pc", "paxos-commit"],
@@ -12,6 +13,11 @@ const options: CompareOptions = {
   acceptors: [3],
   workload: null,
   repeat: 1,
+  timeouts: timeoutsFrom("short"),
+  databases: "sqlite",
+  isEnlisted: false,
+  participants: null,
+  latencyMs: 0,
   seed: 42,
   directory: null,
 };
