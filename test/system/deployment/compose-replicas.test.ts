@@ -9,20 +9,22 @@ import { parse } from "yaml";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
-import { Containers, deploy, hasManyLoopbacks, type Running, type Variables } from "./containers.ts";
-
-interface Service {
-  readonly entrypoint?: readonly string[];
-  readonly command?: readonly string[];
-  readonly environment?: Variables;
-  readonly healthcheck?: { readonly test: readonly string[] };
-}
+import {
+  Containers,
+  deploy,
+  hasManyLoopbacks,
+  type ComposeService,
+  type Running,
+  type Variables,
+} from "./containers.ts";
 
 test.skipIf(!inSoak || isMissing("postgres") || !hasManyLoopbacks)(
   "orders commit, also after the loss of replicas",
   async () => {
     const text = readFileSync(join(deploy, "compose.replicas.yaml"), "utf8");
-    const { services } = parse(text, { merge: true }) as { readonly services: Readonly<Record<string, Service>> };
+    const { services } = parse(text, { merge: true }) as {
+      readonly services: Readonly<Record<string, ComposeService>>;
+    };
     const postgres = await startServer("postgres");
     onTestFinished(() => postgres.close());
     execFileSync("psql", [postgres.urlOf("postgres"), "-v", "ON_ERROR_STOP=1", "-f", join(deploy, "replicas.sql")]);

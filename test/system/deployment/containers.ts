@@ -22,6 +22,16 @@ export const hasManyLoopbacks = process.platform === "linux";
 
 export type Variables = Readonly<Record<string, string>>;
 
+export interface ComposeService {
+  readonly entrypoint?: readonly string[];
+  readonly command?: readonly string[];
+  readonly environment?: Variables;
+  readonly healthcheck?: { readonly test: readonly string[] };
+}
+
+/** Returns the command line that runs a command in an image, where it sees one folder of this machine. */
+export type Image = (command: readonly string[], variables: Variables, folder: string) => string[];
+
 export interface Running {
   readonly name: string;
   readonly child: ChildProcess;
@@ -50,8 +60,11 @@ export class Containers {
   readonly all: Running[] = [];
   /** What the image gives each process: `node` and `nemcon`, and the library for `import`. */
   readonly variables: Variables;
+  private readonly image: Image | null;
 
-  constructor() {
+  /** @param image null: the commands run from the sources */
+  constructor(image: Image | null = null) {
+    this.image = image;
     const programs = this.folder("bin");
     symlinkSync(process.execPath, join(programs, "node"));
     writeFileSync(join(programs, "nemcon"), `#!/bin/sh\nexec node "${main}" "$@"\n`, { mode: 0o755 });
@@ -74,7 +87,8 @@ export class Containers {
   }
 
   start(name: string, { command, variables, standIns }: ContainerOptions): Running {
-    const here = (text: string): string => withStandIns(text, { ...standIns, [DEPLOY_IN_IMAGE]: deploy });
+    const all = this.image === null ? { ...standIns, [DEPLOY_IN_IMAGE]: deploy } : standIns;
+    const here = (text: string): string => withStandIns(text, all);
     const own = Object.fromEntries(Object.entries(variables).map(([key, value]) => [key, here(value)]));
     const options = { cwd: this.folder(name), env: { ...this.variables, ...own } };
     const args = command.slice(1).map(here);
@@ -84,10 +98,14 @@ export class Containers {
       [...args, ...Object.values(own)].filter((word) => foreign.test(word)),
       [],
     );
+    const lineOf = (words: readonly string[]): [program: string, args: string[]] => {
+      const [program = "", ...rest] = this.image?.(words.map(here), own, this.directory) ?? words.map(here);
+      return [program, rest];
+    };
     // In a group of its own, since a container's end is that of all its processes.
-    const child = spawn(command[0]!, args, { ...options, detached: true });
-    const exec: Running["exec"] = ([program, ...args]) =>
-      promisify(execFile)(program!, args.map(here), options).then(
+    const child = spawn(...lineOf(command), { ...options, detached: true });
+    const exec: Running["exec"] = (words) =>
+      promisify(execFile)(...lineOf(words), options).then(
         () => true,
         () => false,
       );

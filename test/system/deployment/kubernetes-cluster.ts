@@ -3,7 +3,7 @@
 import assert from "node:assert";
 import { execFile } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import type { IDeployment, IStatefulSet } from "kubernetes-models/apps/v1";
 import type { IPodDisruptionBudget } from "kubernetes-models/policy/v1";
@@ -86,7 +86,8 @@ export class KubernetesCluster extends Containers {
   /** Runs the commands in a file's first comment. Of those of kubectl, only `create secret` does anything. */
   async follow(file: string, variables: Variables): Promise<void> {
     const commands = [...readFileSync(file, "utf8").matchAll(/^# {3}(.*)$/gm)].map(([, line]) => line).join("\n");
-    const script = `kubectl() { echo "kubectl $*"; }\n${withStandIns(commands, this.addresses)}`;
+    const standIns = { ...this.addresses, "../../": `${dirname(file)}/../../` };
+    const script = `kubectl() { echo "kubectl $*"; }\n${withStandIns(commands, standIns)}`;
     const options = { cwd: this.directory, env: { ...this.variables, ...variables } };
     const { stdout } = await promisify(execFile)("sh", ["-ec", script], options);
     for (const [, name = "", flags = ""] of stdout.matchAll(/^kubectl .*create secret generic (\S+) (.*)$/gm))
@@ -115,7 +116,7 @@ export class KubernetesCluster extends Containers {
   async passes(pod: Pod, kind: "startupProbe" | "livenessProbe" | "readinessProbe"): Promise<boolean> {
     const passes = ({ httpGet }: IProbe, { ports = [] }: IContainer): Promise<boolean> => {
       const { containerPort } = ports.find(({ name }) => name === httpGet?.port)!;
-      return fetch(`http://127.0.0.1:${pod.others[containerPort]}${httpGet?.path}`).then(
+      return fetch(`http://127.0.0.1:${pod.others[containerPort] ?? pod.port}${httpGet?.path}`).then(
         ({ ok }) => ok,
         () => false,
       );

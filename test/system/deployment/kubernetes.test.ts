@@ -18,14 +18,14 @@ import { schemaFaults } from "./kubernetes-schemas.ts";
 const programs = condaPrograms("kustomize");
 const base = join(deploy, "kubernetes");
 
-function build({ hasAcceptors }: { readonly hasAcceptors: boolean }): Manifest[] {
+function build({ hasAcceptors = false, folder = "." }): Manifest[] {
   if (programs === null) throw new Error("kustomize is not installed. bash .ci/run installs it.");
   const copy = mkdtempSync(join(tmpdir(), "nemcon-kustomize-"));
   onTestFinished(() => rmSync(copy, { recursive: true }));
   cpSync(base, copy, { recursive: true });
   const file = join(copy, "kustomization.yaml");
   if (hasAcceptors) writeFileSync(file, readFileSync(file, "utf8").replace("# components:", "components:"));
-  const built = execFileSync(join(programs, "kustomize"), ["build", copy], { encoding: "utf8" });
+  const built = execFileSync(join(programs, "kustomize"), ["build", join(copy, folder)], { encoding: "utf8" });
   return parseAllDocuments(built).map((document) => document.toJS() as Manifest);
 }
 
@@ -41,21 +41,30 @@ describe.skipIf(programs === null && !inCi)("what kustomize builds", () => {
     expect(manifests.flatMap(schemaFaults)).toEqual([]);
   });
 
-  test("has no root and no writable image, and a budget and a spread over zones for each workload", () => {
-    const manifests = build({ hasAcceptors: true });
-    const budgets = manifests.filter((each) => each.kind === "PodDisruptionBudget");
-    for (const workload of manifests.filter(isWorkload)) {
-      const { selector, template } = workload.spec!;
-      expect(selects(selector.matchLabels!, workload)).toBe(true);
-      expect(budgets.filter(({ spec }) => selects(spec!.selector!.matchLabels!, workload))).toHaveLength(1);
-      expect(template.spec?.topologySpreadConstraints).toContainEqual(
-        expect.objectContaining({ topologyKey: "topology.kubernetes.io/zone", labelSelector: selector }),
-      );
-      expect(template.spec?.securityContext).toMatchObject({ runAsNonRoot: true });
-      for (const each of containersOf(workload)) expect(each.securityContext?.readOnlyRootFilesystem).toBe(true);
-      for (const each of template.spec?.initContainers ?? []) expect(each.restartPolicy).toBe("Always");
-    }
+  test("fits the schemas of Kubernetes for the enlisted services", () => {
+    const manifests = build({ folder: "services" });
+    expect(manifests.filter(isWorkload)).toHaveLength(3);
+    expect(manifests.flatMap(schemaFaults)).toEqual([]);
   });
+
+  test.each([".", "services"])(
+    "%s has no root, no writable image, and a budget and zones for each workload",
+    (folder) => {
+      const manifests = build({ hasAcceptors: true, folder });
+      const budgets = manifests.filter((each) => each.kind === "PodDisruptionBudget");
+      for (const workload of manifests.filter(isWorkload)) {
+        const { selector, template } = workload.spec!;
+        expect(selects(selector.matchLabels!, workload)).toBe(true);
+        expect(budgets.filter(({ spec }) => selects(spec!.selector!.matchLabels!, workload))).toHaveLength(1);
+        expect(template.spec?.topologySpreadConstraints).toContainEqual(
+          expect.objectContaining({ topologyKey: "topology.kubernetes.io/zone", labelSelector: selector }),
+        );
+        expect(template.spec?.securityContext).toMatchObject({ runAsNonRoot: true });
+        for (const each of containersOf(workload)) expect(each.securityContext?.readOnlyRootFilesystem).toBe(true);
+        for (const each of template.spec?.initContainers ?? []) expect(each.restartPolicy).toBe("Always");
+      }
+    },
+  );
 
   test.skipIf(isMissing("postgres") || !hasManyLoopbacks)(
     "commits orders, also after the loss of pods, which its probes notice",

@@ -1,0 +1,38 @@
+// The tutorial's order service, for compose.services.yaml and kubernetes/services/: POST /orders/ID/COUNT
+import { createServer } from "node:http";
+import pg from "pg";
+import { connect } from "nemcon";
+import { enlist } from "nemcon/orm";
+
+const { DATABASE_URL, LISTEN, STOCK_URL } = process.env;
+// The pool replaces an idle connection that was lost.
+const pool = new pg.Pool({ connectionString: DATABASE_URL }).on("error", () => undefined);
+// The client takes its addresses from NEMCON_COORDINATORS, and its certificate from NEMCON_TLS_….
+const client = connect();
+const service = enlist(pool, { client, participant: "orders", services: { [STOCK_URL]: "stock" } });
+
+async function placeOrder(id, count) {
+  await pool.query("INSERT INTO orders VALUES ($1, 'lamp', $2)", [id, count]);
+  const response = await fetch(`${STOCK_URL}/reserve/lamp/${count}`, { method: "POST" });
+  if (!response.ok) throw new Error(`The stock service answered ${response.status}.`);
+}
+
+async function answer({ method, url }) {
+  if (url === "/readyz") return [200, "ready"];
+  const [, id, count] = /^\/orders\/([\w-]+)\/(\d+)$/.exec(url) ?? [];
+  if (method !== "POST" || id === undefined) return [404, "Send POST /orders/ID/COUNT."];
+  try {
+    const outcome = await service.transact(() => placeOrder(id, count), { key: id });
+    return outcome.kind === "committed" ? [200, outcome.kind] : [503, `${outcome.kind}: ${outcome.detail}`];
+  } catch (error) {
+    return [409, `aborted: ${error.message}`];
+  }
+}
+
+const { hostname, port } = new URL(`http://${LISTEN}`);
+const server = createServer((request, response) => {
+  void answer(request).then(([status, text]) => response.writeHead(status).end(`${text}\n`));
+}).listen(Number(port), hostname, () => process.stdout.write(`The order service serves on ${LISTEN}.\n`));
+
+// The first process of a container ignores signals for which it has no handler.
+process.on("SIGTERM", () => server.close(() => process.exit(0)));
