@@ -64,7 +64,7 @@ export async function expectNoTrouble(cluster: Cluster, { refusals, keyedInResta
   const failed = keyedInRestarts.filter(({ told }) => told instanceof Error || told.kind !== "committed");
   expect(failed, "keyed submits that failed in a rolling restart").toEqual([]);
   expect([...refusals]).not.toContain("NOT_MINE");
-  expect(await column(cluster, "journals", "SELECT name FROM nemcon.names")).toHaveLength(3);
+  expect(await column(cluster, "journals", "SELECT name FROM nemcon.names")).toHaveLength(cluster.isTogether ? 4 : 3);
   const lines = cluster.group.all.flatMap(({ stderr }) => stderr.split("\n"));
   expect(lines.filter((line) => line.includes('"alarm"'))).toEqual([]);
 }

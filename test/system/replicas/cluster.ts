@@ -1,6 +1,6 @@
 /**
- * Three coordinators behind HAProxy and two services with three replicas each, over a PostgreSQL with a synchronous
- * standby. All of it ends with the test.
+ * Coordinators behind HAProxy and the replicas of two participants, over a PostgreSQL with a synchronous standby. All of it
+ * ends with the test.
  */
 
 import { Pool } from "pg";
@@ -19,17 +19,21 @@ const SCHEMA = [
   "CREATE TABLE fenced (at serial, lock text, token bigint)",
 ];
 
+/** apart: three processes for the coordinator and for each participant. together: two processes of `nemcon serve`. */
+export const LAYOUTS = ["apart", "together"] as const;
+
 export type Cluster = Awaited<ReturnType<typeof startCluster>>;
 
-export async function startCluster() {
+export async function startCluster(layout: (typeof LAYOUTS)[number]) {
+  const isTogether = layout === "together";
   const [group, postgres] = [replicas(), await primaryAndStandby()];
   for (const database of ["journals", ...SERVICES]) await postgres.primary.create(database, ...SCHEMA);
   const ways = new Map<ReplicaProcess, Awaited<ReturnType<typeof wayTo>>>();
   const network = new LinkProxies();
   onTestFinished(() => network.close());
-  const three = async (name: string, database: string, args: (url: string) => string[]) => {
+  const replicate = async (name: string, database: string, args: (url: string) => string[]) => {
     const some: ReplicaProcess[] = [];
-    for (const letter of "abc") {
+    for (const letter of isTogether ? "ab" : "abc") {
       const way = await wayTo(() => postgres.primary.port);
       const [own, url] = [`${name}-${letter}`, `postgres://postgres@127.0.0.1:${way.port}/${database}`];
       some.push(await group.add(own, ...args(url), "--fault-links-through", await network.proxyFor(own)));
@@ -38,7 +42,12 @@ export async function startCluster() {
     }
     return some;
   };
-  const coordinators = await three("coordinator", "journals", (url) => ["coordinator", "--journal", url]);
+  const serve = (url: string) => ["serve", ...SERVICES.map((name) => `${name}=${new URL(name, url).href}`)];
+  const coordinators = await replicate("coordinator", "journals", (url) => [
+    ...(isTogether ? serve(url) : ["coordinator"]),
+    "--journal",
+    url,
+  ]);
   const address = await haproxy(
     group.directory,
     coordinators.map((each) => each.address),
@@ -46,26 +55,32 @@ export async function startCluster() {
   const services: ReplicaProcess[][] = [];
   for (const name of SERVICES)
     services.push(
-      await three(name, name, (url) => [
-        "participant",
-        "--node",
-        name,
-        "--database",
-        url,
-        "--journal",
-        "database",
-        "--coordinators",
-        address,
-        "--connections",
-        "6",
-      ]),
+      isTogether
+        ? coordinators
+        : await replicate(name, name, (url) => [
+            "participant",
+            "--node",
+            name,
+            "--database",
+            url,
+            "--journal",
+            "database",
+            "--coordinators",
+            address,
+            "--connections",
+            "6",
+          ]),
     );
   await Promise.all(group.all.map((each) => each.start()));
   const own = await wayTo(() => postgres.primary.port);
-  const pool = new Pool({ connectionString: `postgres://postgres@127.0.0.1:${own.port}/stock` }).on(
-    "error",
-    () => undefined,
-  );
-  onTestFinished(() => (own.mend(), pool.end()));
-  return { group, postgres, ways, network, coordinators, services, address, pool, poolWay: own };
+  const poolOf = (database: string): Pool => {
+    const pool = new Pool({ connectionString: `postgres://postgres@127.0.0.1:${own.port}/${database}` });
+    onTestFinished(() => {
+      own.mend();
+      return pool.end();
+    });
+    return pool.on("error", () => undefined);
+  };
+  const pools = { pool: poolOf("stock"), poolOf, poolWay: own };
+  return { isTogether, group, postgres, ways, network, coordinators, services, address, ...pools };
 }

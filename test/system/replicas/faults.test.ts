@@ -18,7 +18,7 @@ import {
   expectStopAfterLaggingFailover,
   untilAllIsTaken,
 } from "./checks.ts";
-import { startCluster } from "./cluster.ts";
+import { LAYOUTS, startCluster } from "./cluster.ts";
 import { faultsOf } from "./faults.ts";
 import type { Operation } from "./history.ts";
 import { Load } from "./load.ts";
@@ -49,11 +49,11 @@ function printHistory(history: readonly Operation[]): void {
   }
 }
 
-test.skipIf(isMissing("postgres") || isHaproxyMissing || isGoMissing)(
-  "every answer is true and linearizable, each effect is there once, and a rolling restart fails no keyed submit",
+test.skipIf(isMissing("postgres") || isHaproxyMissing || isGoMissing).for(LAYOUTS)(
+  "%s: every answer is true and linearizable, each effect is there once, and a rolling restart fails no keyed submit",
   { timeout: 300_000 + FAULTS * 60_000 },
-  async () => {
-    const [cluster, check] = await Promise.all([startCluster(), porcupine()]);
+  async (layout) => {
+    const [cluster, check] = await Promise.all([startCluster(layout), porcupine()]);
     const load = new Load(cluster, firstSeed);
     await load.goesOn("the start");
     const stopConsuming = load.consume();

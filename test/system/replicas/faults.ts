@@ -58,7 +58,7 @@ export function* faultsOf(cluster: Cluster, load: Load, seed: number): Generator
     name: "failover beside the old primary",
     run: () =>
       postgres.failOverBesideOldPrimary(async () => {
-        await load.goesOn("the failover beside the old primary", "ticket");
+        await load.goesOn("the failover beside the old primary", "ticket", "enlisted");
         // The service's own connections would stay with the old primary for ever.
         cluster.poolWay.mend();
         await load.goesOn("the service has connected to the new primary");
@@ -72,7 +72,10 @@ export function* faultsOf(cluster: Cluster, load: Load, seed: number): Generator
     },
     { name: "partial cut of a coordinator", run: () => cutPartly(cluster, load, any(coordinators), any(services)) },
   ];
-  for (let left = [...faults]; ; left = [...faults, ...partialCuts])
+  const cuts = cluster.isTogether
+    ? [{ name: "cut between the processes", run: () => cutApart(cluster, load) }]
+    : partialCuts;
+  for (let left = [...faults]; ; left = [...faults, ...cuts])
     while (left.length > 0) yield left.splice(Math.floor(random.next() * left.length), 1)[0]!;
 }
 
@@ -98,6 +101,18 @@ async function cutPartly(
   await load.goesOn(`the partial cut of ${victim.name}`);
   network.heal();
   await untilAllServe();
+}
+
+/** Both processes still reach the store, and one of them has to get all four names. */
+async function cutApart({ group, network, coordinators }: Cluster, load: Load): Promise<void> {
+  const held = () => Promise.all(coordinators.map((each) => each.metric("nemcon_journals_held")));
+  const untilBothServe = () => group.until("both have a name", async () => (await held()).every((count) => count > 0));
+  await untilBothServe();
+  cutBetween(network, [coordinators[0]!.name], [coordinators[1]!.name]);
+  await group.until("one process has all names", async () => (await held()).includes(4));
+  await load.goesOn("the cut between the processes");
+  network.heal();
+  await untilBothServe();
 }
 
 async function restartInTurn(replicas: readonly ReplicaProcess[]): Promise<void> {

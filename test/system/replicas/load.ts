@@ -1,4 +1,4 @@
-/** Transactions over `orders` and `stock` in four ways, with messages, locks and readers, through the load balancer. */
+/** Transactions over `orders` and `stock` in several ways, with messages, locks and readers, through the load balancer. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
@@ -6,6 +6,7 @@ import type { Client } from "../../../client/index.ts";
 import { joinPg } from "../../../orm/index.ts";
 import { Callers } from "./callers.ts";
 import type { Cluster } from "./cluster.ts";
+import { enlistedServices } from "./enlisted.ts";
 import { compete, lead, watchHolder } from "./lockers.ts";
 import { Readers } from "./readers.ts";
 
@@ -53,6 +54,10 @@ export class Load {
     this.run("keyed", (id, number) => this.submitKeyed(number % 2 === 0 ? keyed : [keyed[0]], id));
     this.run("ticket", (id) => this.invite(inviter, id));
     this.run("http", (id, number) => this.stepByStep(id, number % ABORTS_EACH === 0));
+    if (cluster.isTogether) {
+      const services = enlistedServices(cluster, callers.connect());
+      this.run("enlisted", async (id) => (await services)(id));
+    }
     for (const client of [submitter, inviter]) lead(callers, client);
     for (const [at, client] of [submitter, inviter, callers.connect()].entries())
       compete(callers, client, `client${at}`);
@@ -60,9 +65,9 @@ export class Load {
   }
 
   /** Waits until each way has committed three more transactions. */
-  async goesOn(after: string, exceptWay = ""): Promise<void> {
+  async goesOn(after: string, ...exceptWays: string[]): Promise<void> {
     const goals = [...this.commits]
-      .filter(([way]) => way !== exceptWay)
+      .filter(([way]) => !exceptWays.includes(way))
       .map(([way, count]) => [way, count + 3] as const);
     const isReached = () => goals.every(([way, goal]) => this.commits.get(way)! >= goal);
     await this.cluster.group.until(`each way commits after ${after}`, isReached).catch((error: Error) => {

@@ -22,7 +22,7 @@ export class ReplicaProcess extends Server {
     rmSync(this.directory, { recursive: true, force: true });
   }
 
-  /** The value of a metric without labels; NaN: it does not answer. */
+  /** The value of the first sample that matches a pattern; NaN: it does not answer. */
   async metric(name: string): Promise<number> {
     const answer = await fetch(`http://${this.address}/metrics`, { signal: AbortSignal.timeout(2_000) }).catch(
       () => null,
@@ -69,7 +69,9 @@ export function replicas() {
     async activeOf(some: readonly ReplicaProcess[]): Promise<ReplicaProcess> {
       let active: ReplicaProcess | undefined;
       await this.until("one is active", async () => {
-        const held = await Promise.all(some.map((each) => each.metric("nemcon_journals_held")));
+        const held = await Promise.all(
+          some.map((each) => each.metric(String.raw`nemcon_info\{.*role="participant".*\}`)),
+        );
         return (active = some[held.indexOf(1)]) !== undefined;
       });
       return active!;

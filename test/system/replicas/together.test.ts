@@ -1,6 +1,7 @@
 /** The nodes of `nemcon serve NAME=DATABASE…` share a process, but not their failures. */
 
 import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../client/index.ts";
@@ -121,6 +122,32 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     },
     240_000,
   );
+
+  test.runIf(inSoak)("applies the rights of callers through either process", async () => {
+    const { group, serve, journal } = await setUp();
+    const file = (name: string): string => join(group.directory, name);
+    await nemcon(["certificates", "--directory", group.directory, "--serve", SERVICES.join(), "--callers", "shop,web"]);
+    writeFileSync(file("callers.yaml"), "shop: [submit]\nweb: { rights: [submit], operations: [tickets] }\n");
+    const branches = SERVICES.map((participant) => ({
+      participant,
+      operations: [{ sql: "INSERT INTO entry VALUES ('')" }],
+    }));
+    for (const name of ["first", "second"]) {
+      const server = await group.add(name, ...serve, ...journal, "--tls", group.directory);
+      await server.start(["--callers", file("callers.yaml")]);
+      const submitAs = (caller: string) => {
+        const tls = {
+          authority: file("authority.pem"),
+          certificate: file(`${caller}.pem`),
+          key: file(`${caller}.key`),
+        };
+        const client = connect(server.address, { tls });
+        return client.submit({ branches }).finally(() => client.close());
+      };
+      await group.until("shop commits", async () => (await submitAs("shop").catch(() => null))?.kind === "committed");
+      expect(await submitAs("web")).toMatchObject({ kind: "aborted", reason: "OPERATION_FORBIDDEN" });
+    }
+  });
 
   test.runIf(inSoak && hasManyLoopbacks)("links with itself at an address that its certificate lacks", async () => {
     const { group, serve, journal } = await setUp();
