@@ -10,6 +10,7 @@ import type { ReplicaStage } from "./banks.ts";
 import { replicaChecks, replicaFigures, type ReplicaResults } from "./figures.ts";
 import { measureLog } from "./log.ts";
 import { measureCoordinators, measureRate } from "./rates.ts";
+import { measureServe } from "./serve.ts";
 import { replicasOutline } from "./tables.ts";
 import { measureTakeover } from "./takeover.ts";
 
@@ -18,6 +19,7 @@ const parts: ReadonlyMap<string, string> = new Map([
   ["rate", "shared journals against local ones"],
   ["coordinators", "CPU a transaction with one, two and four coordinators"],
   ["takeover", "a standby takes over a journal with many keys"],
+  ["serve", "one of two processes of nemcon serve is killed beside enlisted services"],
   ["log", "the log's size, also beside a branch in doubt"],
 ]);
 
@@ -61,6 +63,7 @@ async function measure(
       ...((await part("coordinators", measureCoordinators)) ?? []),
     ],
     takeovers: (await part("takeover", (stage) => measureTakeover(stage, options.keys))) ?? [],
+    serveTakeovers: (await part("serve", measureServe)) ?? [],
     // The last one, since its branch stays prepared.
     log: await part("log", (stage) => measureLog(stage, options.transactions)),
   };

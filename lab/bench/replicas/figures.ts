@@ -13,12 +13,14 @@ import {
 import type { LogSize } from "./log-size.ts";
 import type { LogGrowth, WatchedLog } from "./log.ts";
 import { IN_FLIGHT, type ClusterRate } from "./rates.ts";
+import { VICTIMS, type ServeTakeover } from "./serve.ts";
 import type { TakeoverTimes } from "./takeover.ts";
 
 /** Parts that were not run leave theirs empty. */
 export interface ReplicaResults {
   readonly measurements: readonly ClusterRate[];
   readonly takeovers: readonly TakeoverTimes[];
+  readonly serveTakeovers: readonly ServeTakeover[];
   readonly log: LogGrowth | null;
 }
 
@@ -30,10 +32,11 @@ function boundOf({ journalBytes }: Pick<LogSize, "journalBytes">): number {
   return 4 * journalBytes + 2 * 1024 * 1024;
 }
 
-export function replicaChecks({ measurements, takeovers, log }: ReplicaResults): NamedCheck[] {
+export function replicaChecks({ measurements, takeovers, serveTakeovers, log }: ReplicaResults): NamedCheck[] {
   return [
     ...measurements.map((each) => ({ ...each, name: each.part })),
     ...takeovers.map((each) => ({ ...each, name: "takeover" })),
+    ...serveTakeovers.map((each) => ({ ...each, name: "serve" })),
     ...(log === null ? [] : [{ ...log, name: "log" }]),
   ];
 }
@@ -53,7 +56,7 @@ const NO_GROWTH = 1.1;
 
 /** @returns those of the parts that were run */
 export function replicaFigures(results: ReplicaResults): Figure[] {
-  const { measurements, takeovers, log } = results;
+  const { measurements, takeovers, serveTakeovers, log } = results;
   const takeover: FigureDraft = {
     name: "takeover",
     meaning: "from kill -9 of a participant until a new key has committed, and the oldest is answered from its record",
@@ -61,7 +64,14 @@ export function replicaFigures(results: ReplicaResults): Figure[] {
     goal: atMost(2_000),
     rounds: takeovers.map(({ answeredMs }) => answeredMs),
   };
-  const all = [...rateFigures(measurements), takeover, ...(log === null ? [] : logFigures(log))];
+  const served = VICTIMS.map((victim): FigureDraft => ({
+    name: `serve-${victim}`,
+    meaning: `from kill -9 of the ${victim} process of nemcon serve until enlisted services have committed a new order`,
+    unit: "ms",
+    goal: atMost(3_000),
+    rounds: serveTakeovers.filter((each) => each.victim === victim).map(({ resumedMs }) => resumedMs),
+  }));
+  const all = [...rateFigures(measurements), takeover, ...served, ...(log === null ? [] : logFigures(log))];
   return judged(all, replicaChecks(results)).filter(({ spread }) => spread !== null);
 }
 

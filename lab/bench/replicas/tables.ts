@@ -33,6 +33,7 @@ export function replicasOutline(results: ReplicaResults): ReportOutline {
     sections: [
       { title: "Throughput and latency", tables: [rates] },
       { title: "Takeover", tables: [takeoverTable(results)] },
+      { title: "Two processes of nemcon serve", tables: [serveTable(results)] },
       { title: "The log's size", tables: results.log === null ? [] : [logTable(results.log)] },
     ],
   };
@@ -47,6 +48,16 @@ function takeoverTable({ takeovers }: ReplicaResults): PrintedTable {
       inMiB(size.journalBytes),
       inMiB(size.liveBytes),
       ...[followingMs, claimedMs, activeMs, answeredMs, cpuMs].map((timeMs) => whole(Math.round(timeMs))),
+    ]),
+  };
+}
+
+function serveTable({ serveTakeovers }: ReplicaResults): PrintedTable {
+  return {
+    head: ["killed process", "round", "ms: first commit", "all buyers", "orders: aborted", "unknown"],
+    rows: serveTakeovers.map(({ victim, round, resumedMs, allResumedMs, answers }) => [
+      victim,
+      ...[round, resumedMs, allResumedMs, answers.aborted, answers.unknown].map((value) => whole(Math.round(value))),
     ]),
   };
 }

@@ -43,7 +43,7 @@ function growth(deleted: readonly number[], inDoubt: readonly Partial<LogSize>[]
 }
 
 function figures(results: Partial<ReplicaResults>) {
-  const all = replicaFigures({ measurements: [], takeovers: [], log: null, ...results });
+  const all = replicaFigures({ measurements: [], takeovers: [], serveTakeovers: [], log: null, ...results });
   return Object.fromEntries(all.map(({ name, rounds, reached }) => [name, [rounds, reached]]));
 }
 
