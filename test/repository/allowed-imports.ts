@@ -65,7 +65,7 @@ const allowed: Readonly<Record<string, Row>> = {
     entries: [
       "participant.ts",
       "unforced-votes.ts",
-      "abandoned-branches.ts",
+      "test-databases.ts",
       "tables/index.ts",
       "messaging/*",
       "resources/external/{resource,tickets,parts,branch,own-tables,journal-tables}.ts",

@@ -2,7 +2,7 @@
 
 export const notSimulated = [
   {
-    files: ["participant/abandoned-branches.ts"],
+    files: ["participant/test-databases.ts"],
     tests: ["test/integration/databases/test-cluster.test.ts"],
   },
   {

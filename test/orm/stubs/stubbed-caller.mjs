@@ -36,7 +36,7 @@ for (const call of way.endsWith("fetch") ? [fetch] : [fetch, byHttp])
       await pool.query("SELECT 1");
       await call(`${stock}/${status}`);
     });
-    console.log(kind);
+    process.stdout.write(`${kind}\n`);
   }
 client.close();
 await cluster.close();

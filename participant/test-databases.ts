@@ -1,11 +1,27 @@
-/** Cleans up after clusters whose journals were temporary, such as those of a test run that was killed. */
+/** Keeps a database usable for clusters whose journals are temporary: those of parallel test files, and of killed runs. */
 
+import { setTimeout as delay } from "node:timers/promises";
 import type { ParticipantConfig } from "../runtime/config/index.ts";
 import { unownedServer } from "./examine.ts";
 import { sqlServerOf } from "./open-resource.ts";
 import { ServerConnection } from "./resources/sql-common/connections.ts";
 import { statement } from "./resources/sql-common/server.ts";
-import { isMissingTable, Refusal } from "./sql/refusal.ts";
+import { Refusal } from "./sql/refusal.ts";
+
+const SET_UP_LOCK = "nemcon set-up";
+const LOOK_MS = 20;
+
+/** Creates nemcon's tables under a lock, since participants that create them at the same time fail each other. */
+export async function setUpInTurn(config: ParticipantConfig): Promise<void> {
+  const server = unownedServer(config);
+  const connection = new ServerConnection(await server.connect("own"));
+  try {
+    while (!(await server.lock(connection.run, SET_UP_LOCK))) await delay(LOOK_MS);
+    await server.setUp(connection.run);
+  } finally {
+    connection.close();
+  }
+}
 
 /** Rolls back the prepared branches of coordinators whose names have this prefix, unless their participant is connected. */
 export async function rollBackAbandoned(config: ParticipantConfig, coordinatorPrefix: string): Promise<void> {
@@ -26,8 +42,6 @@ export async function rollBackAbandoned(config: ParticipantConfig, coordinatorPr
         if (!(error instanceof Refusal)) throw error;
       });
     }
-  } catch (error) {
-    if (!isMissingTable(error)) throw error;
   } finally {
     connection.close();
   }
