@@ -9,7 +9,7 @@ import type { Connected } from "../../client/connection/endpoint.ts";
 import { services, statusOf, unary, type ServedService } from "../../runtime/grpc/index.ts";
 import { checkTicket } from "../../runtime/values/index.ts";
 import { callersOf, callStreamHandler, type Method, type TransactionHandlers } from "../../service/grpc/index.ts";
-import type { Send, Upstream } from "./upstream.ts";
+import type { Forward, Upstream } from "./upstream.ts";
 
 type ServerStream = Writable & { readonly cancelled: boolean };
 type AboutTransaction = { readonly transaction: string };
@@ -104,7 +104,7 @@ export function libraryServices(upstream: Upstream): ServedService[] {
 
 function forwarded<Request, Answer>(
   method: Method<Request, Answer>,
-  route: (send: Send<Answer>, request: Request) => Promise<Answer>,
+  route: (send: Forward<Answer>, request: Request) => Promise<Answer>,
 ): ReturnType<typeof unary<Request, Answer>> {
   return unary((request, call) =>
     route((endpoint, { open }) => {
@@ -116,7 +116,7 @@ function forwarded<Request, Answer>(
 }
 
 /** Copies a coordinator's answers and status to the application. Either side's end ends the other. */
-function pipeTo(stream: ServerStream, open: (connected: Connected) => ClientReadableStream<unknown>): Send<void> {
+function pipeTo(stream: ServerStream, open: (connected: Connected) => ClientReadableStream<unknown>): Forward<void> {
   return (endpoint, connected) => {
     if (stream.cancelled) return;
     const call = endpoint.tracked(open(connected));

@@ -8,7 +8,7 @@ import { parseTransactionId } from "../../protocols/index.ts";
 import { NemconError, type Reason } from "../../runtime/errors/index.ts";
 import type { Security } from "../../runtime/net/index.ts";
 
-export type Send<Answer> = (endpoint: Endpoint, connected: Connected) => Answer | Promise<Answer>;
+export type Forward<Answer> = (endpoint: Endpoint, connected: Connected) => Answer | Promise<Answer>;
 
 /** After these refusals nothing has begun, so another coordinator may take the call. */
 const NOT_BEGUN: readonly Reason[] = ["SHUTTING_DOWN", "ACCEPTOR_UNREACHABLE"];
@@ -27,7 +27,7 @@ export class Upstream {
   }
 
   /** Sends a call that any coordinator can take. */
-  toAny<Answer>(send: Send<Answer>): Promise<Answer> {
+  toAny<Answer>(send: Forward<Answer>): Promise<Answer> {
     return this.inTurn(this.current, NOT_BEGUN, (endpoint, connected) => {
       this.current = endpoint;
       return send(endpoint, connected);
@@ -35,7 +35,7 @@ export class Upstream {
   }
 
   /** Sends a call to the coordinator that knows the transaction. */
-  toOwner<Answer>(transaction: string, send: Send<Answer>): Promise<Answer> {
+  toOwner<Answer>(transaction: string, send: Forward<Answer>): Promise<Answer> {
     return this.inTurn(this.owners.get(nameIn(transaction)) ?? this.current, NOT_KNOWN, send);
   }
 
@@ -51,7 +51,7 @@ export class Upstream {
   private async inTurn<Answer>(
     preferred: Endpoint | undefined,
     refusals: readonly Reason[],
-    send: Send<Answer>,
+    send: Forward<Answer>,
   ): Promise<Answer> {
     const rank = (each: Endpoint): number => (each === preferred ? 0 : each.isDown ? 2 : 1);
     const errors: NemconError[] = [];
@@ -66,7 +66,8 @@ export class Upstream {
       }
     }
     // An unreachable coordinator is the better error, since it may know the transaction.
-    throw errors.find(({ retryable }) => retryable) ?? errors.find(({ reason }) => reason !== "NOT_MINE") ?? errors[0];
+    const best = errors.find(({ retryable }) => retryable) ?? errors.find(({ reason }) => reason !== "NOT_MINE");
+    throw best ?? NemconError.from(errors[0]);
   }
 }
 

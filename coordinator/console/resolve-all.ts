@@ -29,7 +29,7 @@ export function resolveAllOffers(findings: Findings): Offer[] {
       nodes,
       label: `${decision === "commit" ? "Commit" : "Roll back"} at all participants`,
       risks: [
-        `The transaction is ${DONE[decision]} at ${listed(nodes)}. ${basis}.`,
+        `The transaction will be ${DONE[decision]} at ${listed(nodes)}. ${basis}.`,
         ...new Set(acts.flatMap(({ risks }) => risks).filter((risk) => !alone.includes(risk))),
       ],
       command: acts.map(({ command }) => command).join(" && "),

@@ -14,7 +14,7 @@ async function offered(line: string): Promise<string> {
 
 test.for([
   ["co", "coordinator compare completion"],
-  ["--json operator re", "resolve restore retire reconfigure"],
+  ["--json operator re", "resolve restore retire reconfigure reset"],
   ["help operator ba", "backup"],
   ["tx help su", "submit"],
   ["completion ", "bash zsh fish"],
@@ -38,7 +38,7 @@ test.for([
   ["tx submit --on bank-a ", ""],
   ["tx submit --on bank-a SQL --protocol pa", "paxos-commit paxos-commit-fast"],
   ["compare --protocols 3pc,3", "3pc,3pc-plain"],
-  ["compare --faults a", "acceptor-loss all"],
+  ["compare --faults a", "acceptor-loss acceptor-majority-loss all"],
   ["lock name -- program --a", "files"],
   ["nothing ", ""],
   ["operator nothing ", ""],
