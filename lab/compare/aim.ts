@@ -60,11 +60,20 @@ export async function aim(
     protocol === "paxos-commit-fast" ? at === "prepared" : isConcerned({ protocol, fault }),
   );
   if (aimedAt.length === 0) return [];
-  const struck = strikesOnlyAcceptors(fault) && at === "prepared" ? (acceptors[0]?.name ?? "") : coordinator;
   const slow = fault === "partition" ? others : [participant, ...others];
   const watched = OF_PARTICIPANT.has(fault) ? [participant] : slow;
   const delayMs = underwayMs(aimedAt.length, (1_000 * coordinators.length) / perSecond);
-  return untilUnderway({ cluster, struck, slow, watched, protocols: aimedAt, delayMs }, at, signal);
+  const group = acceptors.map(({ name }) => name);
+  // Only one leg of the moment's message is slowed, since a slow way back would cost the protocols unequally.
+  const slowDown = (senders: readonly string[], receivers: readonly string[]): void => {
+    for (const from of senders) for (const to of receivers) cluster.proxies.set(from, to, { delayMs });
+  };
+  if (at !== "prepared") slowDown([coordinator], slow);
+  else if (strikesOnlyAcceptors(fault)) slowDown(slow, group);
+  else if (OF_PARTICIPANT.has(fault)) slowDown([participant], [coordinator, ...group]);
+  // The votes of Paxos Commit reach the coordinator through the acceptors.
+  else slowDown([...slow, ...group], [coordinator]);
+  return untilUnderway({ cluster, coordinator, watched, protocols: aimedAt, delayMs }, at, signal);
 }
 
 async function untilWorked(loads: readonly ProtocolLoad[], wanted: WantedWork): Promise<ProtocolName[]> {
@@ -76,29 +85,23 @@ async function untilWorked(loads: readonly ProtocolLoad[], wanted: WantedWork): 
 
 interface Aim {
   readonly cluster: ComparedCluster;
-  /** The server whose links are slowed down. */
-  readonly struck: string;
-  /** The participants at the other ends of these links. */
-  readonly slow: readonly string[];
-  /** Those of them whose messages count. */
+  readonly coordinator: string;
+  /** The participants whose messages count. */
   readonly watched: readonly string[];
   readonly protocols: readonly ProtocolName[];
   readonly delayMs: number;
 }
 
 /**
- * Slows the links down, and returns as soon as under each protocol a message of the moment is certainly under way. Links
+ * Returns as soon as under each protocol a message of the moment is certainly under way. Links
  * stay slow until the fault sets what happens on them.
  */
 async function untilUnderway(
-  { cluster, struck, slow, watched, protocols, delayMs }: Aim,
+  { cluster, coordinator, watched, protocols, delayMs }: Aim,
   moment: Moment,
   signal: AbortSignal | undefined,
 ): Promise<ProtocolName[]> {
-  for (const participant of slow)
-    for (const [from, to] of [[struck, participant] as const, [participant, struck] as const])
-      cluster.proxies.set(from, to, { delayMs });
-  const senders = moment === "prepared" ? watched : [struck];
+  const senders = moment === "prepared" ? watched : [coordinator];
   const tails = senders.map((name) => new TraceTail(cluster.trace(name)));
   // A vote of Paxos Commit goes to the acceptors, also in a transaction whose coordinator no fault strikes.
   const spared = cluster.layout.coordinators.slice(1).map(({ name }) => `${name}.`);
@@ -108,7 +111,7 @@ async function untilUnderway(
     const endMs = Date.now() + MOMENT_BOUND_MS;
     for (;;) {
       for (const event of tails.flatMap((tail) => tail.next())) {
-        if (!isOf(moment, event, watched, struck)) firsts.note(event);
+        if (!isOf(moment, event, watched, coordinator)) firsts.note(event);
         else if (firsts.isFirst(event) && !spared.some((prefix) => event.transaction.startsWith(prefix)))
           left.set(event.protocol, event.atMs);
       }
@@ -149,12 +152,12 @@ function isOf(
   moment: Moment,
   event: TraceEvent,
   watched: readonly string[],
-  struck: string,
+  coordinator: string,
 ): event is TraceEvent & { readonly kind: "send" } {
   if (event.kind !== "send") return false;
   const { message, to, protocol } = event;
   if (moment === "prepared")
-    return (message.kind === "vote" && message["vote"] === "yes" && to === struck) || message.kind === "phase-2a";
+    return (message.kind === "vote" && message["vote"] === "yes" && to === coordinator) || message.kind === "phase-2a";
   if (!watched.includes(to)) return false;
   const isCommit = message.kind === "decision" && message["decision"] === "commit";
   if (moment === "decided") return isCommit;

@@ -100,6 +100,34 @@ test("the options reach the cluster, and the report has the command that repeats
   expect(readFileSync(report, "utf8")).toContain(`nemcon ${asked}<`);
 });
 
+test.each([
+  [
+    "--timeouts shipped --databases postgres --participants 4 --latency 5",
+    /4 of PostgreSQL.*as shipped.*in 4 databases.*takes 5 ms/,
+  ],
+  ["--enlisted", /2 of PostgreSQL.*shorter than shipped.*an enlisted service/],
+])("the first screen and the report's command say that %s ran", async (flags, said) => {
+  finds({});
+  const { stdout } = await nemcon(["compare", ...flags.split(" "), "--report", directory, "--json"]);
+  const { report, situation } = JSON.parse(stdout) as { report: string; situation: unknown };
+  expect(JSON.stringify(situation)).toMatch(said);
+  expect(readFileSync(report, "utf8")).toContain(`--acceptors 3 ${flags} --seed 1<`);
+});
+
+test("a fault that needs the right to mount is left out of all, and refused before the start where it is named", async () => {
+  const environment = { PATH: directory };
+  finds({});
+  const all = await nemcon(["compare", "--faults", "all", "--report", directory], { environment });
+  expect(all.stderr).toMatch(/full-disk is left out.*\n.*database-crash is left out/);
+  expect(compare.mock.lastCall?.[0].faults).not.toContain("full-disk");
+  const real = await vi.importActual<{ compare: typeof compare }>("../../lab/compare/compare.ts");
+  compare.mockImplementation(real.compare);
+  const kept = join(directory, "unmounted");
+  const named = await nemcon(["compare", "--faults", "none,full-disk", "--directory", kept], { environment });
+  expect(named).toMatchObject({ code: 64, stderr: expect.stringContaining("right to mount") });
+  expect(existsSync(kept)).toBe(false);
+});
+
 test("what is named twice is run once: the report has one place for it", async () => {
   finds({});
   const twice = ["--protocols", "2pc,paxos-commit,2pc", "--faults", "pause,pause", "--acceptors", "3,3"];
@@ -188,6 +216,26 @@ test("databases that hear the decision from the acceptors do so when the coordin
   expect(simulated[0]?.regionLossMs).toBeLessThan(1_000);
 });
 
+test("the timeouts of a file decide how long a lost region keeps the others in doubt", async () => {
+  const regions = regionsFile("timed.json", evenly(3, 50));
+  const timeouts = regionsFile("slow.json", {
+    times: { decisionMs: 30_000, retryCapMs: 30_000 },
+    links: { pingMs: 20_000 },
+  });
+  const { stdout } = await nemcon([
+    "compare",
+    "--simulated",
+    "--protocols",
+    "paxos-commit",
+    "--regions",
+    regions,
+    "--timeouts",
+    timeouts,
+    "--json",
+  ]);
+  expect((JSON.parse(stdout) as Simulated).simulated[0]?.regionLossMs).toBeGreaterThan(20_000);
+});
+
 test("who compares more regions than coordinators accept branches by default is told which limit to raise", () => {
   const run = { protocol: "2pc", regions: "mine", commitMs: { p50: 200, max: 210 }, regionLossMs: null } as const;
   expect(distanceTable([{ ...run, participants: 65 }])).toMatch(/65 branches.*64, unless `limits.participants`/);
@@ -201,6 +249,12 @@ test.each([
   [["--simulated", "--rate", "5"], /--rate would change nothing/],
   [["--faults", "flood"], /No fault is called "flood"; there is none, coordinator-loss/],
   [["--acceptors", "2"], /1, 3 or 5 acceptors, and not "2"/],
+  [["--simulated", "--enlisted"], /--enlisted would change nothing/],
+  [["--enlisted", "--databases", "sqlite"], /leave out --databases sqlite/],
+  [["--enlisted", "--participants", "3"], /leave out --participants/],
+  [["--enlisted", "--workload", "kv"], /--workload runs on SQLite only/],
+  [["--faults", "database-crash"], /needs --databases postgres/],
+  [["--faults", "early-coordinator-loss", "--at", "voted"], /always strikes before the vote/],
   [["--regions", "x.json"], /needs --simulated/],
   [["--simulated", "--regions", "missing.json"], /missing.json can't be read/],
   [

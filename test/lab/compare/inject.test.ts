@@ -102,6 +102,24 @@ test("at a low rate a message stays under way until the next one leaves, so that
   expect(await struck).toMatchObject({ atMs: Date.now() });
 });
 
+test("a vote of Paxos Commit is held up like any other, and one for the second coordinator is no hit", async () => {
+  vi.useFakeTimers({ toFake: ["Date"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const proxies = new LinkProxies();
+  const struck = injectFault("partition", clusterWith(proxies), ["paxos-commit"], {
+    moment: "prepared",
+    perSecond: 25,
+  });
+  for (const from of ["acceptor-1", "bank-b"])
+    expect(proxies.condition(from, "coordinator-1")).toEqual({ delayMs: 180 });
+  vi.setSystemTime(Date.now() + 60_000);
+  const header = { lamport: 1, node: "bank-b", host: "h", incarnation: 1, atMs: Date.now(), kind: "send" };
+  const sent = { ...header, transaction: "coordinator-2.0001.00000001", protocol: "paxos-commit", to: "acceptor-1" };
+  for (const kind of ["paxos-prepare", "phase-2a"])
+    appendFileSync(traceOf("bank-b"), `${JSON.stringify({ ...sent, message: { kind } })}\n`);
+  expect(await struck).toMatchObject({ missed: ["paxos-commit"] });
+});
+
 test("a repeated message is none that is under way: its receiver may have had it long ago", () => {
   const sends = new FirstSends();
   const step = { lamport: 1, node: "C", host: "C", incarnation: 1, atMs: 0, protocol: "3pc" } as const;

@@ -1,6 +1,7 @@
 /** What a comparison runs, and with which transactions. */
 
 import { expect, test } from "vitest";
+import { strikesOf } from "../../../lab/compare/mix.ts";
 import { contestantsOf, isConcerned, clusterPlansOf, type CompareOptions } from "../../../lab/compare/plan.ts";
 import { timeoutsFrom } from "../../../lab/compare/timeouts.ts";
 
@@ -52,4 +53,21 @@ test.each([null, "kv"])("the seed decides which transactions are drawn (workload
     contestantsOf({ ...options, workload, seed }, ["2pc", "paxos-commit"]).map((each) => each.workload.seed);
   expect(seeds(42)).toEqual(seeds(42));
   expect(seeds(42)).not.toEqual(seeds(43));
+});
+
+test("the seed decides the mix, which has four different faults, and crashes only a database server", () => {
+  const mixes = (databases: CompareOptions["databases"]) =>
+    Array.from({ length: 20 }, (_, seed) =>
+      strikesOf("mix", { ...options, seed, databases }).map(({ fault }) => fault),
+    );
+  expect(mixes("sqlite")).toEqual(mixes("sqlite"));
+  expect(new Set(mixes("sqlite").map(String)).size).toBeGreaterThan(15);
+  for (const mix of mixes("sqlite")) expect(new Set(mix).size).toBe(4);
+  expect(mixes("sqlite").flat()).not.toContain("database-crash");
+  expect(mixes("postgres").flat()).toContain("database-crash");
+});
+
+test("each transaction changes as many databases as were asked for", () => {
+  const [contestant] = contestantsOf({ ...options, participants: 5 }, ["2pc"]);
+  expect(contestant?.workload.next().branches).toHaveLength(5);
 });

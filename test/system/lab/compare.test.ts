@@ -10,6 +10,7 @@ import { SmallDisk } from "../../../lab/cluster/index.ts";
 import { nemconAlone, start } from "../../cli/nemcon.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
 import { inSoak } from "../../support/counts.ts";
+import { expectTrueHeadlines } from "./recomputed.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-compare-test-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -44,6 +45,8 @@ test("the safe protocols agree under every fault, and two-phase commit waits for
     "--quick",
     ...slowly,
     ...fewer,
+    "--directory",
+    join(directory, "quick"),
     "--json",
     "--report",
     directory,
@@ -71,8 +74,8 @@ test("the safe protocols agree under every fault, and two-phase commit waits for
     messageDelays: 3,
   });
   const page = readFileSync(report, "utf8");
-  if (slow.length === 0)
-    expect(page).toMatch(/rows stayed locked for up to [\d.]+\ss under two-phase commit, .* under Paxos Commit/);
+  if (slow.length === 0) expect(page).toContain("No winner is named");
+  expectTrueHeadlines(JSON.parse(stdout), join(directory, "quick"));
   expect(page).not.toMatch(/<script|<link|src=|url\(|@import/);
   expect(readFileSync(join(directory, "latest", "index.html"), "utf8")).toBe(page);
 });

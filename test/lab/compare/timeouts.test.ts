@@ -1,0 +1,39 @@
+/** Which timeouts a comparison's servers get from a file. */
+
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { timeoutFlags, timeoutsFrom } from "../../../lab/compare/timeouts.ts";
+
+const directory = mkdtempSync(join(tmpdir(), "nemcon-timeouts-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+function from(text: string) {
+  const file = join(directory, "nemcon.yaml");
+  writeFileSync(file, text);
+  return timeoutsFrom(file);
+}
+
+test.each([
+  "times: { decisionMs: 300 }",
+  "times.decisionMs: 300",
+  "node: a\ndatabase: ${UNSET}\ntimes: { decisionMs: 300ms }",
+  "participant: { times: { decisionMs: 300 } }\nmachines: { m: { participants: { a: a.db } } }",
+  "participant: { times: { decisionMs: 9 } }\nmachines: { m: { participants: { a: { times: { decisionMs: 300 } } } } }",
+])("%j changes that timeout, and leaves the others as shipped", (text) => {
+  const shipped = timeoutFlags(timeoutsFrom("shipped"), "participant");
+  const changed = timeoutFlags(from(text), "participant").filter((flag) => !shipped.includes(flag));
+  expect(changed).toEqual(["--times-decision-ms=300"]);
+});
+
+test.each([
+  ["time: { decisionMs: 300 }", "unknown key time"],
+  ["times: { decision: 300 }", "unknown key times.decision"],
+  ["coordinator: { times: { decisionMs: 300 } }", "unknown key times.decisionMs"],
+  ["times: { decisionMs: soon }", "times.decisionMs"],
+  ["[1]", "no configuration"],
+  ["machines: { m: { participants: { a: a.db, b: { times: { decisionMs: 300 } } } } }", "different timeouts"],
+])("%j is refused", (text, why) => {
+  expect(() => from(text)).toThrow(why);
+});
