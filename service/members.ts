@@ -33,6 +33,8 @@ export interface MemberList {
   readonly version: string;
   readonly members: readonly ClusterMember[];
   readonly peers: readonly MemberPeer[];
+  /** From a coordinator with a local journal: itself, and those that its peers know. A replica has them in `members`. */
+  readonly coordinators: readonly Omit<MemberPeer, "holder" | "zone">[];
 }
 
 export interface MembersRequest {

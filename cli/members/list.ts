@@ -25,7 +25,7 @@ export async function listMembers(
     ANSWER_MS + (after === "" ? 0 : waitMs),
     (options, done) => stub.ListMembers({ after, waitMs }, options, done),
   );
-  const { version, members, peers } = await output
+  const { version, members, peers, coordinators } = await output
     .progress(`waiting for ${address}`, asked)
     .finally(() => stub.close());
   if (output.json)
@@ -40,9 +40,10 @@ export async function listMembers(
         zone,
         up,
       })),
+      coordinators: coordinators.map(({ name, role, address: at, up }) => ({ name, role, address: at, up })),
     });
   else {
-    const rows = [...members, ...peers].map((each) =>
+    const rows = [...coordinators, ...members, ...peers].map((each) =>
       [each.name, each.role, each.up ? "up" : "down", each.address, each.zone, each.state, each.holder].map(
         (text) => text || "-",
       ),

@@ -11,7 +11,7 @@ const LONGEST_WAIT_MS = 60_000;
 export class Members implements MemberService {
   private readonly replicas: Replicas | null;
   private readonly peers: () => readonly MemberPeer[];
-  private readonly coordinators: (caller: string) => Promise<readonly MemberPeer[]>;
+  private readonly coordinators: (caller: string) => Promise<MemberList["coordinators"]>;
   private readonly waiting = new Set<() => void>();
 
   /**
@@ -31,7 +31,7 @@ export class Members implements MemberService {
   async list(caller: Caller, request: MembersRequest): Promise<MemberList> {
     const list = await this.changed(caller, request);
     if (this.replicas !== null) return list;
-    return { ...list, peers: [...(await this.coordinators(caller.identity ?? "")), ...list.peers] };
+    return { ...list, coordinators: await this.coordinators(caller.identity ?? "") };
   }
 
   private async changed({ signal }: Caller, { after, waitMs }: MembersRequest): Promise<MemberList> {
@@ -68,17 +68,18 @@ export class Members implements MemberService {
       version: hash("sha256", JSON.stringify(agreed)).slice(0, 12),
       members: agreed.map((member, at) => ({ ...member, up: heads[at]?.free === null })),
       peers: this.peers().filter(({ name }) => !heads.some((head) => head.name === name)),
+      coordinators: [],
     };
   }
 }
 
 /** The coordinators that the console shows. */
-export function coordinatorsIn({ answers, unanswered }: Survey): MemberPeer[] {
+export function coordinatorsIn({ answers, unanswered }: Survey): MemberList["coordinators"] {
   return [
     ...answers.map((each) => ({ ...each, up: true })),
     ...unanswered.map((each) => ({ ...each, up: !isSilent(each) })),
   ]
     .filter(({ role }) => role === "coordinator")
     .toSorted(byRole)
-    .map(({ node: name, role, address, up }) => ({ name, role, address, holder: "", zone: "", up }));
+    .map(({ node: name, role, address, up }) => ({ name, role, address, up }));
 }

@@ -415,7 +415,8 @@ export const definitions: object = {
        fields: {
         version: { type: "string", id: 1 },
         members: { rule: "repeated", type: "Member", id: 2 },
-        peers: { rule: "repeated", type: "Member", id: 3 }
+        peers: { rule: "repeated", type: "Member", id: 3 },
+        coordinators: { rule: "repeated", type: "Member", id: 4 }
        }
       },
       Member: {

@@ -102,6 +102,7 @@ export function answerSchemas(place: (name: string) => string): Readonly<Record<
         z.object({ name: text, role: text, holder: text, address: text, zone: text, state: text, up: flag }),
       ),
       peers: z.array(z.object({ name: text, role: text, address: text, holder: text, zone: text, up: flag })),
+      coordinators: z.array(z.object({ name: text, role: text, address: text, up: flag })),
     }),
     topics: z.object({ topics: z.array(z.object({ topic: text, last: count, messages: count, bytes: count })) }),
     messages: z.object({

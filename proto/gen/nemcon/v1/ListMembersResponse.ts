@@ -7,10 +7,12 @@ export interface ListMembersResponse {
   'version'?: (string);
   'members'?: (_nemcon_v1_Member)[];
   'peers'?: (_nemcon_v1_Member)[];
+  'coordinators'?: (_nemcon_v1_Member)[];
 }
 
 export interface ListMembersResponse__Output {
   'version': (string);
   'members': (_nemcon_v1_Member__Output)[];
   'peers': (_nemcon_v1_Member__Output)[];
+  'coordinators': (_nemcon_v1_Member__Output)[];
 }
