@@ -162,7 +162,8 @@ describe.skipIf(isMissing("postgres"))("through a sidecar", () => {
         1,
       )[0]
       ?.close();
-    expect(await client.submit({ branches: inserting("after") })).toMatchObject({ kind: "committed" });
+    // It may still be sent on the ending stream. Only a key lets another coordinator answer for it then.
+    expect(await client.submit({ key: "after", branches: inserting("after") })).toMatchObject({ kind: "committed" });
     expect(await client.transact((tx) => tx.on("orders").sql("DELETE FROM item"))).toMatchObject({ kind: "committed" });
   });
 });
