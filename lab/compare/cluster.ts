@@ -38,6 +38,8 @@ export interface ComparedClusterOptions
 }
 
 const COORDINATORS = 2;
+/** The default of a participant. Protocols that run together share its pool, so each adds as many. */
+const CONNECTIONS = 16;
 const POLL_MS = 250;
 /** How long participants may take to record what their databases have done. Spare transactions end within this time too. */
 const RECORD_MS = 3_000;
@@ -236,6 +238,7 @@ export async function openCluster(options: ComparedClusterOptions, signal: Abort
     `--trace=${traceFile(layout.directory, replicas.includes(name) ? "{node}" : name)}`,
     `--fault-links-through=${through.get(name)}`,
     ...(name === struck ? [`--fault-slow-writes=${join(layout.directory, SLOW_WRITES)}`] : []),
+    ...(participants.has(name) ? [`--connections=${CONNECTIONS * options.protocols.length}`] : []),
     ...timeoutFlags(
       options.timeouts,
       isAcceptor.has(name) ? "acceptor" : participants.has(name) ? "participant" : "coordinator",

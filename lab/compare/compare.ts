@@ -179,7 +179,8 @@ async function compareOnOneCluster(
     await teller.working("Stopping the cluster", cluster.close()).catch((thrown: unknown) => halt(stoppedBy(thrown)));
   }
   const sampled = cluster.databases.map(({ locks }) => locks);
-  const { runs: judgedRuns, drawings } = judged(seen, await cluster.traces(), { journal, acceptors }, sampled);
+  const judging = cluster.traces().then((traces) => judged(seen, traces, { journal, acceptors }, sampled));
+  const { runs: judgedRuns, drawings } = await teller.working("Judging the traces", judging);
   const isKept = directory !== null || judgedRuns.some(({ verdict }) => verdict === "invalid");
   if (isKept) writeHistory(cluster.layout.directory, seen);
   else rmSync(cluster.layout.directory, { recursive: true });
