@@ -28,7 +28,7 @@ import type { ConfigInputs, Faults, ParticipantConfig } from "../runtime/config/
 import type { ControlMessage } from "../runtime/link/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
 import type { HttpServices } from "../service/http/index.ts";
-import { identityOf, services, unary } from "../runtime/grpc/index.ts";
+import { identityOf, services, unary, type ServedService } from "../runtime/grpc/index.ts";
 import { operationsFromProto } from "../service/grpc/index.ts";
 import { CoordinatorLinks } from "./coordinator-links.ts";
 import { ParticipantDescription } from "./description.ts";
@@ -57,7 +57,7 @@ export interface ServeParticipantOptions extends ServeOptions, PortOptions {
   /** What this server passes on for clients that ask it over HTTP. Default: nothing. */
   readonly http?: HttpServices;
   /** What it passes on for the application beside it over gRPC. Default: nothing. */
-  readonly localServices?: PreparedNode["localServices"];
+  readonly localServices?: readonly ServedService[];
   /** Operations that callers may name, beside those of the configuration's file (docs/use/defined-operations.md). Default: none. */
   readonly operations?: Readonly<Record<string, OperationFunction>>;
 }
