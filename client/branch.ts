@@ -56,7 +56,7 @@ export interface Branch {
   /**
    * Lets the service that owns this participant's database do a part of the transaction with its own code. `call` gets a
    * ticket, takes it to the service by any transport, and waits for the answer. The transaction commits only if the
-   * service has joined with the ticket and finished; if `call` throws, it aborts (docs/use/tickets.md). It also aborts
+   * service has joined with the ticket and finished; if `call` throws, it aborts (docs/reference/tickets.md). It also aborts
    * if `call` outlasts `timeoutMs` or the deadline of `transact`, or if the signal aborts.
    *
    * @returns what `call` returns

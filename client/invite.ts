@@ -1,4 +1,4 @@
-/** Calls to other services, which join the transaction with a ticket (docs/use/tickets.md). */
+/** Calls to other services, which join the transaction with a ticket (docs/reference/tickets.md). */
 
 import { describeCall, FailedCall, FAILURE_HEADER, TICKET_HEADER } from "../runtime/values/index.ts";
 import type { Deadline } from "./deadline.ts";

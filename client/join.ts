@@ -1,4 +1,4 @@
-/** Work in another caller's transaction, with a ticket (docs/use/tickets.md). */
+/** Work in another caller's transaction, with a ticket (docs/reference/tickets.md). */
 
 import { checkTicket, failureOf } from "../runtime/values/index.ts";
 import { Deadline, LONGEST_MS } from "./deadline.ts";

@@ -1,6 +1,6 @@
 /**
  * A spare is a transaction that a busy client has begun ahead, with its tickets, so that a later `transact` waits only for
- * its commit (docs/use/tickets.md#speed). It is an ordinary open transaction, and needs no recovery rule of its own.
+ * its commit (docs/reference/tickets.md#speed). It is an ordinary open transaction, and needs no recovery rule of its own.
  */
 
 import { SPARE_MS } from "../runtime/values/index.ts";

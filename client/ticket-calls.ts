@@ -1,4 +1,4 @@
-/** A transaction's calls with tickets (docs/use/tickets.md): where their tickets come from, and how a failed call aborts. */
+/** A transaction's calls with tickets (docs/reference/tickets.md): where their tickets come from, and how a failed call aborts. */
 
 import { checkFunction } from "../runtime/errors/index.ts";
 import { announced, CALL_HEADER, callHeader, FailedCall, failureOf, withoutTickets } from "../runtime/values/index.ts";

@@ -46,9 +46,9 @@ const JOIN = `SELECT ${JOINED}`;
 const REFUSED = /^NC00[123]$/;
 /** Those with which PostgreSQL refuses to run it. */
 const UNAVAILABLE: Readonly<Record<string, string>> = {
-  "3F000": "nemcon: this database has no participant. Start one, which creates nemcon.join (docs/use/tickets.md).",
+  "3F000": "nemcon: this database has no participant. Start one, which creates nemcon.join (docs/use/orms.md).",
   42883: "nemcon: this database has no nemcon.join. See what its participant lacks: nemcon doctor --database ADDRESS.",
-  42501: "nemcon: this role may not run nemcon.join. Use the role of the database's participant (docs/use/tickets.md).",
+  42501: "nemcon: this role may not run nemcon.join. Use the role of the database's participant (docs/use/orms.md).",
 };
 
 export async function joinThrough<Db, Options, T>(
@@ -119,7 +119,7 @@ function reportShared(table: string | null, independentCalls: boolean | undefine
   if (independentCalls === false) throw new NemconError("INVALID_REQUEST", unseenChanges(table));
   warnOnce(
     "NEMCON_UNSEEN_CHANGES",
-    `${unseenChanges(table)} Pass independentCalls: false to abort then, or true if they use different rows (docs/use/orms.md).`,
+    `${unseenChanges(table)} Pass independentCalls: false to abort then, or true if they use different rows (docs/reference/explicit-joins.md).`,
   );
 }
 

@@ -105,7 +105,7 @@ export const aborts: Readonly<Record<string, AbortEntry>> = {
   NOT_JOINED: {
     meaning:
       "A service that was given a ticket did not join the transaction, or did not finish its part: its call failed, it rolled back, or it was still at work.",
-    remedy: "The detail names the participant and what was missing. See that service's log (docs/use/tickets.md).",
+    remedy: "The detail names the participant and what was missing. See that service's log (docs/use/aborts.md).",
     retryable: false,
   },
   DISK_FULL: {

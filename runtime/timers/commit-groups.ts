@@ -1,6 +1,6 @@
 /**
  * Lets commits with tickets begin together, so that they share messages, forced writes and the participants' queries
- * (docs/use/tickets.md#speed). A busy client has one of these, and the coordinator has one for the commits of all others.
+ * (docs/reference/tickets.md#speed). A busy client has one of these, and the coordinator has one for the commits of all others.
  * To the protocols, a request that waits here is only slow.
  */
 

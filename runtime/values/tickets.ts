@@ -1,4 +1,4 @@
-/** Tickets, by which other services join a transaction (docs/use/tickets.md). One is `ID~SECRET`. */
+/** Tickets, by which other services join a transaction (docs/reference/tickets.md). One is `ID~SECRET`. */
 
 import { hash, randomBytes } from "node:crypto";
 import { NemconError } from "../errors/index.ts";

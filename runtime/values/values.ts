@@ -124,7 +124,7 @@ export interface FenceOperation {
   readonly token: number;
 }
 
-/** What a coordinator tells a participant of a ticket (docs/use/tickets.md). */
+/** What a coordinator tells a participant of a ticket (docs/reference/tickets.md). */
 export interface TicketOperation {
   readonly kind: "ticket";
   /**

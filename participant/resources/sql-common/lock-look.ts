@@ -33,7 +33,7 @@ export const NO_WAITS: LockReport = { kind: "lock-report", waitsFor: [], waitsFo
 const OWN_LOCK: BranchFailure = {
   reason: "STATEMENT_REFUSED",
   detail:
-    "The transaction waits for its own earlier call, which has locked the same row. Each ticket is a database transaction of its own, beside the participant's statements: change a row in one call only (docs/use/tickets.md).",
+    "The transaction waits for its own earlier call, which has locked the same row. Each ticket is a database transaction of its own, beside the participant's statements: change a row in one call only (docs/reference/tickets.md).",
 };
 const DEADLOCK: BranchFailure = {
   reason: "CONFLICT",

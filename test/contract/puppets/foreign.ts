@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { programOf } from "../../orm/service.ts";
 import { javaOrms, pythonOrms, type CommandLine } from "../../support/orms.ts";
-import { examplesOf } from "../../system/manual/page.ts";
+import { recipeWith } from "../../orm/recipes.ts";
 
 interface Program {
   readonly command: CommandLine;
@@ -19,7 +19,7 @@ async function inPython(file: string): Promise<Program> {
 }
 
 async function spring(folder: string): Promise<Program> {
-  const take = (words: string) => examplesOf("docs/use/recipes.md").find((example) => example.includes(words))!;
+  const take = (words: string) => recipeWith(words)!;
   writeFileSync(join(folder, "Puppet.java"), programOf("../../contract/puppets/Puppet.java", take));
   return { command: [...(await javaOrms(folder, ["-d", ".", "Puppet.java"])), "contract.Puppet"] };
 }

@@ -27,7 +27,7 @@ const NODE_ORMS = [
 
 /** A folder with all programs. The test fails if they leave out an example of the page. */
 function project(): string {
-  const [folder, take] = [ownFolder(), pageOf("docs/use/orms.md")];
+  const [folder, take] = [ownFolder(), pageOf("docs/use/orms.md", "docs/reference/explicit-joins.md")];
   for (const file of PROGRAMS) writeFileSync(join(folder, file), programOf(file, take));
   return folder;
 }

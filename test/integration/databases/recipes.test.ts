@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { joinPg } from "../../../orm/index.ts";
+import { recipeWith } from "../../orm/recipes.ts";
 import { ownFolder, programOf, startService } from "../../orm/service.ts";
 import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
@@ -30,7 +31,11 @@ const PROGRAMS = [
 /** A folder with all programs. The test fails if they leave out an example of the page. */
 function project(): string {
   const [folder, take] = [ownFolder(), pageOf("docs/use/recipes.md")];
-  for (const file of PROGRAMS) writeFileSync(join(folder, file), programOf(file, take));
+  for (const file of PROGRAMS)
+    writeFileSync(
+      join(folder, file),
+      programOf(file, (words) => recipeWith(words) ?? take(words)),
+    );
   return folder;
 }
 

@@ -12,8 +12,9 @@ export function examplesOf(path: string): string[] {
 }
 
 /** @returns a function that gives the first example with these words which was not taken yet */
-export function pageOf(path: string): (words: string) => string {
-  const left = examplesOf(path);
+export function pageOf(...paths: string[]): (words: string) => string {
+  const path = paths.join(" with ");
+  const left = paths.flatMap(examplesOf);
   onTestFinished(({ task }) => {
     if (task.result?.state !== "fail") expect(left, `examples of ${path} that did not run`).toEqual([]);
   });

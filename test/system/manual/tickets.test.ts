@@ -17,7 +17,7 @@ test("a service joins with its own connection, with the library, and over HTTP",
   const port = String((await freePorts(1))[0]);
   const participants = ["orders", "stock"].map((name) => `--participant ${name}=${postgres.urlOf(name)}`).join(" ");
   await terminal.dev(`nemcon dev --acceptors 0 --coordinators 1 ${participants}`);
-  const page = pageOf("docs/use/tickets.md");
+  const page = pageOf("docs/reference/tickets.md");
   const pool = `import { createServer } from "node:http";\nimport pg from "${import.meta.resolve("pg")}";
     const pool = new pg.Pool({ connectionString: "${postgres.urlOf("stock")}" });\n`;
   const order = `${pool}${CLIENT}${page("createServer")}${page(".fetch(")}process.exit();`;
@@ -29,7 +29,7 @@ test("a service joins with its own connection, with the library, and over HTTP",
   expect(await terminal.run("node join.mjs")).toBe("committed\n");
   expect(await terminal.run(page("/leave"))).toContain('"outcome":"committed"');
 
-  expect(await terminal.run("node order.mjs")).toMatch(/^aborted stock: .*answered 409\. .*rolled back/);
+  expect(await terminal.run("node order.mjs")).toMatch(/^aborted stock: .*answered 500\. .*rolled back/);
   expect(await postgres.sql("orders", "TABLE orders")).toEqual([["4711"]]);
   expect(await postgres.sql("stock", "TABLE stock")).toEqual([["2"]]);
 });
