@@ -12,7 +12,7 @@ import {
   type ContenderName,
 } from "../../lab/compare/contenders.ts";
 import { comparedFaultNames, moments, type ComparedFaultName, type Moment } from "../../lab/compare/faults.ts";
-import { isProtocolName, protocols as machines } from "../../protocols/index.ts";
+import { isProtocolName } from "../../protocols/index.ts";
 import { exit, suggestion, usage } from "../../runtime/errors/index.ts";
 import { between, count } from "../arguments.ts";
 import { codeOf } from "../../runtime/process/index.ts";
@@ -41,6 +41,9 @@ interface Options {
 }
 
 const usual: readonly ContenderName[] = mainProtocols;
+const everyProtocol: readonly ContenderName[] = contenderNames.filter(isProtocolName);
+/** A participant of a database server refuses it. */
+const SQLITE_ONLY = "2pc-presumed-commit";
 /** Beyond this a commit takes so long that the load counts as too much for the machine. `--simulated` goes further. */
 const MOST_LATENCY_MS = 100;
 
@@ -154,9 +157,9 @@ function unknownName(what: string, name: string, known: readonly string[]): Erro
   return usage(`No ${what} is called "${name}"${next} ${known.join(", ")}.`);
 }
 
-function protocolsFrom(text: string): ContenderName[] {
-  const names = text === "all" ? Object.keys(machines) : listed(text);
-  return names.map((name) => {
+function protocolsFrom(text: string): readonly ContenderName[] {
+  if (text === "all") return everyProtocol;
+  return listed(text).map((name) => {
     if (isProtocolName(name) || name === SHARED_2PC) return name;
     throw unknownName("protocol", name, contenderNames);
   });
@@ -203,7 +206,17 @@ function refuseIdle(command: Command): void {
 }
 
 /** @throws NemconError USAGE */
-function refuseContradictions({ enlisted, databases, participants = 2, workload, faults, at }: Options): void {
+function refuseContradictions({
+  enlisted,
+  databases,
+  participants = 2,
+  workload,
+  protocols,
+  faults,
+  at,
+}: Options): void {
+  if (databases === "postgres" && protocols !== everyProtocol && protocols.includes(SQLITE_ONLY))
+    throw usage(`${SQLITE_ONLY} does not run on PostgreSQL: leave it out.`);
   if (enlisted === true && databases === "sqlite")
     throw usage("The services of --enlisted run on PostgreSQL: leave out --databases sqlite.");
   if (enlisted === true && participants !== 2)
@@ -219,6 +232,12 @@ function refuseContradictions({ enlisted, databases, participants = 2, workload,
     );
   if (faults.includes("early-coordinator-loss") && (at ?? "working") !== "working")
     throw usage(`early-coordinator-loss always strikes before the vote: leave out either it or --at ${at}.`);
+}
+
+function possibleProtocols({ protocols, databases }: Options, { output }: Shell): readonly ContenderName[] {
+  if (protocols !== everyProtocol || databases === "sqlite") return protocols;
+  output.note(`The protocol ${SQLITE_ONLY} is left out, since it does not run on PostgreSQL.`);
+  return protocols.filter((protocol) => protocol !== SQLITE_ONLY);
 }
 
 /** `all` means those that can strike here. */
@@ -293,13 +312,14 @@ async function run(options: Options, shell: Shell): Promise<void> {
   if (options.simulated === true) return compareRegions(options, shell);
   if (options.regions !== undefined) throw usage("--regions describes simulated regions, so it needs --simulated.");
   const { output, signal } = shell;
-  const { protocols, at = null, seconds, rate: perSecond, seed, acceptors, repeat } = options;
+  const { at = null, seconds, rate: perSecond, seed, acceptors, repeat } = options;
   const { directory = null, workload = null } = options;
   const caution = await cautionNow();
   if (caution !== null) output.note(caution);
   const { compare, mayMount, situationOf, timeoutsFrom, writeReport } = await import("../../lab/compare/index.ts");
   const { comparisonText, figuresJson, verdictOf } = await import("../compare/tell.ts");
   const { roughTime } = await import("../../lab/index.ts");
+  const protocols = possibleProtocols(options, shell);
   const faults = possibleFaults(options, mayMount, shell);
   const asked = {
     protocols,
@@ -341,7 +361,7 @@ async function run(options: Options, shell: Shell): Promise<void> {
     return;
   }
   const written = writeReport(options.report, comparison, {
-    command: commandOf({ ...options, faults }),
+    command: commandOf({ ...options, protocols, faults }),
     situation,
     acceptors,
     caution,

@@ -33,6 +33,9 @@ const PREPARES: ReadonlySet<unknown> = new Set(["prepare", "paxos-prepare"]);
 /** These have to meet a transaction of the first participant. */
 const OF_PARTICIPANT: ReadonlySet<SingleFault> = new Set(["participant-crash", "machine-loss", "database-crash"]);
 
+/** Its participants hear the decision from the acceptors, in answer to their votes. */
+const FAST = "paxos-commit-fast";
+
 export interface AimOptions extends Pick<CompareOptions, "moment" | "perSecond"> {
   /** Needed for the moment `working`. */
   readonly loads?: readonly ProtocolLoad[];
@@ -55,9 +58,8 @@ export async function aim(
     const isStruck = OF_PARTICIPANT.has(fault) || fault === "partition";
     return untilWorked(loads, { coordinator, participant: isStruck ? participant : null });
   }
-  // Under paxos-commit-fast the coordinator sends nothing after the votes.
   const aimedAt = protocols.filter((protocol) =>
-    protocol === "paxos-commit-fast" ? at === "prepared" : isConcerned({ protocol, fault }),
+    protocol === FAST ? at === "prepared" || OF_PARTICIPANT.has(fault) : isConcerned({ protocol, fault }),
   );
   if (aimedAt.length === 0) return [];
   const slow = fault === "partition" ? others : [participant, ...others];
@@ -73,6 +75,7 @@ export async function aim(
   else if (OF_PARTICIPANT.has(fault)) slowDown([participant], [coordinator, ...group]);
   // The votes of Paxos Commit reach the coordinator through the acceptors.
   else slowDown([...slow, ...group], [coordinator]);
+  if (at !== "prepared" && aimedAt.includes(FAST)) slowDown(group, [participant]);
   return untilUnderway({ cluster, coordinator, watched, protocols: aimedAt, delayMs }, at, signal);
 }
 
@@ -101,7 +104,7 @@ async function untilUnderway(
   moment: Moment,
   signal: AbortSignal | undefined,
 ): Promise<ProtocolName[]> {
-  const senders = moment === "prepared" ? watched : [coordinator];
+  const senders = moment === "prepared" ? watched : [coordinator, ...(protocols.includes(FAST) ? watched : [])];
   const tails = senders.map((name) => new TraceTail(cluster.trace(name)));
   // A vote of Paxos Commit goes to the acceptors, also in a transaction whose coordinator no fault strikes.
   const spared = cluster.layout.coordinators.slice(1).map(({ name }) => `${name}.`);
@@ -156,6 +159,7 @@ function isOf(
 ): event is TraceEvent & { readonly kind: "send" } {
   if (event.kind !== "send") return false;
   const { message, to, protocol } = event;
+  if (protocol === FAST) return message.kind === "phase-2a";
   if (moment === "prepared")
     return (message.kind === "vote" && message["vote"] === "yes" && to === coordinator) || message.kind === "phase-2a";
   if (!watched.includes(to)) return false;

@@ -17,13 +17,22 @@ export class BranchWatch {
   readonly branches: BranchTimes[] = [];
   /** By node and transaction. */
   private readonly open = new Map<string, BranchTimes>();
+  private readonly latestMs = new Map<string, number>();
 
   /** Notes the branches while somebody else reads the trace. */
   *notedFrom(events: Iterable<TraceEvent>): Generator<TraceEvent, void> {
     for (const event of events) {
+      if (event.kind === "start") this.endUntilAdopted(event.node);
       this.take(event);
+      this.latestMs.set(event.node, event.atMs);
       yield event;
     }
+  }
+
+  /** A step is traced before its record is durable, so a branch outlives its process only if the next one adopts it. */
+  private endUntilAdopted(node: string): void {
+    for (const branch of this.open.values())
+      if (branch.node === node) branch.endedMs ??= this.latestMs.get(node) ?? branch.preparedMs;
   }
 
   private take(event: TraceEvent): void {
@@ -36,7 +45,9 @@ export class BranchWatch {
       this.branches.push(branch);
     }
     const branch = this.open.get(key);
-    if (!decides(event) || branch === undefined) return;
+    if (branch === undefined) return;
+    if (event.resource.includes("adopt") || prepares(event)) branch.endedMs = null;
+    if (!decides(event)) return;
     branch.endedMs = atMs;
     this.open.delete(key);
   }

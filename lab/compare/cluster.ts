@@ -42,7 +42,7 @@ const COORDINATORS = 2;
 const CONNECTIONS = 16;
 const POLL_MS = 250;
 /** How long participants may take to record what their databases have done. Spare transactions end within this time too. */
-const RECORD_MS = 3_000;
+const RECORD_MS = 10_000;
 
 /** The PostgreSQL servers of a cluster. */
 interface Stores {

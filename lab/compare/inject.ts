@@ -101,7 +101,7 @@ async function strike(fault: SingleFault, cluster: ComparedCluster): Promise<Pic
     case "database-crash": {
       const database = cluster.databaseOf(participant);
       // The decisions under way must not arrive while the server's processes are still ending.
-      cut([coordinator], [participant]);
+      cut(hosts, [participant]);
       await database?.crash();
       proxies.heal();
       return { isolated: [participant], heal: () => database?.restart() };

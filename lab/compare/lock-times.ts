@@ -27,7 +27,7 @@ export class LockTimeWatch {
   /** Notes the locks while somebody else reads the trace. */
   *notedFrom(events: Iterable<TraceEvent>): Generator<TraceEvent, void> {
     for (const event of events) {
-      if (event.kind === "start") this.endUnvoted(event.node);
+      if (event.kind === "start") this.endWithProcess(event.node);
       if (event.kind === "step") this.take(event);
       this.latestMs.set(event.node, event.atMs);
       yield event;
@@ -45,13 +45,17 @@ export class LockTimeWatch {
     const lock = this.open.get(key);
     if (lock === undefined) return;
     if (prepares(step)) this.voted.add(lock);
+    if (resource.includes("adopt") || prepares(step)) lock.untilMs = null;
     if (decides(step) || (!this.voted.has(lock) && resource.includes("abort"))) this.end(key, lock, atMs);
   }
 
-  /** A branch that has not voted ends with its process, which leaves no event. */
-  private endUnvoted(node: string): void {
-    for (const [key, lock] of this.open)
-      if (lock.node === node && !this.voted.has(lock)) this.end(key, lock, this.latestMs.get(node) ?? lock.fromMs);
+  /** A process ends without an event. A branch outlives it only if its vote was durable, so that the next one adopts it. */
+  private endWithProcess(node: string): void {
+    for (const [key, lock] of this.open) {
+      if (lock.node !== node) continue;
+      lock.untilMs ??= this.latestMs.get(node) ?? lock.fromMs;
+      if (!this.voted.has(lock)) this.open.delete(key);
+    }
   }
 
   private end(key: string, lock: LockTimes, atMs: number): void {

@@ -255,6 +255,7 @@ test.each([
   [["--enlisted", "--workload", "kv"], /--workload runs on SQLite only/],
   [["--faults", "database-crash"], /needs --databases postgres/],
   [["--faults", "early-coordinator-loss", "--at", "voted"], /always strikes before the vote/],
+  [["--enlisted", "--protocols", "2pc-presumed-commit"], /does not run on PostgreSQL/],
   [["--regions", "x.json"], /needs --simulated/],
   [["--simulated", "--regions", "missing.json"], /missing.json can't be read/],
   [

@@ -1,6 +1,7 @@
 /** From when until when a branch counts as holding locks. */
 
 import { expect, test } from "vitest";
+import { BranchWatch } from "../../../lab/compare/branch-times.ts";
 import { LockTimeWatch } from "../../../lab/compare/lock-times.ts";
 import type { TraceEvent } from "../../../trace/index.ts";
 
@@ -11,6 +12,7 @@ const events = {
   votes: { ...step, records: [{ kind: "prepare" }] },
   undoes: { ...step, resource: ["abort"] },
   ends: { ...step, outcome: { outcome: "committed" } },
+  adopted: { ...step, resource: ["adopt"] },
   restarts: { kind: "start", node: "P" },
 };
 
@@ -25,4 +27,16 @@ test.for([
   const trace = names.map((name, atMs) => ({ ...events[name], atMs }) as unknown as TraceEvent);
   expect([...watch.notedFrom(trace)]).toEqual(trace);
   expect(watch.locks).toMatchObject([{ fromMs, untilMs }]);
+});
+
+test.for([
+  [["votes", "restarts"], 0],
+  [["votes", "restarts", "adopted"], null],
+  [["votes", "restarts", "adopted", "ends"], 3],
+] as const)("a vote outlives its process only if the branch is adopted: %j ends at %s", ([names, endMs]) => {
+  const locks = new LockTimeWatch();
+  const doubts = new BranchWatch();
+  const trace = names.map((name, atMs) => ({ ...events[name], atMs }) as unknown as TraceEvent);
+  expect([...locks.notedFrom(doubts.notedFrom(trace))]).toEqual(trace);
+  expect([locks.locks, doubts.branches]).toMatchObject([[{ untilMs: endMs }], [{ endedMs: endMs }]]);
 });
