@@ -71,8 +71,8 @@ export function prepareCoordinator(
   const config = prepared.config as CoordinatorConfig;
   return {
     ...prepared,
-    config,
     replication: {
+      config,
       url: config.journal,
       definitions: [services.coordinator, services.participant, services.messages, services.operator, services.console],
       reach: (own) => coordinatorReach(config, own, options.servedTogether),
@@ -93,7 +93,7 @@ export async function serveCoordinator(
   options: ServeOptions = {},
 ): Promise<RunningCoordinator> {
   const prepared = prepareCoordinator(input, options);
-  if (prepared.config.journal === "") {
+  if (prepared.replication.config.journal === "") {
     const { running, parts } = await serveNode(prepared);
     return { ...running, coordinator: parts.core };
   }

@@ -83,7 +83,7 @@ export async function serveParticipant(
       `${localListen} can be reached from other machines, and whoever connects there acts as this participant. Use 127.0.0.1 or [::1].`,
     );
   const prepared = { ...prepareParticipant(input, options), localServices: options.localServices };
-  const { node, journal } = prepared.config;
+  const { node, journal } = prepared.replication.config;
   if (journal === "") {
     const { running, parts } = await serveNode(prepared, { isBesideApplication, localListen });
     return { ...running, participant: parts.core };
@@ -122,8 +122,8 @@ export function prepareParticipant(
   const { log } = prepared;
   return {
     ...prepared,
-    config,
     replication: {
+      config,
       url: journal === "database" ? database : journal,
       definitions: [services.participant, services.operator, services.console],
       check: () =>

@@ -57,7 +57,7 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
   private hasStarted = false;
 
   constructor(prepared: ReplicableNode<Parts>, options: ReplicaPortOptions) {
-    const { config } = prepared;
+    const { config } = prepared.replication;
     this.prepared = prepared;
     this.options = options;
     if (config.address === "" && ["0.0.0.0", "::"].includes(hostOf(config.listen)))
@@ -72,7 +72,7 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
   }
 
   get address(): string {
-    const { config } = this.prepared;
+    const { config } = this.prepared.replication;
     return config.address || (this.server?.address ?? config.listen);
   }
 

@@ -24,6 +24,8 @@ export interface PresentNode<Parts extends NodeParts> extends OpenedNode<Parts> 
 }
 
 interface ReplicaRole<Parts extends NodeParts> {
+  /** That of the node, which is no acceptor. */
+  readonly config: Configs["coordinator" | "participant"];
   /** The address of the store. */
   readonly url: string;
   readonly definitions: readonly ServiceDefinition[];
@@ -39,7 +41,6 @@ interface ReplicaRole<Parts extends NodeParts> {
 
 /** A node that can also run as a replica. */
 export interface ReplicableNode<Parts extends NodeParts = NodeParts> extends PreparedNode<Parts> {
-  readonly config: Configs["coordinator" | "participant"];
   readonly replication: ReplicaRole<Parts>;
 }
 
@@ -77,7 +78,8 @@ export class ReplicaNodes<Parts extends NodeParts> {
 
   /** @throws NemconError if the store's address, the directory or the file of callers can't be used */
   constructor(prepared: ReplicableNode<Parts>, host: ReplicaHost) {
-    const { config, replication: role, log, onFatal } = prepared;
+    const { replication: role, log, onFatal } = prepared;
+    const { config } = role;
     const isCoordinator = prepared.role === "coordinator";
     this.prepared = prepared;
     this.host = host;
