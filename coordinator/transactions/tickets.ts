@@ -1,5 +1,5 @@
 /**
- * The tickets of open transactions (docs/use/tickets.md). A holder joins in its database, which its participant checks
+ * The tickets of open transactions (docs/reference/tickets.md). A holder joins in its database, which its participant checks
  * at the vote; or here, and then the commit needs it to have left. Like sessions, nothing here is durable.
  */
 

@@ -4,14 +4,15 @@ import { expect, test } from "vitest";
 import { UNUSED_SPARE } from "../../../../coordinator/transactions/status.ts";
 import { hashOfTicket, packResults, ticketOperation, unpackResults } from "../../../../runtime/values/index.ts";
 import type { LeaveRequest } from "../../../../service/index.ts";
-import { COMMITTED, IDLE_MS, sender, settled, sql, Stage } from "./stage.ts";
+import { Stage } from "../../stage/stage.ts";
+import { COMMITTED, IDLE_MS, sender, sql } from "../../stage/values.ts";
 
 const BOB = sender("bob");
 const notJoined = (text: string) => ({
-  answer: { outcome: "aborted", reason: "NOT_JOINED", detail: expect.stringContaining(text), participant: "a@1" },
+  answer: { outcome: "aborted", reason: "NOT_JOINED", detail: expect.stringContaining(text), participant: "a" },
 });
 const leave = (stage: Stage, ticket: string, more: Partial<LeaveRequest> = {}, by = BOB) =>
-  settled(stage.calls.parties.leave(by, { ticket, failed: "", ...more }));
+  stage.settled(stage.calls.parties.leave(by, { ticket, failed: "", ...more }));
 const giveBack = (stage: Stage, ticket: string, spare = false) =>
   leave(stage, ticket, { unused: true, spare }, sender("ann"));
 const releases = (stage: Stage) =>
@@ -19,7 +20,7 @@ const releases = (stage: Stage) =>
 
 function setUp(joinsInSql = false) {
   const stage = new Stage();
-  stage.joinsInSql = joinsInSql;
+  stage.a.joinsInSql(joinsInSql);
   return { stage, session: stage.begin() };
 }
 
@@ -48,7 +49,7 @@ test.for([
   ["no row", [{ rowsAffected: 0, columns: [], rows: [] }]],
 ] as const)("a participant that answers with %s takes no join in SQL", async ([, results]) => {
   const { stage, session } = setUp();
-  stage.reply = () => packResults(results);
+  stage.a.answersTickets(packResults(results));
   await stage.ticket(session);
   expect(await stage.commit(session)).toMatchObject(notJoined("Nobody joined"));
 });
@@ -61,7 +62,7 @@ test.for([false, true])("a holder that has not left aborts the commit; joins in 
 
 test("a ticket that its participant has refused is not waited for", async () => {
   const { stage, session } = setUp();
-  stage.reply = () => ({ reason: "STATEMENT_REFUSED", usable: true });
+  stage.a.failsWork("STATEMENT_REFUSED");
   await expect(stage.ticket(session)).rejects.toMatchObject({ reason: "OPERATION_FAILED" });
   expect(await stage.commit(session)).toMatchObject({ answer: COMMITTED });
 });
@@ -71,18 +72,19 @@ test.for([false, true])("a second join aborts; the first holder has left: %s", a
   const ticket = await stage.joined(session);
   if (hasLeft) await leave(stage, ticket);
   expect(() => stage.calls.parties.join(BOB, ticket)).toThrow("joined before");
-  expect(stage.abandoned).toMatchObject([{ reason: "NOT_JOINED", participant: "a@1" }]);
+  await stage.pass();
+  expect(stage.aborts).toMatchObject([{ reason: "NOT_JOINED", detail: expect.stringMatching(/^a: /) }]);
 });
 
 test("a join and a leave each start the idle timeout anew", async () => {
   const { stage, session } = setUp();
   const ticket = await stage.ticket(session);
-  await stage.timeline.run(IDLE_MS - 1);
+  await stage.pass(IDLE_MS - 1);
   stage.calls.parties.join(BOB, ticket);
-  await stage.timeline.run(2 * IDLE_MS - 2);
+  await stage.pass(IDLE_MS - 1);
   await leave(stage, ticket);
-  await stage.timeline.run(3 * IDLE_MS - 3);
-  expect(stage.abandoned).toEqual([]);
+  await stage.pass(IDLE_MS - 1);
+  expect(stage.aborts).toEqual([]);
 });
 
 test.for([
@@ -113,7 +115,7 @@ test.for(["leaves", "returns"])("who %s a ticket is told if its release aborts",
   const { stage, session } = setUp(true);
   const ticket = await (how === "leaves" ? stage.joined(session) : stage.ticket(session));
   if (how === "leaves") await stage.work(session, sql("UPDATE"), { ticket }, BOB);
-  stage.reply = () => ({ reason: "BRANCH_LOST", usable: false });
+  stage.a.losesBranch("BRANCH_LOST");
   expect(await (how === "leaves" ? leave : giveBack)(stage, ticket)).toMatchObject({ reason: "BRANCH_LOST" });
 });
 
@@ -123,7 +125,7 @@ test("a spare ends when it is returned whole, and goes on when one ticket is", a
   const ticket = await stage.ticket(session);
   expect(await leave(stage, ticket, { unused: true }, sender("ann"))).toBeNull();
   expect(await giveBack(stage, ticket, true)).toMatchObject({ kind: "aborted", detail: UNUSED_SPARE.detail });
-  expect(stage.abandoned).toEqual([UNUSED_SPARE]);
+  expect(stage.aborts).toEqual([{ reason: "CANCELLED", detail: UNUSED_SPARE.detail }]);
 });
 
 test.for([false, true])("a holder's failure aborts, whatever it says of `unused`: %s", async (unused) => {
@@ -131,7 +133,7 @@ test.for([false, true])("a holder's failure aborts, whatever it says of `unused`
   const ticket = await stage.joined(session);
   const cause = { reason: "NOT_JOINED", detail: "a: The call with its ticket failed: no stock" };
   expect(await leave(stage, ticket, { failed: "no stock", unused })).toEqual({ kind: "aborted", ...cause });
-  expect(stage.abandoned).toEqual([{ ...cause, participant: "a@1" }]);
+  expect(stage.aborts).toEqual([cause]);
 });
 
 test("a failure is stored without the ticket's secret, and with at most 600 characters", async () => {
@@ -140,7 +142,7 @@ test("a failure is stored without the ticket's secret, and with at most 600 char
   await stage.work(session, ticketOperation(`${ticket} ${"x".repeat(700)}`));
   const failure = `${session.id}~… `.padEnd(600, "x");
   expect(stage.sent.at(-1)).toMatchObject({ to: "a@1", caller: "ann", operations: [{ act: "fail", failure }] });
-  expect(stage.abandoned).toMatchObject([{ detail: `a: The call with its ticket failed: ${failure}` }]);
+  expect(stage.aborts).toMatchObject([{ detail: `a: The call with its ticket failed: ${failure}` }]);
 });
 
 test.for([true, false])("a failure names its participant's last ticket only if it was joined: %s", async (isJoined) => {
@@ -155,22 +157,49 @@ test.for([true, false])("a failure names its participant's last ticket only if i
 test("a reported conflict aborts as one, without a question to the participant", async () => {
   const { stage, session } = setUp();
   expect(await stage.work(session, ticketOperation("CONFLICT 40001"))).toMatchObject({ reason: "CONFLICT" });
-  expect([stage.sent, stage.abandoned]).toMatchObject([[], [{ reason: "CONFLICT", participant: "a@1" }]]);
+  expect([stage.sent, stage.aborts]).toMatchObject([
+    [],
+    [{ reason: "CONFLICT", detail: expect.stringMatching(/^a: /) }],
+  ]);
 });
 
 test.for([
-  ["knows why, its reason counts", false, "CONFLICT"],
-  ["refuses the question, the transaction still aborts", true, "NOT_JOINED"],
-] as const)("if the participant of a failed call %s", async ([, usable, reason]) => {
+  ["knows why, its reason counts", "losesBranch", "CONFLICT"],
+  ["refuses the question, the transaction still aborts", "failsWork", "NOT_JOINED"],
+] as const)("if the participant of a failed call %s", async ([, script, reason]) => {
   const { stage, session } = setUp();
-  stage.reply = () => ({ reason: "CONFLICT", usable });
+  stage.a[script]("CONFLICT");
   expect(await stage.work(session, ticketOperation("500"))).toMatchObject({ kind: "aborted", reason });
-  expect(stage.abandoned).toMatchObject([{ reason }]);
+  expect(stage.aborts).toMatchObject([{ reason }]);
 });
 
 test("a transaction that has ended is not aborted again", async () => {
   const { stage, session } = setUp();
   await stage.commit(session);
   await stage.interactive.tickets.fail(session, { participant: "a@1", giver: "ann" }, "CONFLICT");
-  expect(stage.abandoned).toEqual([]);
+  expect(stage.aborts).toEqual([]);
+});
+
+test("no commit may begin once a call has failed, though its participant is still asked why", async () => {
+  const { stage, session } = setUp();
+  const { tickets } = stage.interactive;
+  expect(tickets.whyUnfinished(session)).toBeNull();
+  stage.a.neverWorks();
+  const failing = stage.startWork(session, ticketOperation("it answered 500."));
+  const cause = { reason: "NOT_JOINED", detail: "a: The call with its ticket failed: it answered 500." };
+  expect(tickets.whyUnfinished(session)).toEqual({ ...cause, participant: "a@1" });
+  stage.a.works();
+  await stage.catchUp();
+  expect(await stage.settled(failing)).toEqual({ kind: "aborted", ...cause });
+});
+
+test("a ticket is either returned or joined, and only a spare is returned whole", async () => {
+  const { stage, session } = setUp();
+  const [returned, joined] = [await stage.ticket(session, "b"), await stage.joined(session)];
+  expect([await giveBack(stage, returned), await giveBack(stage, returned)]).toEqual([null, null]);
+  expect(() => stage.calls.parties.join(BOB, returned)).toThrow("returned this ticket");
+  await expect(leave(stage, returned, {}, sender(""))).rejects.toThrow("Nobody has joined");
+  await expect(giveBack(stage, joined)).rejects.toThrow("can't be returned");
+  await expect(giveBack(stage, returned, true)).rejects.toThrow("not begun as a spare");
+  expect(await stage.commit(session)).toMatchObject(notJoined("has not left"));
 });
