@@ -2,12 +2,13 @@
 
 import { expect, test } from "vitest";
 import { LocalTransactions } from "../../../coordinator/api/transactions.ts";
-import type { Coordinator } from "../../../coordinator/coordinator.ts";
 import type { SubmitCall } from "../../../coordinator/transactions/calls.ts";
-import type { Submits } from "../../../coordinator/transactions/submits.ts";
-import { idInBlock } from "../../../service/grpc/index.ts";
 import { bytes } from "../../../lab/simulate/world/work.ts";
 import { World } from "../../../lab/simulate/world/world.ts";
+import { idInBlock } from "../../../service/grpc/index.ts";
+import { slowDown } from "../stage/load.ts";
+import { Stage } from "../stage/stage.ts";
+import { RESULT, UPDATE } from "../stage/values.ts";
 
 /** Half of the transactions that may be under way wait for P1, which answers nothing. */
 async function full() {
@@ -63,25 +64,20 @@ test("a full coordinator takes retries, commits, aborts and status asks; a refus
 });
 
 test("the time that a caller has left is its patience", async () => {
-  const seen: number[] = [];
-  const submits: Pick<Submits, "submit"> = {
-    submit: ({ patienceMs }, tell) => {
-      seen.push(patienceMs);
-      setImmediate(() => tell({ outcome: "forgotten" }, "c.0001.00000001"));
-      return "c.0001.00000001";
-    },
-  };
-  const transactions = new LocalTransactions({ submits } as unknown as Coordinator, {
-    scheduler: { after: () => ({ cancel: () => undefined }) },
+  const stage = new Stage();
+  await slowDown(stage);
+  const transactions = new LocalTransactions(stage.coordinator, {
+    scheduler: stage.timeline,
     operationLimit: 1_000,
     query: () => expect.unreachable(),
     lockHolder: () => expect.unreachable(),
     awaitLock: () => expect.unreachable(),
   });
-  const request = { transaction: null, protocol: "", timeoutMs: 0, ageMs: 0, key: "", branches: [] };
-  for (const leftMs of [500, Number.POSITIVE_INFINITY]) {
-    const outcome = await transactions.submit({ leftMs, signal: null }, request);
-    expect(outcome.kind).toBe("forgotten");
-  }
-  expect(seen).toEqual([500, Number.POSITIVE_INFINITY]);
+  const branches = [{ participant: "a", operations: [UPDATE] }];
+  const request = { transaction: null, protocol: "", timeoutMs: 0, ageMs: 0, key: "", branches };
+  const submitWithin = (leftMs: number) =>
+    stage.settled(transactions.submit({ identity: "ann", leftMs, signal: null }, request));
+  await expect(submitWithin(500)).rejects.toThrow("the request's timeout is 500 ms");
+  stage.a.votesYes(RESULT);
+  expect(await submitWithin(Number.POSITIVE_INFINITY)).toMatchObject({ kind: "committed" });
 });
