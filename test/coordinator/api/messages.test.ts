@@ -5,9 +5,10 @@ import { LocalMessages, type MessagesOptions } from "../../../coordinator/api/me
 import type { AbortReason } from "../../../protocols/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import type { MessageBatch, MessagesRequest } from "../../../runtime/values/index.ts";
+import { Stage } from "../stage/stage.ts";
 
 const request: MessagesRequest = {
-  participant: "shop",
+  participant: "a",
   topic: "orders",
   consumer: "shipping",
   lanes: 1,
@@ -21,23 +22,19 @@ const request: MessagesRequest = {
 const batch = { topic: "orders", through: 7 } as MessageBatch;
 
 /** Reads while the registration aborts for this reason. */
-function readAfter(reason: AbortReason): Promise<MessageBatch> {
+function readAfter(reason: AbortReason) {
   let reads = 0;
-  const submits = {
-    submit: (_call: unknown, tell: (answer: unknown, id: string) => void) => {
-      tell({ outcome: "aborted", reason, detail: "why", participant: "shop" }, "c.0001.00000001");
-      return "c.0001.00000001";
-    },
-  };
+  const stage = new Stage();
+  stage.a.votesNo(reason);
   const options = {
-    coordinator: { checks: { nodeOf: (name: string) => name }, submits },
+    coordinator: stage.coordinator,
     read: () => {
       reads += 1;
       return reads === 1 ? Promise.reject(new NemconError("UNKNOWN_CONSUMER", "unknown")) : Promise.resolve(batch);
     },
   };
   const caller = { leftMs: Number.POSITIVE_INFINITY, signal: null };
-  return new LocalMessages(options as unknown as MessagesOptions).read(caller, request);
+  return stage.settled(new LocalMessages(options as unknown as MessagesOptions).read(caller, request));
 }
 
 test.each<AbortReason>(["CURSOR_MOVED", "CONFLICT"])(
