@@ -1,102 +1,134 @@
 /** The acceptors and the journal hear of a convoy's members before it begins (protocols §C.10). */
 
 import { expect, test } from "vitest";
-import { ConvoyNotices, type ConvoyNoticesOptions } from "../../../coordinator/convoys/notices.ts";
-import type { Answer } from "../../../protocols/index.ts";
-import { ABORTED, COMMITTED, EngineMemory, fake, ManualTime } from "../transactions/fakes.ts";
+import { WITH_ACCEPTORS } from "../stage/cluster.ts";
+import { Stage } from "../stage/stage.ts";
+import { FULL_DISK, UNGIVEN_ID, WAITING } from "../stage/values.ts";
 
-function setUp(more: { readonly [Option in keyof ConvoyNoticesOptions]?: unknown } = {}) {
-  const [time, memory, sent, ends] = [new ManualTime(), new EngineMemory(), [] as unknown[], [] as boolean[]];
-  const notices = new ConvoyNotices(
-    fake<ConvoyNoticesOptions>({
-      engine: memory.engine,
-      groups: { name: "new", all: () => [{ version: 2, acceptors: ["A1", "A2", "A3"] }] },
-      network: { send: (...call: unknown[]) => sent.push(call) },
-      scheduler: time,
-      mayAccept: () => true,
-      ...more,
-    }),
-  );
-  const send = (transaction = "convoy", members = ["a", "b"]) =>
-    notices.send({ transaction, protocol: "paxos-commit", members, acceptors: ["A1", "A2"] }, (is) => ends.push(is));
-  const noteAll = () => ["A1", "A2"].forEach((from) => ["a", "b"].forEach((member) => notices.noted(from, member)));
-  return { time, memory, sent, ends, notices, send, noteAll };
+function setUp(): Stage {
+  const stage = new Stage({ ...WITH_ACCEPTORS, defaultProtocol: "paxos-commit", convoyAfter: 1 });
+  stage.reportServers();
+  return stage;
 }
 
-test.each([
-  ["the first F+1 acceptors", {}, ["A1", "A2"]],
-  ["another in place of one that is down or full", { mayAccept: (node: string) => node !== "A1" }, ["A2", "A3"]],
-  [
-    "another in place of one too old for notices",
-    { network: { takes: (node: string) => node !== "A2" } },
-    ["A1", "A3"],
-  ],
-  ["none if fewer than F+1 can note", { mayAccept: (node: string) => node === "A1" }, null],
+/** Two submits leave as a convoy, whose notices nobody has answered yet. */
+async function depart(stage: Stage, caller = "ann") {
+  const members = [stage.submit({ caller }).id, stage.submit({ caller }).id] as const;
+  await stage.pass();
+  return { members, convoy: stage.coordinator.runner.convoys.relativesOf(members[0]).convoy ?? "" };
+}
+
+function note(stage: Stage, ids: readonly string[], acceptors = ["A1", "A2"]): Promise<void> {
+  for (const from of acceptors) for (const id of ids) stage.deliver(from, id, { kind: "convoy-noted" }, "paxos-commit");
+  return stage.pass();
+}
+
+const startedAt = (stage: Stage, node = "a@1") =>
+  stage.prepares.filter(({ to }) => to === node).map(({ transaction }) => transaction);
+
+test.each<[string, (stage: Stage) => unknown, string[]]>([
+  ["the first F+1 acceptors", () => undefined, ["A1", "A2"]],
+  ["another in place of one without a link", (stage) => stage.unlink("A1"), ["A2", "A3"]],
+  ["another in place of one that is full", (stage) => stage.coordinator.onDiskSpace("A1", FULL_DISK), ["A2", "A3"]],
+  ["another in place of one too old for notices", (stage) => stage.outdated.add("A2"), ["A1", "A3"]],
+  ["none if fewer than F+1 can note", (stage) => stage.outdated.add("A2").add("A3"), []],
   [
     "none if the members' group is not the newest",
-    { groups: { name: "newer", all: () => [{ acceptors: ["A1"] }] } },
-    null,
+    (stage) => stage.coordinator.reconfigure(WITH_ACCEPTORS.acceptors.slice(0, 1), "fewer"),
+    [],
   ],
-])("told are %s", (_, more, acceptors) => {
-  expect(setUp(more).notices.acceptorsOf("new")).toEqual(acceptors);
+])("told are %s, and without a notice the submits run alone", async (_, event, acceptors) => {
+  const stage = setUp();
+  const members = [stage.submit().id, stage.submit().id];
+  event(stage);
+  await stage.pass();
+  expect([...new Set(stage.sentAs("convoy-notice").map(({ to }) => to))]).toEqual(acceptors);
+  expect(startedAt(stage)).toEqual(acceptors.length === 0 ? members : []);
 });
 
-test("each acceptor gets a notice for each member, and the journal keeps the members", () => {
-  const { send, sent, memory } = setUp();
-  send();
-  const body = { kind: "convoy-notice", convoy: "convoy" };
-  const envelopes = ["a", "b"].map((transaction) => ({ transaction, protocol: "paxos-commit", body }));
-  expect(sent).toEqual(["A1", "A2"].map((acceptor) => [acceptor, envelopes]));
-  expect(memory.convoys.get("convoy")?.entry.members).toEqual(["a", "b"]);
+test("each acceptor gets a notice for each member, the journal keeps the members, and the convoy's id is reserved", async () => {
+  const stage = setUp();
+  const { members, convoy } = await depart(stage);
+  const notice = { protocol: "paxos-commit", body: { kind: "convoy-notice", convoy } };
+  expect(await stage.status({ id: convoy })).toBe(WAITING);
+  expect(stage.messages).toMatchObject(
+    ["A1", "A2"].flatMap((to) => members.map((transaction) => ({ ...notice, to, transaction }))),
+  );
+  await note(stage, members);
+  expect(stage.journal.durable).toContainEqual({ kind: "convoy", transaction: convoy, members });
 });
 
-test("the wait ends once, with the last answer; repeated answers and those of strangers do not count", () => {
-  const { send, notices, ends, time } = setUp();
-  send();
-  for (const _ of [1, 2]) for (const from of ["A1", "A3"]) for (const id of ["a", "b", "c"]) notices.noted(from, id);
-  notices.noted("A2", "a");
-  expect(ends).toEqual([]);
-  notices.noted("A2", "b");
-  time.pass(1_000);
-  expect(ends).toEqual([true]);
+test("the convoy starts once, with the last answer; repeated answers and those of strangers do not count", async () => {
+  const stage = setUp();
+  const { members, convoy } = await depart(stage);
+  await note(stage, [...members, UNGIVEN_ID], ["A1", "A3", "A1", "A3"]);
+  await note(stage, [members[0]], ["A2"]);
+  expect(stage.prepares).toEqual([]);
+  await note(stage, [members[1]], ["A2"]);
+  await stage.pass(1_000);
+  expect([startedAt(stage), startedAt(stage, "b@1")]).toEqual([[convoy], [convoy]]);
+  await stage.closeAtAcceptors(convoy, "commit");
+  expect(stage.endedSpans.map(({ id }) => id)).toEqual(members);
 });
 
-test("the wait fails after 250 ms, and later answers change nothing", () => {
-  const { send, ends, time, noteAll } = setUp();
-  send();
-  time.pass(249);
-  expect(ends).toEqual([]);
-  time.pass(1);
-  noteAll();
-  expect(ends).toEqual([false]);
+test("after 250 ms the members run alone, and later answers change nothing", async () => {
+  const stage = setUp();
+  const { members } = await depart(stage);
+  await stage.pass(249);
+  expect(stage.prepares).toEqual([]);
+  await stage.pass(1);
+  await note(stage, members);
+  expect([startedAt(stage), stage.coordinator.runner.convoys.counts.aborted]).toEqual([members, 1]);
 });
 
-test("after the close neither answers nor time end a wait", () => {
-  const { send, notices, ends, time, noteAll } = setUp();
-  send();
-  notices.close();
-  time.pass(1_000);
-  noteAll();
-  expect(ends).toEqual([]);
+test("after the close neither answers nor time end a wait", async () => {
+  const stage = setUp();
+  const { members } = await depart(stage);
+  stage.coordinator.runner.convoys.close();
+  await stage.pass(1_000);
+  await note(stage, members);
+  expect(stage.prepares).toEqual([]);
 });
 
-test.each<[Answer, boolean, string[]]>([
-  [COMMITTED, false, []],
-  [ABORTED, false, ["convoy"]],
-  [{ outcome: "forgotten" }, true, []],
-])("after %j the journal keeps the members: %s; open members need %j", (answer, isKept, needed) => {
-  const { send, notices, memory } = setUp();
-  send();
-  notices.decided("convoy", answer);
-  expect([memory.convoys.has("convoy"), notices.neededBy(["a", "b"])]).toEqual([isKept, needed]);
+test.each([
+  ["commit", false, false],
+  ["abort", false, true],
+  [null, true, false],
+] as const)(
+  "after the decision %s the journal keeps the members: %s; they need the convoy: %s",
+  async (decision, isKept, isNeeded) => {
+    const stage = setUp();
+    const { engine, notices } = stage.coordinator;
+    const { members, convoy } = await depart(stage);
+    await note(stage, members);
+    await stage.closeAtAcceptors(convoy, decision);
+    expect([engine.outcomes.convoys.has(convoy), notices.neededBy(members)]).toEqual([
+      isKept,
+      isNeeded ? [convoy] : [],
+    ]);
+  },
+);
+
+test("if a convoy's outcome is lost, the members are told so and their ids are free, and none runs again", async () => {
+  const stage = setUp();
+  const { engine, runner } = stage.coordinator;
+  const { answers, id } = stage.submit();
+  const { members, convoy } = await depart(stage);
+  await note(stage, [id, ...members]);
+  await stage.closeAtAcceptors(convoy, null);
+  expect([answers, startedAt(stage), engine.openIds()]).toEqual([[{ outcome: "forgotten" }], [convoy], []]);
+  engine.keepConvoy(convoy, []);
+  expect(runner.convoys.describe(convoy)).toBe("");
 });
 
-test("an aborted convoy is needed until its last member has ended, and one without a notice never", () => {
-  const { send, notices } = setUp();
-  send();
-  send("other", ["c", "d"]);
-  for (const convoy of ["convoy", "other", "without a notice"]) notices.decided(convoy, ABORTED);
-  expect(notices.neededBy(["b", "c"])).toEqual(["convoy", "other"]);
-  expect(notices.neededBy(["c"])).toEqual(["other"]);
-  expect(notices.neededBy(["a"])).toEqual([]);
+test("an aborted convoy is needed until its last member has ended, and one without a notice never", async () => {
+  const stage = setUp();
+  const { notices } = stage.coordinator;
+  const [first, second] = [await depart(stage), await depart(stage, "bob")];
+  stage.a.votesNo("CONSTRAINT");
+  const unnoted = [1, 2].map(() => stage.submit({ protocol: "2pc" }).id);
+  await stage.pass(250);
+  expect(notices.neededBy([first.members[1], second.members[0], ...unnoted])).toEqual([first.convoy, second.convoy]);
+  expect(notices.neededBy([second.members[0]])).toEqual([second.convoy]);
+  expect(notices.neededBy([first.members[0]])).toEqual([]);
 });
