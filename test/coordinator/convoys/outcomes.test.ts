@@ -2,13 +2,17 @@
 
 import { expect, test, vi } from "vitest";
 import { convoyIn, keepMemberOutcomes, memberOutcome } from "../../../coordinator/convoys/outcomes.ts";
-import type { Engine } from "../../../runtime/engine/index.ts";
-import { EngineMemory, fake, row } from "../transactions/fakes.ts";
+import { Stage } from "../stage/stage.ts";
+import { row } from "../stage/values.ts";
+
+const [CONVOY, ...MEMBERS] = ["C.0001.00000003", "C.0001.00000001", "C.0001.00000002"] as const;
 
 function setUp() {
-  const [memory, hook] = [new EngineMemory(), vi.fn<() => void>()];
-  memory.engine.keepConvoy("convoy", ["a", "b"]);
-  return { memory, hook, engine: fake<Engine>({ ...memory.engine, hook }) };
+  const stage = new Stage();
+  const { engine } = stage.coordinator;
+  engine.keepConvoy(CONVOY, MEMBERS);
+  // A hook that stays would show only as a leak of memory.
+  return { engine, hook: vi.spyOn(engine, "hook") };
 }
 
 test("only the outcome of a member names a convoy", () => {
@@ -21,16 +25,16 @@ test.each([
   ["aborted", row("aborted"), false],
   ["without an outcome", null, false],
 ])("the note of a convoy that is over and %s goes, and only a commit is kept for members", (_, closed, isCommit) => {
-  const { memory, hook, engine } = setUp();
-  if (closed !== null) memory.end("convoy", closed);
+  const { hook, engine } = setUp();
+  if (closed !== null) engine.keepOutcome(CONVOY, "2pc", closed, 9);
   keepMemberOutcomes(engine, () => true);
-  const kept = isCommit ? { protocol: "2pc", closed: memberOutcome("convoy", ["P1", "P2"]), atMs: 9 } : undefined;
-  expect([memory.kept.get("a"), memory.kept.get("b")]).toEqual([kept, kept]);
-  expect([memory.convoys.size, hook.mock.calls]).toEqual([0, [["convoy", null]]]);
+  const kept = isCommit ? { protocol: "2pc", closed: memberOutcome(CONVOY, ["P1", "P2"]), atMs: 9 } : undefined;
+  expect(MEMBERS.map((id) => engine.outcomes.get(id))).toMatchObject([kept, kept]);
+  expect([engine.outcomes.convoys.size, hook.mock.calls]).toEqual([0, [[CONVOY, null]]]);
 });
 
 test("a convoy that is not over keeps its note", () => {
-  const { memory, hook, engine } = setUp();
+  const { hook, engine } = setUp();
   keepMemberOutcomes(engine, () => false);
-  expect([memory.convoys.size, hook.mock.calls]).toEqual([1, []]);
+  expect([engine.outcomes.convoys.size, hook.mock.calls]).toEqual([1, []]);
 });
