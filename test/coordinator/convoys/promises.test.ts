@@ -1,124 +1,137 @@
 /** A leader for a convoy's member gets its promises only after the convoy's decision is known (protocols §C.10-3). */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { memberOutcome } from "../../../coordinator/convoys/outcomes.ts";
-import { ConvoyPromises } from "../../../coordinator/convoys/promises.ts";
-import type { Answer, ConvoyPromise } from "../../../protocols/index.ts";
-import type { Engine, Envelope, WriteHooks } from "../../../runtime/engine/index.ts";
-import { ABORTED, COMMITTED, EngineMemory, fake, row } from "../transactions/fakes.ts";
+import { WITH_ACCEPTORS } from "../stage/cluster.ts";
+import { Stage } from "../stage/stage.ts";
 
-const PENDING: Answer = { outcome: "pending", state: "preparing", participants: [] };
-/** What the member's machine gets: the commit, or a promise without votes. */
-const [AS_COMMIT, AS_ABORT] = ["A1 a forgotten", "A1 a phase-1b"];
-
-function setUp() {
-  const [memory, hooks] = [new EngineMemory(), new Map<string, WriteHooks>()];
-  const asked: { id: string; answer: (answer: Answer) => void }[] = [];
-  const delivered: string[] = [];
-  const promises = new ConvoyPromises(
-    fake<Engine>({
-      ...memory.engine,
-      ask: (id: string, _: string, answer: (answer: Answer) => void) => asked.push({ id, answer }),
-      hook: (id: string, hook: WriteHooks) => hooks.set(id, hook),
-      deliver: (from: string, envelopes: Envelope[]) =>
-        delivered.push(...envelopes.map(({ transaction, body }) => `${from} ${transaction} ${body.kind}`)),
-    }),
-  );
-  for (const member of ["a", "b"]) memory.open(member, "preparing", { participants: [] });
-  const body = fake<ConvoyPromise>({ kind: "convoy-promise", convoy: "convoy" });
-  const take = (from = "A1", transaction = "a") => promises.take(from, { transaction, protocol: "paxos-commit", body });
-  return { memory, hooks, asked, delivered, promises, take };
+/** Clients have asked for two members of another coordinator's convoy, so this one leads a ballot for each. */
+async function setUp() {
+  const stage = new Stage(WITH_ACCEPTORS);
+  const idOf = (number: number) => stage.withGroup(`D.0001.0000000${number}`);
+  const [member, other, convoy] = [idOf(1), idOf(2), idOf(3)];
+  for (const id of [member, other]) stage.submit({ id });
+  await stage.pass();
+  const promise = (id = member, acceptors = ["A1", "A2"]): Promise<void> => {
+    const ballot = { counter: 1, node: "C", incarnation: 2 };
+    for (const from of acceptors) stage.deliver(from, id, { kind: "convoy-promise", ballot, convoy }, "paxos-commit");
+    return stage.pass();
+  };
+  const countOf = (kind: "phase-1a" | "phase-2a", id: string) =>
+    stage.sentAs(kind).filter(({ to, transaction }) => to === "A1" && transaction === id).length;
+  /** With promises that have no votes, a leader proposes its transaction's abort. */
+  const progressOf = (id = member) => {
+    if (stage.coordinator.engine.outcomes.get(id)?.closed.outcome === "committed") return "committed";
+    return countOf("phase-2a", id) > 0 ? "proposing" : "waiting";
+  };
+  return { stage, member, other, convoy, promise, progressOf, questionCount: () => countOf("phase-1a", convoy) };
 }
 
-test("a promise for a member that nobody leads here is dropped", () => {
-  const { take, asked, delivered } = setUp();
-  take("A1", "ended");
-  expect([asked, delivered]).toEqual([[], []]);
+test("a promise for a member that nobody leads here is dropped", async () => {
+  const { stage, promise } = await setUp();
+  const { length } = stage.messages;
+  await promise(stage.withGroup("D.0001.00000009"));
+  expect(stage.messages).toHaveLength(length);
 });
 
-test("a member that runs alone gets its promise at once, since its convoy has aborted", () => {
-  const { take, asked, delivered, memory, hooks } = setUp();
-  memory.open("a", "preparing");
-  take();
-  expect([asked, delivered, hooks.size]).toEqual([[], [AS_ABORT], 0]);
+test("a member that runs alone gets its promise at once, since its convoy has aborted", async () => {
+  const { stage, member, promise, progressOf, questionCount } = await setUp();
+  await stage.reportDoubt(member);
+  await promise();
+  expect([questionCount(), progressOf()]).toEqual([0, "proposing"]);
+  await stage.closeAtAcceptors(member, "abort");
+  expect(await stage.status({ id: member })).toMatchObject({ state: "aborted" });
 });
 
-test("the convoy is asked for once, and then each acceptor's promise for each member is passed on once", () => {
-  const { take, asked, delivered, promises, memory } = setUp();
-  for (const _ of [1, 2]) take("A1", "a");
-  take("A2", "a");
-  take("A1", "b");
-  expect([asked.map(({ id }) => id), delivered]).toEqual([["convoy"], []]);
-  asked[0]?.answer(COMMITTED);
-  memory.end("convoy", row("committed"));
-  promises.changed(["convoy"]);
-  expect(delivered).toEqual([AS_COMMIT, "A2 a forgotten", "A1 b forgotten"]);
+test("the convoy is asked for once, and then each acceptor's promise for each member is passed on once", async () => {
+  const { stage, member, other, convoy, promise, progressOf } = await setUp();
+  // A machine ignores repeated inputs, so only the engine can show them.
+  const [ask, deliver] = [vi.spyOn(stage.coordinator.engine, "ask"), vi.spyOn(stage.coordinator.engine, "deliver")];
+  await promise(member, ["A1", "A1", "A2"]);
+  await promise(other, ["A1"]);
+  expect([ask.mock.calls.length, progressOf()]).toEqual([1, "waiting"]);
+  await stage.reportDoubt(convoy);
+  await stage.closeAtAcceptors(convoy, "commit");
+  expect([progressOf(member), progressOf(other)]).toEqual(["committed", "committed"]);
+  const passed = deliver.mock.calls.filter(([, [envelope]]) => envelope?.transaction !== convoy);
+  expect(passed.map(([from]) => from)).toEqual(["A1", "A2", "A1"]);
 });
 
-test("after the convoy's abort a member is decided by itself", () => {
-  const { take, asked, delivered, hooks } = setUp();
-  take();
-  asked[0]?.answer(ABORTED);
-  expect([delivered, hooks.size]).toEqual([[AS_ABORT], 0]);
+test("after the convoy's abort a member is decided by itself", async () => {
+  const { stage, member, convoy, promise, progressOf } = await setUp();
+  await promise();
+  await stage.closeAtAcceptors(convoy, "abort");
+  expect(progressOf()).toBe("proposing");
+  await stage.closeAtAcceptors(member, "abort");
+  expect(await stage.status({ id: member })).toMatchObject({ state: "aborted" });
 });
 
-test.each<[string, (memory: EngineMemory) => void, string[]]>([
-  ["is undecided", () => undefined, []],
-  ["is committing", (memory) => memory.open("convoy", "committing"), [AS_COMMIT]],
-  ["is aborting", (memory) => memory.open("convoy", "aborting"), [AS_ABORT]],
-  ["has committed", (memory) => memory.end("convoy", row("committed")), [AS_COMMIT]],
-  ["has aborted", (memory) => memory.end("convoy", row("aborted")), [AS_ABORT]],
-  ["is heuristic after a commit", (memory) => memory.end("convoy", row("heuristic")), [AS_COMMIT]],
-])("a convoy that was being recovered when it was asked for, and %s later", (_, change, expected) => {
-  const { take, asked, delivered, promises, memory } = setUp();
-  memory.open("convoy", "preparing");
-  take();
-  asked[0]?.answer(PENDING);
-  promises.changed(["b", "convoy"]);
-  expect(delivered).toEqual([]);
-  change(memory);
-  promises.changed(["b", "convoy"]);
-  expect(delivered).toEqual(expected);
+test.each([
+  ["committing", "commit", [], "committed"],
+  ["aborting", "abort", [], "proposing"],
+  ["committed", "commit", ["a@1", "b@1"], "committed"],
+  ["aborted", "abort", ["a@1", "b@1"], "proposing"],
+  ["heuristic", "commit", ["a@1", "b@1"], "committed"],
+] as const)(
+  "a convoy that was being recovered when it was asked for, and is %s later",
+  async (state, decision, acknowledging, progress) => {
+    const { stage, member, convoy, promise, progressOf } = await setUp();
+    stage.a.neverAcknowledges();
+    await stage.reportDoubt(convoy);
+    await promise();
+    expect(progressOf()).toBe("waiting");
+    const heuristic = state === "heuristic" ? "rolled back" : null;
+    for (const from of acknowledging) stage.deliver(from, convoy, { kind: "ack", decision, heuristic }, "paxos-commit");
+    await stage.closeAtAcceptors(convoy, decision);
+    expect(await stage.status({ id: convoy })).toMatchObject({ state });
+    expect(progressOf(member)).toBe(progress);
+  },
+);
+
+test.each([
+  ["commit", "committed"],
+  ["abort", "proposing"],
+] as const)("a convoy with the decision %s holds no later promise back", async (decision, progress) => {
+  const { stage, convoy, promise, progressOf } = await setUp();
+  stage.a.neverAcknowledges();
+  await stage.reportDoubt(convoy);
+  await stage.closeAtAcceptors(convoy, decision);
+  await promise();
+  expect(progressOf()).toBe(progress);
 });
 
-test("a convoy that is answered with its state is decided if that state says so", () => {
-  const { take, asked, delivered, memory } = setUp();
-  memory.open("convoy", "committing");
-  take();
-  asked[0]?.answer({ ...PENDING, state: "committing" });
-  expect(delivered).toEqual([AS_COMMIT]);
+test("promises are dropped if nothing is known of the convoy, and the next one asks again", async () => {
+  const { stage, member, other, convoy, promise, progressOf, questionCount } = await setUp();
+  await promise(other);
+  await stage.closeAtAcceptors(convoy, null);
+  await promise(member);
+  await stage.closeAtAcceptors(convoy, "commit");
+  expect([questionCount(), progressOf(member), progressOf(other)]).toEqual([2, "committed", "waiting"]);
 });
 
-test("promises are dropped if nothing is known of the convoy, and the next one asks again", () => {
-  const { take, asked, delivered } = setUp();
-  take("A2");
-  asked[0]?.answer({ outcome: "forgotten" });
-  take("A1");
-  asked[1]?.answer(COMMITTED);
-  expect(delivered).toEqual([AS_COMMIT]);
+test.each([
+  ["open", ["a@1", "b@1"]],
+  ["ended", ["a@1", "b@1"]],
+  ["known only to the acceptors", []],
+])("a member's outcome names its committed convoy that is %s, and its participants", async (state, participants) => {
+  const { stage, member, convoy, promise } = await setUp();
+  if (state === "open") stage.a.neverAcknowledges();
+  if (participants.length > 0) await stage.reportDoubt(convoy);
+  else await promise();
+  await stage.closeAtAcceptors(convoy, "commit");
+  await promise();
+  expect(stage.coordinator.engine.outcomes.get(member)?.closed).toEqual({
+    ...memberOutcome(convoy, participants),
+    until: "closed",
+  });
 });
 
-test("an answer that comes after the promises were passed on passes nothing again", () => {
-  const { take, asked, delivered, memory, promises } = setUp();
-  take();
-  memory.open("convoy", "committing");
-  promises.changed(["convoy"]);
-  asked[0]?.answer(COMMITTED);
-  expect(delivered).toEqual([AS_COMMIT]);
-});
-
-test.each<[string, (memory: EngineMemory) => void, string[]]>([
-  ["open", (memory) => memory.open("convoy", "committing"), ["P1", "P2"]],
-  ["ended", (memory) => memory.end("convoy", row("committed", { participants: ["P3"] })), ["P3"]],
-  ["known only to the acceptors", () => undefined, []],
-])("a member's outcome names its committed convoy that is %s, and its participants", (_, change, participants) => {
-  const { take, asked, memory, hooks } = setUp();
-  take("A1", "a");
-  take("A1", "b");
-  change(memory);
-  memory.views.delete("b");
-  asked[0]?.answer(COMMITTED);
-  const outcome = hooks.get("a")?.closing(row("committed", { until: "closed" }));
-  expect(outcome).toEqual({ ...memberOutcome("convoy", participants), until: "closed" });
-  expect(hooks.has("b")).toBe(false);
+test("a convoy's commit leaves nothing behind for a member whose leader has given up", async () => {
+  const { stage, member, convoy, promise } = await setUp();
+  await promise();
+  await stage.closeAtAcceptors(member, null);
+  await stage.closeAtAcceptors(convoy, "commit");
+  await stage.reportDoubt(member);
+  await stage.closeAtAcceptors(member, "commit");
+  expect(await stage.status({ id: member })).toMatchObject({ state: "committed", detail: "" });
 });
