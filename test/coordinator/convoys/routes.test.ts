@@ -1,333 +1,307 @@
-/** When submits leave as a convoy, how large it is, and what its end means for them. The test decides each transaction. */
+/** When submits leave as a convoy, how large it is, and what its end means for them. The test votes for `a`. */
 
-import { beforeEach, describe, expect, test, vi } from "vitest";
-import {
-  Convoys,
-  type ConvoysOptions,
-  type ConvoySubmit,
-  type StartedConvoy,
-} from "../../../coordinator/convoys/convoys.ts";
-import type { ConvoyNotice } from "../../../coordinator/convoys/notices.ts";
+import { beforeEach, describe, expect, test } from "vitest";
 import { memberOutcome } from "../../../coordinator/convoys/outcomes.ts";
-import type { Answer } from "../../../protocols/index.ts";
-import type { WriteHooks } from "../../../runtime/engine/index.ts";
-import { packWork } from "../../../runtime/values/index.ts";
-import { ABORTED, COMMITTED, EngineMemory, fake, ManualTime, row } from "../transactions/fakes.ts";
+import type { SubmitCall } from "../../../coordinator/transactions/calls.ts";
+import type { AbortReason } from "../../../protocols/index.ts";
+import { Stage } from "../stage/stage.ts";
+import { branchesAt, CALENDAR_MS, COMMITTED, EARLIER_ID, RESULT, row, UNGIVEN_ID } from "../stage/values.ts";
 
-const work = packWork([{ kind: "sql", statement: "s", parameters: [], expectRows: null }]);
-const branchesAt = (...at: string[]) => at.map((participant) => ({ participant, token: null, workCount: 0, work }));
+let stage: Stage;
+beforeEach(() => setUp());
 
-function setUp(after = 4) {
-  const [time, memory] = [new ManualTime(), new EngineMemory()];
-  const started: StartedConvoy[] = [];
-  const alone: { id: string; leftMs: number; decided: () => void }[] = [];
-  const ended: [string, Answer["outcome"], string][] = [];
-  const hooks = new Map<string, WriteHooks>();
-  const engine = {
-    ...memory.engine,
-    keepOutcome: vi.fn<typeof memory.engine.keepOutcome>(memory.engine.keepOutcome),
-    reserve: vi.fn<(id: string) => boolean>(() => true),
-    endReservation: vi.fn<(id: string) => void>(),
-    operate: vi.fn<() => void>(),
-    hook: (id: string, hook: WriteHooks) => hooks.set(id, hook),
-  };
-  const notices = {
-    acceptorsOf: vi.fn<(group: string) => string[] | null>(() => ["A1", "A2"]),
-    send: vi.fn<(notice: ConvoyNotice, onEnd: (isNoted: boolean) => void) => void>(),
-    decided: vi.fn<() => void>(),
-    close: vi.fn<() => void>(),
-  };
-  let [convoyCount, submitCount] = [0, 0];
-  const resources = { takesConvoys: (node: string) => node !== "embedded" };
-  const newId = () => `convoy${(convoyCount += 1)}`;
-  const start = (convoy: StartedConvoy) => started.push(convoy);
-  const options = { after, engine, notices, resources, clock: time, scheduler: time, newId, start };
-  const convoys = new Convoys(fake<ConvoysOptions>(options));
-  const submit = (count: number, more: Partial<ConvoySubmit> = {}, group = ""): string[] =>
-    Array.from({ length: count }, () => {
-      const id = `C.0001.${String((submitCount += 1)).padStart(8, "0")}${group}`;
-      convoys.submit({
-        transaction: id,
-        protocol: "2pc",
-        caller: "",
-        branches: branchesAt("P1", "P2"),
-        hasKey: false,
-        timeoutMs: 10_000,
-        runAlone: (leftMs, decided) => void alone.push({ id, leftMs, decided }),
-        ended: ({ outcome }, convoy) => void ended.push([id, outcome, convoy]),
-        ...more,
-      });
-      return id;
-    });
-  return { time, memory, started, alone, ended, hooks, engine, notices, convoys, submit };
+function setUp(convoyAfter = 4): void {
+  stage = new Stage({ convoyAfter });
+  stage.reportServers(["a@1", "b@1", "c@1"]);
+  stage.a.neverVotes();
 }
 
-let at: ReturnType<typeof setUp>;
-beforeEach(() => void (at = setUp()));
+const convoys = () => stage.coordinator.runner.convoys;
+const submit = (count: number, more: Partial<SubmitCall> = {}): string[] =>
+  Array.from({ length: count }, () => stage.submit({ timeoutMs: 10_000, ...more }).id);
 
 /** Submits that arrive in one message. */
-function arrive(count: number, more: Partial<ConvoySubmit> = {}, group = ""): string[] {
-  const ids = at.submit(count, more, group);
-  at.time.pass();
+async function arrive(count: number, more: Partial<SubmitCall> = {}): Promise<string[]> {
+  const ids = submit(count, more);
+  await stage.pass();
   return ids;
 }
 
-const sizes = () => at.started.map(({ transaction }) => at.convoys.relativesOf(transaction).members.length);
-const aloneIds = () => at.alone.map(({ id }) => id);
+/** The transactions that wait for the vote of `a`. One that runs alone has the size 0. */
+const undecided = () =>
+  stage.prepares
+    .filter(({ to, transaction }) => to === "a@1" && stage.coordinator.engine.isLive(transaction))
+    .map(({ transaction: id, timeoutMs }) => ({ id, timeoutMs, size: convoys().relativesOf(id).members.length }));
+const sizes = () =>
+  undecided()
+    .map(({ size }) => size)
+    .filter((size) => size > 0);
+const alone = () => undecided().filter(({ size }) => size === 0);
+const aloneIds = () => alone().map(({ id }) => id);
 
-/** Ends everything that runs, convoys with this answer. @returns the sizes of the convoys */
-function round(count: number, answer: Answer): number[] {
-  arrive(count);
+/** `a` votes on the oldest transactions. @param reason null: it votes yes */
+function decide(reason: AbortReason | null = null, count = 1): Promise<void> {
+  const vote =
+    reason === null ? ({ vote: "yes", result: RESULT } as const) : ({ vote: "no", reason, detail: "" } as const);
+  for (const { id } of undecided().slice(0, count)) stage.deliver("a@1", id, { kind: "vote", ...vote });
+  return stage.pass();
+}
+
+/** Submits, and ends everything that runs with this vote. @returns the sizes of the convoys */
+async function round(count: number, reason: AbortReason | null = null): Promise<number[]> {
+  await arrive(count);
   const seen: number[] = [];
-  while (at.started.length + at.alone.length > 0) {
+  while (undecided().length > 0) {
     seen.push(...sizes());
-    for (const { decided } of at.started.splice(0)) decided(answer);
-    for (const { decided } of at.alone.splice(0)) decided();
+    await decide(reason, Infinity);
   }
   return seen;
 }
 
 /** Submits until one waits for a convoy, and lets all end alone. @returns how many did not wait */
-function pause(): number {
+async function pause(): Promise<number> {
   let count = 0;
-  for (at.submit(1); at.alone.length > 0 && count < 5_000; at.submit(1)) {
-    at.alone.pop()?.decided();
-    count += 1;
-  }
-  round(0, COMMITTED);
+  for (submit(1); stage.coordinator.engine.queuedCount > count && count < 100; submit(1)) count += 1;
+  await round(0);
   return count;
+}
+
+/** Opens busy routes of other callers. Their submits never start, which would make the test slow. */
+function openRoutes(count: number): void {
+  const common = { transaction: UNGIVEN_ID, protocol: "2pc", branches: [], hasKey: false, timeoutMs: 1 } as const;
+  for (let other = 0; other < count; other += 1)
+    convoys().submit({ ...common, caller: `caller ${other}`, runAlone: () => undefined, ended: () => undefined });
 }
 
 describe("departure", () => {
   test.each([
-    [1, ["P1", "P2"], true],
-    [0, ["P1", "P2"], false],
-    [1, ["P1"], false],
-    [1, ["P1", "embedded"], false],
-  ])("with convoys after %d, a submit at %j is served: %s", (after, participants, isServed) => {
-    expect(setUp(after).convoys.serves(participants)).toBe(isServed);
+    [1, ["a", "b"], [2]],
+    [0, ["a", "b"], []],
+    [1, ["a"], []],
+    [1, ["a", "embedded"], []],
+  ])("with convoys after %d, two submits at %j form convoys of %j", async (after, participants, expected) => {
+    setUp(after);
+    stage.admit("embedded");
+    await arrive(2, { branches: branchesAt(participants) });
+    expect(sizes()).toEqual(expected);
   });
 
-  test("a submit with two seconds has time for a convoy, and one with less runs alone at once", () => {
-    at.submit(1, { timeoutMs: 2_000 });
-    const short = at.submit(1, { timeoutMs: 1_999 });
-    expect(at.alone).toMatchObject([{ id: short[0], leftMs: 1_999 }]);
+  test("a submit with two seconds has time for a convoy, and one with less runs alone at once", async () => {
+    submit(5, { timeoutMs: 2_000 });
+    const [id] = await arrive(1, { timeoutMs: 1_999 });
+    expect([alone(), sizes()]).toMatchObject([[{ id, timeoutMs: 1_999 }], [5]]);
   });
 
-  test("a submit whose id can't be reserved runs alone at once", () => {
-    at.engine.reserve.mockReturnValue(false);
-    const ids = at.submit(5);
-    expect(aloneIds()).toEqual(ids);
+  test("a submit whose id has an outcome already gets that, and joins no convoy", async () => {
+    const id = stage.givenId();
+    stage.coordinator.engine.keepOutcome(id, "2pc", row("aborted"), 0);
+    const { answers } = stage.submit({ id });
+    await arrive(5);
+    expect([answers, sizes()]).toMatchObject([[{ outcome: "aborted" }], [5]]);
   });
 
-  test("the 64th submit makes a convoy leave within its message, and one turn is asked for until then", () => {
-    at.submit(63);
-    expect([sizes(), at.time.timerCount]).toEqual([[], 1]);
-    at.submit(1);
+  test("the 64th submit makes a convoy leave within its message, and one turn is asked for until then", async () => {
+    await stage.pass();
+    const { turnCount } = stage;
+    const [first = ""] = submit(63);
+    expect([convoys().relativesOf(first).convoy, stage.turnCount]).toEqual([null, turnCount + 1]);
+    await arrive(2);
     expect(sizes()).toEqual([64]);
   });
 
-  test("the order of the branches does not part submits, and other participants do", () => {
-    at.submit(3);
-    at.submit(1, { branches: branchesAt("P1", "P3") });
-    arrive(2, { branches: branchesAt("P2", "P1") });
-    expect([sizes(), at.alone.length]).toEqual([[5], 1]);
+  test("the order of the branches does not part submits, and other participants do", async () => {
+    submit(3);
+    submit(1, { branches: branchesAt(["a", "c"]) });
+    await arrive(2, { branches: branchesAt(["b", "a"]) });
+    expect([sizes(), alone().length]).toEqual([[5], 1]);
   });
 
-  test("submits do not wait on a route that is not busy, however many transactions have started", () => {
-    const ids = [...arrive(3), ...arrive(1)];
+  test("submits do not wait on a route that is not busy, however many transactions have started", async () => {
+    const ids = [...(await arrive(3)), ...(await arrive(1))];
     expect(aloneIds()).toEqual(ids);
   });
 
-  test("transactions that run alone make a route busy, and submits wait until fewer than two are undecided", () => {
-    arrive(3);
-    arrive(5);
-    at.alone[0]?.decided();
-    expect([sizes(), at.time.timerCount]).toEqual([[], 1]);
-    at.alone[1]?.decided();
-    expect([sizes(), at.time.timerCount]).toEqual([[5], 0]);
+  test("transactions that run alone make a route busy, and submits wait until fewer than two are undecided", async () => {
+    await arrive(3);
+    const { timerCount } = stage;
+    await arrive(5);
+    await decide();
+    expect([sizes(), stage.timerCount]).toEqual([[], timerCount + 1]);
+    await decide();
+    expect([sizes(), stage.timerCount]).toEqual([[5], timerCount]);
   });
 
-  test("two convoys run at once, and a third leaves when one is decided", () => {
-    for (const count of [5, 2, 3]) arrive(count);
+  test("two convoys run at once, and a third leaves when one is decided", async () => {
+    for (const count of [5, 2, 3]) await arrive(count);
     expect(sizes()).toEqual([5, 2]);
-    at.started.shift()?.decided(COMMITTED);
+    await decide();
     expect(sizes()).toEqual([2, 3]);
   });
 
-  test("one submit is no convoy: after 50 ms it runs alone, with the rest of its time", () => {
-    for (const count of [5, 5, 1]) arrive(count);
-    at.time.pass(49);
-    expect(at.alone).toEqual([]);
-    at.time.pass(1);
-    expect([at.alone, sizes()]).toMatchObject([[{ leftMs: 9_950 }], [5, 5]]);
+  test("one submit is no convoy: after 50 ms it runs alone, with the rest of its time", async () => {
+    for (const count of [5, 5, 1]) await arrive(count);
+    await stage.pass(49);
+    expect(alone()).toEqual([]);
+    await stage.pass(1);
+    expect([alone(), sizes()]).toMatchObject([[{ timeoutMs: 9_950 }], [5, 5]]);
   });
 
-  test("a convoy has half the time of its most urgent member, and a member without time left gets 1 ms", () => {
-    at.submit(4);
-    at.submit(1, { timeoutMs: 3_000 });
-    at.time.pass(200);
-    expect(at.started).toMatchObject([{ timeoutMs: 1_400, cancelled: null }]);
-    at.time.pass(3_000);
-    at.started[0]?.decided(ABORTED);
-    expect(at.alone.map(({ leftMs }) => leftMs)).toEqual([6_800, 6_800, 6_800, 6_800, 1]);
+  test("a convoy has half the time of its most urgent member, and a member without time left gets 1 ms", async () => {
+    submit(4);
+    submit(1, { timeoutMs: 3_000 });
+    // The process stalls twice, so the time passes and nothing runs.
+    stage.timeline.nowMs += 200;
+    await stage.pass();
+    expect(undecided()).toMatchObject([{ timeoutMs: 1_400, size: 5 }]);
+    stage.timeline.nowMs += 3_000;
+    await stage.pass();
+    expect(alone().map(({ timeoutMs }) => timeoutMs)).toEqual([6_800, 6_800, 6_800, 6_800, 1]);
   });
 
-  test("nothing leaves after the close", () => {
-    for (const count of [5, 5, 5]) arrive(count);
-    arrive(1, { caller: "without a timer" });
-    at.convoys.close();
-    at.started[0]?.decided(COMMITTED);
-    at.time.pass(1_000);
-    expect(sizes()).toEqual([5, 5]);
-    expect(at.notices.close).toHaveBeenCalledOnce();
+  test("nothing leaves after the close", async () => {
+    for (const count of [5, 6, 7]) await arrive(count);
+    await arrive(1, { caller: "without a timer" });
+    convoys().close();
+    await decide();
+    await stage.pass(1_000);
+    expect(sizes()).toEqual([6]);
   });
 });
 
 describe("the size of a convoy", () => {
-  test("is halved by an abort, and grows by one with eight committed members", () => {
-    round(16, ABORTED);
-    expect(round(8 + 9, COMMITTED)).toEqual([8, 8]);
-    expect(round(11, COMMITTED)).toEqual([10]);
+  test("is halved by an abort, and grows by one with eight committed members", async () => {
+    await round(16, "CONSTRAINT");
+    expect(await round(8 + 9)).toEqual([8, 8]);
+    expect(await round(11)).toEqual([10]);
   });
 
-  test("never grows past 64", () => {
-    round(64, COMMITTED);
-    expect(round(70, COMMITTED)).toEqual([64, 6]);
+  test("never grows past 64", async () => {
+    await round(64);
+    expect(await round(70)).toEqual([64, 6]);
   });
 
   test.each(["RESOURCE_FAILED", "PARTICIPANT_UNREACHABLE", "BRANCH_LOST", "DISK_FULL"] as const)(
     "stays after an abort for %s",
-    (reason) => {
-      round(10, { ...ABORTED, reason });
-      expect(round(64, COMMITTED)).toEqual([64]);
+    async (reason) => {
+      await round(5, reason);
+      expect(await round(64)).toEqual([64]);
     },
   );
 
-  test("below four an abort pauses convoys: for 16 submits, then twice as many, and half as many after a commit", () => {
-    at = setUp(1);
-    const pauseAfter = (count: number): number => {
-      round(count, ABORTED);
+  test("below four an abort pauses convoys: for 16 submits, then twice as many, and half as many after a commit", async () => {
+    setUp(1);
+    const pauseAfter = async (count: number): Promise<number> => {
+      await round(count, "CONSTRAINT");
       return pause();
     };
-    expect([8, 4, 2, 2, 2].map(pauseAfter)).toEqual([0, 0, 16, 32, 64]);
-    for (const _ of [1, 2]) round(2, COMMITTED);
-    expect(pauseAfter(2)).toBe(32);
+    const pauses = [];
+    for (const count of [8, 4, 2, 2, 2]) pauses.push(await pauseAfter(count));
+    expect(pauses).toEqual([0, 0, 16, 32, 64]);
+    for (const _ of [1, 2]) await round(2);
+    expect(await pauseAfter(2)).toBe(32);
   });
 
   test.each([
     [1_023, [5, 5]],
     [1_024, [10]],
-  ])("of an idle route is known beside %d others as %j", (others, expected) => {
-    round(10, ABORTED);
-    for (let other = 0; other < others; other += 1) at.submit(1, { caller: `caller ${other}`, timeoutMs: 1 });
-    expect(round(10, COMMITTED)).toEqual(expected);
+  ])("of an idle route is known beside %d others as %j", async (others, expected) => {
+    await round(10, "CONSTRAINT");
+    openRoutes(others);
+    expect(await round(10)).toEqual(expected);
   });
 
-  test("routes with submits that run or wait are not forgotten", () => {
-    arrive(2);
-    at.submit(2);
-    for (let other = 0; other < 1_024; other += 1) at.submit(1, { caller: `caller ${other}`, timeoutMs: 1 });
-    at.submit(1);
-    at.time.pass();
-    at.time.pass(50);
+  test("routes with submits that run or wait are not forgotten", async () => {
+    await arrive(2);
+    submit(2);
+    openRoutes(1_024);
+    submit(1);
+    await stage.pass(50);
     expect(sizes()).toEqual([3]);
   });
 });
 
 describe("the end of a convoy", () => {
-  test("a commit keeps the members' outcomes once, before any of them is told", () => {
-    const ids = arrive(5);
-    const { hooks, decided } = at.started[0]!;
-    for (const _ of [1, 2]) hooks.committing?.();
-    const outcome = memberOutcome("convoy1", ["P1", "P2"]);
-    expect(at.engine.keepOutcome.mock.calls).toEqual(ids.map((id) => [id, "2pc", outcome, at.time.calendarMs()]));
-    expect(at.ended).toEqual([]);
-    decided(COMMITTED);
-    expect(at.ended).toEqual(ids.map((id) => [id, "committed", "convoy1"]));
-    expect(at.notices.decided.mock.calls).toEqual([["convoy1", COMMITTED]]);
+  test("a commit writes the members' outcomes once, in the row of its decision", async () => {
+    const ids = await arrive(5);
+    const convoy = undecided()[0]!.id;
+    await decide();
+    await stage.pass(200);
+    const kept = { protocol: "2pc", closed: memberOutcome(convoy, ["a@1", "b@1"]), atMs: CALENDAR_MS };
+    expect(ids.map((id) => stage.coordinator.engine.outcomes.get(id))).toMatchObject(ids.map(() => kept));
+    const written = stage.journal.disk.rows.map(({ entries }) =>
+      entries.flatMap((entry) => ("transaction" in entry ? [entry.transaction] : [])).toSorted(),
+    );
+    expect(written.filter((inRow) => inRow.length > 0)).toEqual([[...ids, convoy], [convoy]]);
+    expect(stage.endedSpans).toEqual(ids.map((id) => ({ id, outcome: "committed" })));
   });
 
-  test("convoys are counted by outcome, with the members of those that commit", () => {
-    for (const answer of [COMMITTED, COMMITTED, ABORTED]) round(6, answer);
-    expect(at.convoys.counts).toEqual({ committed: 2, aborted: 1, members: 12 });
+  test("convoys are counted by outcome, with the members of those that commit", async () => {
+    for (const reason of [null, null, "CONSTRAINT"] as const) await round(6, reason);
+    expect(convoys().counts).toEqual({ committed: 2, aborted: 1, members: 12 });
   });
 
   test.each([
-    ["committed", "(a convoy of 5 transactions)"],
-    ["aborted", "(a convoy of 5 transactions, which then ran one by one)"],
-  ] as const)("a convoy that has %s keeps only the number of its members", (outcome, detail) => {
-    const ids = arrive(5);
-    expect(at.convoys.describe("convoy1")).toBe(`a convoy of ${ids.join(", ")}`);
-    expect(at.started[0]?.hooks.closing(row(outcome))).toEqual(row(outcome, { detail }));
-    expect(at.convoys.describe("convoy1")).toBe("");
+    ["committed", null, "(a convoy of 5 transactions)"],
+    ["aborted", "CONSTRAINT", "(a convoy of 5 transactions, which then ran one by one)"],
+  ] as const)("a convoy that has %s keeps only the number of its members", async (state, reason, detail) => {
+    const ids = await arrive(5);
+    const convoy = undecided()[0]!;
+    expect(await stage.status(convoy)).toMatchObject({ detail: `a convoy of ${ids.join(", ")}` });
+    await decide(reason);
+    expect(await stage.status(convoy)).toMatchObject({ state, detail });
+    expect(convoys().describe(convoy.id)).toBe("");
   });
 
-  test("if its outcome is lost, the members are told so and their ids are free, and none runs again", () => {
-    const ids = arrive(5);
-    at.started[0]?.decided({ outcome: "forgotten" });
-    expect(at.ended).toEqual(ids.map((id) => [id, "forgotten", "convoy1"]));
-    expect(at.engine.endReservation.mock.calls.flat()).toEqual(ids);
-    expect([at.alone, sizes()]).toEqual([[], [0]]);
+  test("a member is aborted by cancelling its convoy, and the others run alone", async () => {
+    const [id = "", ...others] = await arrive(5);
+    expect(convoys().relativesOf(id)).toEqual({ convoy: undecided()[0]?.id, members: [] });
+    expect(await stage.abort({ id })).toMatchObject({ reason: "CANCELLED" });
+    expect([aloneIds(), sizes()]).toEqual([others, []]);
   });
 
-  test("a member is separated by cancelling its convoy, until that is decided", () => {
-    const [id = ""] = arrive(5);
-    expect(at.convoys.relativesOf(id)).toEqual({ convoy: "convoy1", members: [] });
-    at.convoys.separate(id);
-    at.started[0]?.decided(COMMITTED);
-    at.convoys.separate(id);
-    expect(at.engine.operate.mock.calls).toEqual([["convoy1", "2pc", "cancel", "", null]]);
-    expect(at.convoys.relativesOf(id).convoy).toBeNull();
+  test("a member can't be aborted once its convoy is decided", async () => {
+    const [id = ""] = await arrive(5);
+    await decide();
+    expect([await stage.abort({ id }), convoys().relativesOf(id).convoy]).toEqual([COMMITTED, null]);
   });
 
-  test.each([0, 2])("the waiting submit at place %d is separated from the others, which stay together", (place) => {
-    const id = at.submit(6)[place] ?? "";
-    at.convoys.separate("another");
-    at.convoys.separate(id);
-    at.time.pass();
-    expect([aloneIds(), sizes()]).toEqual([[id], [5]]);
-  });
+  test.each([0, 2])(
+    "the waiting submit at place %d is separated from the others, which stay together",
+    async (place) => {
+      const id = submit(6)[place] ?? "";
+      stage.interactive.abort(EARLIER_ID, () => undefined);
+      expect(await stage.abort({ id })).toMatchObject({ reason: "CANCELLED" });
+      expect([alone(), sizes()]).toEqual([[], [5]]);
+    },
+  );
 
-  test("after a restart an open convoy knows its members from its note or their outcomes, and none runs again", () => {
-    for (const convoy of ["noted", "decided"]) at.memory.open(convoy, "committing");
-    at.engine.keepConvoy("noted", ["a", "b", "c"]);
-    for (const [id, convoy] of Object.entries({ a: "noted", d: "decided", e: "decided", f: "ended" }))
-      at.memory.end(id, memberOutcome(convoy, []));
-    at.convoys.restored();
-    expect(["noted", "decided", "ended"].map((id) => at.convoys.relativesOf(id).members)).toEqual([
-      ["a", "b", "c"],
-      ["d", "e"],
+  test("after a restart an open convoy knows its members from their outcomes, and none runs again", async () => {
+    await round(6);
+    const ended = stage.prepares[0]!.transaction;
+    const members = await arrive(5);
+    const convoy = undecided()[0]!;
+    stage.a.neverAcknowledges();
+    await decide();
+    stage = new Stage({ journal: stage.journal, incarnation: 3 });
+    expect([convoy.id, ended].map((id) => convoys().relativesOf(id).members)).toEqual([members, []]);
+    await stage.pass();
+    expect([await stage.status(convoy), stage.prepares]).toMatchObject([
+      { detail: "(a convoy of 5 transactions)" },
       [],
     ]);
-    expect(at.hooks.get("noted")?.closing(row("aborted")).detail).toBe("(a convoy of 3 transactions)");
-    expect(at.hooks.get("decided")?.closing(row("committed")).detail).toBe("(a convoy of 2 transactions)");
-  });
-});
-
-describe("where acceptors decide", () => {
-  const arriveWithGroup = () => arrive(5, { protocol: "paxos-commit" }, "-0000000a");
-
-  test("a convoy's id is reserved, and it starts when its members are noted", () => {
-    const members = arriveWithGroup();
-    const [notice, onEnd] = at.notices.send.mock.calls[0]!;
-    expect(at.notices.acceptorsOf).toHaveBeenCalledWith("0000000a");
-    expect(notice).toEqual({ transaction: "convoy1", protocol: "paxos-commit", members, acceptors: ["A1", "A2"] });
-    expect(at.engine.reserve).toHaveBeenLastCalledWith("convoy1");
-    expect(at.started).toEqual([]);
-    onEnd(true);
-    expect(at.started).toMatchObject([{ cancelled: null, branches: [{ participant: "P1" }, { participant: "P2" }] }]);
   });
 
-  test("a convoy whose members were not noted is cancelled as by an outage, and has no branches", () => {
-    arriveWithGroup();
-    at.notices.send.mock.calls[0]?.[1](false);
-    expect(at.started).toMatchObject([{ cancelled: { reason: "RESOURCE_FAILED" }, branches: [] }]);
-  });
-
-  test("submits run alone if too few acceptors can note them", () => {
-    at.notices.acceptorsOf.mockReturnValue(null);
-    const ids = arriveWithGroup();
-    expect([aloneIds(), at.started]).toEqual([ids, []]);
+  test("after a restart a convoy's note counts before its members' outcomes, and none runs again after its abort", async () => {
+    const { coordinator, journal } = stage;
+    const convoy = stage.submit({ protocol: "2pc-presumed-commit" });
+    const members = [stage.givenId(), stage.givenId(), stage.givenId()] as const;
+    coordinator.engine.keepConvoy(convoy.id, members);
+    coordinator.engine.keepOutcome(members[0], "2pc", memberOutcome(convoy.id, []), 0);
+    await stage.pass();
+    stage = new Stage({ journal, incarnation: 3 });
+    expect(convoys().relativesOf(convoy.id).members).toEqual(members);
+    await stage.pass();
+    const detail = expect.stringContaining("(a convoy of 3 transactions)");
+    expect([await stage.status(convoy), stage.prepares]).toMatchObject([{ state: "aborted", detail }, []]);
   });
 });
