@@ -1,53 +1,43 @@
 /** What a coordinator refuses in a request, and with which reason and advice. */
 
 import { describe, expect, test } from "vitest";
-import { RequestChecks, type ChecksOptions } from "../../../coordinator/transactions/checks.ts";
-import { EngineMemory, fake, refusalOf, row } from "./fakes.ts";
+import type { RequestChecks } from "../../../coordinator/transactions/checks.ts";
+import { WITH_ACCEPTORS } from "../stage/cluster.ts";
+import { Stage } from "../stage/stage.ts";
+import { branchesAt, refusalOf, UNGIVEN_ID } from "../stage/values.ts";
 
-const [GIVEN, UNUSED, OPEN, NEVER_GIVEN] = ["C.0002.00000001", "C.0002.00000002", "C.0002.00000003", "C.0002.00000004"];
-const [FOREIGN, KNOWN_GROUP, OTHER_GROUP] = ["D.0009.00000001", "D.0009.00000001-0000000a", "D.0009.00000001-0000000b"];
-const ROLES = { P2: "participant", P1: "participant", old: "participant", A1: "acceptor" };
+const GROUP = new Stage(WITH_ACCEPTORS).coordinator.groups.name;
+const [GIVEN, UNUSED, OPEN] = ["C.0002.00000001", "C.0002.00000002", "C.0002.00000003"];
+const [FOREIGN, KNOWN_GROUP, OTHER_GROUP] = ["D.0009.00000001", `D.0009.00000001-${GROUP}`, "D.0009.00000001-0000000b"];
 
-/** The coordinator C in its second incarnation, which serves in place of B. The participant "old" is retired. */
-function setUp(roles: Record<string, string> = ROLES) {
-  const memory = new EngineMemory();
-  const peers = new Map(Object.entries(roles).map(([node, role]) => [node, { role }]));
-  const services = {
-    retiredCount: 1,
-    nodeOf: (name: string) => (name === "orders" ? "P1" : name),
-    serviceOf: (node: string) => node,
-    names: (nodes: string[]) => nodes.map((node) => (node === "P1" ? "orders" : node)),
-    isRetired: (node: string) => node === "old",
-    retirementOf: (service: string) => (service === "old" ? { service, reason: "sold" } : undefined),
-    successorOf: (node: string) => (node === "B" ? "C" : node),
-  };
-  const cluster = { peer: (node: string) => peers.get(node), allPeers: () => peers };
-  const checks = new RequestChecks(
-    fake<ChecksOptions>({
-      node: "C",
-      incarnation: 2,
-      mostBranches: 2,
-      isInStore: (name: string) => name === "stored",
-      engine: { ...memory.engine, services, cluster, mayTell: (id: string) => id === GIVEN },
-      ids: { wasGiven: (id: string) => [GIVEN, UNUSED, OPEN].includes(id), isUnused: (id: string) => id === UNUSED },
-      groups: { of: (id: string) => (id === KNOWN_GROUP ? {} : null) },
-      sessions: new Map([[OPEN, {}]]),
-    }),
-  );
-  return { checks, memory };
+/** The coordinator C in its second incarnation, which serves in place of B. The participant `c` is retired. */
+function setUp() {
+  const stage = new Stage({ ...WITH_ACCEPTORS, limits: { participants: 2 }, isInStore: (name) => name === "stored" });
+  const { coordinator } = stage;
+  coordinator.engine.cluster.noteService({
+    kind: "service",
+    service: "B",
+    node: "C",
+    sinceMs: 1,
+    retired: ["B"],
+    reason: "",
+  });
+  coordinator.retireParticipant("c", "sold");
+  expect([stage.submit().id, stage.givenId(), stage.begin().id]).toEqual([GIVEN, UNUSED, OPEN]);
+  return { stage, checks: coordinator.checks };
 }
 
 const reasonOf = (run: (checks: RequestChecks) => unknown) => refusalOf(() => run(setUp().checks))?.reason;
 
 describe("participants", () => {
   test("a participant's name stands for the node that serves it", () => {
-    expect(setUp().checks.nodeOf("orders")).toBe("P1");
+    expect(setUp().checks.nodeOf("a")).toBe("a@1");
   });
 
   test.each([
     ["nobody", "UNKNOWN_PARTICIPANT"],
     ["A1", "UNKNOWN_PARTICIPANT"],
-    ["old", "PARTICIPANT_RETIRED"],
+    ["c", "PARTICIPANT_RETIRED"],
     ["stored", "PARTICIPANT_UNREACHABLE"],
   ])("the name %s is refused with %s", (name, reason) => {
     expect(reasonOf((checks) => checks.nodeOf(name))).toBe(reason);
@@ -58,26 +48,28 @@ describe("participants", () => {
   });
 
   test("a retired participant is found behind others, and the refusal quotes the operator", () => {
-    expect(refusalOf(() => setUp().checks.notRetired(["P1", "old"]))?.message).toContain('old permanently ("sold")');
+    expect(refusalOf(() => setUp().checks.notRetired(["a@1", "c@1"]))?.message).toContain('c permanently ("sold")');
   });
 
   test.each([
-    [["P1", "P2"], undefined],
+    [["a@1", "b@1"], undefined],
     [[], "INVALID_REQUEST"],
-    [["P1", "P1"], "INVALID_REQUEST"],
-    [["P1", "P2", "old"], "TOO_MANY_PARTICIPANTS"],
-    [["P1", "nobody"], "UNKNOWN_PARTICIPANT"],
+    [["a@1", "a@1"], "INVALID_REQUEST"],
+    [["a@1", "b@1", "c@1"], "TOO_MANY_PARTICIPANTS"],
+    [["a@1", "nobody"], "UNKNOWN_PARTICIPANT"],
     [["A1"], "UNKNOWN_PARTICIPANT"],
-    [["P1", "stored"], "PARTICIPANT_UNREACHABLE"],
+    [["a@1", "stored"], "PARTICIPANT_UNREACHABLE"],
   ])("with at most two branches, %j is refused with %s", (participants, reason) => {
     expect(reasonOf((checks) => checks.branches(participants))).toBe(reason);
   });
 
-  test.each([
-    [ROLES, "known are P2, orders."],
-    [{ old: "participant" }, "none has connected yet"],
-  ])("the refusal of an unknown participant lists the names that serve, in order", (roles, text) => {
-    expect(refusalOf(() => setUp(roles).checks.branches(["nobody"]))?.message).toContain(text);
+  test("the refusal of an unknown participant lists the names that serve, in order", () => {
+    const { stage } = setUp();
+    const submit = () => stage.submit({ branches: branchesAt(["nobody"]) });
+    stage.admit("z", { succession: { service: "ab", sinceMs: 1 } });
+    expect(submit).toThrow("known are a, ab, b.");
+    for (const service of ["a", "ab", "b"]) stage.coordinator.retireParticipant(service, "sold");
+    expect(submit).toThrow("none has connected yet");
   });
 });
 
@@ -93,12 +85,12 @@ describe("ids", () => {
     expect(setUp().checks.isMine(id)).toBe(id === GIVEN);
   });
 
-  test("another coordinator's transaction is answered for while it is open here, and when it has ended here", () => {
-    const { checks, memory } = setUp();
-    memory.open(FOREIGN, "committing");
-    expect(refusalOf(() => checks.here(FOREIGN))).toBeNull();
-    memory.end(FOREIGN, row("committed"));
-    expect(refusalOf(() => checks.here(FOREIGN))).toBeNull();
+  test("another coordinator's transaction is answered for while it is open here, and when it has ended here", async () => {
+    const { checks, stage } = setUp();
+    await stage.reportDoubt(OTHER_GROUP);
+    expect(refusalOf(() => checks.here(OTHER_GROUP))).toBeNull();
+    await stage.closeAtAcceptors(OTHER_GROUP, "commit");
+    expect(refusalOf(() => checks.here(OTHER_GROUP))).toBeNull();
   });
 
   test.each([
@@ -113,7 +105,7 @@ describe("ids", () => {
     ["a used id", GIVEN, undefined],
     ["an id of an earlier incarnation", "C.0001.00000004", undefined],
     ["another coordinator's id", FOREIGN, undefined],
-    ["an id that was not given out yet", NEVER_GIVEN, "UNKNOWN_TRANSACTION"],
+    ["an id that was not given out yet", UNGIVEN_ID, "UNKNOWN_TRANSACTION"],
     ["an id of a later incarnation", "C.0003.00000001", "UNKNOWN_TRANSACTION"],
     ["an unused id", UNUSED, "NOT_ACTIVE"],
     ["the id of an interactive transaction", OPEN, "NOT_ACTIVE"],
@@ -122,7 +114,8 @@ describe("ids", () => {
   });
 
   test("a question that only a confirmed journal can answer is to be asked again soon", () => {
-    const { checks } = setUp();
+    const { checks, stage } = setUp();
+    stage.coordinator.engine.disputeJournal();
     expect(refusalOf(() => checks.confirmed(GIVEN))).toBeNull();
     const refusal = refusalOf(() => checks.confirmed("C.0001.00000001"));
     expect(refusal).toMatchObject({ reason: "NOT_CONFIRMED", retryAfterMs: 200 });
