@@ -1,34 +1,29 @@
 /** Which transactions the coordinator aborts for its participants' reports. A lower number has begun earlier. */
 import { expect, test } from "vitest";
-import { Deadlocks } from "../../../coordinator/transactions/deadlocks.ts";
-import { Sessions } from "../../../coordinator/transactions/sessions.ts";
 import { transactionId, type LockReport } from "../../../protocols/index.ts";
+import { Stage } from "../stage/stage.ts";
+import { VOTE_MS, WORK } from "../stage/values.ts";
 
-const id = (number: number, node = "c") => transactionId(node, 1, number);
+const id = (number: number, node = "C") => transactionId(node, 2, number);
 
 /** Four transactions, each with unanswered work at A and B, which have reported before. */
 function coordinator() {
-  const time = { nowMs: 1_000 };
+  const stage = new Stage();
   const aborted: string[] = [];
-  const clock = { nowMs: () => time.nowMs, calendarMs: () => 0 };
-  const scheduler = { after: () => ({ cancel: String }) } as never;
-  const ports = { clock, scheduler, send: String, isUp: () => true, abandon: String };
-  const sessions = new Sessions(ports, { idleMs: 1, resendMs: 1 });
+  for (const node of ["A", "B", "old", "sqlite"]) {
+    stage.admit(node).neverWorks();
+    stage.link(node);
+  }
+  stage.outdated.add("old");
+  stage.reportServers(["A", "B", "old"]);
   const work = (number: number, at: string) =>
-    sessions.work(sessions.get(id(number))!, at, Uint8Array.of(0), 1, String);
-  const deadlocks = new Deadlocks({
-    node: "c",
-    sessions,
-    nowMs: clock.nowMs,
-    hidesWaits: (participant) => participant === "old",
-    reporters: new Set(),
-    abandon: (session, cause) => {
-      aborted.push(`${session.began} ${cause.reason} at ${cause.participant}`);
-      sessions.end(session, cause);
-    },
-  });
+    stage.sessions.work(stage.sessions.get(id(number))!, at, WORK, VOTE_MS, (worked) => {
+      // The detail of an abort begins with the participant that has caused it.
+      if (at === "A" && worked.kind === "aborted")
+        aborted.push(`${number} ${worked.reason} at ${worked.detail.split(":")[0]}`);
+    });
   const report = (from: string, number: number, said: Partial<LockReport> = {}) => {
-    deadlocks.take(from, id(number), {
+    stage.deliver(from, id(number), {
       kind: "lock-report",
       waitsFor: [],
       waitsForSubmit: false,
@@ -38,7 +33,7 @@ function coordinator() {
     return aborted;
   };
   for (const began of [1, 2, 3, 4]) {
-    sessions.begin(id(began), "2pc", { timeoutMs: 0, began });
+    stage.begin();
     for (const at of ["A", "B"]) {
       work(began, at);
       report(at, began);
@@ -49,7 +44,7 @@ function coordinator() {
     report("A", 1, { waitsFor: [id(2)] });
     return report("A", 2, { blocks: id(1) });
   };
-  return { time, aborted, sessions, deadlocks, report, work, block };
+  return { stage, aborted, report, work, block };
 }
 
 test("whichever report closes a cycle, one transaction that blocks an older one is aborted", () => {
@@ -61,9 +56,10 @@ test("whichever report closes a cycle, one transaction that blocks an older one 
   expect(report("B", 4, { waitsFor: [id(1)] })).toEqual(["2 CONFLICT at A"]);
 });
 
-test("waits that end at a working or a committing transaction abort nobody, however long they last", () => {
-  const { report, block, time } = coordinator();
-  for (; time.nowMs < 3_000; time.nowMs += 100) {
+test("waits that end at a working or a committing transaction abort nobody, however long they last", async () => {
+  const { report, block, stage } = coordinator();
+  while (stage.timeline.nowMs < 2_000) {
+    await stage.pass(100);
     report("B", 2, { waitsFor: [id(3), id(9)] });
     expect(block()).toEqual([]);
   }
@@ -72,10 +68,10 @@ test("waits that end at a working or a committing transaction abort nobody, howe
 test.each([
   [499, 1],
   [500, 0],
-])("a report that is %i ms old closes %i cycles, and a replaced one none", (ageMs, cycles) => {
-  const { report, block, time } = coordinator();
+])("a report that is %i ms old closes %i cycles, and a replaced one none", async (ageMs, cycles) => {
+  const { report, block, stage } = coordinator();
   report("B", 2, { waitsFor: [id(1)] });
-  time.nowMs += ageMs;
+  await stage.pass(ageMs);
   expect(block()).toHaveLength(cycles);
   report("B", 4, { waitsFor: [id(3)] });
   report("B", 4);
@@ -99,30 +95,30 @@ test("a transaction with a branch at an earlier release's database server gives 
   expect(block()).toEqual(["2 CONFLICT at A"]);
 });
 
-test("work at a participant that never reports may be waiting once it has had no answer for a while", () => {
-  const { work, block, time, sessions } = coordinator();
-  const after = (ms: number) => {
-    time.nowMs += ms;
+test("work at a participant that never reports may be waiting once it has had no answer for a while", async () => {
+  const { work, block, stage } = coordinator();
+  const after = async (ms: number) => {
+    await stage.pass(ms);
     return block().length;
   };
   work(2, "sqlite");
-  expect([after(0), after(99)]).toEqual([0, 0]);
+  expect([await after(0), await after(99)]).toEqual([0, 0]);
   const token = { incarnation: 1, number: 1 };
-  sessions.answer("sqlite", id(2), { kind: "worked", token, item: 1, result: new Uint8Array(0) });
-  expect(after(500)).toBe(0);
+  stage.deliver("sqlite", id(2), { kind: "worked", token, item: 1, result: new Uint8Array(0) });
+  expect(await after(500)).toBe(0);
   work(2, "sqlite");
-  expect([after(0), after(99), after(1)]).toEqual([0, 0, 1]);
+  expect([await after(0), await after(99), await after(1)]).toEqual([0, 0, 1]);
 });
 
 test("a lost conflict aborts an open transaction, if one of its own participants reports it", () => {
-  const { deadlocks, aborted } = coordinator();
-  for (const from of ["stranger", "B", "A"]) deadlocks.take(from, id(1), { kind: "conflict", detail: "" });
+  const { stage, aborted } = coordinator();
+  for (const from of ["stranger", "B", "A"]) stage.deliver(from, id(1), { kind: "conflict", detail: "" });
   expect(aborted).toEqual(["1 CONFLICT at B"]);
 });
 
 test("a holder without any report waits for nobody", () => {
-  const { sessions, report, block } = coordinator();
-  sessions.begin(id(5), "2pc", { timeoutMs: 0, began: 5 });
+  const { stage, report, block } = coordinator();
+  stage.begin();
   report("B", 2, { waitsFor: [id(5)] });
   expect(block()).toEqual([]);
 });
