@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { ProtocolSelector } from "../../../coordinator/transactions/protocol-selector.ts";
 import type { ProtocolName } from "../../../protocols/index.ts";
-import { refusalOf } from "./fakes.ts";
+import { refusalOf } from "../stage/values.ts";
 
 const [PLAIN, NAMED] = ["C.0001.00000001", "C.0001.00000001-0000000a"];
 
