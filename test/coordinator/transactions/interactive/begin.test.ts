@@ -1,11 +1,14 @@
 /** What the begin of an interactive transaction checks, keeps and answers. */
 
 import { expect, test } from "vitest";
+import type { BeginCall } from "../../../../coordinator/transactions/calls.ts";
 import { hashOfTicket, limits } from "../../../../runtime/values/index.ts";
-import { IDLE_MS, KEY, refusing, sender, settled, Stage, START_TIME, UNDERWAY } from "./stage.ts";
+import { Stage } from "../../stage/stage.ts";
+import { FULL_DISK, IDLE_MS, KEY, refusalOf, sender, START_TIME } from "../../stage/values.ts";
 
 test("a transaction without options has no initiator, key or home, and is neither a retry nor a spare", () => {
   const stage = new Stage();
+  const changes = stage.watch();
   const opened = stage.interactive.begin("2pc");
   expect(opened).toEqual({ id: expect.any(String), protocol: "2pc", idleMs: IDLE_MS, began: START_TIME });
   expect(stage.sessions.get(opened.id)).toMatchObject({
@@ -15,61 +18,71 @@ test("a transaction without options has no initiator, key or home, and is neithe
     isRetry: false,
     isSpare: false,
   });
-  expect(stage.checkInitiator).not.toHaveBeenCalled();
-  expect(stage.admission.checkSpare).not.toHaveBeenCalled();
-  expect(stage.runner.checkNeeds.mock.calls).toEqual([["2pc", []]]);
-  expect(stage.queries.changed.mock.calls).toEqual([[[opened.id]]]);
+  expect(changes).toMatchObject([{ transaction: opened.id, state: "active" }]);
 });
 
-test("the initiator and the key's home are kept as nodes, and the initiator is checked like a branch", () => {
+test("the initiator and the key's home are kept as nodes, and the begin is remembered and traced", async () => {
   const stage = new Stage();
   const session = stage.begin({ initiator: "a", key: KEY, keyAt: "b", client: "c7" });
   expect(session).toMatchObject({ initiator: "a@1", keyAt: "b@1", key: KEY, client: "c7", caller: "ann" });
-  expect(stage.checkInitiator.mock.calls).toEqual([["2pc", "a@1"]]);
-  expect([stage.checks.branches.mock.calls, stage.checks.notRetired.mock.calls]).toEqual([[[["a@1"]]], [[["a@1"]]]]);
-  expect(stage.recent.begun.mock.calls).toEqual([[session.id, "ann", "k"]]);
-  expect(stage.spans.begun.mock.calls).toEqual([[session.id, "2pc", undefined]]);
+  expect(await stage.status(session)).toMatchObject({ caller: "ann", key: "k" });
+  expect(stage.begunSpans).toEqual([{ id: session.id, protocol: "2pc" }]);
+});
+
+test.for<[BeginCall, string, string | undefined]>([
+  [{ initiator: "nobody" }, "2pc", "UNKNOWN_PARTICIPANT"],
+  [{ shared: ["nobody"] }, "2pc", "UNKNOWN_PARTICIPANT"],
+  [{ initiator: "c" }, "2pc", "PARTICIPANT_RETIRED"],
+  [{ initiator: "a" }, "2pc-presumed-commit", "INVALID_REQUEST"],
+  [{}, "2pc-presumed-commit", undefined],
+])("a begin with %j under %s is refused with %s", ([call, protocol, reason]) => {
+  const stage = new Stage({ spans: null });
+  stage.coordinator.retireParticipant("c", "sold");
+  expect(refusalOf(() => stage.begin(call, protocol))?.reason).toBe(reason);
 });
 
 test("a retry keeps its first start time, but can't claim one in the future", () => {
   const stage = new Stage();
   expect(stage.begin({ since: 5 })).toMatchObject({ began: 5, isRetry: true });
-  expect(stage.begin({ since: START_TIME + 1 }).began).toBe(START_TIME);
+  expect(stage.begin({ since: START_TIME + 9 }).began).toBe(START_TIME + 1);
 });
 
 test("a spare has an admission check of its own, and watchers do not hear of it", () => {
-  const stage = new Stage();
+  const stage = new Stage({ limits: { queue: 4 } });
+  const changes = stage.watch();
   expect(stage.begin({ spare: true }).isSpare).toBe(true);
-  expect(stage.admission.checkSpare.mock.calls).toEqual([[UNDERWAY, "ann"]]);
-  expect(stage.queries.changed).not.toHaveBeenCalled();
+  expect(changes).toEqual([]);
+  expect(() => stage.begin({ spare: true })).toThrow("no room for a spare");
+  expect(stage.begin().isSpare).toBe(false);
 });
 
 test("submits that send their work first do not count as open transactions", () => {
-  const stage = new Stage();
-  stage.runner.enlistments.add(stage.begin().id);
+  const stage = new Stage({ limits: { queue: 4 } });
+  stage.submit({ protocol: "3pc" });
   stage.begin();
   stage.begin();
-  expect(stage.admission.checkBegin).toHaveBeenLastCalledWith(UNDERWAY, 1, "ann", stage.sessions.shares);
+  expect(() => stage.begin()).toThrow("2 transactions are open, and the limit is 2");
+  expect(stage.begin({ caller: "bob" }).caller).toBe("bob");
 });
 
-test.for<[string, (stage: Stage) => Stage["operate"]]>([
-  ["the coordinator stops", (stage) => stage.runner.checkServing],
-  ["the caller is too fast", (stage) => stage.admission.checkRate],
-])("nothing is opened if %s", ([, check]) => {
-  const stage = new Stage();
-  check(stage).mockImplementation(refusing("OVERLOADED"));
-  expect(() => stage.begin()).toThrow("refused");
-  expect(stage.sessions.size).toBe(0);
+test.for<[string, (stage: Stage) => unknown, string]>([
+  ["the coordinator stops", (stage) => stage.coordinator.drain(), "SHUTTING_DOWN"],
+  ["its disk is full", (stage) => (stage.journal.shortage = FULL_DISK), "DISK_FULL"],
+  ["the caller is too fast", (stage) => stage.submit(), "OVERLOADED"],
+])("nothing is opened if %s", ([, prepare, reason]) => {
+  const stage = new Stage({ rateOf: (caller) => (caller === "ann" ? 0.1 : null) });
+  prepare(stage);
+  expect([refusalOf(() => stage.begin())?.reason, stage.sessions.size]).toEqual([reason, 0]);
 });
 
 const begin = (stage: Stage, invited?: string[]) =>
-  settled(stage.calls.begin(sender("ann"), "2pc", { timeoutMs: 700, caller: "bob" }, invited));
+  stage.settled(stage.calls.begin(sender("ann"), "2pc", { timeoutMs: 700, caller: "bob" }, invited));
 
 test("a transaction belongs to its sender, and has no tickets unless it asks for some", async () => {
   const stage = new Stage();
   expect(await begin(stage)).toMatchObject({ kind: "opened", tickets: null });
   expect([...stage.sessions.all()]).toMatchObject([{ caller: "ann" }]);
-  expect(stage.keyed.ask).not.toHaveBeenCalled();
+  expect(stage.messages).toEqual([]);
 });
 
 test("a begin brings a ticket for each name, in their order, and participants see only hashes", async () => {
@@ -79,7 +92,7 @@ test("a begin brings a ticket for each name, in their order, and participants se
     ["b@1", "a@1"].map((to, at) => ({
       to,
       caller: "ann",
-      envelope: { timeoutMs: 700 },
+      timeoutMs: 700,
       operations: [{ kind: "ticket", act: "give", hash: hashOfTicket(tickets[at] ?? "") }],
     })),
   );
@@ -92,20 +105,18 @@ test("a begin may ask for as many tickets as a transaction may have, and with mo
   expect(stage.sessions.size).toBe(0);
   expect(await begin(stage, most)).toHaveProperty("tickets.length", most.length);
   const [session] = stage.sessions.all();
-  await expect(stage.ticket(session as never)).rejects.toMatchObject({ reason: "TOO_MANY_OPERATIONS" });
+  await expect(stage.ticket(session!)).rejects.toMatchObject({ reason: "TOO_MANY_OPERATIONS" });
 });
 
 test("if one participant aborts, the begin brings that outcome in place of all tickets", async () => {
   const stage = new Stage();
-  const { reply } = stage;
-  stage.reply = (sent) => (sent.to === "b@1" ? { reason: "BRANCH_LOST", usable: false } : reply(sent));
+  stage.b.losesBranch("BRANCH_LOST");
   const answer = { outcome: "aborted", reason: "BRANCH_LOST", detail: "b@1: why", participant: null };
   expect(await begin(stage, ["a", "b"])).toMatchObject({ kind: "opened", tickets: { kind: "own", answer } });
 });
 
 test("a begin whose ticket is refused leaves no transaction open", async () => {
   const stage = new Stage();
-  stage.checks.branches.mockImplementation(refusing("UNKNOWN_PARTICIPANT"));
-  await expect(begin(stage, ["a"])).rejects.toMatchObject({ reason: "UNKNOWN_PARTICIPANT" });
-  expect(stage.abandoned).toEqual([{ reason: "CANCELLED", detail: "refused", participant: null }]);
+  await expect(begin(stage, ["nobody"])).rejects.toMatchObject({ reason: "UNKNOWN_PARTICIPANT" });
+  expect(stage.aborts).toEqual([{ reason: "CANCELLED", detail: expect.stringContaining('called "nobody"') }]);
 });
