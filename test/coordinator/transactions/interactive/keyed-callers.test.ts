@@ -1,107 +1,141 @@
 /** Several callers with the same key: who shares a transaction, and for whom the request is tried anew. */
 
 import { expect, test } from "vitest";
-import { NemconError } from "../../../../runtime/errors/index.ts";
-import { limits } from "../../../../runtime/values/index.ts";
-import { KeyedRunner, UNUSED } from "./keyed-runner.ts";
-import { aborted, KEY } from "./stage.ts";
+import { limits, packWork } from "../../../../runtime/values/index.ts";
+import { attemptsOf, carriedOutAt } from "../../stage/keys.ts";
+import { Stage } from "../../stage/stage.ts";
+import { aborted, branchesAt, COMMITTED, EARLIER_ID, FULL_DISK, KEY, sql, stored } from "../../stage/values.ts";
 
-const UNKNOWN = { outcome: "unknown" } as const;
-
-/** No participant knows the key. */
-function withUnusedKey(): KeyedRunner {
-  const runner = new KeyedRunner();
-  runner.says = { a: UNUSED, b: UNUSED };
-  return runner;
-}
-
-test("the same request shares the transaction under way, and after its answer gets a new one", () => {
-  const runner = new KeyedRunner();
-  const told = [runner.submit(), runner.submit()];
-  runner.end(UNKNOWN);
-  expect(told).toEqual([[{ ...UNKNOWN, id: "t1" }], [{ ...UNKNOWN, id: "t1" }]]);
-  runner.submit();
-  expect(runner.tries).toHaveLength(2);
+test("the same request shares the transaction under way, and after its answer gets a new one", async () => {
+  const stage = new Stage();
+  const told = [stage.submitWithKey(), stage.submitWithKey()];
+  await stage.pass();
+  const answer = { ...COMMITTED, id: attemptsOf(stage)[0] };
+  expect(told).toEqual([[answer], [answer]]);
+  stage.submitWithKey();
+  expect(attemptsOf(stage)).toHaveLength(2);
 });
 
 test("a request that was answered at once is not waited for", () => {
-  const runner = new KeyedRunner();
-  runner.atSubmit = UNKNOWN;
-  expect([runner.submit(), runner.submit()]).toMatchObject([[{ id: "t1" }], [{ id: "t2" }]]);
+  const stage = new Stage();
+  const { id } = stage.submit({ protocol: "3pc" });
+  for (let count = 0; count < limits.waitingRetries; count += 1) stage.submit({ id });
+  for (const _ of [1, 2]) expect(stage.submitWithKey({ id })).toMatchObject([{ outcome: "pending" }]);
 });
 
-test("another caller, key or work has a transaction of its own, and does not displace the first", () => {
-  const runner = new KeyedRunner();
-  runner.submit();
-  runner.submit({ key: { ...KEY, caller: "bob" } });
-  runner.submit({ key: { ...KEY, key: "other" } });
-  runner.submit({}, ["a", "b"], "DELETE");
-  runner.end(UNKNOWN);
-  runner.submit();
-  expect(runner.tries).toHaveLength(4);
+test("another caller, key or work has a transaction of its own, and does not displace the first", async () => {
+  const stage = new Stage();
+  stage.b.neverVotes();
+  stage.submitWithKey();
+  stage.submitWithKey({ key: { ...KEY, caller: "bob" } });
+  stage.submitWithKey({ key: { ...KEY, key: "other" } });
+  const other = stage.submitWithKey({ branches: branchesAt(["a"], packWork([sql("DELETE")])) });
+  await stage.pass();
+  stage.submitWithKey();
+  expect([other.length, attemptsOf(stage).length]).toEqual([1, 4]);
 });
 
 test("repeats that wait are bounded, and one more is told that the outcome is not known", () => {
-  const runner = new KeyedRunner();
-  const told = Array.from({ length: 1 + limits.waitingRetries }, () => runner.submit({}, []));
+  const stage = new Stage();
+  const told = Array.from({ length: 1 + limits.waitingRetries }, () =>
+    stage.submitWithKey({ branches: branchesAt(["a"]) }),
+  );
   expect(told.flat()).toEqual([]);
-  expect(runner.submit({}, [])).toMatchObject([{ outcome: "aborted", reason: "KEY_IN_PROGRESS", id: "t1" }]);
+  expect(stage.submitWithKey({ branches: branchesAt(["a"]) })).toMatchObject([
+    { outcome: "aborted", reason: "KEY_IN_PROGRESS", id: attemptsOf(stage)[0] },
+  ]);
 });
 
-test("after a timeout the request is tried for the caller with the most time, if that is more than a pause", () => {
-  const runner = withUnusedKey();
-  const told = [1_000, 2_000, 4_000, 1_025, 3_000].map((timeoutMs) => runner.submit({ timeoutMs }));
-  runner.end(aborted("TIMEOUT"));
-  expect(told.map((answers) => answers.length)).toEqual([1, 0, 0, 1, 0]);
-  expect(runner.tries[1]?.call.timeoutMs).toBe(3_500);
-  runner.submit();
-  runner.end(aborted("TIMEOUT"));
-  expect(told.map((answers) => answers.map(({ id }) => id))).toEqual([["t1"], ["t2"], ["t2"], ["t1"], ["t2"]]);
-  expect(runner.tries).toHaveLength(2);
+test("after a timeout the request is tried for the caller with the most time, if that is more than a pause", async () => {
+  const stage = new Stage();
+  stage.a.neverVotes();
+  const told = [1_000, 2_000, 4_000, 1_025, 3_000].map((timeoutMs) => stage.submitWithKey({ timeoutMs }));
+  await stage.pass(800);
+  expect(told).toMatchObject([[{ reason: "TIMEOUT" }], [], [], [{ reason: "TIMEOUT" }], []]);
+  const { atMs = 0, timeoutMs = 0 } = stage.prepares.at(-1) ?? {};
+  expect(atMs + timeoutMs).toBe(3_500);
+  stage.submitWithKey();
+  await stage.pass(3_000);
+  const [first, second, ...more] = attemptsOf(stage);
+  expect(told.map((answers) => answers.map(({ id }) => id))).toEqual([[first], [second], [second], [first], [second]]);
+  expect(more).toEqual([]);
 });
 
-test("more time does not help against another abort", () => {
-  const runner = withUnusedKey();
-  const told = [runner.submit(), runner.submit({ timeoutMs: 4_000 })];
-  runner.end(aborted("CONSTRAINT"));
+test("more time does not help against another abort", async () => {
+  const stage = new Stage();
+  stage.a.votesNo("CONSTRAINT");
+  const told = [stage.submitWithKey(), stage.submitWithKey({ timeoutMs: 4_000 })];
+  await stage.pass();
   expect(told).toMatchObject([[{ reason: "CONSTRAINT" }], [{ reason: "CONSTRAINT" }]]);
+  expect(attemptsOf(stage)).toHaveLength(1);
 });
 
-function refusedAnew(thrown: Error) {
-  const runner = withUnusedKey();
-  runner.submit();
-  const told = runner.submit({ timeoutMs: 4_000 });
-  runner.atSubmit = thrown;
-  runner.end(aborted("TIMEOUT"));
-  runner.atSubmit = null;
-  return { runner, told };
+/** The event comes between the first attempt's timeout and the attempt for a more patient caller. */
+async function triedAnewAfter(event: (stage: Stage) => unknown) {
+  const stage = new Stage();
+  stage.a.neverVotes();
+  stage.a.neverRecalls();
+  stage.submitWithKey();
+  const told = stage.submitWithKey({ timeoutMs: 4_000 });
+  await stage.pass(800);
+  event(stage);
+  stage.a.recalls(stored());
+  await stage.catchUp();
+  return { stage, told };
 }
 
-test("if the new attempt is refused, the patient caller gets the known answer and the key is free", () => {
-  const { runner, told } = refusedAnew(new NemconError("OVERLOADED", ""));
-  expect(told).toMatchObject([{ reason: "TIMEOUT", id: "t1" }]);
-  runner.submit();
-  expect(runner.tries).toHaveLength(2);
-  expect(() => refusedAnew(new TypeError("defect"))).toThrow(TypeError);
+test("if the new attempt is refused, the patient caller gets the known answer and the key is free", async () => {
+  const { stage, told } = await triedAnewAfter(({ coordinator }) => coordinator.onDiskSpace("a@1", FULL_DISK));
+  expect(told).toMatchObject([{ reason: "TIMEOUT", id: attemptsOf(stage)[0] }]);
+  stage.coordinator.onDiskSpace("a@1", null);
+  stage.submitWithKey();
+  expect(attemptsOf(stage)).toHaveLength(2);
+  await expect(triedAnewAfter((other) => (other.defect = new TypeError("defect")))).rejects.toThrow(TypeError);
 });
 
 test.for([
-  ["is not told that it is forgotten", false, 2],
-  ["is told that it was carried out", true, 1],
-] as const)("a caller that comes after the question for the key %s", ([, isUsed, tries]) => {
-  const runner = new KeyedRunner();
-  const outcome = isUsed ? "committed" : "forgotten";
-  const first = runner.submit();
-  runner.end({ outcome: "forgotten" });
-  const late = runner.submit();
-  for (const read of runner.reads) read.tell(isUsed ? runner.used(read.at) : UNUSED);
+  ["is not told that it is forgotten", false, "forgotten", 1],
+  ["is told that it was carried out", true, "committed", 0],
+] as const)("a caller that comes after the question for the key %s", async ([, isUsed, outcome, newAttempts]) => {
+  const stage = new Stage();
+  stage.coordinator.engine.forget({ through: EARLIER_ID, byAcceptors: false });
+  stage.a.neverRecalls();
+  stage.a.neverVotes();
+  const first = stage.submitWithKey({ id: EARLIER_ID });
+  await stage.pass();
+  const late = stage.submitWithKey();
+  stage.a.recalls(isUsed ? await carriedOutAt("a") : stored());
+  await stage.catchUp();
   expect([first, late]).toMatchObject([[{ outcome }], isUsed ? [{ outcome }] : []]);
-  expect(runner.tries).toHaveLength(tries);
+  expect(attemptsOf(stage)).toHaveLength(newAttempts);
 });
 
-test("a key in progress denies nothing, so all callers without more time are told it as it is", () => {
-  const runner = new KeyedRunner();
-  const told = [runner.submit({ timeoutMs: 20 }), runner.submit({ timeoutMs: 20 })];
-  runner.end(aborted("KEY_IN_PROGRESS"));
-  expect(told.flat()).toEqual([1, 2].map(() => ({ ...aborted("KEY_IN_PROGRESS"), id: "t1" })));
+test("a key in progress denies nothing, so all callers without more time are told it as it is", async () => {
+  const stage = new Stage();
+  stage.a.votesNo("KEY_IN_PROGRESS");
+  const told = [stage.submitWithKey({ timeoutMs: 20 }), stage.submitWithKey({ timeoutMs: 20 })];
+  await stage.pass();
+  expect(told.flat()).toEqual([1, 2].map(() => ({ ...aborted("KEY_IN_PROGRESS"), id: attemptsOf(stage)[0] })));
+});
+
+// The key may have been used at another coordinator in between, so the denial says nothing to the later caller.
+test.for([
+  ["with time left is asked for anew", 1_000, []],
+  ["without time left is told that it is not known", 0, [{ reason: "KEY_IN_PROGRESS" }]],
+] as const)("a request that comes after a participant has denied the key, %s", async ([, leftMs, answers]) => {
+  const stage = new Stage();
+  stage.b.votesNo("CONSTRAINT");
+  stage.b.neverRecalls();
+  const first = stage.submitWithKey({ timeoutMs: 2_000 });
+  await stage.pass();
+  const late = stage.submitWithKey({ timeoutMs: 100 + leftMs });
+  await stage.pass(100);
+  stage.b.neverVotes();
+  stage.b.failsRecall("TIMEOUT");
+  await stage.catchUp();
+  expect([first, late, attemptsOf(stage).length]).toMatchObject([
+    [{ reason: "CONSTRAINT" }],
+    answers,
+    2 - answers.length,
+  ]);
 });
