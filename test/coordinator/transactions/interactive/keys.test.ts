@@ -1,44 +1,54 @@
 /** The idempotency key of an interactive transaction: an earlier commit counts, and not this run's begin or abort. */
 
 import { expect, test } from "vitest";
+import { UNAPPLIED } from "../../../../coordinator/transactions/applied-answers.ts";
 import type { BeginCall } from "../../../../coordinator/transactions/calls.ts";
 import { AT_HOME } from "../../../../coordinator/transactions/sessions.ts";
-import { NemconError } from "../../../../runtime/errors/index.ts";
 import { limits } from "../../../../runtime/values/index.ts";
-import { aborted, COMMITTED, KEY, refusing, RESULT, sender, settled, sql, Stage } from "./stage.ts";
+import { Stage } from "../../stage/stage.ts";
+import { aborted, COMMITTED, EARLIER_ID, KEY, resultOf, sender, stored, UPDATE, WAITING } from "../../stage/values.ts";
 
-const UPDATE = sql("UPDATE");
-const USED = { transaction: "c.0001.0000000e", value: "42", results: new Map([["a", RESULT]]) };
+const USED = { transaction: EARLIER_ID, value: "42", results: new Map([["a", resultOf("a")]]) };
 const EARLIER = {
   kind: "key",
   transaction: USED.transaction,
   value: "42",
   answer: { ...COMMITTED, results: USED.results },
 };
+const AT_A = { key: KEY, keyAt: "a" };
 const AT_B = { key: KEY, keyAt: "b" };
+const storedBy = (transaction: string) => stored([transaction, new Uint8Array(0), resultOf("a"), "42"]);
+const askedAt = (stage: Stage) => stage.keyQuestions.map(({ to }) => to);
 
-/** A stage on which an earlier transaction with the key has committed. */
+/** A stage on which an earlier transaction with the key has committed at `a`. */
 function afterCommit(): Stage {
   const stage = new Stage();
-  stage.keyed.recall.mockResolvedValue(USED);
+  stage.a.recalls(storedBy(EARLIER_ID));
   return stage;
 }
 
 const begin = (stage: Stage, call: BeginCall, leftMs = 4_000, invited: string[] = []) =>
-  settled(stage.calls.begin(sender("ann", { leftMs }), "2pc", call, invited));
+  stage.settled(stage.calls.begin(sender("ann", { leftMs }), "2pc", call, invited));
 
 test("a key without a home is looked for at all linked services, and if one knows it nothing begins", async () => {
   const stage = new Stage();
+  stage.unlink("c@1");
   expect(await begin(stage, { key: KEY })).toMatchObject({ kind: "opened" });
-  expect(stage.keyed.ask.mock.calls.map(([, at]) => at)).toEqual([["a"], ["b"]]);
-  expect(stage.sent).toEqual([]);
-  stage.keyed.ask.mockResolvedValueOnce({ used: USED, unused: [], missing: null });
+  expect([askedAt(stage), stage.sent]).toEqual([["a@1", "b@1"], []]);
+  stage.a.recalls(storedBy(EARLIER_ID));
   expect(await begin(stage, { key: KEY })).toEqual(EARLIER);
   expect(stage.sessions.size).toBe(1);
-  // Half of the caller's time is spent on participants that have yet to commit it.
-  expect(stage.passAgain.mock.calls).toEqual([
-    [USED.transaction, EARLIER.answer, undefined, 2_000, expect.any(Function)],
-  ]);
+});
+
+test("half of the caller's time is spent on participants that have yet to commit the earlier transaction", async () => {
+  const stage = new Stage();
+  stage.reportServers();
+  stage.b.neverAcknowledges();
+  stage.a.recalls(storedBy(stage.submit({ answerWhen: "decided" }).id));
+  await stage.pass();
+  const beginning = stage.calls.begin(sender("ann", { leftMs: 600 }), "2pc", { key: KEY });
+  expect(await stage.settled(beginning, 299)).toBe(WAITING);
+  expect(await stage.settled(beginning, 1)).toMatchObject({ kind: "key", answer: { detail: UNAPPLIED } });
 });
 
 test.for([
@@ -49,8 +59,8 @@ test.for([
   const stage = afterCommit();
   expect(await begin(stage, AT_B, leftMs)).toMatchObject({ kind: "opened" });
   const heading = { kind: "key", ...KEY, payload: Buffer.from(AT_HOME) };
-  expect(stage.sent).toMatchObject([{ to: "b@1", heading, operations: [], envelope: { timeoutMs } }]);
-  expect(stage.keyed.ask).not.toHaveBeenCalled();
+  expect(stage.sent).toMatchObject([{ to: "b@1", heading, operations: [], timeoutMs }]);
+  expect(stage.keyQuestions).toEqual([]);
 });
 
 test("a home without a key is not asked", async () => {
@@ -61,9 +71,9 @@ test("a home without a key is not asked", async () => {
 
 test("a key that its home knows gives the earlier outcome", async () => {
   const stage = afterCommit();
-  stage.reply = () => ({ reason: "KEY_USED", usable: false });
-  expect(await begin(stage, AT_B, 60_000)).toEqual(EARLIER);
-  expect(stage.keyed.recall.mock.calls).toEqual([[KEY, ["b"], 10_000]]);
+  stage.a.losesBranch("KEY_USED");
+  expect(await begin(stage, AT_A, 60_000)).toEqual(EARLIER);
+  expect(stage.keyQuestions).toMatchObject([{ to: "a@1", heading: KEY, timeoutMs: 10_000 }]);
 });
 
 test.for([
@@ -72,48 +82,52 @@ test.for([
   ["PARTICIPANT_UNREACHABLE", "PARTICIPANT_UNREACHABLE"],
 ] as const)("an unused key that is denied with %s is to be asked for again: %s", async ([denied, reason]) => {
   const stage = new Stage();
-  stage.reply = () => ({ reason: denied, usable: false });
-  await expect(begin(stage, AT_B)).rejects.toMatchObject({ reason, retryAfterMs: 100 });
+  stage.a.losesBranch(denied);
+  await expect(begin(stage, AT_A)).rejects.toMatchObject({ reason, retryAfterMs: 100 });
 });
 
 test("a lasting refusal of the key is left for the transaction's first call, and no tickets are asked for", async () => {
   const stage = new Stage();
-  stage.reply = () => ({ reason: "KEY_EXPIRED", usable: false });
-  expect(await begin(stage, AT_B, 4_000, ["a"])).toMatchObject({ kind: "opened", tickets: null });
+  stage.a.losesBranch("KEY_EXPIRED");
+  expect(await begin(stage, AT_A, 4_000, ["a"])).toMatchObject({ kind: "opened", tickets: null });
   expect(stage.sent).toHaveLength(1);
 });
 
 test("a begin whose home is refused leaves no transaction open", async () => {
   const stage = new Stage();
-  stage.checks.branches.mockImplementation(refusing("UNKNOWN_PARTICIPANT"));
-  await expect(begin(stage, AT_B)).rejects.toMatchObject({ reason: "UNKNOWN_PARTICIPANT" });
+  await expect(begin(stage, { key: KEY, keyAt: "nobody" })).rejects.toMatchObject({ reason: "UNKNOWN_PARTICIPANT" });
   expect(stage.sessions.size).toBe(0);
 });
 
 test("an abort while tickets are given yields to the earlier outcome", async () => {
-  const stage = afterCommit();
-  stage.reply = () => ({ reason: "KEY_USED", usable: false });
-  expect(await begin(stage, { key: KEY }, 4_000, ["a", "b"])).toMatchObject({ kind: "opened", tickets: EARLIER });
-  expect(stage.keyed.recall.mock.calls).toEqual([[KEY, ["a", "b"], 4_000]]);
+  const stage = new Stage();
+  stage.a.neverWorks();
+  const beginning = stage.calls.begin(sender("ann"), "2pc", { key: KEY }, ["a", "b"]);
+  await stage.pass();
+  stage.a.recalls(storedBy(EARLIER_ID));
+  stage.a.losesBranch("KEY_USED");
+  await stage.catchUp();
+  expect(await stage.settled(beginning)).toMatchObject({ kind: "opened", tickets: EARLIER });
+  expect(stage.keyQuestions.slice(3)).toMatchObject(["a@1", "b@1"].map((to) => ({ to, timeoutMs: 4_000 })));
 });
 
 test.for<[string, BeginCall, string[]]>([
-  ["every participant so far", { key: KEY }, ["a", "c"]],
-  ["only the key's home", AT_B, ["b"]],
+  ["every participant so far", { key: KEY }, ["a@1", "c@1"]],
+  ["only the key's home", AT_A, ["a@1"]],
 ])("work that aborts asks %s for the earlier outcome", async ([, call, asked]) => {
   const stage = afterCommit();
   const session = stage.begin(call);
   expect(await stage.work(session, UPDATE)).toMatchObject({ kind: "done" });
-  stage.reply = () => ({ reason: "CONSTRAINT", usable: false });
+  stage.c.losesBranch("CONSTRAINT");
   expect(await stage.work(session, UPDATE, { participant: "c" })).toEqual(EARLIER);
-  expect(stage.keyed.recall.mock.calls).toEqual([[KEY, asked, 4_000]]);
+  expect(stage.keyQuestions).toMatchObject(asked.map((to) => ({ to, heading: KEY, timeoutMs: 4_000 })));
 });
 
 test("the holder of a ticket is told the abort, and never what an earlier transaction has returned", async () => {
   const stage = afterCommit();
   const session = stage.begin({ key: KEY });
   const ticket = await stage.joined(session);
-  stage.reply = () => ({ reason: "CONSTRAINT", usable: false });
+  stage.a.losesBranch("CONSTRAINT");
   expect(await stage.work(session, UPDATE, { ticket }, sender("bob"))).toMatchObject({ kind: "aborted" });
 });
 
@@ -123,41 +137,47 @@ test.for([
   ["any other abort", aborted("VOTED_NO"), true],
 ] as const)("whether the outcome yields to an earlier one: %s", async ([, answer, yields]) => {
   const stage = afterCommit();
-  stage.outcome = answer;
+  if (answer.outcome === "aborted") stage.a.votesNo(answer.reason);
   const session = stage.begin({ key: KEY });
   await stage.work(session, UPDATE);
   expect(await stage.commit(session)).toEqual(yields ? EARLIER : { kind: "own", transaction: session.id, answer });
   const ended = await stage.work(stage.begin({ key: KEY, initiator: "a" }), UPDATE, { last: true });
   expect(ended).toMatchObject(yields ? EARLIER : { kind: "ended", answer });
-  expect(stage.keyed.recall.mock.calls.map(([, at]) => at)).toEqual(yields ? [["a"], ["a"]] : []);
+  expect(askedAt(stage)).toEqual(yields ? ["a@1", "a@1"] : []);
 });
 
 test("an abort stands if the key was not used, or if there is no key", async () => {
   const stage = new Stage();
-  stage.outcome = aborted("VOTED_NO");
-  for (const key of [KEY, null])
-    expect(await stage.commit(stage.begin({ key }))).toMatchObject({ kind: "own", answer: stage.outcome });
-  expect(stage.keyed.recall).toHaveBeenCalledTimes(1);
+  stage.a.votesNo("VOTED_NO");
+  for (const key of [KEY, null]) {
+    const session = stage.begin({ key });
+    await stage.work(session, UPDATE);
+    expect(await stage.commit(session)).toMatchObject({ kind: "own", answer: aborted("VOTED_NO") });
+  }
+  expect(askedAt(stage)).toEqual(["a@1"]);
 });
 
 test("no abort is told while it is not known whether the key was used, and a defect is not hidden", async () => {
   const stage = new Stage();
-  stage.outcome = aborted("VOTED_NO");
-  stage.keyed.recall.mockRejectedValueOnce(new NemconError("PARTICIPANT_UNREACHABLE", "why"));
-  const session = stage.begin({ key: KEY });
-  const answer = aborted("KEY_IN_PROGRESS");
-  expect(await stage.commit(session)).toEqual({ kind: "key", transaction: session.id, answer, value: "" });
-  stage.keyed.recall.mockRejectedValueOnce(new TypeError("defect"));
-  await expect(stage.commit(stage.begin({ key: KEY }))).rejects.toThrow(TypeError);
+  const [first, second] = [stage.begin({ key: KEY }), stage.begin({ key: KEY })];
+  for (const session of [first, second]) await stage.work(session, UPDATE);
+  await stage.takeDown("a@1");
+  const answer = { ...aborted("KEY_IN_PROGRESS", null), detail: expect.stringContaining("a is down") };
+  expect(await stage.commit(first)).toEqual({ kind: "key", transaction: first.id, answer, value: "" });
+  stage.link("a@1");
+  stage.a.votesNo("VOTED_NO");
+  stage.defect = new TypeError("defect");
+  await expect(stage.commit(second)).rejects.toThrow(TypeError);
 });
 
 test("a server that stops does not keep a caller waiting for a participant", async () => {
   const stage = new Stage();
-  stage.keyed.recall.mockReturnValue(new Promise(() => undefined));
-  const { keys } = stage.calls;
-  const asking = keys.insteadOfAbort(keys.placeOf(stage.begin({ key: KEY }).id), "TIMEOUT", { leftMs: 4_000 });
-  keys.stopAsking();
-  expect(await settled(asking)).toMatchObject({ answer: { reason: "KEY_IN_PROGRESS" } });
+  stage.a.losesBranch("TIMEOUT");
+  stage.a.neverRecalls();
+  const working = stage.startWork(stage.begin({ key: KEY }), UPDATE);
+  expect(await stage.settled(working)).toBe(WAITING);
+  stage.calls.keys.stopAsking();
+  expect(await stage.settled(working)).toMatchObject({ answer: { reason: "KEY_IN_PROGRESS" } });
 });
 
 test.for<[string, BeginCall, string, string[]]>([
@@ -185,43 +205,44 @@ test.each([[["a@1"]], [["a@1", "b@1"]]])("a transaction aborts once if %j can't 
   const stage = new Stage();
   const session = stage.begin({ key: KEY });
   for (const participant of ["a", "b"]) await stage.work(session, UPDATE, { participant });
-  stage.reply = ({ to }) => (nodes.includes(to) ? { reason: "TIMEOUT", usable: true } : RESULT);
-  await stage.commit(session, { value: "42" });
-  expect(stage.runner.startSession).not.toHaveBeenCalled();
-  expect(stage.abandoned).toMatchObject([{ detail: expect.stringMatching(/could not be stored.*a@1: why/) }]);
-  expect(stage.operate).not.toHaveBeenCalled();
-  expect(stage.runner.answerRetry).toHaveBeenCalledTimes(1);
+  for (const peer of [stage.a, stage.b]) if (nodes.includes(peer.node)) peer.failsWork("TIMEOUT");
+  const answer = { outcome: "aborted", detail: expect.stringMatching(/could not be stored.*a@1: why/) };
+  expect(await stage.commit(session, { value: "42" })).toMatchObject({ answer });
+  expect(stage.prepares).toEqual([]);
+  expect(stage.endedSpans.filter(({ id }) => id === session.id)).toHaveLength(1);
 });
 
 test("a defect while the value is stored fails the commit", async () => {
   const stage = new Stage();
   const session = stage.begin(AT_B);
-  stage.checks.branches.mockImplementation(() => {
-    throw new TypeError("defect");
-  });
+  stage.defect = new TypeError("defect");
   await expect(stage.commit(session, { value: "42" })).rejects.toThrow(TypeError);
-  expect(stage.runner.startSession).not.toHaveBeenCalled();
+  expect(stage.prepares).toEqual([]);
 });
 
 test("a commit with a value does not abort a transaction whose last work is in flight", async () => {
   const stage = new Stage();
-  const session = stage.begin({ ...AT_B, initiator: "a" });
-  session.isEnding = true;
+  const session = stage.begin({ ...AT_B, initiator: "a" }, "3pc");
+  stage.a.neverWorks();
+  await stage.work(session, UPDATE, { last: true });
   await expect(stage.commit(session, { value: "42" })).rejects.toMatchObject({ reason: "LAST_WORK_MISSING" });
-  expect(stage.abandoned).toEqual([]);
+  expect(stage.aborts).toEqual([]);
 });
 
 test("a repeated commit with a value asks for the outcome", async () => {
   const stage = new Stage();
-  await stage.commit({ id: "c.0001.00000009" }, { value: "42" });
-  expect(stage.runner.answerRetry).toHaveBeenCalledTimes(1);
+  const session = stage.begin(AT_B);
+  await stage.commit(session, { value: "42" });
+  expect(await stage.commit(session, { value: "42" })).toMatchObject({ answer: COMMITTED });
+  expect([stage.sent.length, stage.prepares.length]).toEqual([1, 1]);
 });
 
 test("the key travels with a branch's work until some has succeeded, and with a home only there", async () => {
   const stage = new Stage();
   const session = stage.begin({ key: KEY });
   for (const fails of [true, false, true, false]) {
-    stage.reply = () => (fails ? { reason: "CONSTRAINT", usable: true } : RESULT);
+    if (fails) stage.a.failsWork("CONSTRAINT");
+    else stage.a.works();
     await stage.work(session, UPDATE).catch(() => undefined);
   }
   await stage.work(stage.begin(AT_B), UPDATE);
@@ -234,6 +255,6 @@ test("last work that opens a branch carries the key", async () => {
   const session = stage.begin({ key: KEY, initiator: "a" });
   await stage.work(session, UPDATE, { last: true });
   await stage.work(stage.begin({ key: KEY }), UPDATE);
-  const body = stage.sent[0]?.envelope.body as { work: Uint8Array };
-  expect(stage.runner.start.mock.calls[0]?.[0]).toHaveProperty("branches.0.work", body.work);
+  const body = stage.sent[0]?.body as { work: Uint8Array };
+  expect(stage.prepares[0]).toHaveProperty("body.work", body.work);
 });
