@@ -3,7 +3,8 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { LocalTurns, STUCK_TURN } from "../../../../coordinator/transactions/local-turns.ts";
 import { LOCAL_TRANSACTION } from "../../../../runtime/values/index.ts";
-import { sender, settled, sql, Stage, WAITING } from "./stage.ts";
+import { Stage } from "../../stage/stage.ts";
+import { sender, settled, sql, WAITING } from "../../stage/values.ts";
 
 const { begin, end } = LOCAL_TRANSACTION;
 
@@ -81,14 +82,13 @@ test("only native statements in the same branch wait, and one whose turn does no
   const waiting = stage.work(session, native);
   vi.advanceTimersByTime(3_000);
   expect(await waiting).toEqual({ kind: "aborted", reason: "STATEMENT_REFUSED", detail: `a: ${STUCK_TURN}` });
-  expect(stage.abandoned).toMatchObject([{ participant: "a@1" }]);
+  expect(stage.aborts).toMatchObject([{ reason: "STATEMENT_REFUSED" }]);
 });
 
 test("a statement that waits for its turn is told why the transaction has aborted meanwhile", async () => {
   const { stage, session } = await behindBob();
   const waiting = stage.work(session, sql("SELECT", { native: "query" }));
   stage.interactive.abort(session.id, () => undefined);
-  stage.queries.status.mockResolvedValue({ state: "aborted", reason: "CANCELLED", detail: "" });
   vi.advanceTimersByTime(100);
   expect(await waiting).toMatchObject({ reason: "CANCELLED" });
 });
