@@ -1,11 +1,11 @@
-/** Who may act in an open transaction, and under whose name the work runs (docs/use/tickets.md). */
+/** Who may act in an open transaction, and under whose name the work runs (docs/reference/tickets.md). */
 
 import { expect, test } from "vitest";
 import type { Sender } from "../../../../coordinator/transactions/calls.ts";
 import { newTicket, packResults, ticketOperation } from "../../../../runtime/values/index.ts";
-import { refusing, RESULT, sender, settled, sql, Stage } from "./stage.ts";
+import { Stage } from "../../stage/stage.ts";
+import { EARLIER_ID, FOREIGN_ID, RESULT, sender, sql, UPDATE } from "../../stage/values.ts";
 
-const UPDATE = sql("UPDATE");
 const [ANN, BOB, EVE] = [sender("ann"), sender("bob"), sender("eve")];
 const REFUSED = { reason: "CALLER_REFUSED" };
 
@@ -61,40 +61,45 @@ test("a ticket takes work only between its join and its leave, and only in its o
 test("nobody joins with a ticket that was not given, or whose transaction is not open", () => {
   const stage = new Stage();
   expect(() => stage.calls.parties.join(BOB, newTicket(stage.begin().id))).toThrow("no such ticket");
-  expect(() => stage.calls.parties.join(BOB, newTicket("c.0001.00000009"))).toThrow("is not open");
+  expect(() => stage.calls.parties.join(BOB, newTicket(EARLIER_ID))).toThrow("is not open");
 });
 
 test("a join or a leave at another coordinator is refused as such", async () => {
   const stage = new Stage();
-  const ticket = await stage.ticket(stage.begin());
-  stage.checks.mine.mockImplementation(refusing("INVALID_REQUEST"));
-  expect(() => stage.calls.parties.join(BOB, ticket)).toThrow("refused");
+  const ticket = newTicket(FOREIGN_ID);
+  expect(() => stage.calls.parties.join(BOB, ticket)).toThrow("belongs to the coordinator D");
   await expect(stage.calls.parties.leave(BOB, { ticket, failed: "" })).rejects.toMatchObject({
-    reason: "INVALID_REQUEST",
+    reason: "NOT_MINE",
   });
 });
 
 test.for([
-  ["aborted", "TIMEOUT", "TIMEOUT"],
-  ["aborting", "", "CANCELLED"],
-])("a holder that leaves a transaction that is %s is told why", async ([state, stored, reason]) => {
+  ["aborted", "2pc", { reason: "CONSTRAINT", detail: "why" }],
+  ["aborting", "2pc-presumed-nothing", { reason: "CANCELLED", detail: "" }],
+] as const)("a holder that leaves a transaction that is %s is told why", async ([state, protocol, cause]) => {
   const stage = new Stage();
-  stage.queries.status.mockResolvedValue({ state, reason: stored, detail: "why" });
-  const left = await stage.calls.parties.leave(BOB, { ticket: newTicket("c.0001.00000009"), failed: "" });
-  expect(left).toEqual({ kind: "aborted", reason, detail: "why" });
+  stage.a.votesNo("CONSTRAINT");
+  stage.b.neverAcknowledges();
+  const { id } = stage.submit({ protocol });
+  await stage.pass();
+  expect(await stage.status({ id })).toMatchObject({ state });
+  const leaving = stage.calls.parties.leave(BOB, { ticket: newTicket(id), failed: "" });
+  expect(await stage.settled(leaving)).toEqual({ kind: "aborted", ...cause });
 });
 
 test("a holder can't leave a transaction that has committed", async () => {
-  const leaving = new Stage().calls.parties.leave(BOB, { ticket: newTicket("c.0001.00000009"), failed: "" });
-  await expect(leaving).rejects.toMatchObject({ reason: "TICKET_REFUSED" });
+  const stage = new Stage();
+  const session = stage.begin();
+  await stage.commit(session);
+  const leaving = stage.calls.parties.leave(BOB, { ticket: newTicket(session.id), failed: "" });
+  await expect(stage.settled(leaving)).rejects.toMatchObject({ reason: "TICKET_REFUSED" });
 });
 
 test("any request of a holder after the abort is told the abort", async () => {
   const stage = new Stage();
   const session = stage.begin();
   const ticket = await stage.joined(session);
-  stage.interactive.abort(session.id, () => undefined);
-  stage.queries.status.mockResolvedValue({ state: "aborted", reason: "CANCELLED", detail: "" });
+  await stage.abort(session);
   for (const operation of [UPDATE, sql("SELECT", { native: "query" }), ticketOperation()])
     for (const last of operation === UPDATE ? [false, true] : [false])
       expect(await stage.work(session, operation, { ticket, last }, BOB)).toMatchObject({ kind: "aborted" });
@@ -114,7 +119,7 @@ async function withRole(stage: Stage, more: Parameters<typeof sql>[1] = {}) {
   const session = stage.begin({ initiator: "a" });
   const ticket = await stage.joined(session);
   await stage.work(session, sql("SET LOCAL ROLE bob", more), { ticket }, BOB);
-  await settled(stage.calls.parties.leave(BOB, { ticket, failed: "" }));
+  await stage.settled(stage.calls.parties.leave(BOB, { ticket, failed: "" }));
   return session;
 }
 
@@ -123,14 +128,14 @@ test.for([false, true])("work under a holder's setting aborts, in that branch on
   const session = await withRole(stage);
   expect(await stage.work(session, UPDATE, { participant: "b" })).toMatchObject({ kind: "done" });
   expect(await stage.work(session, UPDATE, { last })).toMatchObject({ kind: "aborted", reason: "STATEMENT_REFUSED" });
-  expect(stage.abandoned).toMatchObject([{ reason: "STATEMENT_REFUSED", participant: "a@1" }]);
-  expect(stage.runner.start).not.toHaveBeenCalled();
+  expect(stage.aborts).toMatchObject([{ reason: "STATEMENT_REFUSED", detail: expect.stringMatching(/^a: /) }]);
+  expect(stage.prepares).toEqual([]);
 });
 
 test("work that loses its branch is told that reason, and is not judged", async () => {
   const stage = new Stage();
   const session = await withRole(stage);
-  stage.reply = () => ({ reason: "CONFLICT", usable: false });
+  stage.a.losesBranch("CONFLICT");
   expect(await stage.work(session, UPDATE)).toMatchObject({ kind: "aborted", reason: "CONFLICT" });
 });
 
@@ -140,9 +145,7 @@ test.for([
   ["has failed", "query", ["nemcon.error.1"], "done"],
 ] as const)("whether a native statement counts that %s", async ([, native, columns, kind]) => {
   const stage = new Stage();
-  const { reply } = stage;
-  const result = packResults([{ rowsAffected: 0, columns, rows: [] }]);
-  stage.reply = (sent) => (sent.operations[0]?.kind === "sql" ? result : reply(sent));
+  stage.a.works(packResults([{ rowsAffected: 0, columns, rows: [] }]));
   expect(await stage.work(await withRole(stage, { native }), UPDATE)).toMatchObject({ kind });
 });
 
