@@ -3,25 +3,27 @@
 import { expect, test } from "vitest";
 import type { Session } from "../../../../coordinator/transactions/sessions.ts";
 import { unlinked } from "../../../../protocols/index.ts";
-import { packWork, SPARE_MS, withHeading } from "../../../../runtime/values/index.ts";
-import { IDLE_MS, KEY, RESEND_MS, RESULT, settled, Stage, TOKEN, WAITING } from "./stage.ts";
+import { SPARE_MS, withHeading } from "../../../../runtime/values/index.ts";
+import { Stage } from "../../stage/stage.ts";
+import { EARLIER_ID, IDLE_MS, KEY, RESULT, settled, TOKEN, WAITING, WORK } from "../../stage/values.ts";
 
-const WORK = packWork([]);
+const RESEND_MS = 500;
 const CANCELLED = { reason: "CANCELLED", detail: "", participant: null } as const;
 
 /** Participants answer only as the test says. */
 function setUp() {
   const stage = new Stage();
-  stage.reply = () => null;
+  stage.a.neverWorks();
+  stage.b.neverWorks();
   const { sessions } = stage;
   const session = stage.begin();
   return {
     stage,
     sessions,
     session,
-    send: (to = "a", timeoutMs = 1_200, of: Session = session) => sessions.execute(of, to, WORK, timeoutMs),
-    answer: (item: number, token = TOKEN, from = "a", id = session.id) =>
-      sessions.answer(from, id, { kind: "worked", token, item, result: RESULT }),
+    send: (to = "a@1", timeoutMs = 1_200, of: Session = session) => sessions.execute(of, to, WORK, timeoutMs),
+    answer: (item: number, token = TOKEN, from = "a@1", id = session.id) =>
+      stage.deliver(from, id, { kind: "worked", token, item, result: RESULT }),
   };
 }
 
@@ -32,11 +34,11 @@ test("a branch gets one item at a time, under the token of its first answer", ()
   expect(stage.sent).toHaveLength(1);
   answer(1);
   answer(2);
-  expect(stage.sent.map(({ envelope }) => envelope.body)).toMatchObject([
+  expect(stage.sent.map(({ body }) => body)).toMatchObject([
     { item: 1, token: null },
     { item: 2, token: TOKEN },
   ]);
-  expect(sessions.plans(session)).toEqual([{ participant: "a", token: TOKEN, workCount: 2, work: null }]);
+  expect(sessions.plans(session)).toEqual([{ participant: "a@1", token: TOKEN, workCount: 2, work: null }]);
 });
 
 test("an answer counts only from the branch that was asked, for the item that waits, and with the same token", async () => {
@@ -46,8 +48,8 @@ test("an answer counts only from the branch that was asked, for the item that wa
   answer(1);
   const second = send();
   answer(1);
-  answer(2, TOKEN, "b");
-  answer(2, TOKEN, "a", "c.0001.00000009");
+  answer(2, TOKEN, "b@1");
+  answer(2, TOKEN, "a@1", EARLIER_ID);
   answer(2, { ...TOKEN, incarnation: 2 });
   answer(2, { ...TOKEN, number: 2 });
   expect(await settled(second)).toBe(WAITING);
@@ -55,64 +57,68 @@ test("an answer counts only from the branch that was asked, for the item that wa
   expect(await settled(second)).toEqual({ kind: "done", result: RESULT });
 });
 
-test("a participant that has lost the branch aborts the transaction without its token", () => {
-  const { stage, sessions, session, send, answer } = setUp();
+test("a participant that has lost the branch aborts the transaction without its token", async () => {
+  const { stage, session, send, answer } = setUp();
   void send();
-  void send();
+  const second = send();
   answer(1);
   const cause = { reason: "BRANCH_LOST", detail: "why" } as const;
-  sessions.answer("a", session.id, { kind: "work-failed", token: null, item: 2, usable: false, ...cause });
-  expect(stage.abandoned).toEqual([{ ...cause, participant: "a" }]);
+  stage.deliver("a@1", session.id, { kind: "work-failed", token: null, item: 2, usable: false, ...cause });
+  expect(await stage.settled(second)).toMatchObject({ kind: "aborted", detail: "a@1: why" });
+  expect(stage.aborts).toEqual([cause]);
 });
 
 test.for([
-  [false, { reason: "TIMEOUT", detail: "a did not answer work in time", participant: null }],
-  [true, unlinked(["a"])],
+  [false, { reason: "TIMEOUT", detail: "a@1 did not answer work in time", participant: null }],
+  [true, unlinked(["a@1"])],
 ] as const)(
   "work is sent again with the time that is left, and aborts at its deadline; down: %s",
   async ([isDown, cause]) => {
     const { stage, send } = setUp();
-    await stage.timeline.run(100);
+    await stage.pass(100);
     void send();
-    if (isDown) stage.down.add("a");
-    await stage.timeline.run(1_299);
-    expect(stage.sent.map(({ envelope }) => envelope.timeoutMs)).toEqual([1_200, 700, 200]);
-    expect(stage.abandoned).toEqual([]);
-    await stage.timeline.run(1_300);
-    expect(stage.abandoned).toEqual([cause]);
+    await stage.pass(1_199);
+    if (isDown) stage.unlink("a@1");
+    expect(stage.sent.map(({ timeoutMs }) => timeoutMs)).toEqual([1_200, 700, 200]);
+    expect(stage.aborts).toEqual([]);
+    await stage.pass(1);
+    expect(stage.aborts).toEqual([{ reason: cause.reason, detail: cause.detail }]);
   },
 );
 
 test("answered work leaves no timer but the idle timeout, which starts with the answer", async () => {
   const { stage, send, answer } = setUp();
   void send();
-  await stage.timeline.run(100);
+  await stage.pass(100);
+  const { timerCount } = stage;
   answer(1);
-  await stage.timeline.run(2 * IDLE_MS, () => true);
-  expect(stage.timeline.nowMs).toBe(100 + IDLE_MS);
-  expect(stage.abandoned).toMatchObject([{ reason: "IDLE_TIMEOUT", participant: null }]);
+  expect(stage.timerCount).toBe(timerCount - 1);
+  await stage.pass(IDLE_MS - 1);
+  expect(stage.aborts).toEqual([]);
+  await stage.pass(1);
+  expect(stage.aborts).toMatchObject([{ reason: "IDLE_TIMEOUT" }]);
 });
 
 test("a transaction aborts when it has been open for as long as its client allows", async () => {
   const stage = new Stage();
   stage.begin({ openMs: 300 });
   await stage.timeline.run(299);
-  expect(stage.abandoned).toEqual([]);
+  expect(stage.aborts).toEqual([]);
   await stage.timeline.run(300);
-  expect(stage.abandoned).toMatchObject([{ reason: "TIMEOUT", participant: null }]);
+  expect(stage.aborts).toMatchObject([{ reason: "TIMEOUT" }]);
 });
 
-test("a link that comes or goes concerns only transactions that wait for that participant", () => {
+test("a link that comes or goes concerns only transactions that wait for that participant", async () => {
   const { stage, sessions, session, send, answer } = setUp();
   void send();
   answer(1);
   const [waiting, elsewhere] = [stage.begin(), stage.begin()];
-  void send("a", 1_200, waiting);
-  void send("b", 1_200, elsewhere);
-  sessions.reconnected("a");
-  expect(stage.sent.slice(3)).toMatchObject([{ to: "a", envelope: { transaction: waiting.id } }]);
-  sessions.lost("a");
-  expect(stage.abandoned).toEqual([unlinked(["a"])]);
+  void send("a@1", 1_200, waiting);
+  void send("b@1", 1_200, elsewhere);
+  stage.link("a@1");
+  expect(stage.sent.slice(3)).toMatchObject([{ to: "a@1", transaction: waiting.id }]);
+  await stage.takeDown("a@1");
+  expect(stage.aborts).toEqual([{ reason: "PARTICIPANT_UNREACHABLE", detail: unlinked(["a@1"]).detail }]);
   expect([...sessions.all()]).toEqual([session, elsewhere]);
 });
 
@@ -140,7 +146,7 @@ test("a caller's share counts each of its open transactions once", () => {
 test("a spare is shown only when it is older than an unused one can be", async () => {
   const { stage, sessions, session } = setUp();
   const spare = stage.begin({ spare: true });
-  const plain = sessions.begin("c.0001.00000009", "2pc", { timeoutMs: 0, began: 1 });
+  const plain = sessions.begin(EARLIER_ID, "2pc", { timeoutMs: 0, began: 1 });
   expect(plain).toMatchObject({ isRetry: false, isSpare: false });
   await stage.timeline.run(2 * SPARE_MS);
   expect([...sessions.shown()]).toEqual([session, plain]);
@@ -157,5 +163,5 @@ test("a call too many is told to come back after the time of a resend", () => {
 test("work that has a heading gets no other", () => {
   const stage = new Stage();
   const work = withHeading({ kind: "value", value: "1" });
-  expect(stage.sessions.withHeadings(stage.begin({ key: KEY }), "a", work)).toBe(work);
+  expect(stage.sessions.withHeadings(stage.begin({ key: KEY }), "a@1", work)).toBe(work);
 });
