@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { CALLER, hasRun, SharedBranch } from "../../../../coordinator/transactions/shared-branch.ts";
 import { LOCAL_TRANSACTION, packResults, type BranchOperation } from "../../../../runtime/values/index.ts";
-import { sql } from "./stage.ts";
+import { sql } from "../../stage/values.ts";
 
 const special: Readonly<Record<string, BranchOperation>> = {
   "(call)": { kind: "call", name: "reserve", arguments: {} },
