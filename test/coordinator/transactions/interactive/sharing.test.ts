@@ -4,7 +4,8 @@ import { expect, test } from "vitest";
 import type { BeginCall } from "../../../../coordinator/transactions/calls.ts";
 import type { AbortReason } from "../../../../protocols/index.ts";
 import { isSharedTicket, sharingRequest, ticketOperation } from "../../../../runtime/values/index.ts";
-import { KEY, Stage, START_TIME } from "./stage.ts";
+import { Stage } from "../../stage/stage.ts";
+import { KEY, START_TIME } from "../../stage/values.ts";
 
 const RETRY = { since: START_TIME };
 
@@ -17,15 +18,14 @@ async function ask(
     tickets = 2,
     reason = "NOT_JOINED",
     failed = sharingRequest("why"),
-  }: { call?: BeginCall; participant?: string; tickets?: number; reason?: AbortReason; failed?: string } = {},
+  }: { call?: BeginCall; participant?: "a" | "b"; tickets?: number; reason?: AbortReason; failed?: string } = {},
 ) {
   const session = stage.begin(call);
   for (let given = 0; given < tickets; given += 1) await stage.ticket(session, participant);
-  const { reply } = stage;
-  stage.reply = () => ({ reason, usable: false });
+  stage[participant].losesBranch(reason);
   await stage.work(session, ticketOperation(failed), { participant });
-  stage.reply = reply;
-  return stage.abandoned.at(-1)?.reason;
+  stage[participant].works();
+  return stage.aborts.at(-1)?.reason;
 }
 
 async function sharedIn(stage: Stage, call: BeginCall) {
@@ -37,7 +37,7 @@ async function sharedIn(stage: Stage, call: BeginCall) {
 
 test("a shared ticket does not reach its participant, and needs a holder", async () => {
   const stage = new Stage();
-  stage.joinsInSql = true;
+  stage.a.joinsInSql();
   const session = stage.begin({ shared: ["a"] });
   expect([isSharedTicket(await stage.ticket(session)), stage.sent]).toEqual([true, []]);
   expect(await stage.commit(session)).toMatchObject({ answer: { reason: "NOT_JOINED" } });
