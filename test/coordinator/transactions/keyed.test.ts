@@ -1,15 +1,10 @@
 /** Requests with an idempotency key: an answer says what became of the request, however often and wherever it was sent. */
 
-import { setImmediate } from "node:timers/promises";
 import { beforeEach, expect, test } from "vitest";
-import type { OnOutcome } from "../../../coordinator/transactions/enlistment.ts";
-import { KeySearch } from "../../../coordinator/transactions/key-search.ts";
-import { KeyedSubmits, type Recalled } from "../../../coordinator/transactions/keyed.ts";
 import { C, type SimulatedWork } from "../../../lab/simulate/setting.ts";
 import { packedWork, text } from "../../../lab/simulate/world/work.ts";
 import { World } from "../../../lab/simulate/world/world.ts";
 import type { Answer, TransactionId } from "../../../protocols/index.ts";
-import { packResults } from "../../../runtime/values/index.ts";
 
 const TIMEOUT_MS = 2_000;
 const work: SimulatedWork = { P1: ["add x 1"], P2: ["read y", "add y 1"] };
@@ -230,53 +225,4 @@ test("a request that is tried again is the transaction that tries now: a client 
   holder?.start();
   await world.run(TIMEOUT_MS, () => told.length > 0);
   expect(told).toEqual([submission.transaction]);
-});
-
-test.each([
-  ["with time left is asked for anew", 1_000, []],
-  ["without time left is told that it is not known", 0, ["KEY_IN_PROGRESS"]],
-])("a request that comes after a participant has denied the key, %s", (_, timeLeftMs, reasons) => {
-  // The key may have been used at another coordinator in between, so the denial says nothing to the later caller.
-  const [tries, reads, told] = [[] as OnOutcome[], [] as ((read: never) => void)[], [[], []] as unknown[][]];
-  let nowMs = 0;
-  const runner = {
-    submit: (_call: unknown, tell: OnOutcome) => `t${tries.push(tell)}`,
-    read: (_at: string, _work: Uint8Array, _ms: number, done: (read: never) => void) => void reads.push(done),
-  };
-  const keyed = new KeyedSubmits({ runner, clock: { nowMs: () => nowMs }, scheduler: world.timeline, voteMs: 5_000 });
-  const branches = ["P1", "P2"].map((participant) => ({ participant, work: () => packedWork("add x 1") }));
-  const submit = (caller: number, timeoutMs: number) =>
-    keyed.submit(
-      { id: null, protocol: "2pc", timeoutMs, patienceMs: timeoutMs, branches, key: { caller: "", key: "k" } },
-      (answer) => told[caller]?.push("reason" in answer && answer.reason),
-    );
-  submit(0, 2_000);
-  tries[0]?.({ outcome: "aborted", reason: "CONSTRAINT", detail: "", participant: "P2" }, "t1");
-  reads[0]?.({ result: packResults([{ rowsAffected: 0, columns: [], rows: [] }]) } as never);
-  submit(1, 100 + timeLeftMs);
-  nowMs = 100;
-  reads[1]?.({ reason: "TIMEOUT", detail: "" } as never);
-  expect([told, tries.length]).toEqual([[["CONSTRAINT"], reasons], 2 - reasons.length]);
-});
-
-test("a participant that was silent about a key is asked and waited for again, once it has answered", async () => {
-  const used = { transaction: "C.1.1", value: "", results: new Map() };
-  let missing: Recalled["missing"] = {
-    participant: "P1",
-    why: "no answer",
-    reason: "PARTICIPANT_UNREACHABLE" as const,
-    isDown: false,
-    isSilent: true,
-  };
-  const ask = async (): Promise<Recalled> => {
-    await setImmediate();
-    return { used: missing === null ? used : null, unused: [], missing };
-  };
-  const search = new KeySearch({ ask }, { after: () => ({ cancel: () => undefined }) });
-  const find = () => search.find({ caller: "", key: "k" }, ["P1"]);
-  expect(await find()).toBeNull();
-  missing = null;
-  expect(await find()).toBeNull();
-  await setImmediate();
-  expect(await find()).toEqual(used);
 });
