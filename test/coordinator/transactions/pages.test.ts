@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { checkState, isIn, pageOf, type Listing } from "../../../coordinator/transactions/pages.ts";
 import { statusOfClosed } from "../../../coordinator/transactions/status.ts";
 import type { TransactionStatus } from "../../../service/index.ts";
-import { refusalOf, row } from "./fakes.ts";
+import { refusalOf, row } from "../stage/values.ts";
 
 const status = (id: string, more: Partial<TransactionStatus>): TransactionStatus => ({
   ...statusOfClosed(id, "2pc", row("committed"), 0),
