@@ -1,173 +1,180 @@
 /** What a coordinator tells about one transaction, lists, and reports to watchers. */
 
 import { describe, expect, test, vi } from "vitest";
-import { memberOutcome } from "../../../coordinator/convoys/outcomes.ts";
-import { Queries, type QueriesOptions } from "../../../coordinator/transactions/queries.ts";
-import { READ, UNUSED_SPARE } from "../../../coordinator/transactions/status.ts";
-import { endedConvoyRemark, withRemark, type Answer } from "../../../protocols/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
-import { ABORTED, COMMITTED, EngineMemory, fake, refusalOf, row } from "./fakes.ts";
+import { NotingJournal, SlowStore } from "../../runtime/engine/scripted.ts";
+import { WITH_ACCEPTORS } from "../stage/cluster.ts";
+import { Stage } from "../stage/stage.ts";
+import {
+  branchesAt,
+  CALENDAR_MS,
+  EARLIER_ID,
+  FOREIGN_ID,
+  KEY,
+  refusalOf,
+  sender,
+  settled,
+  UNGIVEN_ID,
+  UPDATE,
+} from "../stage/values.ts";
 
-/** Clients know P1 as "orders". The node "down" has no link, and "old" is retired. */
-function setUp({ isConfirmed = true, answer = COMMITTED }: { isConfirmed?: boolean; answer?: Answer } = {}) {
-  const [memory, recent, sessions] = [new EngineMemory(), new Map<string, object>(), new Map<string, object>()];
-  const undurable: (() => void)[] = [];
-  const refuse = (reason: "NOT_MINE" | "NOT_CONFIRMED"): never => {
-    throw new NemconError(reason, "");
-  };
-  const queries = new Queries(
-    fake<QueriesOptions>({
-      engine: {
-        ...memory.engine,
-        mayTell: () => isConfirmed,
-        ask: (_id: string, _protocol: string, onAnswer: (answer: Answer) => void) => onAnswer(answer),
-        durability: { after: (run: () => void) => undurable.push(run) },
-        services: {
-          names: (nodes: string[]) => nodes.map((node) => (node === "P1" ? "orders" : node)),
-          isRetired: (node: string) => node === "old",
-        },
-      },
-      sessions: { get: (id: string) => sessions.get(id), shown: () => sessions.values() },
-      checks: {
-        here: (id: string) => id === "stranger" && refuse("NOT_MINE"),
-        confirmed: () => isConfirmed || refuse("NOT_CONFIRMED"),
-        isMine: (id: string) => id !== "foreign",
-        notMine: () => new NemconError("NOT_MINE", ""),
-      },
-      recent,
-      protocolSelector: { forLookup: () => "2pc", groupFor: () => null },
-      isUp: (node: string) => node !== "down",
-      membersOf: (id: string) => (id === "convoy" ? "a convoy of a, b" : ""),
-      whenSettled: (_: string, run: () => void) => run(),
-    }),
-  );
-  const begin = (id: string) => sessions.set(id, { id, protocol: "2pc", sinceMs: 5, branches: new Map() });
-  const sync = () => undurable.splice(0).forEach((run) => run());
-  const status = (id: string) => {
-    const promise = queries.status(id);
-    sync();
-    return promise;
-  };
-  return { memory, recent, queries, begin, sync, status };
+/** Two submits have left as a convoy, and `a` does not vote yet. */
+async function withConvoy() {
+  const stage = new Stage({ convoyAfter: 1 });
+  stage.reportServers();
+  stage.a.neverVotes();
+  const members = [stage.submit().id, stage.submit().id] as const;
+  await stage.pass();
+  return { stage, members, convoy: stage.prepares[0]!.transaction };
 }
 
 describe("the status of a transaction", () => {
   test("is refused for a stranger's id, and before the journal is confirmed except for an open session", async () => {
-    const { queries, begin, memory } = setUp({ isConfirmed: false });
-    begin("session");
-    memory.end("t", row("committed"));
-    const reasons = ["stranger", "t"].map((id) => refusalOf(() => queries.status(id))?.reason);
+    const stage = new Stage();
+    stage.coordinator.engine.disputeJournal();
+    const reasons = [FOREIGN_ID, EARLIER_ID].map((id) => refusalOf(() => stage.coordinator.queries.status(id))?.reason);
     expect(reasons).toEqual(["NOT_MINE", "NOT_CONFIRMED"]);
-    expect(await queries.status("session")).toMatchObject({ state: "active" });
+    expect(await settled(stage.coordinator.queries.status(stage.begin().id))).toMatchObject({ state: "active" });
   });
 
-  test.each([
-    ["unknown", "own", "UNKNOWN_TRANSACTION"],
-    ["unknown", "foreign", "UNKNOWN_TRANSACTION"],
-    ["not-mine", "own", "UNKNOWN_TRANSACTION"],
-    ["not-mine", "foreign", "NOT_MINE"],
-  ] as const)("that the engine calls %s, with an %s id, is refused with %s", async (outcome, id, reason) => {
-    await expect(setUp({ answer: { outcome } }).status(id)).rejects.toMatchObject({ reason });
+  test.each([UNGIVEN_ID, "C.0003.00000001"])("is refused for %s, which nobody has given out", async (id) => {
+    await expect(new Stage().status({ id })).rejects.toMatchObject({ reason: "UNKNOWN_TRANSACTION" });
+  });
+
+  test("is another coordinator's to tell once the acceptors have forgotten it", async () => {
+    const stage = new Stage(WITH_ACCEPTORS);
+    const id = stage.withGroup(FOREIGN_ID);
+    const asking = stage.coordinator.queries.status(id).catch((thrown: unknown) => thrown);
+    await stage.closeAtAcceptors(id, null);
+    expect(await stage.settled(asking)).toMatchObject({ reason: "NOT_MINE" });
   });
 
   test("is what the memory has now, and otherwise the engine's answer", async () => {
-    const { status, memory } = setUp({ answer: ABORTED });
-    memory.end("kept", row("heuristic"));
-    expect([(await status("kept")).state, (await status("presumed")).state]).toEqual(["heuristic", "aborted"]);
+    const stage = new Stage();
+    stage.a.acknowledges("rolled back");
+    const submit = stage.submit();
+    await stage.pass();
+    expect(await stage.status(submit)).toMatchObject({ state: "heuristic", participants: ["a", "b"] });
+    expect(await stage.status({ id: EARLIER_ID })).toMatchObject({ state: "aborted", participants: [] });
   });
 
-  test("that is open has the names that clients use, and the caller, key and start where those are remembered", () => {
-    const { queries, memory, recent } = setUp();
-    memory.open("t", "preparing");
-    const plain = {
-      transaction: "t",
+  test.each([
+    [0, { startedAt: new Date(CALENDAR_MS + 5) }],
+    [1, { startedAt: new Date(CALENDAR_MS), key: "k", caller: "ann" }],
+  ])("that is open has the names that clients use, and with %d remembered it has %j", async (recent, remembered) => {
+    const stage = new Stage({ recent });
+    stage.a.neverVotes();
+    const session = stage.begin({ key: KEY });
+    await stage.work(session, UPDATE);
+    await stage.pass(5);
+    await stage.commit(session);
+    expect(await stage.status(session)).toStrictEqual({
+      transaction: session.id,
       protocol: "2pc",
       state: "preparing",
       reason: "",
       detail: "",
-      participants: ["orders", "P2"],
-      startedAt: new Date(5),
+      participants: ["a"],
       endedAt: null,
       settled: false,
-    };
-    expect(queries.statusNow("t")).toStrictEqual(plain);
-    recent.set("t", { startedMs: 3, key: "k", caller: "shop" });
-    expect(queries.statusNow("t")).toStrictEqual({ ...plain, startedAt: new Date(3), key: "k", caller: "shop" });
+      ...remembered,
+    });
   });
 
-  test.each([
-    ["t", { participants: ["P1", "down"], waitingFor: "a vote" }, /^no link to down$/],
-    ["t", { waitingFor: "a vote" }, /^a vote$/],
-    ["t", { participants: ["old"] }, /^old never answers/],
-    ["convoy", { waitingFor: "a vote" }, /^a vote; a convoy of a, b$/],
-  ])("%s with %j says what it waits for: %s", (id, view, detail) => {
-    const { queries, memory } = setUp();
+  test("says what it waits for: a missing link or a retired node before what its protocol says", async () => {
+    const stage = new Stage(WITH_ACCEPTORS);
+    const { queries } = stage.coordinator;
+    const id = stage.withGroup(FOREIGN_ID);
     expect(queries.missing(id)).toBe("");
-    memory.open(id, "preparing", view);
-    expect(queries.statusNow(id)?.detail).toMatch(detail);
+    await stage.reportDoubt(id);
+    await stage.pass(5_000);
+    expect(queries.statusNow(id)?.detail).toBe("2 of 3 acceptors are needed, and A1, A2 and A3 do not answer");
+    stage.unlink("b@1");
+    expect(queries.statusNow(id)?.detail).toBe("no link to b@1");
+    stage.coordinator.retireParticipant("b", "sold");
+    expect(queries.statusNow(id)?.detail).toMatch(/^b@1 never answers/);
   });
 
-  test("is no abort before the journal is confirmed, since an older copy presumes one", () => {
-    const { queries, memory } = setUp({ isConfirmed: false });
-    for (const state of ["aborting", "committing"] as const) memory.open(state, state);
-    for (const outcome of ["aborted", "committed"] as const) memory.end(outcome, row(outcome));
-    const states = ["aborting", "aborted", "committing", "committed"].map((id) => queries.statusNow(id)?.state);
-    expect(states).toEqual([undefined, undefined, "committing", "committed"]);
-    expect(queries.openNow()).toMatchObject([{ transaction: "committing" }]);
+  test("that is a convoy names its members after what it waits for", async () => {
+    const { stage, members, convoy } = await withConvoy();
+    stage.unlink("a@1");
+    expect(await stage.status({ id: convoy })).toMatchObject({
+      detail: `no link to a@1; a convoy of ${members.join(", ")}`,
+    });
+  });
+
+  test("is no abort before the journal is confirmed, since an older copy presumes one", async () => {
+    const stage = new Stage(WITH_ACCEPTORS);
+    const { queries, engine } = stage.coordinator;
+    const ids = [1, 2, 3, 4].map((number) => stage.withGroup(`D.0001.0000000${number}`));
+    for (const [at, id] of ids.entries()) {
+      if (at === 2) stage.a.neverAcknowledges();
+      await stage.reportDoubt(id);
+      await stage.closeAtAcceptors(id, at % 2 === 0 ? "abort" : "commit");
+    }
+    const states = () => ids.map((id) => queries.statusNow(id)?.state);
+    expect(states()).toEqual(["aborted", "committed", "aborting", "committing"]);
+    engine.disputeJournal();
+    expect(states()).toEqual([undefined, "committed", undefined, "committing"]);
+    expect(queries.openNow()).toMatchObject([{ transaction: ids[3] }]);
   });
 
   test.each([
-    ["heuristic", "in the convoy convoy: P1 rolled back"],
-    ["committed", "in the convoy convoy"],
-  ] as const)("in a %s convoy is the same, with the detail %j", (state, detail) => {
-    const { queries, memory } = setUp();
-    memory.end("a", memberOutcome("convoy", []));
-    memory.end("convoy", row(state, { detail: "P1 rolled back" }));
-    expect(queries.statusNow("a")).toMatchObject({ transaction: "a", state, detail });
+    ["heuristic", "rolled back", ": .*rolled back"],
+    ["committed", null, "$"],
+  ] as const)("in a %s convoy is the same, and names the convoy", async (state, report, rest) => {
+    const { stage, members, convoy } = await withConvoy();
+    stage.a.votesYes();
+    stage.a.acknowledges(report);
+    await stage.catchUp();
+    const detail = expect.stringMatching(`^in the convoy ${convoy}${rest}`);
+    expect(await stage.status({ id: members[0] })).toMatchObject({ transaction: members[0], state, detail });
   });
 });
 
-test("a list has what clients have begun: no reads, spares, ended convoys, or tries with a used key", () => {
-  const { queries, memory, begin } = setUp();
-  begin("t4");
-  for (const id of ["t3", "hidden"]) memory.open(id, "aborting");
-  queries.hide("hidden");
-  memory.end("t1", row("aborted"));
-  memory.end("t2", memberOutcome("convoy", []));
-  memory.end("read", row("aborted", READ));
-  memory.end("spare", row("aborted", UNUSED_SPARE));
-  memory.end("try", row("aborted", { reason: "KEY_USED" }));
-  memory.end("convoy", withRemark(row("committed"), endedConvoyRemark(2, false)));
-  expect(queries.list("", 10, "").transactions.map(({ transaction }) => transaction)).toEqual(["t4", "t3", "t2", "t1"]);
-  expect(queries.listed("unknown")).toBeNull();
+test("a list has what clients have begun: no reads, spares, ended convoys, or tries with a used key", async () => {
+  const { stage, members } = await withConvoy();
+  const { queries, keyed } = stage.coordinator;
+  stage.a.votesYes();
+  await stage.catchUp();
+  const cancelled = stage.begin();
+  await stage.abort(cancelled);
+  await stage.settled(keyed.ask(KEY, ["a"], 100));
+  const ticket = await stage.ticket(stage.begin({ spare: true }));
+  await stage.calls.parties.leave(sender("ann"), { ticket, failed: "", unused: true, spare: true });
+  stage.c.votesNo("KEY_USED");
+  stage.submit({ branches: branchesAt(["c"]) });
+  stage.a.neverVotes();
+  const open = [stage.submit({ ageMs: 1 }).id, stage.begin().id];
+  queries.hide(stage.submit({ ageMs: 1 }).id);
+  await stage.pass();
+  const listed = queries.list("", 10, "").transactions.map(({ transaction }) => transaction);
+  expect(listed.toReversed()).toEqual([...members, cancelled.id, ...open]);
+  expect(queries.listed(UNGIVEN_ID)).toBeNull();
 });
 
 describe("a watcher", () => {
-  test("hears of each changed transaction once, when that is durable, until it stops", () => {
-    const [{ queries, memory, sync }, listener] = [setUp(), vi.fn<() => void>()];
+  test("hears of each changed transaction once, when that is durable, until it stops", async () => {
+    const store = new SlowStore();
+    const stage = new Stage({ journal: Object.assign(new NotingJournal(), { later: store }) });
+    const { queries } = stage.coordinator;
+    const { id } = stage.begin();
+    const listener = vi.fn<() => void>();
     const stop = queries.watch(listener);
-    memory.open("t", "committing");
-    queries.changed(["t", "unknown", "t"]);
+    queries.changed([id, UNGIVEN_ID, id]);
     expect(listener).not.toHaveBeenCalled();
-    sync();
+    store.reach();
     stop();
-    queries.changed(["t"]);
-    sync();
-    expect(listener.mock.calls).toMatchObject([[{ transaction: "t", state: "committing" }]]);
+    await stage.abort({ id });
+    store.reach();
+    expect(listener.mock.calls).toMatchObject([[{ transaction: id, state: "active" }]]);
   });
 
-  test.each([
-    ["an unused spare", row("aborted", UNUSED_SPARE), []],
-    ["anything else", row("heuristic"), [[{ state: "heuristic" }]]],
-  ])("hears nothing of a hidden transaction while it is open, and of its end as %s", (_, closed, heard) => {
-    const [{ queries, memory, sync }, listener] = [setUp(), vi.fn<() => void>()];
-    queries.watch(listener);
-    queries.hide("t");
-    memory.open("t", "aborting");
-    queries.changed(["t"]);
-    memory.end("t", closed);
-    queries.changed(["t"]);
-    sync();
-    expect(listener.mock.calls).toMatchObject(heard);
+  test("hears nothing of a hidden transaction while it is open, and hears of an end that is not a spare's", async () => {
+    const stage = new Stage();
+    const changes = stage.watch();
+    stage.a.acknowledges("rolled back");
+    stage.coordinator.queries.hide(stage.submit().id);
+    await stage.pass();
+    expect(changes).toMatchObject([{ state: "heuristic" }]);
   });
 });
