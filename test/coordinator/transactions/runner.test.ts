@@ -1,140 +1,162 @@
-/** What the runner hands to the engine, and who hears of a decision. */
+/** How a commit, an abort and a retry begin, and who hears of a decision. */
 
-import { describe, expect, test, vi } from "vitest";
-import { COMMITTING } from "../../../coordinator/transactions/runner.ts";
-import type { Session } from "../../../coordinator/transactions/sessions.ts";
-import { READ, UNUSED_SPARE } from "../../../coordinator/transactions/status.ts";
-import type { Answer, BranchPlan, Cause } from "../../../protocols/index.ts";
+import { describe, expect, test } from "vitest";
+import { unlinked } from "../../../protocols/index.ts";
 import { limits } from "../../../runtime/values/index.ts";
-import { ABORTED, COMMITTED, fake, refusalOf } from "./fakes.ts";
-import { GROUP, setUp } from "./runner-setting.ts";
-
-const T = "C.0001.0000000t";
-const branch = (participant: string, hasBegun = false) => fake<BranchPlan>({ participant, token: hasBegun ? 1 : null });
-const request = { transaction: T, protocol: "2pc", branches: [branch("P1")], timeoutMs: 1_000 } as const;
-const session = fake<Session>({ id: T, protocol: "2pc", began: 3 });
-const CANCELLED: Cause = { reason: "CANCELLED", detail: "", participant: null };
+import { WITH_ACCEPTORS } from "../stage/cluster.ts";
+import type { ScriptedPeer } from "../stage/peer.ts";
+import { Stage } from "../stage/stage.ts";
+import {
+  COMMITTED,
+  EARLIER_ID,
+  FOREIGN_ID,
+  FULL_DISK,
+  KEY,
+  refusalOf,
+  sender,
+  TOKEN,
+  UPDATE,
+} from "../stage/values.ts";
 
 describe("a commit", () => {
-  test("begins as a new transaction of this coordinator, with the acceptors of its protocol", () => {
-    const { runner, starts, tell } = setUp({ down: ["P9"] });
-    runner.start({ ...request, began: 3 }, tell);
-    runner.start({ ...request, protocol: "paxos-commit", initiator: "P1" }, tell);
-    expect(starts).toMatchObject([
-      { ...request, coordinator: "C", group: null, initiator: null, isNew: true, cause: null, began: 3 },
-      { group: GROUP, initiator: "P1" },
-    ]);
+  test("names this coordinator and the acceptors of its protocol, and begins at its initiator", async () => {
+    const stage = new Stage(WITH_ACCEPTORS);
+    await stage.work(stage.begin({ initiator: "a" }, "paxos-commit"), UPDATE, { last: true });
+    const membership = { coordinator: "C", participants: ["a@1"], group: { acceptors: ["A1", "A2", "A3"] } };
+    expect(stage.prepares).toMatchObject([{ to: "a@1", body: { kind: "paxos-last-work", membership } }]);
   });
 
-  test("aborts at once if a participant is down, and only branches that have begun hear of it", () => {
-    const { runner, starts, tell } = setUp({ down: ["P2"] });
-    runner.start({ ...request, branches: [branch("P1", true), branch("P2"), branch("P3")] }, tell);
-    expect(starts).toMatchObject([{ cause: { detail: "P2" }, branches: [{ participant: "P1" }] }]);
+  test("aborts at once if a participant is down, and only branches that have begun hear of it", async () => {
+    const stage = new Stage();
+    const session = stage.begin({ initiator: "a" });
+    for (const participant of ["b", "c"]) await stage.work(session, UPDATE, { participant });
+    await stage.takeDown("c@1");
+    const { reason, detail } = unlinked(["c@1"]);
+    expect(await stage.work(session, UPDATE, { last: true })).toMatchObject({ answer: { reason, detail } });
+    expect([stage.prepares, stage.sentAs("decision")]).toMatchObject([[], [{ to: "b@1" }, { to: "c@1" }]]);
   });
 
-  test.each<[Answer, number, [string, number][]]>([
-    [COMMITTED, 1, []],
-    [ABORTED, 0, [["CONSTRAINT", 1]]],
-    [{ outcome: "forgotten" }, 0, []],
-  ])("that ends with %j is counted, traced, and answered within the rest of its time", (answer, committed, aborted) => {
-    const [{ runner, starts, tell, told, spans, applied }, onDecided] = [setUp(), vi.fn<() => void>()];
-    runner.start({ ...request, answerWhen: "applied" }, tell, onDecided);
-    starts[0]?.answer?.(answer);
-    expect(runner.counts.totals()).toMatchObject({ committed, aborted: new Map(aborted) });
-    expect(spans.decided.mock.calls).toEqual([[T, answer]]);
-    expect(applied.pass).toHaveBeenCalledWith(T, answer, "applied", 960, expect.any(Function));
-    expect([told, onDecided.mock.calls.length]).toEqual([[[T, answer]], 1]);
+  test.each<[string, (peer: ScriptedPeer) => void, number, [string, number][]]>([
+    ["committed", (peer) => peer.votesYes(), 1, []],
+    ["aborted", (peer) => peer.votesNo("CONSTRAINT"), 0, [["CONSTRAINT", 1]]],
+    ["aborted", (peer) => peer.neverVotes(), 0, [["TIMEOUT", 1]]],
+  ])("that has %s is counted, traced and answered: %#", async (outcome, script, committed, reasons) => {
+    const stage = new Stage();
+    script(stage.a);
+    const { id, answers } = stage.submit({ timeoutMs: 100 });
+    await stage.pass(150);
+    expect(stage.coordinator.runner.counts.totals()).toMatchObject({ committed, aborted: new Map(reasons) });
+    expect([stage.endedSpans, answers]).toMatchObject([[{ id, outcome }], [{ outcome }]]);
   });
 
-  test("of a session ends the session, and keeps its branches and its age", () => {
-    const { runner, starts, tell, sessions } = setUp();
-    runner.startSession(session, 700, tell);
-    expect(sessions.end.mock.calls).toEqual([[session, COMMITTING]]);
-    expect(starts).toMatchObject([{ transaction: T, branches: sessions.plans(), timeoutMs: 700, began: 3 }]);
+  test("whose outcome is forgotten is traced and answered, and not counted", async () => {
+    const stage = new Stage(WITH_ACCEPTORS);
+    const { id, answers } = stage.submit({ protocol: "paxos-commit" });
+    await stage.closeAtAcceptors(id, null);
+    expect(stage.coordinator.runner.counts.totals()).toMatchObject({ committed: 0, aborted: new Map() });
+    expect([stage.endedSpans, answers]).toEqual([[{ id, outcome: "forgotten" }], [{ outcome: "forgotten" }]]);
+  });
+
+  test("waits for acknowledgements only for the rest of its time", async () => {
+    const stage = new Stage({ spans: null });
+    stage.a.neverVotes();
+    stage.a.neverAcknowledges();
+    const { answers } = stage.submit({ timeoutMs: 500, answerWhen: "applied" });
+    await stage.pass(40);
+    stage.a.votesYes();
+    await stage.catchUp();
+    await stage.pass(459);
+    expect(answers).toEqual([]);
+    await stage.pass(1);
+    expect(answers).toMatchObject([COMMITTED]);
+  });
+
+  test("of a session ends the session, and has the branches that have worked with its age", async () => {
+    const stage = new Stage();
+    const session = stage.begin({ since: 3 });
+    await stage.work(session, UPDATE);
+    await stage.commit(session, { timeoutMs: 700 });
+    expect([stage.sessions.size, stage.sent]).toMatchObject([0, [{ began: 3 }]]);
+    expect(stage.prepares).toMatchObject([{ to: "a@1", timeoutMs: 700, body: { token: TOKEN, workCount: 1 } }]);
   });
 });
 
 describe("an abandoned session", () => {
-  test("ends its load and its span, and aborts its branches", () => {
-    const { runner, starts, tell, told, sessions, admission, spans } = setUp();
-    runner.abandon(session, CANCELLED, tell);
-    expect([sessions.end.mock.calls, admission.end.mock.calls]).toEqual([[[session, CANCELLED]], [[T]]]);
-    expect(spans.decided.mock.calls).toEqual([[T, { outcome: "aborted", reason: "CANCELLED" }]]);
-    expect(starts).toMatchObject([{ isNew: true, cause: CANCELLED, branches: sessions.plans(), timeoutMs: 5_000 }]);
-    starts[0]?.answer?.(ABORTED);
-    expect(told).toEqual([[T, ABORTED]]);
+  test("ends its load and its span, and aborts its branches", async () => {
+    const stage = new Stage();
+    const { id } = stage.submit({ protocol: "3pc" });
+    expect(await stage.abort({ id })).toMatchObject({ reason: "CANCELLED" });
+    expect(stage.coordinator.runner.underway).toBe(0);
+    expect(stage.endedSpans).toEqual([{ id, outcome: "aborted", reason: "CANCELLED" }]);
+    expect(stage.sentAs("decision")).toMatchObject(["a@1", "b@1"].map((to) => ({ to, body: { decision: "abort" } })));
   });
 
-  test.each([
-    ["a client's transaction", CANCELLED, 1, []],
-    ["a read", READ, 0, []],
-    ["an unused spare", UNUSED_SPARE, 0, [[T]]],
-  ])("that is %s counts as an abort only if a client used it", (_, cause, counted, hidden) => {
-    const { runner, queries, starts } = setUp({ hasSpans: false });
-    runner.abandon(session, cause);
-    expect([runner.counts.totals().aborted.size, queries.hide.mock.calls]).toEqual([counted, hidden]);
-    expect(starts).toMatchObject([{ answer: null }]);
+  test("counts as an abort only if a client used it, and watchers hear nothing of an unused spare", async () => {
+    const stage = new Stage({ spans: null });
+    const { counts } = stage.coordinator.runner;
+    const changes = stage.watch();
+    const ticket = await stage.ticket(stage.begin({ spare: true }, "3pc"));
+    await stage.settled(stage.calls.parties.leave(sender("ann"), { ticket, failed: "", unused: true, spare: true }));
+    expect(changes).toEqual([]);
+    await stage.settled(stage.coordinator.keyed.ask(KEY, ["a"], 100));
+    expect(counts.totals().aborted).toEqual(new Map());
+    await stage.abort(stage.begin());
+    expect(counts.totals().aborted).toEqual(new Map([["CANCELLED", 1]]));
   });
 });
 
 describe("a retry", () => {
-  test("begins nothing, and gets the outcome that the engine finds", () => {
-    const { runner, starts, tell, told, applied } = setUp();
-    runner.answerRetry(`${T}-0000000a`, "", 0, tell, "decided");
-    expect(starts).toMatchObject([{ isNew: false, cause: null, branches: [], protocol: "paxos-commit" }]);
-    starts[0]?.answer?.(COMMITTED);
-    expect(applied.passAgain.mock.calls[0]?.slice(1, 4)).toEqual([COMMITTED, "decided", 5_000]);
-    expect(told).toEqual([[`${T}-0000000a`, COMMITTED]]);
+  test("begins nothing, and gets the outcome that the acceptors of its id have", async () => {
+    const stage = new Stage(WITH_ACCEPTORS);
+    const { id, answers } = stage.submit({ id: stage.withGroup(FOREIGN_ID) });
+    await stage.closeAtAcceptors(id, "commit");
+    expect(stage.sentAs("phase-1a")[0]).toMatchObject({ transaction: id, protocol: "paxos-commit" });
+    expect([answers, stage.prepares]).toEqual([[COMMITTED], []]);
   });
 
-  test.each(["confirmed", "retry"] as const)("that fails the check %s does not reach the engine", (check) => {
-    const { runner, starts, tell, checks } = setUp();
-    checks[check].mockImplementation(() => {
-      throw new Error("refused");
-    });
-    expect(() => runner.answerRetry(T, "", 0, tell)).toThrow("refused");
-    expect(starts).toEqual([]);
-  });
-
-  test("past the limit does not reach the engine, and is told that the outcome is not known", () => {
-    const { runner, starts, tell, told } = setUp();
-    for (let count = 0; count <= limits.waitingRetries; count += 1) runner.answerRetry(T, "", 0, tell);
-    expect(starts).toHaveLength(limits.waitingRetries);
-    expect(told).toEqual([[T, { outcome: "pending", state: "preparing", participants: [] }]]);
+  test("past the limit is told only that the outcome is not known", async () => {
+    const stage = new Stage();
+    const { id } = stage.submit();
+    const retries = Array.from({ length: limits.waitingRetries + 1 }, () => stage.submit({ id }).answers);
+    await stage.pass();
+    expect(retries.slice(-2)).toEqual([[COMMITTED], [{ outcome: "pending", state: "preparing", participants: [] }]]);
   });
 });
 
 test("a transaction's caller is known from its admission or its session", () => {
-  const { runner, admission, open } = setUp();
-  open.set(T, { caller: "ada" });
-  expect([runner.callerOf(T), runner.callerOf("other")]).toEqual(["ada", null]);
-  admission.callerOf.mockReturnValue("ben");
-  expect(runner.callerOf("other")).toBe("ben");
+  const stage = new Stage();
+  const ids = [stage.begin().id, stage.submit({ caller: "bob" }).id, EARLIER_ID];
+  expect(ids.map((id) => stage.coordinator.runner.callerOf(id))).toEqual(["ann", "bob", null]);
 });
 
-test("under way are admitted transactions, queued requests and sessions, and a submit with a session counts once", () => {
-  const { runner, admission, engine, sessions, submit } = setUp();
-  submit({ protocol: "3pc" });
-  [admission.underway, engine.queuedCount, sessions.size] = [100, 20, 4];
-  expect(runner.underway).toBe(123);
+test("under way are admitted transactions, queued requests and sessions, and a submit with a session counts once", async () => {
+  const stage = new Stage();
+  stage.a.neverVotes();
+  stage.submit();
+  await stage.pass();
+  stage.submit({ protocol: "3pc" });
+  stage.begin();
+  stage.submit({ id: EARLIER_ID });
+  expect(stage.coordinator.runner.underway).toBe(4);
 });
 
 test("a stopping coordinator refuses, and says when to try again", () => {
-  const { runner } = setUp();
-  expect(refusalOf(() => runner.checkServing())).toBeNull();
-  runner.stop();
-  expect(refusalOf(() => runner.checkServing())).toMatchObject({ reason: "SHUTTING_DOWN", retryAfterMs: 1_000 });
+  const stage = new Stage();
+  void stage.coordinator.drain();
+  expect(refusalOf(() => stage.submit())).toMatchObject({ reason: "SHUTTING_DOWN", retryAfterMs: 1_000 });
 });
 
 test.each([
   ["paxos-commit", [], false],
-  ["paxos-commit", ["A1", "P1"], false],
+  ["paxos-commit", ["A1", "c@1"], false],
   ["paxos-commit", ["A1", "A2"], true],
   ["2pc", ["A1", "A2"], false],
-] as const)("%s with %j down lacks acceptors: %s", (protocol, down, isRefused) => {
-  const { runner, disks } = setUp({ down: [...down] });
-  const refusal = refusalOf(() => runner.checkNeeds(protocol, ["P1"]));
+] as const)("%s with %j full or down lacks acceptors: %s", async (protocol, nodes, isRefused) => {
+  const stage = new Stage(WITH_ACCEPTORS);
+  for (const node of nodes) stage.coordinator.onDiskSpace(node, FULL_DISK);
+  expect(refusalOf(() => stage.submit({ protocol }))?.reason).toBe(isRefused ? "DISK_FULL" : undefined);
+  for (const node of nodes) stage.coordinator.onDiskSpace(node, null);
+  await stage.takeDown(...nodes);
+  const refusal = refusalOf(() => stage.submit({ protocol }));
   expect(refusal && [refusal.reason, refusal.retryAfterMs]).toEqual(isRefused ? ["ACCEPTOR_UNREACHABLE", 1_000] : null);
-  const [participants, groupOf] = disks.check.mock.calls[0]!;
-  expect([participants, groupOf()]).toEqual([["P1"], protocol === "2pc" ? null : GROUP]);
 });
