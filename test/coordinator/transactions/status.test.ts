@@ -1,23 +1,19 @@
 /** The status that users see of a session, of a kept outcome, and of an engine's answer. */
 
 import { expect, test } from "vitest";
-import type { Session } from "../../../coordinator/transactions/sessions.ts";
-import {
-  READ,
-  statusOfAnswer,
-  statusOfClosed,
-  statusOfSession,
-  UNUSED_SPARE,
-} from "../../../coordinator/transactions/status.ts";
+import { READ, statusOfAnswer, statusOfClosed, UNUSED_SPARE } from "../../../coordinator/transactions/status.ts";
 import { purposeOf, type Answer } from "../../../protocols/index.ts";
-import { ABORTED, COMMITTED, fake, refusalOf, row } from "./fakes.ts";
+import { Stage } from "../stage/stage.ts";
+import { aborted, CALENDAR_MS, COMMITTED, refusalOf, row, UPDATE } from "../stage/values.ts";
 
 const BLANK = { transaction: "t", reason: "", detail: "", startedAt: null, endedAt: null, settled: false };
 
-test("a session is active since its start, at the participants that have had work", () => {
-  const session = fake<Session>({ id: "t", protocol: "2pc", sinceMs: 5, branches: new Map([["P1", {}]]) });
-  const expected = { ...BLANK, protocol: "2pc", state: "active", participants: ["P1"], startedAt: new Date(5) };
-  expect(statusOfSession(session)).toEqual(expected);
+test("a session is active since its start, at the participants that have had work", async () => {
+  const stage = new Stage({ recent: 0 });
+  const session = stage.begin();
+  await stage.work(session, UPDATE);
+  const expected = { protocol: "2pc", state: "active", participants: ["a"], startedAt: new Date(CALENDAR_MS) };
+  expect(await stage.status(session)).toEqual({ ...BLANK, ...expected, transaction: session.id });
 });
 
 test.each([
@@ -34,7 +30,7 @@ test.each([
 test.each<[Answer, object]>([
   [COMMITTED, { state: "committed" }],
   [{ ...COMMITTED, heuristic: true }, { state: "heuristic" }],
-  [ABORTED, { state: "aborted", reason: "CONSTRAINT", detail: "no" }],
+  [aborted("CONSTRAINT"), { state: "aborted", reason: "CONSTRAINT", detail: "why" }],
   [
     { outcome: "pending", state: "preparing", participants: ["P1"] },
     { state: "preparing", participants: ["P1"] },
