@@ -454,8 +454,9 @@ export function notKnown({ key }: TransactionKey, { participant, why, isDown }: 
   const next = "Send the request again, with the same key.";
   if (isDown)
     return `${participant} is down, and may have carried out an earlier request with the key "${key}". ${next}`;
-  const reason = why.includes(participant) ? why : `${participant}: ${why}`;
-  return `It is not known yet whether an earlier request with the key "${key}" was carried out: ${reason}. ${next}`;
+  const named = why.includes(participant) ? why : `${participant}: ${why}`;
+  const reason = /[.?!]$/.test(named) ? named : `${named}.`;
+  return `It is not known yet whether an earlier request with the key "${key}" was carried out: ${reason} ${next}`;
 }
 
 /** Equal requests have the same hash, whatever the order of their branches and names. */

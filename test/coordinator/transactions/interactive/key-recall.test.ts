@@ -2,28 +2,46 @@
 
 import { expect, test } from "vitest";
 import { AT_HOME } from "../../../../coordinator/transactions/sessions.ts";
-import { NemconError } from "../../../../runtime/errors/index.ts";
-import { packResults, unpackWork } from "../../../../runtime/values/index.ts";
-import { DOWN, KeyedRunner, noAnswer, resultOf, SILENT, stored, UNUSED } from "./keyed-runner.ts";
-import { KEY, settled } from "./stage.ts";
+import type { AbortReason } from "../../../../protocols/index.ts";
+import { packResults } from "../../../../runtime/values/index.ts";
+import type { ScriptedPeer } from "../../stage/peer.ts";
+import { Stage } from "../../stage/stage.ts";
+import { KEY, resultOf, stored } from "../../stage/values.ts";
 
 const HASH = Uint8Array.of(7, 7);
 const used = (node: string) => stored(["first", HASH, resultOf(node), "42"]);
 
-function asked(how: "ask" | "recall", says: KeyedRunner["says"]) {
-  const runner = new KeyedRunner();
-  runner.says = says;
-  return settled<unknown>(runner.keyed[how](KEY, Object.keys(says), 100));
+const UNUSED = stored();
+
+type Script = (peer: ScriptedPeer, stage: Stage) => unknown;
+const DOWN: Script = ({ node }, stage) => stage.takeDown(node);
+const SILENT: Script = (peer) => peer.neverRecalls();
+const STOPPING: Script = (_, stage) => void stage.coordinator.drain();
+const noAnswer =
+  (reason: AbortReason, detail?: string): Script =>
+  (peer) =>
+    peer.failsRecall(reason, detail);
+
+/** Asks new participants of these names, each of which has a stored result or follows a script. */
+async function asked(how: "ask" | "recall", says: Record<string, Uint8Array | Script>) {
+  const stage = new Stage();
+  for (const [service, said] of Object.entries(says)) {
+    const peer = stage.admit(`${service}@2`, { succession: { service, sinceMs: 2 } });
+    stage.link(peer.node);
+    if (said instanceof Uint8Array) peer.recalls(said);
+    else await said(peer, stage);
+  }
+  return stage.settled<unknown>(stage.coordinator.keyed[how](KEY, Object.keys(says), 100), 100);
 }
 
 test.for([
   [99.9, 99],
   [-5, 1],
 ] as const)("a question goes under the caller's name, and within %d ms it has %d", ([withinMs, timeoutMs]) => {
-  const { keyed, reads } = new KeyedRunner();
-  void keyed.ask(KEY, ["a"], withinMs);
-  expect(reads).toMatchObject([{ at: "a", caller: "ann", timeoutMs }]);
-  expect(reads.map(({ work }) => unpackWork(work).heading)).toEqual([{ kind: "recall", ...KEY }]);
+  const stage = new Stage();
+  void stage.coordinator.keyed.ask(KEY, ["a"], withinMs);
+  expect(stage.keyQuestions).toMatchObject([{ to: "a@1", heading: KEY, timeoutMs }]);
+  expect([...stage.sessions.all()]).toMatchObject([{ caller: "ann" }]);
 });
 
 test("the results of all participants are put together, whatever request has left them", async () => {
@@ -50,7 +68,7 @@ test.for([
 });
 
 test("a key is unused where there is no result, and nobody knows it if nobody is asked", async () => {
-  expect(await asked("ask", { a: { kind: "done", result: packResults([]) } })).toMatchObject({ unused: ["a"] });
+  expect(await asked("ask", { a: packResults([]) })).toMatchObject({ unused: ["a"] });
   expect(await asked("ask", {})).toEqual({ used: null, unused: [], missing: null });
   expect(await asked("recall", { a: UNUSED })).toBeNull();
 });
@@ -58,19 +76,19 @@ test("a key is unused where there is no result, and nobody knows it if nobody is
 test.for([
   [DOWN, { reason: "PARTICIPANT_UNREACHABLE", isDown: true, isSilent: false }],
   [SILENT, { isDown: false, isSilent: true }],
-  [noAnswer("STATEMENT_FAILED"), { reason: "OPERATION_FAILED", isDown: false, isSilent: false }],
-  [new NemconError("OVERLOADED", "why"), { reason: "OVERLOADED", isDown: false, isSilent: false }],
+  [noAnswer("STATEMENT_FAILED"), { reason: "OPERATION_FAILED", why: "why", isDown: false, isSilent: false }],
+  [STOPPING, { reason: "SHUTTING_DOWN", why: expect.stringContaining("is stopping"), isDown: false, isSilent: false }],
 ] as const)("a missing answer says whether its participant is down or silent: %#", async ([a, missing]) => {
   expect(await asked("ask", { a })).toMatchObject({
     used: null,
-    missing: { participant: "a", why: "why", ...missing },
+    missing: { participant: "a", ...missing },
   });
 });
 
 test("of several missing answers, one that may come soon counts", async () => {
   for (const says of [
     { a: DOWN, b: SILENT },
-    { b: SILENT, a: DOWN },
+    { b: noAnswer("TIMEOUT"), a: noAnswer("PARTICIPANT_UNREACHABLE") },
   ])
     expect(await asked("ask", says)).toMatchObject({ missing: { participant: "b" } });
 });
@@ -83,10 +101,17 @@ test("a recall fails if an answer is missing, unless another participant knows t
   expect(await asked("recall", { a: used("a"), b: DOWN })).toMatchObject({ transaction: "first" });
 });
 
-test.for(["it is slow", "bank: it is slow"])("the error names the participant once: %j", async (why) => {
-  await expect(asked("recall", { bank: noAnswer("TIMEOUT", why) })).rejects.toThrow("carried out: bank: it is slow.");
-});
+test.for(["it is slow", "bank: it is slow", "it is slow."])(
+  "the error has one name and one full stop: %j",
+  async (why) => {
+    await expect(asked("recall", { bank: noAnswer("TIMEOUT", why) })).rejects.toThrow(
+      "carried out: bank: it is slow. Send",
+    );
+  },
+);
 
 test("a defect is not taken for a missing answer", async () => {
-  await expect(asked("ask", { a: new TypeError("defect") })).rejects.toThrow(TypeError);
+  const stage = new Stage();
+  stage.defect = new TypeError("defect");
+  await expect(stage.settled(stage.coordinator.keyed.ask(KEY, ["a"], 100))).rejects.toThrow(TypeError);
 });
