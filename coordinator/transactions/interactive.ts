@@ -275,7 +275,9 @@ export class InteractiveTransactions {
     this.admission.begin(transaction, participants, work.length, timeoutMs, caller);
     return new Promise((resolve) => {
       this.runner.start({ transaction, protocol, branches, timeoutMs, initiator, began }, (answer) => {
-        const result = answer.outcome === "committed" ? answer.results.get(initiator) : undefined;
+        // An answer names services, and a restored participant's node has another name.
+        const service = this.engine.services.serviceOf(initiator);
+        const result = answer.outcome === "committed" ? answer.results.get(service) : undefined;
         resolve({ kind: "ended", result: result ?? new Uint8Array(0), answer });
       });
     });

@@ -1,10 +1,24 @@
 /** How an open transaction ends: by a commit, by its initiator's last work (protocols §A.7), or by an abort. */
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { packWork, withCaller } from "../../../../runtime/values/index.ts";
-import { aborted, COMMITTED, RESULT, sql, Stage, START_TIME, TOKEN, VOTE_MS, WAITING } from "./stage.ts";
+import { loadOf } from "../../stage/load.ts";
+import { Stage } from "../../stage/stage.ts";
+import {
+  aborted,
+  COMMITTED,
+  EARLIER_ID,
+  FOREIGN_ID,
+  RESULT,
+  sender,
+  START_TIME,
+  TOKEN,
+  UNGIVEN_ID,
+  UPDATE,
+  VOTE_MS,
+  WAITING,
+} from "../../stage/values.ts";
 
-const UPDATE = sql("UPDATE");
 const LAST = { last: true };
 const LAST_WORK = withCaller("ann", packWork([UPDATE]));
 
@@ -15,28 +29,34 @@ test.for([
 ] as const)("a commit that names %i ms, after a begin that named %i, has %i", async ([timeoutMs, atBegin, timeMs]) => {
   const stage = new Stage();
   const session = stage.begin({ timeoutMs: atBegin });
-  stage.interactive.answerWhen = "applied";
-  await stage.work(session, UPDATE);
-  expect(await stage.commit(session, { timeoutMs })).toEqual({
-    kind: "own",
-    transaction: session.id,
-    answer: COMMITTED,
-  });
-  expect(stage.checks.here).toHaveBeenCalledWith(session.id);
-  expect(stage.admission.begin.mock.calls).toEqual([[session.id, ["a@1"], 0, timeMs, "ann"]]);
-  expect(stage.runner.startSession.mock.calls).toEqual([[session, timeMs, expect.any(Function), "applied"]]);
+  for (const participant of ["a", "b"]) await stage.work(session, UPDATE, { participant });
+  stage.a.neverVotes();
+  const committing = stage.calls.commit(sender("ann"), { transaction: session.id, timeoutMs, value: "" });
+  expect(await stage.settled(committing, timeMs - 1)).toBe(WAITING);
+  expect(stage.prepares.map((prepare) => prepare.timeoutMs)).toEqual([timeMs, timeMs]);
+  expect(await loadOf(stage)).toEqual({ bytes: 0, a: 1, b: 0 });
+  expect(await stage.settled(committing, 50)).toMatchObject({ answer: { outcome: "aborted", reason: "TIMEOUT" } });
 });
 
-test("a commit of a transaction that is not open, or was submitted whole, only asks for its outcome", () => {
+test("a commit waits for the acknowledgements where the coordinator is set to answer when it is applied", async () => {
   const stage = new Stage();
-  const { id } = stage.begin();
-  stage.runner.enlistments.add(id);
-  const onOutcome = vi.fn<() => void>();
-  for (const each of [id, "c.0001.00000009"]) {
-    stage.interactive.commit(each, 30, onOutcome);
-    expect(stage.runner.answerRetry).toHaveBeenLastCalledWith(each, "", 30, onOutcome);
-  }
-  expect(stage.runner.startSession).not.toHaveBeenCalled();
+  const session = stage.begin();
+  stage.interactive.answerWhen = "applied";
+  for (const participant of ["a", "b"]) await stage.work(session, UPDATE, { participant });
+  stage.a.neverAcknowledges();
+  const committing = stage.calls.commit(sender("ann"), { transaction: session.id, timeoutMs: 0, value: "" });
+  expect(await stage.settled(committing)).toBe(WAITING);
+  stage.a.acknowledges();
+  await stage.catchUp();
+  expect(await stage.settled(committing)).toEqual({ kind: "own", transaction: session.id, answer: COMMITTED });
+});
+
+test("a commit of a transaction that is not open, or was submitted whole, only asks for its outcome", async () => {
+  const stage = new Stage();
+  stage.a.neverWorks();
+  expect(await stage.commit(stage.submit({ protocol: "3pc" }))).toBe(WAITING);
+  expect(await stage.commit({ id: EARLIER_ID })).toMatchObject({ answer: { reason: "COORDINATOR_RESTARTED" } });
+  expect(stage.prepares).toEqual([]);
 });
 
 test("only the initiator's last work commits a transaction that has one", async () => {
@@ -51,7 +71,7 @@ test.for(["", "a"])("no commit begins while any branch has work in flight; initi
   const stage = new Stage();
   const session = stage.begin({ initiator });
   await stage.work(session, UPDATE);
-  stage.reply = () => null;
+  stage.b.neverWorks();
   await stage.work(session, UPDATE, { participant: "b" });
   await expect(initiator === "" ? stage.commit(session) : stage.work(session, UPDATE, LAST)).rejects.toThrow(
     "operations in flight",
@@ -62,29 +82,43 @@ test("in one-shot mode the last work opens its branch with the request to prepar
   const stage = new Stage();
   const session = stage.begin({ initiator: "a", timeoutMs: 800 });
   await stage.work(session, UPDATE, { participant: "b" });
-  stage.outcome = { ...COMMITTED, results: new Map([["a@1", RESULT]]) };
-  expect(await stage.work(session, UPDATE, LAST)).toEqual({ kind: "ended", result: RESULT, answer: stage.outcome });
-  const branches = [
-    { participant: "b@1", token: TOKEN, workCount: 1, work: null },
-    { participant: "a@1", token: null, workCount: 0, work: LAST_WORK },
-  ];
-  expect(stage.runner.start.mock.calls.map(([request]) => request)).toEqual([
-    { transaction: session.id, protocol: "2pc", branches, timeoutMs: 800, initiator: "a@1", began: START_TIME },
+  stage.b.neverVotes();
+  await stage.work(session, UPDATE, LAST);
+  const common = { transaction: session.id, protocol: "2pc", timeoutMs: 800 };
+  expect(stage.prepares).toMatchObject([
+    {
+      ...common,
+      to: "a@1",
+      began: START_TIME,
+      body: { kind: "last-work", token: null, workCount: 0, work: LAST_WORK },
+    },
+    { ...common, to: "b@1", body: { kind: "prepare", token: TOKEN, workCount: 1, work: null } },
   ]);
-  expect(stage.admission.begin.mock.calls).toEqual([[session.id, ["b@1", "a@1"], LAST_WORK.length, 800, "ann"]]);
   expect([stage.sent.length, stage.sessions.size]).toEqual([1, 0]);
+  expect(await loadOf(stage)).toEqual({ bytes: LAST_WORK.length, a: 0, b: 1 });
+});
+
+test("the last work returns its result, also at a restored participant, whose node has another name", async () => {
+  const stage = new Stage();
+  stage.a.votesYes(RESULT);
+  const answer = { ...COMMITTED, results: new Map([["a", RESULT]]) };
+  expect(await stage.work(stage.begin({ initiator: "a" }), UPDATE, LAST)).toEqual({
+    kind: "ended",
+    result: RESULT,
+    answer,
+  });
 });
 
 test("under any protocol the last work of an open branch travels with the request to prepare", async () => {
   const stage = new Stage();
   const session = stage.begin({ initiator: "a" }, "3pc");
   for (const participant of ["a", "b"]) await stage.work(session, UPDATE, { participant });
-  stage.outcome = aborted("VOTED_NO");
-  const ended = { kind: "ended", result: new Uint8Array(0), answer: stage.outcome };
+  stage.b.votesNo("VOTED_NO");
+  const ended = { kind: "ended", result: new Uint8Array(0), answer: aborted("VOTED_NO", "b") };
   expect(await stage.work(session, UPDATE, LAST)).toEqual(ended);
-  expect(stage.runner.start.mock.calls[0]?.[0]).toHaveProperty("branches", [
-    { participant: "a@1", token: TOKEN, workCount: 1, work: LAST_WORK },
-    { participant: "b@1", token: TOKEN, workCount: 1, work: null },
+  expect(stage.prepares).toMatchObject([
+    { to: "a@1", body: { token: TOKEN, workCount: 1, work: LAST_WORK } },
+    { to: "b@1", body: { token: TOKEN, workCount: 1, work: null } },
   ]);
 });
 
@@ -93,15 +127,15 @@ test("without one-shot mode, last work that opens its branch is done before the 
   const session = stage.begin({ initiator: "a" }, "3pc");
   expect(await stage.work(session, UPDATE, LAST)).toEqual({ kind: "ended", result: RESULT, answer: COMMITTED });
   expect(stage.sent).toHaveLength(1);
-  expect(stage.runner.start).not.toHaveBeenCalled();
+  expect(stage.prepares).toMatchObject([{ body: { token: TOKEN, workCount: 1, work: null } }]);
 });
 
 test("while the last work is in flight nobody adds work or joins", async () => {
   const stage = new Stage();
   const session = stage.begin({ initiator: "a" }, "3pc");
-  stage.joinsInSql = true;
+  stage.b.joinsInSql();
   const ticket = await stage.ticket(session, "b");
-  stage.reply = () => null;
+  stage.a.neverWorks();
   expect(await stage.work(session, UPDATE, LAST)).toBe(WAITING);
   await expect(stage.work(session, UPDATE, { participant: "b" })).rejects.toThrow("its last work is in flight");
   expect(() => stage.interactive.tickets.join(ticket, "bob")).toThrow("has started");
@@ -110,22 +144,22 @@ test("while the last work is in flight nobody adds work or joins", async () => {
 test("last work whose statement fails begins no commit, and the transaction takes work again", async () => {
   const stage = new Stage();
   const session = stage.begin({ initiator: "a" }, "3pc");
-  stage.reply = () => ({ reason: "CONSTRAINT", usable: true });
+  stage.a.failsWork("CONSTRAINT");
   await expect(stage.work(session, UPDATE, LAST)).rejects.toMatchObject({ reason: "OPERATION_FAILED" });
-  stage.reply = () => RESULT;
+  stage.a.works();
   expect(await stage.work(session, UPDATE)).toMatchObject({ kind: "done" });
-  expect(stage.runner.startSession).not.toHaveBeenCalled();
+  expect(stage.prepares).toEqual([]);
 });
 
 test("no commit begins if the transaction aborts just as its last work is answered", async () => {
   const stage = new Stage();
   const session = stage.begin({ initiator: "a" }, "3pc");
-  stage.reply = () => null;
+  stage.a.neverWorks();
   const working = stage.work(session, UPDATE, LAST);
-  stage.sessions.answer("a@1", session.id, { kind: "worked", token: TOKEN, item: 1, result: RESULT });
+  stage.deliver("a@1", session.id, { kind: "worked", token: TOKEN, item: 1, result: RESULT });
   stage.interactive.abort(session.id, () => undefined);
-  await working;
-  expect(stage.runner.startSession).not.toHaveBeenCalled();
+  expect(await working).toEqual({ kind: "done", result: RESULT });
+  expect(stage.prepares).toEqual([]);
 });
 
 test("last work aborts, and is not sent, while a holder has not left", async () => {
@@ -133,20 +167,33 @@ test("last work aborts, and is not sent, while a holder has not left", async () 
   const session = stage.begin({ initiator: "a" });
   await stage.joined(session);
   expect(await stage.work(session, UPDATE, LAST)).toMatchObject({ kind: "aborted", reason: "NOT_JOINED" });
-  expect(stage.runner.start).not.toHaveBeenCalled();
+  expect(stage.prepares).toEqual([]);
 });
 
-test("an abort ends an open transaction, and any other is checked and cancelled in the engine", () => {
+test("an abort ends an open transaction with its client's words, and a second one gets the same answer", async () => {
   const stage = new Stage();
-  const { id } = stage.begin();
-  const onOutcome = vi.fn<() => void>();
-  stage.interactive.abort(id, onOutcome, "tired");
+  const session = stage.begin();
   const answer = { outcome: "aborted", reason: "CANCELLED", detail: "tired", participant: null };
-  expect(onOutcome.mock.calls).toEqual([[answer, id]]);
-  expect(stage.checks.here).toHaveBeenCalledWith(id);
-  expect(stage.operate).not.toHaveBeenCalled();
-  stage.interactive.abort(id, onOutcome);
-  for (const step of [stage.checks.confirmed, stage.checks.retry, stage.runner.convoys.separate])
-    expect(step).toHaveBeenCalledWith(id);
-  expect(stage.operate.mock.calls).toEqual([[id, "2pc", "cancel", "", onOutcome]]);
+  expect([await stage.abort(session, "tired"), await stage.abort(session)]).toEqual([answer, answer]);
+});
+
+test.for([0, 1])("an abort cancels a submit that waits for a vote; convoys after: %i", async (convoyAfter) => {
+  const stage = new Stage({ convoyAfter });
+  stage.reportServers();
+  stage.a.neverVotes();
+  const [first, second] = [stage.submit(), stage.submit()];
+  await stage.pass();
+  expect(await stage.abort(first)).toMatchObject({ reason: "CANCELLED" });
+  expect([first.answers, second.answers]).toMatchObject([[{ reason: "CANCELLED" }], []]);
+});
+
+test.for([
+  [FOREIGN_ID, "NOT_MINE"],
+  [EARLIER_ID, "NOT_CONFIRMED"],
+  [UNGIVEN_ID, "UNKNOWN_TRANSACTION"],
+] as const)("a commit or an abort of %s is refused with %s", async ([id, reason]) => {
+  const stage = new Stage();
+  if (reason === "NOT_CONFIRMED") stage.coordinator.engine.disputeJournal();
+  await expect(stage.commit({ id })).rejects.toMatchObject({ reason });
+  await expect(stage.abort({ id })).rejects.toMatchObject({ reason });
 });
