@@ -30,9 +30,9 @@ export class WorkFirstSubmit {
     this.callers.push(onOutcome);
   }
 
-  /** A branch has done its work. @returns whether it was the last one */
-  worked(participant: NodeId, result: Uint8Array): boolean {
-    if (result.length > 0) this.results.set(participant, result);
+  /** A branch has done its work. @param service the name that the caller uses @returns whether it was the last one */
+  worked(service: NodeId, result: Uint8Array): boolean {
+    if (result.length > 0) this.results.set(service, result);
     this.missing -= 1;
     return this.missing === 0;
   }

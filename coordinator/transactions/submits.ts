@@ -166,7 +166,7 @@ export class Submits {
       this.sessions.work(session, participant, work, timeMs, (worked) => {
         switch (worked.kind) {
           case "done": {
-            if (!enlistment.worked(participant, worked.result)) return;
+            if (!enlistment.worked(this.engine.services.serviceOf(participant), worked.result)) return;
             const leftMs = Math.max(1, Math.round(enlistment.deadlineMs - clock.nowMs()));
             this.runner.enlistments.delete(id);
             this.runner.startSession(session, leftMs, enlistment.committed, answerWhen);
