@@ -50,8 +50,8 @@ async function measure(
     if (!run.only.has(name)) return null;
     const directory = join(run.directory, name);
     const progress = (what: string): void => run.progress(`${name}: ${what}`);
-    const result = await withStage({ ...run, directory, progress }, "replicas", (stage) =>
-      work({ ...stage, databases }),
+    const result = await run.earlyEnd.attempt(() =>
+      withStage({ ...run, directory, progress }, "replicas", (stage) => work({ ...stage, databases })),
     );
     await databases.close();
     rmSync(directory, { recursive: true, force: true });

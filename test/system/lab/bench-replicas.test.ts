@@ -8,6 +8,7 @@ import type { BenchReport } from "../../../lab/bench/index.ts";
 import type { ReplicaResults } from "../../../lab/bench/replicas/figures.ts";
 import { nemconAlone } from "../../cli/nemcon.ts";
 import { isMissing } from "../../support/database-servers.ts";
+import { withoutProgress } from "./progress.ts";
 
 test.skipIf(isMissing("postgres"))(
   "each part runs at the size that was asked for, and its answers are true",
@@ -18,7 +19,7 @@ test.skipIf(isMissing("postgres"))(
     const sizes = ["--keys", "300", "--transactions", "700", "--quick", "--rows", "1000"];
     const more = ["--profile", "--json", "--write", page];
     const { code, stdout, stderr } = await nemconAlone(["bench", "--replicas", ...sizes, ...more]);
-    expect({ code, stderr }, stdout).toEqual({ code: 0, stderr: "" });
+    expect({ code, stderr: withoutProgress(stderr) }, stdout).toEqual({ code: 0, stderr: "" });
     const { verdict, figures, measurements, takeovers, log, profiles } = JSON.parse(
       stdout,
     ) as BenchReport<ReplicaResults>;
