@@ -64,7 +64,7 @@ export function define(command: Command, shell: Shell): void {
     .addOption(
       new Option(
         "--replicas",
-        "start two PostgreSQL servers, and measure journals that are kept there: the parts rate, coordinators and takeover; the part log runs with --only, --transactions or --quick",
+        "start two PostgreSQL servers, and measure journals that are kept there: the parts rate, coordinators, takeover and serve; the part log runs with --only, --transactions or --quick",
       ).conflicts(["databases", "plant"]),
     )
     .addOption(

@@ -262,7 +262,7 @@ const REPEATED =
 
 /** What the charts show besides a fault that aims at a moment of the commit. */
 const AIMED =
-  "Some links are slowed shortly before the fault, so that it strikes while messages are in flight. Locks therefore rise before the shaded time, and the longest lock includes that delay. The cluster has a second coordinator, through which transactions on unlocked rows can still commit.";
+  "A message or a client's commit is delayed shortly before the fault, so that it strikes at the chosen moment. Locks therefore rise before the shaded time, and the longest lock includes that delay. The cluster has a second coordinator, through which transactions on unlocked rows can still commit.";
 
 /** What the diagrams of a fault leave out. */
 const DRAWN =
