@@ -31,7 +31,7 @@ async function runsOf(flags: string) {
 }
 
 test("no protocol spares enlisted services the locks of an early loss or of a crashed database", long, async () => {
-  const runs = await runsOf("--enlisted --seconds 4 --faults early-coordinator-loss,database-crash");
+  const runs = await runsOf("--enlisted --rate 4 --seconds 4 --faults early-coordinator-loss,database-crash");
   expect(runs).toHaveLength(6);
   for (const { lockedMs } of runs.slice(0, 3)) expect(lockedMs.max).toBeGreaterThan(0.9 * UNLINKED_MS);
   for (const { lockedMs } of runs.slice(3)) expect(lockedMs.struck).toBeGreaterThan(4_000);

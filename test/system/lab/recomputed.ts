@@ -40,7 +40,11 @@ function locksIn(events: any[]) {
 }
 
 function runsIn(directory: string) {
-  const locks = locksIn(globSync(join(directory, "*.trace")).flatMap(linesOf));
+  // PostgreSQL's locks are sampled at the server.
+  const sampled = globSync(join(directory, "locks.jsonl"))
+    .flatMap(linesOf)
+    .map((lock) => ({ ...lock, atMs: lock.fromMs, heldMs: lock.untilMs - lock.fromMs }));
+  const locks = sampled.length > 0 ? sampled : locksIn(globSync(join(directory, "*.trace")).flatMap(linesOf));
   return linesOf(join(directory, "history.jsonl")).map(({ protocol, fault, round, times, struck, answers }) => {
     const own = locks.filter(
       (lock) => lock.protocol === protocol && lock.atMs >= times.beganMs && lock.atMs < times.endedMs,
