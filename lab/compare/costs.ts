@@ -1,7 +1,6 @@
 /** What a commit costs without a fault, beside Gray and Lamport's formulas (protocols §C.7). */
 
 import type { ProtocolName } from "../../protocols/index.ts";
-import type { Counts } from "../../trace/index.ts";
 import { percentile } from "../index.ts";
 
 /** As the papers count: messages between computers, forced writes, and the longest chain of messages. */
@@ -76,45 +75,51 @@ const known: readonly { measure: CostMeasure; only?: ProtocolName; by: number; w
   },
 ];
 
-export function medianCost(all: readonly Counts[]): CommitCost | null {
+/** One commit. `forcedWrites` includes each PREPARE of a database server, which no trace shows. */
+export interface CountedCommit extends CommitCost {
+  /** The branches that voted yes. */
+  readonly votes: number;
+  /** The votes that both a database server and a journal have forced. */
+  readonly forcedTwice: number;
+}
+
+export function medianCost(all: readonly CountedCommit[]): CommitCost | null {
   if (all.length === 0) return null;
   return {
-    messages: medianOf(all.map(({ paperMessages }) => paperMessages)),
-    forcedWrites: medianOf(all.map(({ forcedWrites }) => forcedWrites)),
-    messageDelays: medianOf(all.map(({ messageDelays }) => messageDelays)),
+    messages: medianOf(all, "messages"),
+    forcedWrites: medianOf(all, "forcedWrites"),
+    messageDelays: medianOf(all, "messageDelays"),
   };
 }
 
-/** @param votes for each counted commit, how many of its branches voted yes @returns null: the formulas do not apply */
-export function explained(
-  protocol: ProtocolName,
-  cost: CommitCost,
-  votes: readonly number[],
-  acceptors: number,
-): Costs | null {
-  const branches = medianOf(votes);
-  if (branches < 2) return null;
+/** @returns null: the formulas do not apply */
+export function explained(protocol: ProtocolName, all: readonly CountedCommit[], acceptors: number): Costs | null {
+  const branches = medianOf(all, "votes");
+  if (all.length === 0 || branches < 2) return null;
   const failures = Math.floor(acceptors / 2);
+  const twice = { measure: "forcedWrites", only: protocol, by: medianOf(all, "forcedTwice"), why: FORCED_TWICE };
   const measures = (["messages", "messageDelays", "forcedWrites"] as const).map((measure) => {
     const [formula, valueOf] = formulas[protocol][measure];
     const byFormula = valueOf(branches, failures);
-    const differences = known
+    const measured = medianOf(all, measure);
+    const reasons = [...known, twice]
       .filter((each) => each.measure === measure && (each.only ?? protocol) === protocol)
       .map(({ by, why }) => ({ by, why }));
-    const rest = differences.reduce((left, { by }) => left - by, cost[measure] - byFormula);
-    if (rest !== 0) differences.push({ by: rest, why: rest > 0 ? MORE : FEWER });
-    return { measure, measured: cost[measure], formula, byFormula, differences };
+    const rest = reasons.reduce((left, { by }) => left - by, measured - byFormula);
+    const differences = [...reasons, { by: rest, why: UNEXPLAINED }].filter(({ by }) => by !== 0);
+    return { measure, measured, formula, byFormula, differences };
   });
-  return { commits: votes.length, branches, failures, measures };
+  return { commits: all.length, branches, failures, measures };
 }
 
-const MORE = "the formula leaves out read-only branches, and what is repeated after a slow answer";
-const FEWER = "the formula has no shortcuts, such as a decision by the first majority that answers";
+const FORCED_TWICE = "each vote is forced twice, by PostgreSQL and in the participant's journal";
+const UNEXPLAINED =
+  "no usual reason; look for read-only branches or repeated messages in a typical transaction's diagram";
 
 /** One of the values, so that a count stays a whole number. */
-function medianOf(values: readonly number[]): number {
+function medianOf(all: readonly CountedCommit[], figure: keyof CountedCommit): number {
   return percentile(
-    values.toSorted((a, b) => a - b),
+    all.map((each) => each[figure]).toSorted((a, b) => a - b),
     0.5,
   );
 }

@@ -4,10 +4,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { protocols as machines } from "../../protocols/index.ts";
 import { TraceFiles } from "../../runtime/node/index.ts";
-import { countsOf, diagramElement, diagramOf } from "../../trace/index.ts";
+import { countsOf, diagramElement, diagramOf, type TraceEvent } from "../../trace/index.ts";
 import { eventsAbout, judgeTrace, withViolations } from "../index.ts";
-import { BranchWatch } from "./branch-times.ts";
-import { explained, medianCost, type CommitCost, type Costs } from "./costs.ts";
+import { BranchWatch, prepares } from "./branch-times.ts";
+import { explained, medianCost, type CommitCost, type Costs, type CountedCommit } from "./costs.ts";
 import { LockTimeWatch } from "./lock-times.ts";
 import { shareOf } from "./message-shares.ts";
 import type { ReportDrawing } from "./page.ts";
@@ -45,8 +45,7 @@ export function judged(
   const typicalOf = (ids: readonly string[] = []): string | undefined => ids[Math.floor(ids.length / 2)];
   const shown = longestOfKind(runs.flatMap((run) => shownOf(run, typicalOf(calm.get(run.protocol)), journal)));
   const events = eventsAbout(trace, new Set([...calm.values(), shown.map(({ transaction }) => transaction)].flat()));
-  const counts = countsOf(events, shareOf);
-  const branchesOf = Map.groupBy(watch.branches, ({ transaction }) => transaction);
+  const counts = countedCommits(events, sampled.length > 0);
   const drawn = eventsAbout(events, new Set(shown.map(({ transaction }) => transaction)));
   const told = withViolations(drawn, judgement.violations);
   const drawings = shown.map(({ transaction, run: { protocol, fault, times, locks }, caption }) => {
@@ -57,12 +56,29 @@ export function judged(
     return { protocol, fault, caption, svg: diagramElement(diagram) };
   });
   const withCosts = (run: ComparedRun): JudgedRun => {
-    const ids = (calm.get(run.protocol) ?? []).filter((id) => counts.has(id));
-    const perCommit = medianCost(ids.flatMap((id) => counts.get(id) ?? []));
-    const votes = ids.map((id) => branchesOf.get(id)?.length ?? 0);
-    return { ...run, perCommit, costs: perCommit && explained(run.protocol, perCommit, votes, acceptors) };
+    const commits = (calm.get(run.protocol) ?? []).flatMap((id) => counts.get(id) ?? []);
+    return { ...run, perCommit: medianCost(commits), costs: explained(run.protocol, commits, acceptors) };
   };
   return { runs: runs.map(withCosts), drawings };
+}
+
+/** @param isOnServers whether the databases are servers, which force each vote themselves @returns by transaction */
+function countedCommits(events: readonly TraceEvent[], isOnServers: boolean): Map<string, CountedCommit> {
+  const allVotes = events.filter((event) => event.kind === "step").filter(prepares);
+  const votesOf = Map.groupBy(allVotes, ({ transaction }) => transaction);
+  const counted = new Map<string, CountedCommit>();
+  for (const [id, { paperMessages, messageDelays, forcedWrites }] of countsOf(events, shareOf)) {
+    const votes = votesOf.get(id) ?? [];
+    const atServers = isOnServers ? votes : [];
+    counted.set(id, {
+      messages: paperMessages,
+      messageDelays,
+      forcedWrites: forcedWrites + atServers.length,
+      votes: votes.length,
+      forcedTwice: atServers.filter(({ records }) => records.some(({ forced }) => forced)).length,
+    });
+  }
+  return counted;
 }
 
 /** Writes what the clients saw beside the traces, a line for each run, so that all figures can be computed again. */

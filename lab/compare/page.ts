@@ -204,7 +204,7 @@ const costNames: Readonly<Record<CostMeasure, string>> = {
 };
 
 const COSTS =
-  "These are medians over the commits that no fault touched, counted as in Gray and Lamport's “Consensus on Transaction Commit”: without work, clients' requests and acknowledgements. N is the number of branches that vote, and F the number of acceptors that may fail. The paper leaves out three-phase commit, whose formulas follow the same rules.";
+  "These are medians over the commits that no fault touched, counted as in Gray and Lamport's “Consensus on Transaction Commit”: without work, clients' requests, acknowledgements, and writes after the decision. N is the number of branches that vote, and F the number of acceptors that may fail. The paper leaves out three-phase commit, whose formulas follow the same rules.";
 
 function costsSections(runs: readonly ReportRun[]): Section[] {
   const rows = titlesOf(runs).flatMap((title) => {
