@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { findingsOf, resultsOf } from "../../lab/compare/index.ts";
 import { nemconAlone } from "../cli/nemcon.ts";
-import { expectTrueHeadlines } from "../system/lab/recomputed.ts";
+import { expectTrueHeadlines, type Parsed } from "../system/lab/recomputed.ts";
 
 const root = mkdtempSync(join(tmpdir(), "nemcon-figures-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -32,7 +32,11 @@ test(
     expectTrueHeadlines(said, directory);
     const costs = said.runs
       .slice(0, 3)
-      .map(({ perCommit: { messages, messageDelays, forcedWrites } }: any) => [messages, messageDelays, forcedWrites]);
+      .map(({ perCommit: { messages, messageDelays, forcedWrites } }: Parsed) => [
+        messages,
+        messageDelays,
+        forcedWrites,
+      ]);
     expect(costs).toEqual([
       [6, 3, 3],
       [10, 5, 6],
@@ -46,7 +50,7 @@ test(
 test("the same protocol, run twice, has no winner", { timeout: 900_000 }, async () => {
   const { said } = await compare("--protocols paxos-commit --seconds 2 --repeat 6");
   // The two take turns, so both meet the same machine. The field only tells them apart.
-  const results = resultsOf(said.runs.map((run: any) => ({ ...run, acceptors: run.round % 2 })));
+  const results = resultsOf(said.runs.map((run: Parsed) => ({ ...run, acceptors: run.round % 2 })));
   expect(results.map(({ counted }) => counted)).toEqual([3, 3, 3, 3, 3, 3]);
   expect(findingsOf(results, true)).toEqual([]);
 });

@@ -53,7 +53,7 @@ export async function withStage<Result>(
     const interrupted = Promise.race([stopped(run.signal), processes.lost]);
     const stage = { ...run, processes, interrupted, load: processes.worker("load", client) };
     // Rounds that are interrupted return their results within one turn of the event loop.
-    return await Promise.race([work(stage), interrupted.finally(nextTurn)]);
+    return await Promise.race([work(stage), interrupted.catch(() => nextTurn(interrupted))]);
   } finally {
     await processes.stop();
   }

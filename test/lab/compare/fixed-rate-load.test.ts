@@ -27,7 +27,7 @@ test("latency counts from the moment at which a transaction was due", async () =
   const workload: Pick<Workload, "next"> = { next: job };
   const load = new FixedRateLoad({
     client: {} as Client,
-    workload: workload as Workload,
+    workload,
     judge: { hear: () => undefined, verdict: () => expect.fail("is not asked") },
     perSecond: PER_SECOND,
     timeoutMs: 1_000,
@@ -53,7 +53,7 @@ test("a transaction that is begun late was waited for since it was due", async (
   const next = (): Job => ({ type: "test", number: 1, branches: null, run: () => Promise.resolve(answered) });
   const load = new FixedRateLoad({
     client: {} as Client,
-    workload: { next } as Workload,
+    workload: { next },
     judge: { hear: () => undefined, verdict: () => expect.fail("is not asked") },
     perSecond: 1,
     timeoutMs: 1_000,
@@ -75,7 +75,7 @@ test("an outcome that a client did not learn stays unknown, and is asked for at 
   const next = (): Job => ({ type: "test", number: 1, branches: null, run: () => Promise.resolve(answered) });
   const load = new FixedRateLoad({
     client: { transaction: () => Promise.resolve({ transaction: id, state: "committed" }) } as unknown as Client,
-    workload: { next } as Workload,
+    workload: { next },
     judge: {
       hear: ({ outcome }) => {
         heard.push(outcome.kind);

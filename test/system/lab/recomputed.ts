@@ -5,6 +5,9 @@ import { join } from "node:path";
 import { parseHTML } from "linkedom";
 import { expect } from "vitest";
 
+/** The files are read as any program would read them, without the types of the product. */
+export type Parsed = ReturnType<typeof JSON.parse>;
+
 const linesOf = (file: string) =>
   readFileSync(file, "utf8")
     .split("\n")
@@ -24,7 +27,7 @@ function spread(values: number[]) {
 }
 
 /** A branch holds locks from its first answer or its vote, until its participant records the end. */
-function locksIn(events: any[]) {
+function locksIn(events: Parsed[]) {
   const participants = new Set(events.filter(({ role }) => role === "participant").map(({ node }) => node));
   const steps = events.filter(({ kind, node }) => kind === "step" && participants.has(node));
   return [...Map.groupBy(steps, ({ node, transaction }) => node + transaction).values()].flatMap((own) => {
@@ -51,7 +54,7 @@ function runsIn(directory: string) {
     );
     const longest = (isStruck: boolean) =>
       Math.max(0, ...own.filter(({ node }) => struck.includes(node) === isStruck).map(({ heldMs }) => heldMs));
-    const waits = answers.map(({ tookMs }: any) => tookMs);
+    const waits = answers.map(({ tookMs }: Parsed) => tookMs);
     const figures: Record<string, number> = {
       lockedMs: Math.max(longest(true), longest(false)),
       ...(struck.length > 0 && { lockedAtStruckMs: longest(true), lockedAtOthersMs: longest(false) }),
@@ -59,20 +62,20 @@ function runsIn(directory: string) {
       latencyP99Ms: rank(waits, 0.99),
       latencyMaxMs: rank(waits, 1),
     };
-    return { protocol, fault, round, figures, outcomes: answers.map(({ outcome }: any) => outcome) as string[] };
+    return { protocol, fault, round, figures, outcomes: answers.map(({ outcome }: Parsed) => outcome) as string[] };
   });
 }
 
 const written = (ms: number) => (ms < 1_000 ? `${Math.round(ms)}\u00A0ms` : `${(ms / 1_000).toFixed(1)}\u00A0s`);
 
 /** @param said the output of `--json`, for one cluster @param directory as given to `--directory` */
-export function expectTrueHeadlines(said: any, directory: string) {
+export function expectTrueHeadlines(said: Parsed, directory: string) {
   const recomputed = runsIn(join(directory, "cluster-1")).map((run, at) => ({
     ...run,
     verdict: said.runs[at].verdict,
   }));
   const groups = [...Map.groupBy(recomputed, ({ fault, protocol }) => fault + protocol).values()];
-  const results = groups.map((all): any => {
+  const results = groups.map((all): Parsed => {
     const judged = all.filter(({ verdict }) => verdict !== "unknown");
     const runs = judged.length > 0 ? judged : all;
     const { protocol, fault, figures } = runs[0]!;
