@@ -8,7 +8,7 @@ import { ServerConnection } from "./resources/sql-common/connections.ts";
 import { statement } from "./resources/sql-common/server.ts";
 import { Refusal } from "./sql/refusal.ts";
 
-const SET_UP_LOCK = "nemcon set-up";
+const SET_UP_LOCK = "nemcon_set_up";
 const LOOK_MS = 20;
 
 /** Creates nemcon's tables under a lock, since participants that create them at the same time fail each other. */
