@@ -127,8 +127,11 @@ export function define(command: Command, shell: Shell): void {
       return run(command.opts<Options>(), shell);
     });
   withExamples(command, [
-    ["nemcon compare --quick", "which protocol should I run?"],
-    ["nemcon compare --databases postgres --timeouts shipped --repeat 3", "figures to decide by"],
+    ["nemcon compare --quick", "a demonstration"],
+    [
+      "nemcon compare --protocols 2pc,2pc-shared,3pc,paxos-commit --databases postgres --timeouts shipped --seconds 15 --rate 10 --repeat 3",
+      "figures to decide by",
+    ],
     ["nemcon compare --enlisted --faults coordinator-loss,early-coordinator-loss", "what enlisted services meet"],
     ["nemcon compare --protocols 2pc,paxos-commit --faults coordinator-loss --seconds 20", "a longer outage"],
     [

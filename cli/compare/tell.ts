@@ -50,6 +50,7 @@ export function comparisonText(
     const sides = all.some(({ lockedAtStruckMs }) => lockedAtStruckMs !== null)
       ? ["struck participant", "the others"]
       : [];
+    const outage = all.some(({ outageMs }) => outageMs !== null) ? ["outage"] : [];
     const head = [
       "protocol",
       "databases",
@@ -60,6 +61,7 @@ export function comparisonText(
       "p99",
       "rows locked for",
       ...sides,
+      ...outage,
     ];
     const rows = all.map((result) => rowOf(result, workload));
     return [`${output.style("bold", title)}: ${what}`, table(head, rows), ...all.flatMap(remarksOn)].join("\n");
@@ -77,6 +79,7 @@ function rowOf(result: ComparedResult, workload: string | null): string[] {
     ...[committed, aborted, unknown].map(String),
     ...[result.latencyP50Ms, result.latencyP99Ms].map(({ median }) => durationText(median)),
     ...[lockedMs, lockedAtStruckMs, lockedAtOthersMs].flatMap((spread) => (spread === null ? [] : spreadText(spread))),
+    ...(result.outageMs === null ? [] : [durationText(result.outageMs.median)]),
   ];
 }
 

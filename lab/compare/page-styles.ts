@@ -26,7 +26,7 @@ figure{margin:0}.chart{width:100%;height:auto;font-size:12px;fill:var(--soft)}
 details{margin:8px 0}summary{cursor:pointer;padding:4px 0}
 .warning{border-left:4px solid var(--bad);background:var(--card);padding:8px 16px;margin:12px 0;border-radius:4px}
 dl{display:grid;gap:8px 24px;grid-template-columns:repeat(auto-fit,minmax(min(100%,260px),1fr))}
-.situation{grid-template-columns:repeat(auto-fit,minmax(min(100%,200px),1fr));font-size:.875rem;margin:16px 0 0}
+.situation{grid-template-columns:repeat(auto-fit,minmax(min(100%,290px),1fr));font-size:.875rem;margin:16px 0 0}
 .matrix small{font-size:.75rem;font-weight:400;color:var(--soft);white-space:nowrap}.matrix .side{color:inherit;font-size:.8125rem;white-space:normal}
 .costs{width:100%}.costs td:last-child,.costs th:last-child{text-align:left;white-space:normal;min-width:16rem}
 dt{margin:0}dd{margin:0;overflow-wrap:anywhere}

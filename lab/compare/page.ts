@@ -45,10 +45,7 @@ export interface Report {
 }
 
 const USUAL =
-  "Every protocol runs the same transactions, on the same servers, under the same faults. A transaction must change all of its databases or none.";
-
-const SHARED =
-  "With a shared journal the coordinators are replicas over PostgreSQL, and one takes over from another. This variant ran alone, on servers of its own, which favours it on a busy machine.";
+  "Every protocol runs the same transactions under the same faults. A transaction must change all of its databases or none.";
 
 /** What a cell says beside its figures. */
 const marks: Readonly<Record<Exclude<RunVerdict, "valid">, string>> = {
@@ -80,7 +77,7 @@ export function pageOf({ runs, drawings, situation, circumstances, cutShort, cau
 <header>
 <h1>What does each commit protocol do when things break?</h1>
 <p class="lead">${escaped(workload === null ? USUAL : `The transactions of ${workload}, under each protocol on a cluster of its own, with the same faults. A transaction changes all of its databases or none.`)}</p>
-${runs.some(({ journal }) => journal === "shared") ? `<p class="soft">${SHARED}</p>` : ""}${[cutShort, caution].map((text) => (text === null ? "" : `<p class="warning">${escaped(text)}</p>`)).join("")}
+${[cutShort, caution].map((text) => (text === null ? "" : `<p class="warning">${escaped(text)}</p>`)).join("")}
 <dl class="situation">${termsOf(situation)}</dl>
 </header>
 ${summaries.map((section) => sectionHtml("section", section)).join("\n")}
@@ -130,7 +127,7 @@ function byFault(
 }
 
 const LEGEND =
-  "The large figure is the longest time for which a transaction kept rows locked at any participant. Where a fault strikes a participant, as when it is cut off or killed, both sides are also given. Latency is what clients saw, as p50 / p99. Repeated runs have their median and range. Unless a cell says otherwise, all databases agree, and nearly all transactions committed.";
+  "The large figure is the longest time for which a transaction kept rows locked at any participant. Where a fault strikes a participant, as when it is cut off or killed, both sides are also given. Latency is the p50 / p99 until any answer, also an abort or the client's timeout. Of repeated runs each figure is the median, with the range beside it. Unless a cell says otherwise, all databases agree, and nearly all transactions committed.";
 
 /** The three protocols get a summary of their own, if all of them ran and others did too. */
 function summariesOf(runs: readonly ReportRun[], workload: string | null): Section[] {
@@ -190,6 +187,7 @@ function cell(result: ComparedResult, workload: string | null): string {
     `<td><strong>${durationText(lockedMs.median)} <small>${rangeText(lockedMs)}</small></strong>`,
     lockedAtStruckMs === null ? "" : `<span class="side">struck participant: ${spreadText(lockedAtStruckMs)}</span>`,
     lockedAtOthersMs === null ? "" : `<span class="side">the others: ${spreadText(lockedAtOthersMs)}</span>`,
+    result.outageMs === null ? "" : `<span>in an outage of ${durationText(result.outageMs.median)}</span>`,
     `<span>latency ${durationText(result.latencyP50Ms.median)} / ${durationText(result.latencyP99Ms.median)}</span>`,
     remarks.length === 0 ? "" : `<em class="soft">${remarks.join(", ")}</em>`,
     text === "" ? "" : `<em class="${verdict}" title="${escaped(alike[0]?.why ?? "")}">${text}</em>`,
@@ -258,7 +256,7 @@ ${own.map(({ caption, svg }) => `<details><summary>${escaped(caption)}</summary>
 }
 
 const REPEATED =
-  " The charts show the run with each protocol's median lock, and the table counts the outcomes of all runs.";
+  " The charts show the run with each protocol's median lock, and the table counts the outcomes of all runs. A run with a longer outage has more transactions.";
 
 /** What the charts show besides a fault that aims at a moment of the commit. */
 const AIMED =
@@ -266,7 +264,7 @@ const AIMED =
 
 /** What the diagrams of a fault leave out. */
 const DRAWN =
-  "For each kind of protocol that held locks for a second or more, a diagram shows the transaction that held them longest, until the last database knew the decision. Repeated messages are drawn once.";
+  "For each kind of protocol that held locks for a second or more, a diagram shows the transaction that held them longest in any run, until the last database knew the decision. Repeated messages are drawn once.";
 
 function figuresRow(run: ComparedResult): string {
   const { committed, aborted, unknown, latencyP50Ms, latencyP99Ms, latencyMaxMs, typical } = run;

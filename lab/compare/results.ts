@@ -15,6 +15,7 @@ export interface Figures {
   /** The longest lock on each side of the fault; null: it strikes no participant. */
   readonly lockedAtStruckMs: Spread | null;
   readonly lockedAtOthersMs: Spread | null;
+  readonly outageMs: Spread | null;
   readonly latencyP50Ms: Spread;
   readonly latencyP99Ms: Spread;
   readonly latencyMaxMs: Spread;
@@ -62,6 +63,7 @@ function resultOf(runs: readonly Run[]): ComparedResult {
     lockedMs: spread(({ lockedMs }) => lockedMs.max),
     lockedAtStruckMs: side("struck"),
     lockedAtOthersMs: side("others"),
+    outageMs: spreadOf(counted.flatMap(({ outageMs }) => outageMs ?? [])),
     latencyP50Ms: spread(({ latencyMs }) => latencyMs.p50),
     latencyP99Ms: spread(({ latencyMs }) => latencyMs.p99),
     latencyMaxMs: spread(({ latencyMs }) => latencyMs.max),
@@ -102,14 +104,16 @@ export function findingsOf(results: readonly ComparedResult[], ranAlone: boolean
       (each) => each.fault === fault && (fault !== "none" || ranAlone || each.journal === journal),
     );
     return figures.flatMap((figure) =>
-      rivals
-        .filter((worse) => isBelow(better[figure], worse[figure], figure))
-        .map((worse) => ({ fault, figure, better, worse })),
+      rivals.filter((worse) => isBelow(better, worse, figure)).map((worse) => ({ fault, figure, better, worse })),
     );
   });
 }
 
-function isBelow(one: Spread | null, other: Spread | null, figure: RankedFigure): boolean {
+function isBelow(better: ComparedResult, worse: ComparedResult, figure: RankedFigure): boolean {
   const { factor, ms } = margins[figure];
-  return one !== null && other !== null && other.min > Math.max(one.max * factor, one.max + ms);
+  const one = better[figure];
+  const other = worse[figure];
+  // On a cluster of its own a protocol may have met a shorter outage, since fewer servers start sooner.
+  const headStartMs = Math.max(0, (worse.outageMs?.median ?? 0) - (better.outageMs?.median ?? 0));
+  return one !== null && other !== null && other.min - headStartMs > Math.max(one.max * factor, one.max + ms);
 }

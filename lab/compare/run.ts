@@ -74,6 +74,8 @@ export interface ComparedRun {
   readonly inDoubtMs: Pick<Latency, "p50" | "p99" | "max">;
   /** The longest lock at any participant, and on each side of a fault that strikes participants; null: it strikes none. */
   readonly lockedMs: { readonly max: number; readonly struck: number | null; readonly others: number | null };
+  /** From the strike until the fault had ended and killed servers had started; null: the fault has no single outage. */
+  readonly outageMs: number | null;
   /** Branches that were in doubt when the fault struck. */
   readonly inDoubtAtFault: number;
   readonly violations: readonly RunViolation[];
@@ -168,6 +170,7 @@ export function compared(seen: SeenRun, evidence: TraceEvidence): ComparedRun {
     throughput: committed / seconds,
     latencyMs,
     inDoubtMs: { p50, p99, max },
+    outageMs: outageOf(seen),
     lockedMs: longestOf(locks, seen),
     inDoubtAtFault: atFault.length,
     violations,
@@ -175,6 +178,11 @@ export function compared(seen: SeenRun, evidence: TraceEvidence): ComparedRun {
     answers,
     locks,
   };
+}
+
+function outageOf({ fault, times: { struckMs, healedMs } }: SeenRun): number | null {
+  const hasNone = fault === "mix" || fault === "coordinator-crash" || fault === "participant-crash";
+  return hasNone || struckMs === null || healedMs === null ? null : healedMs - struckMs;
 }
 
 function longestOf(locks: readonly LockTimes[], { isolated, times }: SeenRun): ComparedRun["lockedMs"] {

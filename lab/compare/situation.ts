@@ -9,6 +9,11 @@ import { CLIENT_MS, silenceMs, type ComparedTimeouts } from "./timeouts.ts";
 
 export type Circumstances = readonly (readonly [name: string, value: string])[];
 
+const SHARED = [
+  "Shared journal",
+  "one coordinator takes over from another; this runs alone, which favours it on a busy machine, and its PostgreSQL never fails",
+] as const;
+
 export function situationOf(options: CompareOptions): Circumstances {
   const { perSecond, databases, timeouts, protocols, latencyMs } = options;
   const kind =
@@ -24,6 +29,7 @@ export function situationOf(options: CompareOptions): Circumstances {
     ["Load", `${perSecond} transactions a second under each protocol; ${transactionsText(options)}`],
     ...(latencyMs > 0 ? [["Network", `each message between servers takes ${latencyMs} ms more`] as const] : []),
     ["Faults", faultsText(options)],
+    ...(protocols.includes(SHARED_2PC) ? [SHARED] : []),
   ];
 }
 

@@ -49,7 +49,8 @@ function rankings(results: readonly ComparedResult[], ranAlone: boolean): string
   if (byFault.length === 0) return [];
   if (valid.every(({ counted }) => counted < FEWEST_RUNS))
     return [`No winner is named, since that takes ${FEWEST_RUNS} runs with a verdict under each fault: see --repeat.`];
-  return byFault.map(([fault, under]) => ranking(fault, under, findingsOf(under, ranAlone)));
+  const sentences = byFault.map(([fault, under]) => ranking(fault, under, findingsOf(under, ranAlone)));
+  return findingsOf(valid, ranAlone).length === 0 ? sentences : [...sentences, "No other difference is clear."];
 }
 
 const claims: readonly (readonly [RankedFigure, string])[] = [

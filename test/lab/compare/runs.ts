@@ -26,6 +26,7 @@ export function comparedRun(more: Partial<ReportRun>): ReportRun {
     latencyMs: { p50: 10, p90: 10, p99: 10, max: 10 },
     inDoubtMs: { p50: 10, p99: 10, max: 10 },
     round: 1,
+    outageMs: null,
     ...lockedFor(10),
     inDoubtAtFault: 1,
     violations: [],

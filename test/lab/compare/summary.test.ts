@@ -33,6 +33,14 @@ test.for([
   expect(text).not.toMatch(/\) unlocked/);
 });
 
+test("a protocol does not win by having met a shorter outage", () => {
+  const runs = [
+    ...runsOf({ outageMs: 12_000 }, 12_500, 12_600, 12_700),
+    ...runsOf({ journal: "shared", outageMs: 7_500 }, 8_000, 8_100, 8_200),
+  ];
+  expect(told(runs)).toContain("no protocol unlocked");
+});
+
 test("a protocol that helps only one side of a fault is not said to unlock all rows", () => {
   const runs = [1, 2, 3].flatMap(() => [
     comparedRun({ fault: "partition", protocol: "paxos-commit", ...lockedFor(6_500, 3_600) }),
@@ -59,7 +67,7 @@ test("nothing is concluded from a run without a verdict, and the reason is told"
   ];
   expect(told(runs)).toMatch(/^Two-phase commit and Paxos Commit: under every fault/);
   expect(told(runs)).toContain(`Some runs say nothing about three-phase commit: ${why}.`);
-  expect(told(runs)).toMatch(/Paxos Commit \(480 ms\) unlocked all rows sooner than two-phase commit \(7.0 s\)\.$/);
+  expect(told(runs)).toMatch(/Paxos Commit \(480 ms\) unlocked all rows sooner than two-phase commit \(7.0 s\)\.$/m);
 });
 
 test("a condition of one's own workload that does not hold is not called lost atomicity", () => {

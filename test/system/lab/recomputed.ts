@@ -58,6 +58,7 @@ function runsIn(directory: string) {
     const figures: Record<string, number> = {
       lockedMs: Math.max(longest(true), longest(false)),
       ...(struck.length > 0 && { lockedAtStruckMs: longest(true), lockedAtOthersMs: longest(false) }),
+      ...(times.struckMs !== null && { outageMs: times.healedMs - times.struckMs }),
       latencyP50Ms: rank(waits, 0.5),
       latencyP99Ms: rank(waits, 0.99),
       latencyMaxMs: rank(waits, 1),
@@ -92,8 +93,11 @@ export function expectTrueHeadlines(said: Parsed, directory: string) {
 
   const cells = parseHTML(readFileSync(said.report, "utf8")).document.querySelectorAll("#summary .matrix td");
   expect(cells).toHaveLength(results.length);
-  for (const [at, { lockedMs, lockedAtStruckMs, lockedAtOthersMs, latencyP50Ms, latencyP99Ms }] of results.entries()) {
-    const medians = [lockedMs, lockedAtStruckMs, lockedAtOthersMs, latencyP50Ms, latencyP99Ms]
+  for (const [
+    at,
+    { lockedMs, lockedAtStruckMs, lockedAtOthersMs, outageMs, latencyP50Ms, latencyP99Ms },
+  ] of results.entries()) {
+    const medians = [lockedMs, lockedAtStruckMs, lockedAtOthersMs, outageMs, latencyP50Ms, latencyP99Ms]
       .filter(Boolean)
       .map(({ median }) => written(median));
     expect(cells[at]!.textContent.replaceAll(/[\d.]+\sm?s – [\d.]+\sm?s/g, "").match(/[\d.]+\u00A0m?s/g)).toEqual(
