@@ -4,12 +4,15 @@ import { protocols, type NodeId, type ProtocolName, type TransactionId } from ".
 import type { Engine } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import type { Admission } from "../admission/admission.ts";
+import type { DownNodes } from "../cluster/down-nodes.ts";
 import type { Ids } from "../ids/ids.ts";
 import type { BeginCall, ReadResult } from "./calls.ts";
 import type { RequestChecks } from "./checks.ts";
 import type { OnOutcome } from "./enlistment.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
-import { COMMITTING, type RunnerOptions, type TransactionRunner } from "./runner.ts";
+import type { Queries } from "./queries.ts";
+import type { RecentTransactions } from "./recent.ts";
+import { COMMITTING, type TransactionRunner, type TransactionSpans } from "./runner.ts";
 import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
 import { READ } from "./status.ts";
 import { Tickets } from "./tickets.ts";
@@ -17,20 +20,40 @@ import { Tickets } from "./tickets.ts";
 /** All safe protocols read alike; this one needs nothing but a coordinator. */
 const READING = "2pc";
 
+export interface InteractiveOptions {
+  readonly times: { readonly idleMs: number };
+  readonly engine: Pick<Engine, "operate" | "services" | "startClock">;
+  readonly sessions: Pick<
+    Sessions,
+    "begin" | "end" | "execute" | "get" | "isBusy" | "plans" | "shares" | "size" | "touch" | "withHeadings" | "work"
+  >;
+  readonly ids: Pick<Ids, "next">;
+  readonly protocolSelector: Pick<ProtocolSelector, "checkInitiator" | "forLookup" | "groupNameFor" | "named">;
+  readonly queries: Pick<Queries, "changed" | "status">;
+  readonly recent: Pick<RecentTransactions, "begun">;
+  readonly checks: Pick<RequestChecks, "branches" | "confirmed" | "here" | "mine" | "notRetired" | "retry">;
+  readonly admission: Pick<
+    Admission,
+    "begin" | "check" | "checkBegin" | "checkRate" | "checkSize" | "checkSpare" | "enter" | "leave"
+  >;
+  readonly downNodes: Pick<DownNodes, "causeOf" | "isDown">;
+  readonly spans: Pick<TransactionSpans, "begun"> | null;
+}
+
 export class InteractiveTransactions {
   readonly tickets: Tickets;
   /** When commits are answered; undefined: it depends on the participants (applied-answers.ts). */
   answerWhen: "applied" | undefined;
-  private readonly options: RunnerOptions;
+  private readonly options: InteractiveOptions;
   private readonly runner: TransactionRunner;
-  private readonly engine: Engine;
-  private readonly sessions: Sessions;
-  private readonly ids: Ids;
-  private readonly protocolSelector: ProtocolSelector;
-  private readonly checks: RequestChecks;
-  private readonly admission: Admission;
+  private readonly engine: InteractiveOptions["engine"];
+  private readonly sessions: InteractiveOptions["sessions"];
+  private readonly ids: InteractiveOptions["ids"];
+  private readonly protocolSelector: InteractiveOptions["protocolSelector"];
+  private readonly checks: InteractiveOptions["checks"];
+  private readonly admission: InteractiveOptions["admission"];
 
-  constructor(options: RunnerOptions, runner: TransactionRunner) {
+  constructor(options: InteractiveOptions, runner: TransactionRunner) {
     this.options = options;
     this.runner = runner;
     this.engine = options.engine;

@@ -54,23 +54,23 @@ export const COMMITTING = {
 
 export interface RunnerOptions {
   readonly node: NodeId;
-  readonly times: { readonly voteMs: number; readonly idleMs: number };
+  readonly times: { readonly voteMs: number };
   readonly clock: Clock;
-  readonly engine: Engine;
-  readonly sessions: Sessions;
-  readonly groups: Groups;
-  readonly ids: Ids;
-  readonly protocolSelector: ProtocolSelector;
-  readonly queries: Queries;
-  readonly recent: RecentTransactions;
-  readonly checks: RequestChecks;
-  readonly admission: Admission;
-  readonly downNodes: DownNodes;
-  readonly disks: FullDisks;
-  readonly applied: AppliedAnswers;
+  readonly engine: Pick<Engine, "queuedCount" | "services" | "start"> & ConvoysOptions["engine"];
+  readonly sessions: Pick<Sessions, "end" | "get" | "plans" | "size">;
+  readonly groups: Pick<Groups, "all">;
+  readonly ids: Pick<Ids, "next">;
+  readonly protocolSelector: Pick<ProtocolSelector, "forLookup" | "groupFor" | "groupNameFor">;
+  readonly queries: Pick<Queries, "hide">;
+  readonly recent: Pick<RecentTransactions, "begun">;
+  readonly checks: Pick<RequestChecks, "confirmed" | "retry">;
+  readonly admission: Pick<Admission, "begin" | "callerOf" | "end" | "underway">;
+  readonly downNodes: Pick<DownNodes, "areAnyAbsent" | "causeOf" | "isDown">;
+  readonly disks: Pick<FullDisks, "check">;
+  readonly applied: Pick<AppliedAnswers, "pass" | "passAgain">;
   readonly convoys: Pick<ConvoysOptions, "after" | "resources" | "scheduler" | "notices">;
   /** null: they cost nothing. */
-  readonly spans: TransactionSpans | null;
+  readonly spans: Pick<TransactionSpans, "decided"> | null;
 }
 
 /** When a transaction may be tried again that had too few acceptors, in milliseconds. */
@@ -79,12 +79,12 @@ const RETRY_MS = 1_000;
 export class TransactionRunner {
   readonly convoys: Convoys;
   private readonly options: RunnerOptions;
-  private readonly engine: Engine;
-  private readonly sessions: Sessions;
-  private readonly ids: Ids;
-  private readonly protocolSelector: ProtocolSelector;
-  private readonly checks: RequestChecks;
-  private readonly admission: Admission;
+  private readonly engine: RunnerOptions["engine"];
+  private readonly sessions: RunnerOptions["sessions"];
+  private readonly ids: RunnerOptions["ids"];
+  private readonly protocolSelector: RunnerOptions["protocolSelector"];
+  private readonly checks: RunnerOptions["checks"];
+  private readonly admission: RunnerOptions["admission"];
   readonly counts = new DecisionCounts();
   /** Submits whose work runs before their commit; each has a session too. */
   readonly enlistments = new Map<TransactionId, WorkFirstSubmit>();

@@ -23,13 +23,16 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { withCaller } from "../../runtime/values/index.ts";
 import { traceContextIn, type TraceContext } from "../../runtime/trace-context/index.ts";
 import type { Admission } from "../admission/admission.ts";
+import type { DownNodes } from "../cluster/down-nodes.ts";
 import type { Ids } from "../ids/ids.ts";
 import type { SubmitCall } from "./calls.ts";
 import type { RequestChecks } from "./checks.ts";
 import { WorkFirstSubmit, type OnOutcome } from "./enlistment.ts";
 import { KeyedSubmits, type KeyedCall, type KeyedOptions, type KeyedSubmission } from "./keyed.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
-import type { RunnerOptions, Started, TransactionRunner } from "./runner.ts";
+import type { Queries } from "./queries.ts";
+import type { RecentTransactions } from "./recent.ts";
+import type { Started, TransactionRunner, TransactionSpans } from "./runner.ts";
 import type { Sessions } from "./sessions.ts";
 
 interface WholeSubmit extends Started {
@@ -37,18 +40,34 @@ interface WholeSubmit extends Started {
   readonly began: number;
 }
 
+export interface SubmitsOptions {
+  readonly times: { readonly voteMs: number };
+  readonly clock: KeyedOptions["clock"];
+  readonly convoys: Pick<KeyedOptions, "scheduler">;
+  readonly engine: Pick<Engine, "services" | "startClock">;
+  readonly sessions: Pick<Sessions, "begin" | "work">;
+  readonly ids: Pick<Ids, "holderOf" | "next" | "use">;
+  readonly protocolSelector: Pick<ProtocolSelector, "checkId" | "groupNameFor" | "named">;
+  readonly queries: Pick<Queries, "changed">;
+  readonly recent: Pick<RecentTransactions, "begun">;
+  readonly checks: Pick<RequestChecks, "branches" | "here" | "notRetired">;
+  readonly admission: Pick<Admission, "answered" | "begin" | "check" | "checkRate" | "checkSize">;
+  readonly downNodes: Pick<DownNodes, "areAnyAbsent" | "isDown">;
+  readonly spans: Pick<TransactionSpans, "begun"> | null;
+}
+
 export class Submits {
   readonly keyed: KeyedSubmits;
-  private readonly options: RunnerOptions;
+  private readonly options: SubmitsOptions;
   private readonly runner: TransactionRunner;
-  private readonly engine: Engine;
-  private readonly sessions: Sessions;
-  private readonly ids: Ids;
-  private readonly protocolSelector: ProtocolSelector;
-  private readonly checks: RequestChecks;
-  private readonly admission: Admission;
+  private readonly engine: SubmitsOptions["engine"];
+  private readonly sessions: SubmitsOptions["sessions"];
+  private readonly ids: SubmitsOptions["ids"];
+  private readonly protocolSelector: SubmitsOptions["protocolSelector"];
+  private readonly checks: SubmitsOptions["checks"];
+  private readonly admission: SubmitsOptions["admission"];
 
-  constructor(options: RunnerOptions, runner: TransactionRunner, interactive: Pick<KeyedOptions["runner"], "read">) {
+  constructor(options: SubmitsOptions, runner: TransactionRunner, interactive: Pick<KeyedOptions["runner"], "read">) {
     this.options = options;
     this.runner = runner;
     this.engine = options.engine;
