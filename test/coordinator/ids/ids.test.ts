@@ -61,6 +61,7 @@ const act: fc.Arbitrary<Act> = fc.oneof(
 );
 
 test("against a plain set of the ids that may be used", () => {
+  const candidates = Array.from({ length: 42 }, (_, sequence) => id(sequence));
   fc.assert(
     fc.property(fc.array(act, { maxLength: 60, size: "max" }), (acts) => {
       const ids = new Ids("C", 1);
@@ -80,11 +81,12 @@ test("against a plain set of the ids that may be used", () => {
           for (let offset = 0; offset < block.count; offset += 1) unused.delete(block.first + offset);
         }
         const named = IdRanges.of(ids.unused());
-        for (let sequence = 0; sequence <= 41; sequence += 1) {
-          expect(ids.isUnused(id(sequence))).toBe(unused.has(sequence));
-          expect(named.has(id(sequence))).toBe(unused.has(sequence));
-          if (unused.has(sequence)) expect(id(sequence) < ids.end).toBe(true);
-        }
+        const misjudged = candidates.filter((candidate, sequence) => {
+          const isUnused = unused.has(sequence);
+          if (ids.isUnused(candidate) !== isUnused || named.has(candidate) !== isUnused) return true;
+          return isUnused && candidate >= ids.end;
+        });
+        expect(misjudged).toEqual([]);
       }
     }),
   );
