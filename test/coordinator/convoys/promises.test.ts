@@ -2,8 +2,11 @@
 
 import { expect, test, vi } from "vitest";
 import { memberOutcome } from "../../../coordinator/convoys/outcomes.ts";
+import { ConvoyPromises } from "../../../coordinator/convoys/promises.ts";
 import { WITH_ACCEPTORS } from "../stage/cluster.ts";
 import { Stage } from "../stage/stage.ts";
+
+const BALLOT = { counter: 1, node: "C", incarnation: 2 };
 
 /** Clients have asked for two members of another coordinator's convoy, so this one leads a ballot for each. */
 async function setUp() {
@@ -13,8 +16,8 @@ async function setUp() {
   for (const id of [member, other]) stage.submit({ id });
   await stage.pass();
   const promise = (id = member, acceptors = ["A1", "A2"]): Promise<void> => {
-    const ballot = { counter: 1, node: "C", incarnation: 2 };
-    for (const from of acceptors) stage.deliver(from, id, { kind: "convoy-promise", ballot, convoy }, "paxos-commit");
+    for (const from of acceptors)
+      stage.deliver(from, id, { kind: "convoy-promise", ballot: BALLOT, convoy }, "paxos-commit");
     return stage.pass();
   };
   const countOf = (kind: "phase-1a" | "phase-2a", id: string) =>
@@ -135,3 +138,24 @@ test("a convoy's commit leaves nothing behind for a member whose leader has give
   await stage.closeAtAcceptors(member, "commit");
   expect(await stage.status({ id: member })).toMatchObject({ state: "committed", detail: "" });
 });
+
+test.each([
+  ["commit", "committed"],
+  ["abort", "proposing"],
+  [null, "waiting"],
+] as const)(
+  "the engine's answer after the decision %s is enough, without a report of a change",
+  async (decision, progress) => {
+    const { stage, member, convoy, progressOf, questionCount } = await setUp();
+    // The coordinator reports changes only to its own instance.
+    const promises = new ConvoyPromises(stage.coordinator.engine);
+    const body = { kind: "convoy-promise", ballot: BALLOT, convoy } as const;
+    const take = (from: string) => promises.take(from, { transaction: member, protocol: "paxos-commit", body });
+    for (const from of ["A1", "A2"]) take(from);
+    await stage.closeAtAcceptors(convoy, decision);
+    expect(progressOf()).toBe(progress);
+    take("A3");
+    await stage.pass();
+    expect(questionCount()).toBe(decision === null ? 2 : 1);
+  },
+);

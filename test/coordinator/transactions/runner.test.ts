@@ -1,6 +1,6 @@
 /** How a commit, an abort and a retry begin, and who hears of a decision. */
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { unlinked } from "../../../protocols/index.ts";
 import { limits } from "../../../runtime/values/index.ts";
 import { WITH_ACCEPTORS } from "../stage/cluster.ts";
@@ -95,13 +95,17 @@ describe("an abandoned session", () => {
     const stage = new Stage({ spans: null });
     const { counts } = stage.coordinator.runner;
     const changes = stage.watch();
-    const ticket = await stage.ticket(stage.begin({ spare: true }, "3pc"));
+    // Each protocol ends such an abort within one turn, so no watcher could tell whether it is hidden meanwhile.
+    const hide = vi.spyOn(stage.coordinator.queries, "hide");
+    const spare = stage.begin({ spare: true });
+    const ticket = await stage.ticket(spare);
     await stage.settled(stage.calls.parties.leave(sender("ann"), { ticket, failed: "", unused: true, spare: true }));
     expect(changes).toEqual([]);
     await stage.settled(stage.coordinator.keyed.ask(KEY, ["a"], 100));
     expect(counts.totals().aborted).toEqual(new Map());
     await stage.abort(stage.begin());
     expect(counts.totals().aborted).toEqual(new Map([["CANCELLED", 1]]));
+    expect(hide.mock.calls).toEqual([[spare.id]]);
   });
 });
 

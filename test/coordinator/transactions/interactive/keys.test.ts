@@ -1,6 +1,6 @@
 /** The idempotency key of an interactive transaction: an earlier commit counts, and not this run's begin or abort. */
 
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { UNAPPLIED } from "../../../../coordinator/transactions/applied-answers.ts";
 import type { BeginCall } from "../../../../coordinator/transactions/calls.ts";
 import { AT_HOME } from "../../../../coordinator/transactions/sessions.ts";
@@ -257,4 +257,63 @@ test("last work that opens a branch carries the key", async () => {
   await stage.work(stage.begin({ key: KEY }), UPDATE);
   const body = stage.sent[0]?.body as { work: Uint8Array };
   expect(stage.prepares[0]).toHaveProperty("body.work", body.work);
+});
+
+describe("a key with a default home", () => {
+  const AT_DEFAULT = { ...AT_B, formerKeyAt: [] };
+
+  async function opened(stage: Stage) {
+    expect(await begin(stage, AT_DEFAULT)).toMatchObject({ kind: "opened" });
+    return [...stage.sessions.all()][0]!;
+  }
+
+  test.for<[BeginCall, string[], string[]]>([
+    [AT_DEFAULT, ["b"], ["b@1"]],
+    [AT_DEFAULT, ["a"], ["b@1", "a@1"]],
+    [AT_DEFAULT, ["b", "a"], ["b@1", "b@1", "a@1"]],
+    [AT_B, ["b"], ["b@1", "b@1"]],
+  ])("shares its round trip only with a single ticket there: %j, %j", async ([call, invited, nodes]) => {
+    const stage = new Stage();
+    expect(await begin(stage, call, 4_000, invited)).toHaveProperty("tickets.length", invited.length);
+    expect(stage.sent.map(({ to }) => to)).toEqual(nodes);
+  });
+
+  test("that is denied there gives the earlier outcome, or else the abort", async () => {
+    const stage = afterCommit();
+    for (const peer of [stage.a, stage.b]) peer.losesBranch("KEY_USED");
+    expect(await begin(stage, { ...AT_DEFAULT, keyAt: "a" })).toEqual(EARLIER);
+    expect(await begin(stage, AT_DEFAULT)).toMatchObject({
+      kind: "key",
+      answer: { reason: "KEY_USED", participant: "b" },
+    });
+  });
+
+  test("yields to a run without a home at its begin, at its work, and at its commit", async () => {
+    const stage = afterCommit();
+    expect(await begin(stage, { ...AT_B, formerKeyAt: ["a"] })).toEqual(EARLIER);
+    expect(await stage.work(await opened(stage), UPDATE)).toEqual(EARLIER);
+    const session = await opened(stage);
+    await stage.work(session, UPDATE, { ticket: await stage.joined(session, "bob", "b") }, sender("bob"));
+    expect(await stage.commit(session)).toEqual(EARLIER);
+    expect(await stage.status(session)).toMatchObject({ state: "aborted", reason: "KEY_IN_PROGRESS" });
+  });
+
+  test("aborts its transaction if another participant can't say whether it has the key", async () => {
+    const stage = new Stage();
+    const session = await opened(stage);
+    stage.a.recalls(stored([null, null, null, null]));
+    expect(await stage.work(session, UPDATE)).toMatchObject({ kind: "key", answer: { reason: "KEY_EXPIRED" } });
+    expect(await stage.status(session)).toMatchObject({ reason: "KEY_EXPIRED" });
+  });
+
+  test("does not abort a transaction that has committed while a participant was asked", async () => {
+    const stage = new Stage();
+    const session = await opened(stage);
+    stage.a.neverRecalls();
+    const working = stage.startWork(session, UPDATE).catch((thrown: unknown) => thrown);
+    await stage.commit(session);
+    stage.a.recalls(storedBy(EARLIER_ID));
+    await stage.catchUp();
+    expect(await stage.settled(working)).toMatchObject({ reason: "NOT_ACTIVE" });
+  });
 });

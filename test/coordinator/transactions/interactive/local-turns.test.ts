@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { LocalTurns, STUCK_TURN } from "../../../../coordinator/transactions/local-turns.ts";
-import { LOCAL_TRANSACTION } from "../../../../runtime/values/index.ts";
+import { BEGINS_LOCAL, LOCAL_TRANSACTION } from "../../../../runtime/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { sender, settled, sql, WAITING } from "../../stage/values.ts";
 
@@ -91,4 +91,15 @@ test("a statement that waits for its turn is told why the transaction has aborte
   stage.interactive.abort(session.id, () => undefined);
   vi.advanceTimersByTime(100);
   expect(await waiting).toMatchObject({ reason: "CANCELLED" });
+});
+
+test("a local transaction that begins with its first statement ends when its holder leaves, and so do its settings", async () => {
+  const stage = new Stage();
+  const session = stage.begin();
+  const ticket = await stage.joined(session);
+  await stage.work(session, sql(`${BEGINS_LOCAL} SET LOCAL ROLE bob`, { native: "query" }), { ticket }, sender("bob"));
+  const waiting = stage.startWork(session, sql("SELECT", { native: "query" }));
+  expect(await stage.settled(waiting)).toBe(WAITING);
+  await stage.calls.parties.leave(sender("bob"), { ticket, failed: "" });
+  expect(await stage.settled(waiting)).toMatchObject({ kind: "done" });
 });

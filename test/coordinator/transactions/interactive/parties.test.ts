@@ -171,3 +171,10 @@ test("statements are not judged in a branch in which only the caller has worked"
   const stage = new Stage();
   expect(await stage.work(stage.begin(), sql("ROLLBACK TO unknown"))).toMatchObject({ kind: "done" });
 });
+
+test("a holder is told for how long its transaction may still stay open", async () => {
+  const stage = new Stage();
+  const ticket = await stage.ticket(stage.begin({ openMs: 300 }));
+  await stage.pass(100);
+  expect(stage.calls.parties.join(BOB, ticket).leftMs).toBe(200);
+});
