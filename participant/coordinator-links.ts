@@ -45,13 +45,13 @@ export class CoordinatorLinks {
     const links = this.links();
     for (const { node, role, address } of members) {
       if (role !== "coordinator") continue;
-      // Otherwise the two links to it would replace each other for ever.
-      for (const each of this.configured) if (links.peerAt(each) === node) links.stopDialing(each);
       const before = this.replicas.get(node);
       // Even a link that is up: a holder that was paused keeps its connections.
       if (before !== undefined && before !== address) links.stopDialing(before, node);
       this.replicas.set(node, address);
       links.dial(address, node);
+      // A link through another address, such as a load balancer's, gives way to the direct one.
+      for (const each of this.configured) if (links.peerAt(each) === node) links.stopDialing(each);
       this.timer ??= this.scheduler.after(LOOK_MS, () => this.look());
     }
   }

@@ -23,7 +23,7 @@ import type { LinkSocket } from "./socket.ts";
 export class Dialer {
   private readonly host: LinkHost;
   private readonly address: string;
-  private readonly expected: NodeId | null;
+  private expected: NodeId | null;
   private failures = 0;
   private timer: NodeJS.Timeout | null = null;
   private attempt: Attempt | null = null;
@@ -42,6 +42,15 @@ export class Dialer {
   /** The node that it has a link to; null: none. */
   get peer(): NodeId | null {
     return this.attempt?.peer ?? null;
+  }
+
+  get isNamed(): boolean {
+    return this.expected !== null;
+  }
+
+  /** Keeps the current link, and looks for this node whenever it connects again. */
+  expect(node: NodeId): void {
+    this.expected = node;
   }
 
   close(why: HandshakeRefusal): void {
@@ -173,6 +182,7 @@ class Attempt {
       const message = `${this.expected} was expected at ${this.address}, and ${peer.role} ${peer.node} serves there.`;
       return this.refuse(refusal("WRONG_NODE", message), peer.node);
     }
+    if (this.expected === null && this.host.hasNamedLink(peer)) return this.host.stopDialing(this.address);
     const admitted = this.host.admit(peer, this.trustOf(peer));
     if (!admitted.ok) return this.refuse(admitted, peer.node);
     clearTimeout(this.timer);

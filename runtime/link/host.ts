@@ -13,4 +13,8 @@ export interface LinkHost {
   open(wire: Wire, peer: PeerIdentity, version: number, trust: Trust): PeerSession;
   /** @param trust needed where the peer has refused this node */
   refused(refused: RefusedPeer, trust?: Trust): void;
+  /** Whether this start of the peer is dialled by its name, and linked. Another link would only replace that one. */
+  hasNamedLink(peer: PeerIdentity): boolean;
+  /** Stops the dialer that looks for any node at the address. */
+  stopDialing(address: string): void;
 }

@@ -1,5 +1,6 @@
 /** The links of a node to its peers: the engine's network, and the calls and control messages between nodes. */
 
+import { isDeepStrictEqual } from "node:util";
 import type { MessageKind, NodeId } from "../../protocols/index.ts";
 import { seenOf, type Envelope, type Network, type PeerRole } from "../engine/index.ts";
 import { NemconError, shorten } from "../errors/index.ts";
@@ -69,6 +70,8 @@ export class Links implements Network {
       admit: (peer, trust) => (this.closed ? this.stopping() : options.admit(peer, trust)),
       open: (wire, peer, version, trust) => this.open(wire, peer, version, trust),
       refused: (refused, trust = { kind: "none" }) => this.refused(refused, trust),
+      hasNamedLink: (peer) => this.hasNamedLink(peer),
+      stopDialing: (address) => this.stopDialing(address),
     };
   }
 
@@ -79,6 +82,7 @@ export class Links implements Network {
 
   /**
    * Keeps a link to a node at `address` (`host:port`) until `close`. Repeated calls for one node there do nothing.
+   * A link that has found the node there without its name is kept, and counts as dialled by name from now on.
    *
    * @param node null: the first node that serves there, whatever its name
    * @throws NemconError ADDRESS_INVALID
@@ -86,8 +90,14 @@ export class Links implements Network {
   dial(address: string, node: NodeId | null = null): void {
     hostOf(address);
     const place = placeOf(address, node);
-    if (this.closed || this.dialers.has(place)) return;
-    this.dialers.set(place, new Dialer(this.host, address, node));
+    if (this.closed) return;
+    const unnamed = this.dialers.get(address);
+    if (node !== null && unnamed?.peer === node) {
+      this.stopDialing(address, node);
+      this.dialers.delete(address);
+      unnamed.expect(node);
+      this.dialers.set(place, unnamed);
+    } else if (!this.dialers.has(place)) this.dialers.set(place, new Dialer(this.host, address, node));
   }
 
   /** Ends the link that `dial` keeps, and no longer connects. */
@@ -179,6 +189,12 @@ export class Links implements Network {
 
   private sessionOf(node: NodeId): PeerSession | null {
     return this.known.get(node)?.session ?? null;
+  }
+
+  private hasNamedLink(peer: PeerIdentity): boolean {
+    const linked = this.sessionOf(peer.node)?.peer;
+    if (linked?.log !== peer.log || !isDeepStrictEqual(linked.starts, peer.starts)) return false;
+    return this.dialers.values().some((dialer) => dialer.isNamed && dialer.peer === peer.node);
   }
 
   private open(wire: Wire, peer: PeerIdentity, version: number, trust: Trust): PeerSession {
