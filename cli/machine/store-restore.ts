@@ -8,14 +8,20 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { serveCoordinator } from "../../coordinator/index.ts";
 import { serveParticipant } from "../../participant/index.ts";
-import { carryOut, planRestore, type KnownDecision, type RestoredReport } from "../../recovery/index.ts";
+import {
+  carryOut,
+  planRestore,
+  type KnownDecision,
+  type RestoredReport,
+  type RestorePlan,
+} from "../../recovery/index.ts";
 import type { ServedDatabases } from "../../runtime/config/index.ts";
 import { usage } from "../../runtime/errors/index.ts";
 import { isEmpty, journalFile, movedFiles } from "../../runtime/journal/index.ts";
 import type { Log } from "../../runtime/logs/index.ts";
 import type { RunningPort } from "../../runtime/node/index.ts";
 import { moveOut, PostgresStore, type Head } from "../../runtime/shared-journal/index.ts";
-import { checkDecided } from "../operator/restore.ts";
+import { counted } from "../output.ts";
 
 export interface StoreRestoreOptions {
   readonly served: ServedDatabases;
@@ -105,7 +111,7 @@ export class StoreRestore {
     // A journal that has begun to move in was restored by an earlier run.
     const targets = names.map((name) => this.directoryOf(name)).filter((each) => !isEmpty(journalFile(each)));
     const plans = await Promise.all(targets.map((target) => planRestore({ ...request, target }, signal)));
-    for (const plan of plans) checkDecided(plan);
+    if (decision === null) checkDecided(plans);
     for (const plan of plans) this.reports.push(carryOut(plan, reason));
   }
 
@@ -122,4 +128,18 @@ export class StoreRestore {
   private directoryOf(name: string): string {
     return join(this.options.served.directory, `${name}.restore`);
   }
+}
+
+/** One --decision applies to all journals, so the operator sees the transactions of all. @throws NemconError USAGE */
+function checkDecided(plans: readonly RestorePlan[]): void {
+  const branches = plans.flatMap(({ compared }) => [...compared.prepared, ...compared.forced]);
+  const undecided = new Set(branches.filter(([, known]) => known === null).map(([transaction]) => transaction));
+  if (undecided.size === 0) return;
+  const scope = plans.some(({ report }) => report.external === true)
+    ? " That ends only their keys, messages and locks, not their part in a PostgreSQL or MySQL database (docs/reference/restores.md)."
+    : "";
+  throw usage(
+    `The backup has no decision for ${counted(undecided.size, "transaction", "transactions")} in doubt: ${[...undecided].join(", ")}. ` +
+      `Run the command again in the same directory, with --decision commit or abort (docs/operate/recovery.md#in-doubt).${scope}`,
+  );
 }

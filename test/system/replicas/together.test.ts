@@ -50,12 +50,15 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
 
     await first.kill();
     const second = await group.add("second", ...serve);
-    for (const each of [first, second]) expect(await each.start(journal), each.stderr).toBe(true);
+    for (const each of [first, second])
+      expect(await each.start([...journal, "--log-level", "info"]), each.stderr).toBe(true);
     const atStandby = await nemcon(["operator", "in-doubt", "--at", `stock@${second.address}`]);
     expect(atStandby.stderr).toContain(`the one at ${first.address} does`);
     await first.lose();
     expect(await group.commit(second.address, "early", "orders")).toBe(transaction);
     await group.commit(second.address, "late", "stock");
+    expect(second.stderr).toContain("Linked with coordinator");
+    expect(second.stderr).not.toContain(`no longer connects to ${second.address}`);
     expect(group.all.map(({ stdout, stderr }) => stdout + stderr).join()).not.toContain(PASSWORD);
   });
 
@@ -211,7 +214,9 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
       execFileSync(join(programs, "pg_restore"), ["--clean", "-d", postgres.urlOf("journal")], { input });
       expect(await server.start()).toBe(false);
 
-      expect((await restore()).stderr).toContain("--decision commit or abort");
+      const { stderr: question } = await restore();
+      expect(question).toContain("--decision commit or abort");
+      expect(question).not.toContain("--at");
       expect(await restore("--decision", "abort")).toMatchObject({ code: 0 });
       expect(await server.start(), server.stderr).toBe(true);
       for (const name of SERVICES) {
