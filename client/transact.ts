@@ -3,7 +3,7 @@
 import { isError } from "../runtime/errors/index.ts";
 import { backoffMs, type Backoff } from "../runtime/net/index.ts";
 import { announced, parseJsonForProgram, WANTS_RERUN, type RerunOption } from "../runtime/values/index.ts";
-import { unknown, type AbortReason } from "../service/index.ts";
+import { unknown, type Aborted, type AbortReason } from "../service/index.ts";
 import { AlreadyCommitted, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
 import type { Transaction } from "./transaction.ts";
@@ -19,6 +19,9 @@ const retryableAborts: ReadonlySet<AbortReason> = new Set<AbortReason>([
   "PARTICIPANT_UNREACHABLE",
   "KEY_IN_PROGRESS",
 ]);
+
+/** A keyed run that is cut off ends with KEY_IN_PROGRESS if no time is left to ask for its key. */
+const endingsOfContention: ReadonlySet<AbortReason> = new Set<AbortReason>(["CONFLICT", "TIMEOUT", "KEY_IN_PROGRESS"]);
 
 /** @param reason null: there was no abort */
 export function shouldRetry(reason: AbortReason | null): boolean {
@@ -98,6 +101,8 @@ export interface Attempt<T> {
   readonly wasLost: boolean;
 }
 
+type Run<T> = (earlier: Earlier) => Promise<Attempt<T> | null>;
+
 export interface Repetition extends RerunOption {
   /** Default: no limit but the timeout. */
   readonly attempts?: number;
@@ -126,8 +131,28 @@ export function pauseAfterConflictMs(conflicts: number, random: number): number 
  *
  * @param run runs one attempt; null: the time was over before it could commit
  */
-export async function repeat<T>(
-  run: (earlier: Earlier) => Promise<Attempt<T> | null>,
+export async function repeat<T>(run: Run<T>, repetition: Repetition): Promise<Transacted<T>> {
+  let runs = 0;
+  let conflict: Aborted | null = null;
+  const outcome = await runUntilFinal(async (earlier) => {
+    const ran = await run(earlier);
+    if (ran !== null) runs += 1;
+    if (ran?.outcome.kind === "aborted" && ran.outcome.reason === "CONFLICT") conflict = ran.outcome;
+    return ran;
+  }, repetition);
+  return outcome.kind === "aborted" && runs > 1 ? withEarlierRuns(outcome, runs, conflict) : outcome;
+}
+
+/** Under lasting contention the deadline cuts the last run off, so its own detail does not name the cause. */
+function withEarlierRuns(last: Aborted, runs: number, conflict: Aborted | null): Aborted {
+  if (conflict === null || !endingsOfContention.has(last.reason)) return last;
+  const own = last.detail.replace(/[^.?!]$/, "$&.");
+  const cause = last === conflict ? "." : `, and an earlier run aborted with CONFLICT: ${conflict.detail}`;
+  return { ...last, detail: `${own} The transaction ran ${runs} times${cause}`.trim() };
+}
+
+async function runUntilFinal<T>(
+  run: Run<T>,
   {
     attempts = Number.POSITIVE_INFINITY,
     retryConflicts = true,

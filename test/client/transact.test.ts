@@ -37,7 +37,7 @@ async function run(
       ...options,
     },
   );
-  return { kind: outcome.kind, runs, pauses };
+  return { kind: outcome.kind, outcome, runs, pauses };
 }
 
 test.each<[outcome: Outcome, wasLost: boolean, again: boolean]>([
@@ -86,4 +86,19 @@ test("it ends with the last outcome where the time or the attempts are over, or 
   expect((await run([conflict], { pause: () => Promise.resolve(false) })).kind).toBe("aborted");
   expect((await run([conflict, conflict], { attempts: 2 })).runs).toHaveLength(2);
   expect((await run([conflict], { retryConflicts: false })).kind).toBe("aborted");
+});
+
+const held = aborted(id, "CONFLICT", "A row is locked.");
+const late = aborted(id, "TIMEOUT", "no commit in time");
+
+test.each([
+  [[late], "no commit in time"],
+  [[held, held], "A row is locked. The transaction ran 2 times."],
+  [
+    [held, restarted, late],
+    "no commit in time. The transaction ran 3 times, and an earlier run aborted with CONFLICT: A row is locked.",
+  ],
+  [[held, aborted(id, "VOTED_NO", "sold out")], "sold out"],
+])("an abort for lack of time keeps its reason, and names the runs and their conflict (%#)", async (ends, detail) => {
+  expect((await run(ends, {}, { mostRuns: ends.length })).outcome).toEqual({ ...ends.at(-1), detail });
 });
