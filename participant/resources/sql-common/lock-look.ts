@@ -33,7 +33,7 @@ export const NO_WAITS: LockReport = { kind: "lock-report", waitsFor: [], waitsFo
 const OWN_LOCK: BranchFailure = {
   reason: "STATEMENT_REFUSED",
   detail:
-    "The transaction waits for its own earlier call, which has locked the same row. Each ticket is a database transaction of its own, beside the participant's statements: change a row in one call only (docs/reference/tickets.md).",
+    "The transaction waits for its own earlier call, which has locked the same row. On PostgreSQL, give the called service the options client and participant (in Python, a sidecar), so that its calls share a session (docs/use/flows.md). Otherwise change a row in one call only.",
 };
 const DEADLOCK: BranchFailure = {
   reason: "CONFLICT",
