@@ -129,7 +129,7 @@ export function define(command: Command, shell: Shell): void {
   withExamples(command, [
     ["nemcon compare --quick", "a demonstration"],
     [
-      "nemcon compare --protocols 2pc,2pc-shared,3pc,paxos-commit --databases postgres --timeouts shipped --seconds 15 --rate 10 --repeat 3",
+      "nemcon compare --protocols 2pc,2pc-shared,3pc,paxos-commit --databases postgres --timeouts shipped --seconds 15 --rate 20 --repeat 3",
       "figures to decide by",
     ],
     ["nemcon compare --enlisted --faults coordinator-loss,early-coordinator-loss", "what enlisted services meet"],

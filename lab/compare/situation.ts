@@ -37,7 +37,11 @@ export function timeoutsText(timeouts: ComparedTimeouts): string {
   const { source, participant } = timeouts;
   const whose =
     source === "short" ? "shorter than shipped" : source === "shipped" ? "as shipped" : `those of ${source}`;
-  return `${whose}: ${participant.times.decisionMs} ms until a participant asks for the decision (under 3pc up to ${participant.times.voteMs} ms more), ${silenceMs(timeouts)} ms for a silent connection`;
+  const { decisionMs, retryCapMs, voteMs } = participant.times;
+  // Only three-phase commit does not limit its first wait like the later ones.
+  const askMs = Math.min(decisionMs, retryCapMs);
+  const limit = askMs < decisionMs ? ", by times.retryCapMs," : "";
+  return `${whose}: ${askMs} ms${limit} until a participant asks for the decision (under 3pc up to ${decisionMs - askMs + voteMs} ms more), ${silenceMs(timeouts)} ms for a silent connection`;
 }
 
 function transactionsText(options: CompareOptions): string {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { z } from "zod";
 import { clusterKeys, keysOf, loadConfig, roles, yamlContentOf } from "../../runtime/config/index.ts";
 import type { Configs, Key, Role } from "../../runtime/config/index.ts";
-import { usage } from "../../runtime/errors/index.ts";
+import { NemconError, usage } from "../../runtime/errors/index.ts";
 
 export type ComparedTimeouts = { readonly [R in Role]: Pick<Configs[R], "times" | "links"> } & {
   /** `short`, `shipped`, or the file. */
@@ -51,7 +51,7 @@ export function timeoutsFrom(source: string): ComparedTimeouts {
       ...Object.entries(REQUIRED).filter(([name]) => isRequired(name)),
       ...Object.entries({ ...common, ...specific }).filter(([name]) => hasKey(role, name)),
     ]);
-    const { times, links } = loadConfig(role, { file: null, environment: {}, flags, subject: source });
+    const { times, links } = checked(role, flags, source);
     return { times, links };
   };
   const [participant = of("participant"), ...others] = Object.values(written.machines ?? {})
@@ -62,6 +62,17 @@ export function timeoutsFrom(source: string): ComparedTimeouts {
       `The participants of ${source} have different timeouts, and those of a comparison are all alike. Give --timeouts a file with only the groups times and links.`,
     );
   return { source, coordinator: of("coordinator"), participant, acceptor: of("acceptor") };
+}
+
+/** The values are checked as a server's flags, which the user has not written. */
+function checked<R extends Role>(role: R, flags: Record<string, string>, source: string): Configs[R] {
+  try {
+    return loadConfig(role, { file: null, environment: {}, flags, subject: source });
+  } catch (thrown) {
+    if (!NemconError.is(thrown)) throw thrown;
+    const nameOf = (flag: string): string => keysOf(role).find((key) => key.flag === flag)?.name ?? flag;
+    throw new NemconError(thrown.reason, thrown.message.replaceAll(/--[a-z-]+/g, nameOf));
+  }
 }
 
 function read(file: string): Written {
@@ -75,7 +86,13 @@ function read(file: string): Written {
   const { data } = configuration.safeParse(content);
   if (data === undefined) throw usage(`${file} is no configuration of a cluster or a server.`);
   const known = [...clusterKeys(), ...roles.flatMap((role) => keysOf(role))].map(({ name }) => name.split(".")[0]);
-  const unknown = [data, ...roles.map((role) => data[role] ?? {})]
+  const machines = Object.values(data.machines ?? {});
+  if (machines.some((each) => "times" in each || "links" in each))
+    throw usage(`${file} has timeouts under a machine. Move them to the top, or under a role.`);
+  const participants = machines
+    .flatMap((each) => Object.values(each.participants ?? {}))
+    .filter((own) => typeof own !== "string");
+  const unknown = [data, ...roles.map((role) => data[role] ?? {}), ...participants]
     .flatMap((keys) => Object.keys(keys))
     .find((name) => name !== "format" && !isDotted(name) && !known.includes(name));
   if (unknown !== undefined) throw usage(`${file} has the unknown key ${unknown}.`);

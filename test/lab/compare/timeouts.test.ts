@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
+import { timeoutsText } from "../../../lab/compare/situation.ts";
 import { timeoutFlags, timeoutsFrom } from "../../../lab/compare/timeouts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-timeouts-"));
@@ -31,9 +32,15 @@ test.each([
   ["time: { decisionMs: 300 }", "unknown key time"],
   ["times: { decision: 300 }", "unknown key times.decision"],
   ["coordinator: { times: { decisionMs: 300 } }", "unknown key times.decisionMs"],
-  ["times: { decisionMs: soon }", "times.decisionMs"],
+  ["times: { decisionMs: soon }", /^(?![^]*--times)[^]*times.decisionMs/],
+  ["machines: { m: { times: { decisionMs: 300 } } }", "under a machine"],
+  ["machines: { m: { participants: { a: { time: { decisionMs: 300 } } } } }", "unknown key time"],
   ["[1]", "no configuration"],
   ["machines: { m: { participants: { a: a.db, b: { times: { decisionMs: 300 } } } } }", "different timeouts"],
 ])("%j is refused", (text, why) => {
   expect(() => from(text)).toThrow(why);
+});
+
+test("the first screen gives the wait that the limit on retries leaves", () => {
+  expect(timeoutsText(from("times: { decisionMs: 30000 }"))).toMatch(/: 5000 ms, by times.retryCapMs,.* 30000 ms more/);
 });
