@@ -3,7 +3,8 @@
 export class EarlyEnd {
   /** null: the run goes on, or is complete. */
   why: string | null = null;
-  hasResults = false;
+  /** The highest round with a complete measurement; 0: there is nothing to report. */
+  rounds = 0;
   private readonly signal: AbortSignal;
 
   constructor(signal: AbortSignal) {
@@ -16,11 +17,11 @@ export class EarlyEnd {
     try {
       return await work();
     } catch (thrown) {
-      if (!this.hasResults) throw thrown;
+      if (this.rounds === 0) throw thrown;
       const cause = this.signal.aborted
         ? ""
         : ` by an error (${thrown instanceof Error ? thrown.message : String(thrown)})`;
-      this.why = `Stopped before the end${cause}: the report has only the measurements that were complete.`;
+      this.why = `Stopped before the end${cause}: the report has only the measurements that were complete, so some rows may have fewer rounds.`;
       return null;
     }
   }

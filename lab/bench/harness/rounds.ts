@@ -37,7 +37,7 @@ export async function runRounds<Result>(
       const measured = await earlyEnd.attempt(() => Promise.race([step.run(round), interrupted]));
       if (measured === null) return results;
       results.push(...measured);
-      earlyEnd.hasResults ||= measured.length > 0;
+      if (measured.length > 0) earlyEnd.rounds = Math.max(earlyEnd.rounds, round);
     }
   }
   return results;

@@ -26,7 +26,7 @@ export async function runBenchmark<Results>(
   benchmark: Benchmark<Results>,
   options: BenchOptions,
 ): Promise<BenchReport<Results>> {
-  const { rounds, seconds, workload } = options;
+  const { seconds, workload } = options;
   const [startedAt, beganMs] = [new Date().toISOString(), performance.now()];
   const parentDirectory = options.directory ?? tmpdir();
   mkdirSync(parentDirectory, { recursive: true });
@@ -38,6 +38,7 @@ export async function runBenchmark<Results>(
     const profiled = options.profile ? await earlyEnd.attempt(() => profile(benchmark, run)) : null;
     const checks = [...benchmark.checks(results), ...(profiled === null ? [] : [profiled.check])];
     const elapsedSeconds = (performance.now() - beganMs) / 1_000;
+    const rounds = earlyEnd.why === null ? options.rounds : earlyEnd.rounds;
     const facts = { startedAt, elapsedSeconds, machine: thisMachine(directory), rounds, seconds, workload };
     return {
       verdict: checks.every(({ violations }) => violations.length === 0) ? "valid" : "invalid",

@@ -172,8 +172,9 @@ test.runIf(inSoak)(
     await expect.poll(() => log, { timeout: 300_000 }).toMatch(/^This takes about [^]* round 2 of 999: .* left/);
     child.kill("SIGTERM");
     const { code, stdout } = await finished;
-    const { verdict, cutShort, measurements } = JSON.parse(stdout);
+    const { verdict, cutShort, measurements, rounds } = JSON.parse(stdout);
     expect([code, verdict, cutShort]).toEqual([2, "valid", expect.stringMatching(/^Stopped before the end:/)]);
+    expect(rounds).toBe(measurements.at(-1).round);
     expect(measurements[0].committed).toBeGreaterThan(0);
   },
 );
