@@ -39,14 +39,15 @@ export async function reset(
   // One running participant stops the command before it has changed any journal.
   for (const { file } of journals) lockJournal(file).release();
   const names = journals.map(({ participant }) => participant).join(", ");
+  const warnings = journals
+    .filter(({ prepared }) => prepared.length > 0)
+    .map(
+      ({ participant, prepared }) =>
+        `${participant} forgets ${counted(prepared.length, "prepared branch", "prepared branches")}, whose rows stay locked unless its database was recreated.`,
+    );
   const text = [
     `This deletes the idempotency keys, messages, locks and votes of ${names}, and can't be undone.`,
-    ...journals
-      .filter(({ prepared }) => prepared.length > 0)
-      .map(
-        ({ participant, prepared }) =>
-          `${participant} forgets ${counted(prepared.length, "prepared branch", "prepared branches")}, whose rows stay locked unless its database was recreated.`,
-      ),
+    ...warnings,
   ].join(" ");
   if ((await agreed(shell, { word: "reset", text, unasked: text, reason: REASON, yes })) === null) {
     output.note("Nothing was done.");
@@ -58,6 +59,7 @@ export async function reset(
     node: empty(journal),
     directory: dirname(journal.file),
   }));
+  if (yes) for (const warning of warnings) output.note(warning);
   if (output.json) output.document({ participants });
   else output.answer(`Reset ${names}. Start nemcon again with the same command.`);
   shell.exitCode = exit.done;
