@@ -9,7 +9,13 @@ import { limits, ticketsIn } from "../../runtime/values/index.ts";
 import type { CommitRequest } from "../../service/index.ts";
 import type { BeginCall, Sender, WorkCall } from "./calls.ts";
 import type { GroupCommit } from "./group-commit.ts";
-import { InteractiveKeys, type InteractiveKeysOptions, type KeyOutcome, type KeyPlace } from "./interactive-keys.ts";
+import {
+  InteractiveKeys,
+  waitingForKey,
+  type InteractiveKeysOptions,
+  type KeyOutcome,
+  type KeyPlace,
+} from "./interactive-keys.ts";
 import type { InteractiveTransactions } from "./interactive.ts";
 import { Parties, type PartiesOptions } from "./parties.ts";
 import type { ExecutedWork } from "./sessions.ts";
@@ -77,9 +83,10 @@ export class InteractiveCalls {
     const isShared = formerKeyAt !== undefined && invited.length === 1 && invited[0] === keyAt;
     const ownTicket = isShared ? interactive.tickets.giveAll(session, nodes, timeoutMs) : undefined;
     if (key !== null && keyAt !== "") {
+      const waiting = waitingForKey(session, sender);
       const earlier = await (formerKeyAt === undefined
-        ? this.keys.take(session.id, key, keyAt, sender)
-        : this.keys.takeAtDefault(session, { home: keyAt, likely: [...formerKeyAt, ...invited] }, sender, ownTicket));
+        ? this.keys.take(session.id, key, keyAt, waiting)
+        : this.keys.takeAtDefault(session, { home: keyAt, likely: [...formerKeyAt, ...invited] }, waiting, ownTicket));
       if (earlier !== null) return earlier;
     }
     if (invited.length === 0 || sessions.get(session.id) !== session) return { ...opened, tickets: null };

@@ -20,7 +20,7 @@ import type { Sender } from "./calls.ts";
 import { HomelessKeys, type KeyObstacle } from "./homeless-keys.ts";
 import type { InteractiveTransactions } from "./interactive.ts";
 import { KeySearch } from "./key-search.ts";
-import type { KeyedSubmits, UsedKey } from "./keyed.ts";
+import { notKnown, type KeyedSubmits, type MissingAnswer, type UsedKey } from "./keyed.ts";
 import type { TransactionRunner } from "./runner.ts";
 import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
 
@@ -75,6 +75,22 @@ const KEY_AGAIN_MS = 100;
 const ASKING_MS = 10_000;
 /** For how long an aborted transaction is expected to hold its key at most, and the first pause before the next question. */
 const RELEASE_MS = { longest: 400, first: 25 } as const;
+/** At most this much of a caller's time is reserved for the answer's way back. */
+const ANSWER_MS = 100;
+
+/**
+ * The time for which a begin waits for its key. It ends before the caller's time, or a held key would look like a silent
+ * coordinator. Over HTTP only the transaction's own limit says how long the caller waits.
+ */
+export function waitingForKey(session: Session, caller: Waiting): Waiting {
+  const wholeMs = (): number => Math.min(caller.leftMs, session.leftMs?.() ?? Number.POSITIVE_INFINITY);
+  const reservedMs = Math.min(ANSWER_MS, wholeMs() / 10);
+  return {
+    get leftMs() {
+      return Math.max(0, wholeMs() - reservedMs);
+    },
+  };
+}
 
 export class InteractiveKeys {
   private readonly options: InteractiveKeysOptions;
@@ -111,8 +127,14 @@ export class InteractiveKeys {
   async take(id: TransactionId, key: TransactionKey, home: NodeId, caller: Waiting): Promise<KeyOutcome | null> {
     const taken = await this.lock(id, home, caller);
     if (taken.kind !== "aborted") return null;
-    const used = await this.recall(key, [home], caller);
+    const withinMs = Math.min(caller.leftMs, ASKING_MS);
+    const { used, missing } = await this.unlessStopped(key, this.options.keyed.ask(key, [home], withinMs));
     if (used !== null) return this.committedWith(used, caller);
+    if (missing !== null) {
+      // A question waits for the key's holder, so silence until the caller's time is over shows no outage.
+      const isCutOff = missing.isSilent && withinMs < ASKING_MS && taken.reason !== "PARTICIPANT_UNREACHABLE";
+      throw unanswered(key, isCutOff ? { ...missing, reason: "OVERLOADED" } : missing);
+    }
     // After a refusal that lasts, such as KEY_EXPIRED, the transaction's first call gets that outcome.
     if (aborts[taken.reason]?.retryable === false && taken.reason !== "KEY_USED") return null;
     const message = `${home} could not give the key "${key.key}" to a new transaction: ${taken.detail}`;
@@ -289,6 +311,12 @@ export class InteractiveKeys {
       ),
     );
   }
+}
+
+/** A held key at a named home is an error, since clients would run their function after an aborted outcome. */
+function unanswered(key: TransactionKey, missing: MissingAnswer): NemconError {
+  const held = missing.reason === "OVERLOADED" && { details: { abortReason: "KEY_IN_PROGRESS" } };
+  return new NemconError(missing.reason, notKnown(key, missing), { retryAfterMs: 1_000, ...held });
 }
 
 function abortedBy(transaction: TransactionId, cause: Cause): KeyOutcome {

@@ -219,3 +219,33 @@ test("options that are inherited reach the client", () => {
     ["attempts", 2],
   ]);
 });
+
+test.each<TransactOptions>([{}, { tickets: ["billing"] }])(
+  "a repeat whose time ends before the first request is told KEY_IN_PROGRESS, with %j",
+  async (options) => {
+    const { cluster, begin, run, runs } = await started();
+    const { promise: after, resolve } = Promise.withResolvers<void>();
+    const first = begin("first", "stock", ofService("billing", [], options), { after });
+    await cluster.run(200);
+    for (const timeoutMs of [300, 1_000, 2_500])
+      expect(await run("repeat", "stock", ofService("billing", [], { ...options, timeoutMs }))).toBe("KEY_IN_PROGRESS");
+    resolve();
+    expect([await cluster.until(first), runs]).toEqual(["first", ["first"]]);
+  },
+);
+
+test("such a repeat with a named home gets a retryable error that names the cause", async () => {
+  const { cluster, begin, run } = await started();
+  const { promise: after, resolve } = Promise.withResolvers<void>();
+  const options = { ...HOMELESS, keyAt: "billing" };
+  const first = begin("first", "stock", options, { after });
+  await cluster.run(200);
+  for (const timeoutMs of [300, 2_500])
+    await expect(run("repeat", "stock", { ...options, timeoutMs })).rejects.toMatchObject({
+      reason: "OVERLOADED",
+      retryable: true,
+      details: { abortReason: "KEY_IN_PROGRESS" },
+    });
+  resolve();
+  expect(await cluster.until(first)).toBe("first");
+});

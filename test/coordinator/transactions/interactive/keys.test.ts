@@ -52,7 +52,7 @@ test("half of the caller's time is spent on participants that have yet to commit
 });
 
 test.for([
-  [4_000.5, 4_000],
+  [4_000.5, 3_900],
   [60_000, 10_000],
   [0, 1],
 ] as const)("a key is locked at its home, and with %d ms left that may take %d", async ([leftMs, timeoutMs]) => {
