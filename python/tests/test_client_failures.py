@@ -147,3 +147,19 @@ def test_a_time_keeps_its_zone_or_its_lack_of_one() -> None:
         "2020-01-01 12:00:00",
         {"timestamp": "2020-01-01T11:00:00Z"},
     ]
+
+
+@pytest.mark.parametrize("last", [{"outcome": "aborted", "reason": "TIMEOUT"}, {"reason": "DEADLINE_EXCEEDED"}])
+def test_a_run_that_is_cut_off_names_the_earlier_conflict(last: dict[str, str]) -> None:
+    conflict = {"reason": "CONFLICT", "detail": "A row is locked.", "retryable": True}
+    url = failing("stock", conflict, conflict, {**last, "detail": "Too late"})
+    with pytest.raises(NemconError) as ended:
+        transact(lambda tx: tx.on("stock").sql(sell("a")), url=url, timeout_s=NEVER_S)
+    cause = "The transaction ran 3 times, and an earlier run aborted with CONFLICT: A row is locked."
+    assert str(ended.value) == f"{last['reason']}: Too late. {cause}"
+
+
+def test_a_begin_that_is_cut_off_does_not_hide_a_held_key() -> None:
+    url = failing("begin", {**OVERLOADED, "abortReason": "KEY_IN_PROGRESS"}, {"reason": "DEADLINE_EXCEEDED"})
+    with pytest.raises(NemconError, match="KEY_IN_PROGRESS"):
+        transact(str, url=url, timeout_s=NEVER_S)

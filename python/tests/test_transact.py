@@ -29,6 +29,18 @@ def test_a_key_gives_the_first_value_and_has_one_effect() -> None:
     assert values == [[*sold(), 2**70]] * 5
 
 
+def test_a_repeat_with_less_time_than_the_first_request_is_told_that_it_runs() -> None:
+    key = str(uuid.uuid4())
+
+    def work(_: Transaction) -> bool:
+        with ThreadPoolExecutor(1) as other:
+            # On a busy machine an answer can miss the repeat's deadline.
+            errors = (other.submit(transact, str, key=key, timeout_s=1).exception() for _ in range(10))
+            return any(str(error).startswith("KEY_IN_PROGRESS") for error in errors)
+
+    assert transact(work, key=key, timeout_s=NEVER_S)
+
+
 def test_an_exception_aborts_and_frees_the_key() -> None:
     key, ids = str(uuid.uuid4()), []
 

@@ -33,6 +33,7 @@ from ._gate.admission import Admission, running
 from ._gate.progress import CALL_HEADER, Progress
 from ._lazy import finished
 from ._messages import message_operation
+from ._runs import FailedRuns
 from ._values import from_json, to_json
 from ._warnings import warn
 
@@ -125,6 +126,10 @@ class _Api:
         reason, detail = answer.get("reason", "INTERNAL"), answer.get("detail", "")
         if reason == "KEY_IN_PROGRESS":
             raise OutcomeUnknown(reason, detail)
+        if reason == "OVERLOADED" and answer.get("abortReason") == "KEY_IN_PROGRESS":
+            held = OutcomeUnknown("KEY_IN_PROGRESS", detail)
+            held.retryable = True
+            raise held
         if response.status >= 300:
             refusal = NemconError(reason, detail, answer.get("retryable", False))
             refusal._abort_reason = answer.get("abortReason", "")
@@ -352,8 +357,13 @@ def run_transaction(
     key_at = key_at or os.environ.get("NEMCON_PARTICIPANT")
     if key is not None and not key_at:
         raise NemconError("INVALID_REQUEST", "Without a sidecar, key_at must name the participant that holds the key.")
+    runs = FailedRuns()
     with admission.entered():
-        return _run_until_decided(api, admission, work, key, key_at, shared)
+        try:
+            return _run_until_decided(api, admission, work, key, key_at, shared, runs)
+        except NemconError as error:
+            runs.explain(error)
+            raise
 
 
 def _run_until_decided(
@@ -363,6 +373,7 @@ def _run_until_decided(
     key: str | None,
     key_at: str | None,
     shared: Sequence[str],
+    runs: FailedRuns,
 ) -> T:
     # Servers before 0.17.0 refuse this field.
     sharing = {"shared": shared} if shared else {}
@@ -391,6 +402,7 @@ def _run_until_decided(
             ending = error if transaction is None else transaction._ending
             if isinstance(ending, _AlreadyCommitted):
                 return cast(T, ending.args[0])
+            runs.note(ending, has_begun=transaction is not None)
             if not isinstance(ending, NemconError) or not (ending.retryable or ending.reason == "KEY_IN_PROGRESS"):
                 raise
             if ending.reason == "NOT_JOINED":
