@@ -1,11 +1,14 @@
 /** Looks at what a participant needs, without starting one and without changing its database. */
 
+import { setTimeout as delay } from "node:timers/promises";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { ParticipantConfig } from "../runtime/config/index.ts";
+import { isEmpty, journalFile } from "../runtime/journal/index.ts";
 import { databaseKindOf } from "../runtime/values/index.ts";
 import { DefinedOperations } from "./operations/defined-operations.ts";
 import { parameterNamesFor, sqlServerOf } from "./open-resource.ts";
 import { ServerConnection } from "./resources/sql-common/connections.ts";
+import { servedBeforeText } from "./resources/sql-common/continuity.ts";
 import { unavailable } from "./resources/external/resource.ts";
 import {
   statement,
@@ -29,6 +32,8 @@ export interface Examination extends Inspection {
 
 /** No participant has this owner, so none takes these sessions for its own. */
 const OWNER = "doctor";
+/** How long a silent database delays the start of a process with a new journal. */
+const ANSWER_MS = 5_000;
 
 /** Connects to the server or the application of a participant. @throws NemconError if it will not let one in */
 export async function examineDatabase(config: ExaminedConfig): Promise<Examination> {
@@ -78,16 +83,35 @@ async function ticketFindings({ tickets }: SqlServer, run: RunStatements, isUsab
  */
 export async function whyNoNewJournal(config: ParticipantConfig): Promise<string | null> {
   const { node: service } = config;
+  if (!(await wasServed(unownedServer(config), service))) return null;
+  return `The database was served by ${service} with a journal that the store does not have. This replica waits until that journal has moved in: start ${service} once on its directory, with \`journal\`. To begin with an empty journal, start it once on a new directory without \`journal\`, and move the new journal in (docs/operate/replicas.md).`;
+}
+
+/**
+ * The same rule for `nemcon serve` without a store, before it creates any journal. A database that gives no answer must
+ * not stop the others: its participant applies the rule when it connects.
+ *
+ * @throws NemconError CONFIG_INVALID
+ */
+export async function checkNewJournal(config: ParticipantConfig): Promise<void> {
+  const { node: service, database, directory } = config;
+  const kind = databaseKindOf(database);
+  if (kind === "sqlite" || kind === "application" || !isEmpty(journalFile(directory))) return;
   const server = unownedServer(config);
+  const answer = wasServed(server, service).catch(() => false);
+  if (await Promise.race([answer, delay(ANSWER_MS, false, { ref: false })]))
+    throw new NemconError("CONFIG_INVALID", `${directory} has no journal. ${servedBeforeText(service, server)}`);
+}
+
+async function wasServed(server: SqlServer, service: string): Promise<boolean> {
   const connection = new ServerConnection(await server.connect("own"));
   try {
     const { rows } = await connection.run(
       statement(`SELECT 1 FROM ${server.tables.nodes} WHERE participant = '${service}'`),
     );
-    if (rows.length === 0) return null;
-    return `The database was served by ${service} with a journal that the store does not have. This replica waits until that journal has moved in: start ${service} once on its directory, with \`journal\`. To begin with an empty journal, start it once on a new directory without \`journal\`, and move the new journal in (docs/operate/replicas.md).`;
+    return rows.length > 0;
   } catch (error) {
-    if (isMissingTable(error)) return null;
+    if (isMissingTable(error)) return false;
     throw error;
   } finally {
     connection.close();

@@ -52,7 +52,13 @@ export interface OpenResource {
   readonly votes?: UnforcedVotes | undefined;
 }
 
-type Hooks = ReturnType<typeof hooksOf> & { readonly onMisconfigured: (error: NemconError) => void };
+interface OpenOptions {
+  readonly onMisconfigured: (error: NemconError) => void;
+  /** Whether a new journal refuses a database that another journal has served. */
+  readonly mustBeFirst: boolean;
+}
+
+type Hooks = ReturnType<typeof hooksOf> & OpenOptions;
 
 /** A statement that runs for so long is named in the log. */
 const WARN_MS = 5_000;
@@ -87,9 +93,9 @@ export function openResource(
   config: ParticipantConfig,
   defined: DefinedOperations,
   messaging: Messaging,
-  onMisconfigured: Hooks["onMisconfigured"],
+  options: OpenOptions,
 ): OpenResource {
-  const hooks = { ...hooksOf(host, defined, messaging), onMisconfigured };
+  const hooks = { ...hooksOf(host, defined, messaging), ...options };
   const kind = databaseKindOf(config.database);
   if (kind === "sqlite") return openEmbedded(host, config, hooks);
   if (defined.hasFunctions)
@@ -228,7 +234,7 @@ function externalDatabase(
   host: NodeHost,
   config: ParticipantConfig,
   journal: JournalTables,
-  { warn, onOutsideWrite, onMisconfigured }: Hooks & { readonly warn: (message: string) => void },
+  { warn, onOutsideWrite, onMisconfigured, mustBeFirst }: Hooks & { readonly warn: (message: string) => void },
 ): { readonly database: SqlDatabase | Application; readonly earlier: EarlierBranches } {
   const { cluster, node: service, database: url, isolation, connections, times } = config;
   const kind = databaseKindOf(url);
@@ -260,6 +266,8 @@ function externalDatabase(
       ids: expectedIdsIn(inheritance),
     },
     isRestored: journals.length > 0,
+    // A restore or a reset renames the node, and its operator has agreed to replace the earlier journal.
+    mustBeFirst: mustBeFirst && host.node === service,
     directory: host.replicas === null ? config.directory : undefined,
     confirmedAfter: confirmedCommitsIn(host.journal),
     onCommittedAgain: (id) =>

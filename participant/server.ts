@@ -176,8 +176,11 @@ function prepareOwnNode(
           `An operator asked ${name} to delete the consumer ${consumer} of ${topic}`,
         ),
     });
-    const opened = openResource(host, config, defined, messaging, (error) => {
-      if (!outwaits(error, options)) host.onFatal(error);
+    const opened = openResource(host, config, defined, messaging, {
+      onMisconfigured: (error) => {
+        if (!outwaits(error, options)) host.onFatal(error);
+      },
+      mustBeFirst: options.servedTogether !== undefined,
     });
     const { resource } = opened;
     messaging.begin(resource, host.journal);

@@ -1,7 +1,7 @@
 /** Runs a coordinator, and a participant for each database of the command line, in this process. */
 
 import { prepareCoordinator } from "../../coordinator/index.ts";
-import { prepareParticipant } from "../../participant/index.ts";
+import { checkNewJournal, prepareParticipant } from "../../participant/index.ts";
 import type { Configs, Role, ServedDatabases } from "../../runtime/config/index.ts";
 import { openLog } from "../../runtime/logs/index.ts";
 import {
@@ -30,6 +30,7 @@ export async function serveDatabases(
   });
 
   async function start(): Promise<Server> {
+    if (journal === "") await Promise.all(participants.map(checkNewJournal));
     const main = prepareCoordinator(coordinator, optionsOf("coordinator", coordinator));
     const neighbours = participants.map((config) => prepareParticipant(config, optionsOf("participant", config)));
     if (journal === "") return (await serveNodes<NodeParts>([main, ...neighbours])).running;

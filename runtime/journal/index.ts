@@ -7,7 +7,7 @@ export type { Guard, Hooks, JournalFaults, Replication, SqliteJournal } from "./
 export { isEmpty, readOnly, type ReplayedRow } from "./load.ts";
 export { lockJournal } from "./lock.ts";
 export { historyIn, type JournalIdentity, type StoredHistory } from "./meta.ts";
-export { movedFiles, summaryOf, vouchFor } from "./moved.ts";
+export { movedFiles, peerLogsOf, summaryOf, vouchFor } from "./moved.ts";
 export { earlierSignature } from "./migrations/index.ts";
 export { makeNewFile } from "./new-file.ts";
 export { journalFile, openJournal, startError, type JournalOptions, type OpenedJournal } from "./open.ts";

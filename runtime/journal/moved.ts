@@ -44,6 +44,16 @@ export function summaryOf(file: string): { readonly log: string; readonly isUnus
   return read(file, (database, stored) => ({ log: stored.meta.log, isUnused: isUnused(database, stored) }));
 }
 
+/** The journal id of each node that has linked with this journal's node, by name. */
+export function peerLogsOf(file: string): ReadonlyMap<string, string> {
+  return read(file, (database, { entriesOf }) => {
+    const logs = new Map<string, string>();
+    for (const { body } of rowsOf(database))
+      for (const entry of entriesOf(body)) if (entry.kind === "peer") logs.set(entry.node, entry.log);
+    return logs;
+  });
+}
+
 /** Forces a copy that is known to be the latest one, and writes the witness that it needs under the name `file`. */
 export function vouchFor(copy: string, file: string): void {
   const descriptor = openSync(copy, "r+");

@@ -42,6 +42,11 @@ export async function serveReplica<Parts extends NodeParts>(
   }
 }
 
+/** All looks at the store end before a failure closes the replicas. */
+async function endAll(looks: readonly Promise<void>[]): Promise<void> {
+  for (const look of await Promise.allSettled(looks)) if (look.status === "rejected") throw look.reason;
+}
+
 class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
   readonly security: Security;
   isStopping = false;
@@ -68,7 +73,8 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
     const named = [prepared, ...(options.neighbours ?? [])].map(({ role, config: { node } }) => ({ node, role }));
     if (prepared.role === "coordinator") named.push({ node: POOL, role: prepared.role });
     this.security = securityOf(config, named);
-    this.main = new ReplicaNodes(prepared, this);
+    const jointMove = options.neighbours === undefined ? undefined : { isDue: () => this.areAllCompared };
+    this.main = new ReplicaNodes(prepared, this, jointMove);
   }
 
   get address(): string {
@@ -80,11 +86,18 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
     return [this.main, ...this.neighbours];
   }
 
+  /** A coordinator's journal that moved in without those of its participants would refuse the store's participants. */
+  private get areAllCompared(): boolean {
+    return this.all.every(({ replica }) => replica.localJournal !== "uncompared");
+  }
+
   async start(): Promise<RunningReplica<Parts>> {
     const { main, prepared, nodes } = this;
     const { neighbours = [], isBesideApplication = false, localListen } = this.options;
     assert(neighbours.length === 0 || prepared.role === "coordinator", "only a coordinator shares its port");
-    for (const each of neighbours) this.neighbours.push(new ReplicaNodes(each, this));
+    // The coordinator moves first, so its claim decides between two processes that bring journals at the same time.
+    const jointMove = { isDue: () => this.areAllCompared && main.replica.localJournal === "none" };
+    for (const each of neighbours) this.neighbours.push(new ReplicaNodes(each, this, jointMove));
     await Promise.all([prepared, ...neighbours].map(async ({ replication }) => replication.check?.()));
     const server = await listen(prepared, this.security, {
       nodes,
@@ -99,10 +112,9 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
     });
     this.server = server;
     this.shedding = setInterval(() => this.isNameless && server.hangUp(), SHED_MS).unref();
+    await endAll(this.neighbours.map(({ replica }) => replica.compareLocal()));
     await main.replica.start();
-    // All first looks end before a failure closes the replicas.
-    const looks = await Promise.allSettled(this.neighbours.map(({ replica }) => replica.start()));
-    for (const look of looks) if (look.status === "rejected") throw look.reason;
+    await endAll(this.neighbours.map(({ replica }) => replica.start()));
     this.hasStarted = true;
     this.onLook();
     const { address, localAddress } = server;

@@ -5,7 +5,7 @@ import { NemconError } from "../errors/index.ts";
 import { joinServices, OpenCalls, type ServedService } from "../grpc/index.ts";
 import { refusal } from "../link/index.ts";
 import type { Security } from "../net/index.ts";
-import { Replica, type Claimed, type HeldNode, type ReplicaReach } from "../shared-journal/index.ts";
+import { Replica, type Claimed, type HeldNode, type ReplicaReach, type JointMove } from "../shared-journal/index.ts";
 import type { Configs } from "../config/index.ts";
 import type { Callers } from "./callers.ts";
 import {
@@ -77,7 +77,7 @@ export class ReplicaNodes<Parts extends NodeParts> {
   private readonly watchers = new Set<() => void>();
 
   /** @throws NemconError if the store's address, the directory or the file of callers can't be used */
-  constructor(prepared: ReplicableNode<Parts>, host: ReplicaHost) {
+  constructor(prepared: ReplicableNode<Parts>, host: ReplicaHost, jointMove?: JointMove) {
     const { replication: role, log, onFatal } = prepared;
     const { config } = role;
     const isCoordinator = prepared.role === "coordinator";
@@ -102,6 +102,7 @@ export class ReplicaNodes<Parts extends NodeParts> {
         address: () => this.host.address,
         open: (claimed) => this.open(claimed),
         whyNotNew: role.whyNotNew ?? (() => Promise.resolve(null)),
+        jointMove,
         reach: role.reach(() => this.nodes[0], this.host.security),
         onLook: () => this.onLook(),
       });

@@ -13,10 +13,20 @@ import {
   lockJournal,
   movedFiles,
   openJournal,
+  peerLogsOf,
   summaryOf,
   syncDirectory,
   type JournalIdentity,
 } from "../journal/index.ts";
+import type { Cache } from "./cache.ts";
+import { Follower } from "./follower.ts";
+import type { LogStore } from "./log.ts";
+
+/** The journals of one process, whose folders are in one directory. They know each other, so all move in or none. */
+export interface JointMove {
+  /** Whether the other journals allow this one to move now. */
+  readonly isDue: () => boolean;
+}
 
 export class LocalJournal {
   private readonly file: string;
@@ -39,18 +49,44 @@ export class LocalJournal {
   /**
    * Compares it with the journal that the store has.
    *
+   * @param isJoint whether it is part of a `JointMove`
    * @returns moved: that is this one. replaces: nobody relies on that one
    * @throws NemconError CONFIG_INVALID if both were in use
    */
-  compare(stored: string): "moved" | "replaces" {
+  compare(stored: string, isJoint = false): "moved" | "replaces" {
     const { moving } = movedFiles(this.file);
     const theirs = summaryOf(stored);
     if (isEmpty(this.file) && summaryOf(moving).log === theirs.log) return "moved";
     if (theirs.isUnused) return "replaces";
+    const advice = isJoint
+      ? this.jointAdvice
+      : "If the directory is an old one, name another directory. If it is to replace the store's journal, first run nemcon operator move-out (docs/operate/replicas.md).";
     throw new NemconError(
       "CONFIG_INVALID",
-      `${dirname(this.file)} has a journal, and the store has one of this node, too. If the directory is an old one, name another directory. If it is to replace the store's journal, first run nemcon operator move-out (docs/operate/replicas.md).`,
+      `${dirname(this.file)} has a journal, and the store has one of this node, too. ${advice}`,
     );
+  }
+
+  /**
+   * Compares the participants that a coordinator's journal knows with those of the store, since their folders may be gone.
+   *
+   * @throws NemconError CONFIG_INVALID if it would refuse one of them
+   */
+  async compareParticipants(store: LogStore, cache: Cache): Promise<void> {
+    const known = peerLogsOf(isEmpty(this.file) ? movedFiles(this.file).moving : this.file);
+    for (const { name, node, role } of await store.heads(null)) {
+      if (role !== "participant" || !known.has(node)) continue;
+      const theirs = await storedSummaryOf(name, store, cache);
+      if (theirs === null || theirs.isUnused || theirs.log === known.get(node)) continue;
+      throw new NemconError(
+        "CONFIG_INVALID",
+        `The journal in ${dirname(this.file)} knows ${name} with another journal than the store has. ${this.jointAdvice}`,
+      );
+    }
+  }
+
+  private get jointAdvice(): string {
+    return `To use the store's journals, name an empty folder with --directory. Use none of the journals in ${dirname(dirname(this.file))}, since they belong together (docs/operate/deployment.md#one-command).`;
   }
 
   /** From now on no node starts on it. */
@@ -76,6 +112,23 @@ export class LocalJournal {
 
   close(): void {
     this.lock.release();
+  }
+}
+
+/** @returns null: the store has no whole journal of that name */
+async function storedSummaryOf(
+  name: string,
+  store: LogStore,
+  cache: Cache,
+): Promise<ReturnType<typeof summaryOf> | null> {
+  const file = cache.fileOf(name);
+  const follower = new Follower({ store, name, file, onLostRows: () => undefined });
+  try {
+    await follower.catchUp();
+    return follower.last.base > 0 ? summaryOf(file) : null;
+  } finally {
+    follower.close();
+    cache.remove(name);
   }
 }
 

@@ -12,7 +12,7 @@ import { Handover, type ReplicaReach } from "./handover.ts";
 import { LogHolder, type HolderOptions, type Loss } from "./holder.ts";
 import { Leases, type WatchedHead } from "./leases.ts";
 import { isInDirectory, type LogPosition, type ReplicaStore } from "./log.ts";
-import { LocalJournal } from "./moving-in.ts";
+import { LocalJournal, type JointMove } from "./moving-in.ts";
 import { PostgresStore } from "./postgres.ts";
 import { staleError } from "./stale.ts";
 import { StoreWitness } from "./witness.ts";
@@ -58,6 +58,8 @@ export interface ReplicaOptions {
   readonly open: (claimed: Claimed) => Promise<HeldNode>;
   /** Why no new journal may be made for the node, as a sentence; null: one may. */
   readonly whyNotNew: () => Promise<string | null>;
+  /** Default: a local journal moves in by itself. */
+  readonly jointMove?: JointMove | undefined;
   readonly reach: ReplicaReach;
   /** Called after each look at the store. */
   readonly onLook: () => void;
@@ -93,6 +95,7 @@ export class Replica {
   private readonly leases: Leases;
   private readonly cache: Cache;
   private local: LocalJournal | null;
+  private isLocalCompared = false;
   /** Its own name comes first. */
   private readonly held = new Map<string, Held>();
   private readonly witness: StoreWitness;
@@ -151,9 +154,20 @@ export class Replica {
     return this.rest?.lacked ?? [];
   }
 
+  /** The journal in its directory. compared: the store has no other one of its node that is in use. */
+  get localJournal(): "none" | "uncompared" | "compared" {
+    if (this.local === null) return "none";
+    return this.isLocalCompared ? "compared" : "uncompared";
+  }
+
   /** Whether this is the secret of a name that it holds. */
   holds(holder: string): boolean {
     return this.held.values().some((each) => each.holder.id === holder);
+  }
+
+  /** Looks once before `start`, if it has a local journal to compare. @throws NemconError as `start` */
+  async compareLocal(): Promise<void> {
+    if (this.local !== null) await this.look();
   }
 
   /** Looks once, and then until `stop`. @throws NemconError if waiting does not mend what is wrong */
@@ -329,7 +343,7 @@ export class Replica {
   }
 
   private async pursue({ name, act }: Wish): Promise<void> {
-    const { role, log } = this.options;
+    const { role, log, jointMove } = this.options;
     const head = this.heads.find((each) => each.name === name);
     if (head !== undefined && head.role !== role)
       throw new NemconError(
@@ -340,7 +354,9 @@ export class Replica {
     const follower = await this.followed.catchUp(name);
     const isStored = follower.last.base > 0;
     if (act === "follow" && isStored && !wasFollowing) log.info({ name }, `This replica follows ${name}`);
-    if (isStored && this.local?.compare(this.cache.fileOf(name)) === "moved") this.noteMoved();
+    if (isStored && this.local?.compare(this.cache.fileOf(name), jointMove !== undefined) === "moved") this.noteMoved();
+    this.isLocalCompared = true;
+    if (this.local !== null && jointMove?.isDue() === false) return;
     if (!isStored && head?.state === "moving" && this.local === null)
       return this.tellOnce(
         `The journal of ${name} is in a directory. This replica waits until it has moved in (docs/operate/replicas.md).`,
@@ -349,6 +365,8 @@ export class Replica {
     if (act === "take" && follower.last.sequence !== (head?.sequence ?? 0)) return;
     const whyNotNew = isStored || this.local !== null ? null : await this.options.whyNotNew();
     if (whyNotNew !== null) return this.tellOnce(whyNotNew);
+    if (jointMove !== undefined && role === "coordinator")
+      await this.local?.compareParticipants(this.store, this.cache);
     if (this.mayClaim(head, act)) await this.claim(name, follower.last, head);
   }
 

@@ -30,12 +30,24 @@ export interface ContinuityOptions {
     | undefined;
   /** Whether the journal was restored from a copy. Default: false. */
   readonly isRestored?: boolean;
+  /** Whether a new journal refuses a database that another journal has served. Default: it only warns. */
+  readonly mustBeFirst?: boolean;
   /** The journal's directory, for the advice to reset it. Absent: the journal is shared, and can't be reset. */
   readonly directory?: string | undefined;
 }
 
 /** Journal and database do not belong together. */
 export class Discontinuity extends Error {}
+
+/** Why `nemcon serve` does not serve a database with a new journal, and the remedies. */
+export function servedBeforeText(service: string, { tables }: SqlServer): string {
+  return (
+    `${service} has served its database with another journal, and a new journal would run committed keys again. ` +
+    "Start with the earlier --journal, or name the earlier folder with --directory. If that journal is lost, restore it (docs/operate/recovery.md#a-lost-journal). " +
+    "To start afresh without its keys, messages and locks, stop all processes of nemcon serve, end the transactions that they left prepared, " +
+    `and run this in that database: DELETE FROM ${tables.nodes} WHERE participant = '${service}' (docs/operate/deployment.md#one-command).`
+  );
+}
 
 export class Continuity {
   /**
@@ -182,10 +194,12 @@ export class Continuity {
    * than that copy, or has lost one of its branches. @returns the generation
    */
   private async register(run: RunStatements): Promise<number> {
-    const { server, owner, service, reached, isRestored = false, warn } = this.options;
+    const { server, owner, service, journal, reached, isRestored = false, mustBeFirst = false, warn } = this.options;
     const highest = reached.generation - ((await this.lostOfExpected(run)).length > 0 ? 1 : 0);
     const generation = Math.min(highest, (await this.numberOf(run, reached.owner)) ?? 0);
     const { rows } = await run(statement(`SELECT 1 FROM ${server.tables.nodes} WHERE participant = '${service}'`));
+    if (rows.length > 0 && mustBeFirst && journal.generation === 0)
+      throw new Discontinuity(servedBeforeText(service, server));
     if (rows.length > 0 && !isRestored)
       warn(
         `${service} has served this database with another journal, or in another cluster. This journal is new, and knows none of the keys, messages and locks of the earlier journal. If that is a mistake, stop, and start with the earlier directory.`,

@@ -1,0 +1,141 @@
+/** `nemcon serve NAME=DATABASE…` never mixes the journals that have served its databases with other ones. */
+
+import { existsSync, globSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { connect } from "../../../client/index.ts";
+import { nemcon } from "../../cli/nemcon.ts";
+import { inSoak } from "../../support/counts.ts";
+import { isMissing, startServer } from "../../support/database-servers.ts";
+import { replicas, type ReplicaProcess } from "./replicas.ts";
+
+const SERVICES = ["orders", "stock"];
+const SERVED_BEFORE = "has served its database with another journal";
+
+async function setUp() {
+  const postgres = await startServer("postgres");
+  onTestFinished(() => postgres.close());
+  for (const name of ["journal", ...SERVICES]) await postgres.create(name, "CREATE TABLE entry (id text)");
+  const serve = ["serve", ...SERVICES.map((name) => `${name}=${postgres.urlOf(name)}`)];
+  const group = replicas();
+  return {
+    postgres,
+    group,
+    first: await group.add("first", ...serve),
+    second: await group.add("second", ...serve),
+    journal: ["--journal", postgres.urlOf("journal")],
+    /** Runs a server until it has committed the same key as ever at each database. @returns the transactions */
+    serveOnce: async (server: ReplicaProcess, flags: readonly string[] = []): Promise<string[]> => {
+      expect(await server.start(flags), server.stdout + server.stderr).toBe(true);
+      const transactions = await Promise.all(SERVICES.map((name) => group.commit(server.address, name, name)));
+      await server.kill("SIGTERM");
+      return transactions;
+    },
+    allowConnections: async (names: readonly string[], isAllowed: boolean): Promise<void> => {
+      for (const name of names) await postgres.sql("", `ALTER DATABASE ${name} ALLOW_CONNECTIONS ${isAllowed}`);
+    },
+  };
+}
+
+async function refusalOf(server: ReplicaProcess, flags: readonly string[] = []): Promise<string> {
+  server.stdout = "";
+  server.stderr = "";
+  expect(await server.start(flags)).toBe(false);
+  expect(await server.ended).toMatchObject({ code: 78 });
+  return server.stdout + server.stderr;
+}
+
+function journalsOf({ directory }: ReplicaProcess): string[] {
+  return globSync("*/journal.db", { cwd: directory });
+}
+
+describe.skipIf(isMissing("postgres"))("databases that were served before", () => {
+  test("get no new journal when --journal is forgotten", async () => {
+    const { first, journal, serveOnce } = await setUp();
+    await serveOnce(first, journal);
+    expect(await refusalOf(first)).toContain(SERVED_BEFORE);
+    expect(journalsOf(first)).toEqual([]);
+  });
+
+  test.runIf(inSoak)("refuse journals that were created during an outage, and none of these moves in", async () => {
+    const { postgres, group, first, second, journal, serveOnce, allowConnections } = await setUp();
+    const transactions = await serveOnce(first, journal);
+    await allowConnections(SERVICES, false);
+    expect(await second.start(), second.stderr).toBe(true);
+    await allowConnections(SERVICES, true);
+    await group.until("the log says why", () => second.stderr.includes(`orders ${SERVED_BEFORE}`));
+    const client = connect(second.address, { defaultTimeoutMs: 2_000 });
+    const branches = [{ participant: "orders", operations: [{ sql: "INSERT INTO entry VALUES ('again')" }] }];
+    const outcome = await client.submit({ key: "orders", branches }).finally(() => client.close());
+    expect(outcome.kind).toBe("aborted");
+    await second.kill("SIGTERM");
+
+    expect(await refusalOf(second, journal)).toContain("name an empty folder with --directory");
+    expect(journalsOf(second)).toHaveLength(3);
+
+    await allowConnections(["journal"], false);
+    const refusal = refusalOf(second, journal);
+    await group.until("all wait for the store", () => /"coordinator".*store is not available/.test(second.stderr));
+    await allowConnections(["journal"], true);
+    expect(await refusal).toContain("name an empty folder with --directory");
+
+    for (const name of SERVICES) rmSync(join(second.directory, name), { recursive: true });
+    expect(await refusalOf(second, journal)).toContain("knows orders with another journal");
+    expect(await postgres.sql("journal", "SELECT name FROM nemcon.names WHERE name = 'coordinator'")).toEqual([]);
+
+    expect(await serveOnce(second, [...journal, "--directory", join(group.directory, "empty")])).toEqual(transactions);
+    expect(await serveOnce(first, journal)).toEqual(transactions);
+  });
+
+  test.runIf(inSoak)(
+    "keep their keys through an interrupted move, and when the coordinator moves in alone",
+    async () => {
+      const { group, postgres, first, journal, serveOnce } = await setUp();
+      const transactions = await serveOnce(first);
+      const partial = await group.add("first", "serve", `orders=${postgres.urlOf("orders")}`);
+      expect(await partial.start(journal), partial.stderr).toBe(true);
+      await partial.kill();
+      // The coordinator has moved. The store has all of orders, which has not noted that yet, and nothing of stock.
+      const file = join(first.directory, "orders", "journal.db");
+      renameSync(`${file}-moved`, `${file}-moving`);
+      expect(await serveOnce(first, journal)).toEqual(transactions);
+      expect(globSync("*/journal.db-moved", { cwd: first.directory })).toHaveLength(3);
+
+      const moveOut = ["operator", "move-out", join(first.directory, "coordinator"), "--node", "coordinator"];
+      expect(await nemcon([...moveOut, ...journal])).toMatchObject({ code: 0 });
+      expect(await serveOnce(first, journal)).toEqual(transactions);
+      expect(journalsOf(first)).toEqual([]);
+    },
+  );
+
+  test.runIf(inSoak)("are served from the earlier folder, after a reset or a restore, or afresh", async () => {
+    const { postgres, group, first, second, serveOnce } = await setUp();
+    const runs = async (): Promise<number> => (await postgres.sql("orders", "TABLE entry")).length;
+    const transactions = await serveOnce(first);
+    expect(await refusalOf(second)).toContain(SERVED_BEFORE);
+    expect(existsSync(second.directory)).toBe(false);
+    expect(await serveOnce(second, ["--directory", first.directory])).toEqual(transactions);
+
+    expect(await nemcon(["operator", "reset", first.directory, "--yes"])).toMatchObject({ code: 0 });
+    await serveOnce(first);
+    expect(await runs()).toBe(2);
+
+    rmSync(join(first.directory, "orders"), { recursive: true });
+    expect(await refusalOf(first)).toContain(`orders ${SERVED_BEFORE}`);
+    const rest = await group.add("first", "serve", `stock=${postgres.urlOf("stock")}`);
+    await rest.start();
+    const restore = ["operator", "restore", join(first.directory, "orders", "journal.db"), "--node", "orders"];
+    expect(await nemcon([...restore, "--at", rest.address, "--reason", "lost", "--yes"])).toMatchObject({ code: 0 });
+    await rest.kill("SIGTERM");
+    await first.start();
+    await group.commit(first.address, "restored", "orders");
+    await first.kill("SIGTERM");
+
+    for (let left = SERVICES.length; left > 0; left -= 1) {
+      const [advice = "", name = ""] = /DELETE FROM .*?'(\w+)'/.exec(await refusalOf(second)) ?? [];
+      await postgres.sql(name, advice);
+    }
+    await serveOnce(second);
+    expect(await runs()).toBe(4);
+  });
+});
