@@ -80,9 +80,9 @@ export const FEWEST_RUNS = 3;
  * once in ten times by chance, and a lock's end depends on where in a timer's period the fault has struck.
  */
 const margins = {
-  lockedMs: { factor: 1.25, ms: 1_000 },
-  lockedAtOthersMs: { factor: 1.25, ms: 1_000 },
-  latencyP50Ms: { factor: 1.25, ms: 20 },
+  lockedMs: { factor: 1.1, ms: 1_000 },
+  lockedAtOthersMs: { factor: 1.1, ms: 1_000 },
+  latencyP50Ms: { factor: 1.1, ms: 20 },
 } as const;
 
 export type RankedFigure = keyof typeof margins;
@@ -113,7 +113,9 @@ function isBelow(better: ComparedResult, worse: ComparedResult, figure: RankedFi
   const { factor, ms } = margins[figure];
   const one = better[figure];
   const other = worse[figure];
-  // On a cluster of its own a protocol may have met a shorter outage, since fewer servers start sooner.
-  const headStartMs = Math.max(0, (worse.outageMs?.median ?? 0) - (better.outageMs?.median ?? 0));
-  return one !== null && other !== null && other.min - headStartMs > Math.max(one.max * factor, one.max + ms);
+  if (one === null || other === null) return false;
+  // On a cluster of its own a protocol may have met a shorter outage. That would also have ended the other's locks.
+  const outageMs = better.outageMs?.median ?? 0;
+  const headStartMs = Math.max(0, Math.min(other.min, worse.outageMs?.median ?? 0) - outageMs);
+  return other.min - headStartMs > Math.max(one.max * factor, one.max + ms);
 }

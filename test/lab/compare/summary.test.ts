@@ -24,7 +24,7 @@ test("a fault's sentence names each protocol that is clearly better than another
 test.for([
   ["ranges overlap", [400, 500, 7_000], [6_900, 7_000, 7_100], "no protocol"],
   ["ranges are less than a second apart", [10, 20, 30], [900, 950, 990], "no protocol"],
-  ["ranges are less than a quarter apart", [60_000, 60_000, 60_000], [63_000, 63_000, 63_000], "no protocol"],
+  ["ranges are less than a tenth apart", [60_000, 60_000, 60_000], [63_000, 63_000, 63_000], "no protocol"],
   ["each has two runs", [400, 500], [7_000, 7_100], "No winner is named"],
   ["one has two runs", [400, 500], [7_000, 7_100, 7_200], "too few runs of Paxos Commit"],
 ] as const)("no winner is named where %s", ([, one, other, words]) => {
@@ -39,6 +39,14 @@ test("a protocol does not win by having met a shorter outage", () => {
     ...runsOf({ journal: "shared", outageMs: 7_500 }, 8_000, 8_100, 8_200),
   ];
   expect(told(runs)).toContain("no protocol unlocked");
+});
+
+test("the length of an outage does not matter for locks that end within it", () => {
+  const runs = [
+    ...runsOf({ outageMs: 21_000 }, 3_800, 3_900, 4_000),
+    ...runsOf({ journal: "shared", outageMs: 17_000 }, 600, 700, 800),
+  ];
+  expect(told(runs)).toContain("shared journal (700 ms) unlocked all rows sooner");
 });
 
 test("a protocol that helps only one side of a fault is not said to unlock all rows", () => {
