@@ -50,7 +50,9 @@ function rankings(results: readonly ComparedResult[], ranAlone: boolean): string
   if (valid.every(({ counted }) => counted < FEWEST_RUNS))
     return [`No winner is named, since that takes ${FEWEST_RUNS} runs with a verdict under each fault: see --repeat.`];
   const sentences = byFault.map(([fault, under]) => ranking(fault, under, findingsOf(under, ranAlone)));
-  return findingsOf(valid, ranAlone).length === 0 ? sentences : [...sentences, "No other difference is clear."];
+  return findingsOf(valid, ranAlone).length === 0
+    ? sentences
+    : [...sentences, "No other difference in these respects is clear."];
 }
 
 const claims: readonly (readonly [RankedFigure, string])[] = [
