@@ -90,9 +90,17 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
   test("branches keep their connections when the generation merely can't be read", async () => {
     const { ownership, server } = participant();
     const branch = await ownership.connect("branches");
+    Object.assign(server.tables, { nodes: "(SELECT unreadable) AS nodes" });
+    await expect(ownership.check()).rejects.toThrow("unreadable");
+    expect(branch.isOpen).toBe(true);
+  });
+
+  test("branches lose their connections when the generation's table is gone, as in a recreated database", async () => {
+    const { ownership, server } = participant();
+    const branch = await ownership.connect("branches");
     Object.assign(server.tables, { nodes: "missing" });
     await expect(ownership.check()).rejects.toThrow("missing");
-    expect(branch.isOpen).toBe(true);
+    expect(branch.isOpen).toBe(false);
   });
 
   test("all lost sessions are ended, but not a live one that has got the number of a lost one", async () => {
