@@ -84,7 +84,8 @@ export class ClusterNodes {
     this.surveys.clear();
   }
 
-  private async askAll(caller: string): Promise<Survey> {
+  /** Unlike `survey`, this keeps nothing, so the console does not show these answers later. */
+  async askAll(caller: string): Promise<Survey> {
     const { host, farewellOf } = this.options;
     const answers = new Map<string, Described>();
     const unanswered = new Map<string, Unanswered>();
