@@ -54,7 +54,7 @@ members:
         p99Ms: number
         aborts:
           (item):
-            reason: "'CANCELLED' | 'CONSTRAINT'"
+            reason: "'CANCELLED' | 'CONSTRAINT' | 'NOT_JOINED'"
             count: number
             meaning: string
       topics:
