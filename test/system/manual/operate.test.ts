@@ -7,6 +7,8 @@ import { Terminal } from "./terminal.ts";
 const tables = (...names: string[]): string =>
   names.map((name) => `sqlite3 ${name}.db "CREATE TABLE item (id INTEGER PRIMARY KEY)"`).join("\n");
 const INSERT = '"INSERT INTO item DEFAULT VALUES"';
+/** Otherwise a coordinator finds its link to a paused participant broken, and aborts before the test has killed it. */
+const PATIENT = "--links-ping-timeout-ms 600000";
 
 test("a machine of a cluster, its callers, and servers one by one", async () => {
   const [deployment, security] = [pageOf("docs/operate/deployment.md"), pageOf("docs/operate/security.md")];
@@ -39,7 +41,7 @@ test("an acceptor, a coordinator and two participants are lost, one after the ot
   const coordinator = (third: string) =>
     start(
       "coordinator-1",
-      `coordinator --directory data/coordinator-1 --protocol-default 2pc --acceptors ${acceptor(1, 7450)},${acceptor(2, 7451)},${third}`,
+      `coordinator --directory data/coordinator-1 --protocol-default 2pc ${PATIENT} --acceptors ${acceptor(1, 7450)},${acceptor(2, 7451)},${third}`,
       7410,
     );
   const bank = (name: string, port: number) =>
