@@ -24,9 +24,9 @@ const isolated = [
 const waiting = /system\/\w+\/(compare|dev-page|flood)\.test/;
 
 // Only the arguments: the path of the program itself may contain anything.
-const { filter: named } = parseCLI(["vitest", ...process.argv.slice(2)], { allowUnknownOptions: true });
+const { filter: named, options } = parseCLI(["vitest", ...process.argv.slice(2)], { allowUnknownOptions: true });
 const tier = tierOf(process.env);
-const excluded = leftOut(tier, named);
+const excluded = leftOut(tier, named, options.shard !== undefined);
 
 // Workers and the processes that they start would each strip the types of hundreds of modules, and compile them.
 process.env["NODE_COMPILE_CACHE"] ??= join(import.meta.dirname, "node_modules", ".cache", "compiled");

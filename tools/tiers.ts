@@ -43,13 +43,24 @@ const fromSoakOn = [
   "test/system/lab/{bench-replicas,bench-shop,dev-page}.test.ts",
 ];
 
+/** Long files for which one machine has no time within CI's half hour. CI's shards run them, and so does the soak. */
+const inShards = [
+  "test/{lab/bugs,cli/simulate}.test.ts",
+  "test/system/lab/{bench,compare,dev}.test.ts",
+  "test/system/load/{disk,flood,full-disk,overload}.test.ts",
+  "test/system/manual/{lab,sagas,shop}.test.ts",
+  "test/system/protocols/{counts,retention}.test.ts",
+  "test/system/recovery/{by-hand,lost-memory,reconfigure}.test.ts",
+  "test/system/{clients/migrations,console/on-call,deployment/alerts}.test.ts",
+];
+
 /**
  * The files that a run leaves out, as patterns.
  *
  * @param named the files or folders on the command line; they run in any tier
  */
-export function leftOut(tier: Tier, named: readonly string[]): string[] {
+export function leftOut(tier: Tier, named: readonly string[], isShard = false): string[] {
   const namesSoak = named.some((name) => /(^|[\\/])test[\\/]soak([\\/]|$)/.test(name));
-  const later = { quick: fromCiOn, ci: fromSoakOn, soak: [] }[tier];
+  const later = { quick: fromCiOn, ci: [...fromSoakOn, ...(isShard ? [] : inShards)], soak: [] }[tier];
   return [...(named.length === 0 ? later : []), ...(namesSoak ? [] : [soakOnly])];
 }
