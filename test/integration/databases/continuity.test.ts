@@ -178,4 +178,32 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     await restore([], { isRestored: undefined }).compareAnew(run);
     expect(warnings).toEqual([expect.stringContaining("with another journal")]);
   });
+
+  test("a journal that must be the first refuses a served database, until the advised statement has run", async () => {
+    const { restore, start, run, ask, journal } = await served({});
+    journal.generation = 0;
+    await start({ mustBeFirst: true }).compareAnew(run);
+    const second = restore([], { isRestored: false, mustBeFirst: true });
+    const refusal = await verdictOf(second.compareAnew(run));
+    expect(refusal).toContain("would run committed keys again");
+    await ask(/DELETE .*?' /.exec(refusal)?.[0] ?? expect.unreachable());
+    expect(await verdictOf(second.compareAnew(run))).toBe(SERVED);
+  });
+
+  test("a used journal that meets another journal's database is told of its loss, and not to start afresh", async () => {
+    const { restore, run } = await served({ generation: 2 });
+    expect(await verdictOf(restore([], { mustBeFirst: true }).compareAnew(run))).toContain(OLDER);
+  });
+
+  test("a database counts as replaced only while it is behind, and only a local journal is offered a reset", async () => {
+    const { start, run, set } = await served({ generation: 4 });
+    expect(await verdictOf(start({ directory: undefined }).compare(run))).not.toContain("operator reset");
+    const continuity = start({ directory: "data" });
+    expect(continuity.isReplaced).toBe(false);
+    expect(await verdictOf(continuity.compare(run))).toContain("operator reset data");
+    expect(continuity.isReplaced).toBe(true);
+    await set("generation", 5);
+    await continuity.compare(run);
+    expect(continuity.isReplaced).toBe(false);
+  });
 });
