@@ -10,7 +10,7 @@ export {
   type OperationFunction,
 } from "./operations/operation-functions.ts";
 export { decisionIn } from "./decisions.ts";
-export { checkNewJournal, examineDatabase, examineOperations, type Examination } from "./examine.ts";
+export { examineDatabase, examineOperations, type Examination } from "./examine.ts";
 export { hasExternalDatabase, restoreParticipant, type Restored } from "./restore.ts";
 export {
   prepareParticipant,

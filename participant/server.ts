@@ -53,11 +53,9 @@ export interface RunningParticipant extends RunningNode {
   readonly participant: OfferedParticipant;
 }
 
-export interface ServeParticipantOptions extends ServeOptions, PortOptions {
+export interface ServeParticipantOptions extends ServeOptions, Omit<PortOptions, "localServices"> {
   /** What this server passes on for clients that ask it over HTTP. Default: nothing. */
   readonly http?: HttpServices;
-  /** What it passes on for the application beside it over gRPC. Default: nothing. */
-  readonly localServices?: readonly ServedService[];
   /** Operations that callers may name, beside those of the configuration's file (docs/use/defined-operations.md). Default: none. */
   readonly operations?: Readonly<Record<string, OperationFunction>>;
 }
@@ -72,9 +70,18 @@ const SHARED_JOURNAL_BYTES = 8 * 1024 * 1024;
 const DAY_MS = 86_400_000;
 
 /** @throws NemconError where the configuration, the database or the address does not allow to serve */
-export async function serveParticipant(
+export function serveParticipant(
   input: ConfigInputs["participant"] & { readonly faults?: Faults },
   options: ServeParticipantOptions = {},
+): Promise<RunningParticipant> {
+  return serveWithLocalServices(input, options, []);
+}
+
+/** As `serveParticipant`, for a sidecar. @param localServices what it passes on for its application over gRPC */
+export async function serveWithLocalServices(
+  input: ConfigInputs["participant"] & { readonly faults?: Faults },
+  options: ServeParticipantOptions,
+  localServices: readonly ServedService[],
 ): Promise<RunningParticipant> {
   const { isBesideApplication = false, localListen } = options;
   if (localListen !== undefined && !isLoopback(hostOf(localListen)))
@@ -82,13 +89,14 @@ export async function serveParticipant(
       "ADDRESS_NOT_LOOPBACK",
       `${localListen} can be reached from other machines, and whoever connects there acts as this participant. Use 127.0.0.1 or [::1].`,
     );
-  const prepared = { ...prepareParticipant(input, options), localServices: options.localServices };
+  const prepared = prepareParticipant(input, options);
+  const port = { isBesideApplication, localListen, localServices };
   const { node, journal } = prepared.replication.config;
   if (journal === "") {
-    const { running, parts } = await serveNode(prepared, { isBesideApplication, localListen });
+    const { running, parts } = await serveNode(prepared, port);
     return { ...running, participant: parts.core };
   }
-  const replica = await serveReplica(prepared, { isBesideApplication, localListen });
+  const replica = await serveReplica(prepared, port);
   return {
     ...replica.running,
     node,

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import Database from "better-sqlite3";
 import { AnyCoordinator } from "../../client/connection/any-coordinator.ts";
-import { serveParticipant } from "../../participant/index.ts";
+import { serveWithLocalServices, type ServeParticipantOptions } from "../../participant/server.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { openLog } from "../../runtime/logs/index.ts";
 import type { ParticipantConfig } from "../../runtime/config/index.ts";
@@ -60,11 +60,10 @@ export async function runBeside(
   const service = new AnyCoordinator(coordinators, security);
   const upstream = new Upstream(coordinators, security);
   try {
-    const server = await serveParticipant(config, {
+    const options: ServeParticipantOptions = {
       log,
       isBesideApplication: true,
       localListen,
-      localServices: libraryServices(upstream),
       http: { transactions: service, messages: service.messages },
       onNotReady: ({ message }) => output.note(`The participant ${node} is not ready: ${message}`),
       onFatal: (error) => {
@@ -73,7 +72,8 @@ export async function runBeside(
         child?.kill("SIGTERM");
         process.exit(error.exitCode);
       },
-    });
+    };
+    const server = await serveWithLocalServices(config, options, libraryServices(upstream));
     try {
       const url = `http://${server.localAddress}`;
       output.note(`The participant ${node} serves its application at ${url} ($NEMCON_URL).`);

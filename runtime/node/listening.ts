@@ -21,6 +21,7 @@ export interface Front {
   readonly http: NodeParts["http"];
   readonly isBesideApplication: boolean;
   readonly localListen?: string | undefined;
+  readonly localServices?: readonly ServedService[] | undefined;
   /** The answer to a link for a node that is not there. Default: WRONG_NODE. */
   readonly absent?: (name: string) => NemconError;
   /** Beside those of the nodes. */
@@ -60,12 +61,8 @@ function watchCertificate({ identity }: Security, server: Pick<RunningServer, "r
 }
 
 /** @throws NemconError PORT_TAKEN, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID */
-export async function listen(
-  { config, log, localServices }: PreparedNode,
-  security: Security,
-  front: Front,
-): Promise<Listening> {
-  const { nodes, callers, services, isBesideApplication, localListen, absent } = front;
+export async function listen({ config, log }: PreparedNode, security: Security, front: Front): Promise<Listening> {
+  const { nodes, callers, services, isBesideApplication, localListen, localServices, absent } = front;
   const authorize: Authorize = (...request) => callers.authorize(...request);
   const server = await serve({
     address: config.listen,

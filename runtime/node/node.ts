@@ -159,8 +159,6 @@ export interface PreparedNode<Parts extends NodeParts = NodeParts> {
   readonly config: Configs[Role];
   readonly log: Log;
   readonly onFatal: (error: NemconError) => never;
-  /** The gRPC services for the application beside this node. Default: none. */
-  readonly localServices?: AddressedNode["services"] | undefined;
   /** @throws NemconError if the configuration or the journal does not allow to serve */
   open(port: NodePort): Promise<OpenedNode<Parts>>;
 }

@@ -4,7 +4,7 @@ import { assert } from "../../protocols/index.ts";
 import { NemconError } from "../errors/index.ts";
 import { checkAddressIsFree } from "../port/index.ts";
 import { securityOf } from "../net/index.ts";
-import { joinServices } from "../grpc/index.ts";
+import { joinServices, type ServedService } from "../grpc/index.ts";
 import { listen } from "./listening.ts";
 import type { NodeParts, OpenedNode, PreparedNode } from "./node.ts";
 
@@ -13,6 +13,8 @@ export interface PortOptions {
   readonly isBesideApplication?: boolean;
   /** `host:port` on loopback where that application is served. Default: any free port. */
   readonly localListen?: string | undefined;
+  /** The gRPC services for that application. Default: none. */
+  readonly localServices?: readonly ServedService[];
   /** `host:port` where others reach it, if that is not where it listens. */
   readonly address?: string;
 }
@@ -61,7 +63,7 @@ export async function serveNode<Parts extends NodeParts>(
  */
 export async function serveNodes<Parts extends NodeParts>(
   prepared: readonly PreparedNode<Parts>[],
-  { isBesideApplication = false, localListen, address: reached }: PortOptions = {},
+  { isBesideApplication = false, localListen, localServices, address: reached }: PortOptions = {},
 ): Promise<{ readonly running: RunningPort; readonly nodes: readonly OpenedNode<Parts>[] }> {
   const [first] = prepared;
   assert(first !== undefined, "a process serves a node");
@@ -95,6 +97,7 @@ export async function serveNodes<Parts extends NodeParts>(
       http: (host) => answering.http(host),
       isBesideApplication,
       localListen,
+      localServices,
     });
     address = server.address;
     for (const { parts } of nodes) parts.serving?.();
