@@ -79,3 +79,31 @@ export const TYPED_FILE = `
   // @ts-expect-error
   export const others: number[] = [serveCoordinator, embed, serveParticipant, simulatedCluster].slice();
 `;
+
+/** Jest's file for the fixture of enlisted services. The same key runs in both tests, since the cluster is reset. */
+export const JEST_FIXTURE_FILE = `
+  const { enlist } = require("nemcon/orm");
+  const { testCluster } = require("nemcon/testing");
+  const { Pool } = require("pg");
+
+  const database = process.env.TEST_DATABASE_URL;
+  const pool = new Pool({ connectionString: database });
+  const stock = require("node:http").createServer(({ url }, response) => response.writeHead(Number(url.slice(1))).end());
+  let cluster, service, origin;
+  jest.setTimeout(300000);
+
+  beforeAll(async () => {
+    await new Promise((resolve) => stock.listen(0, "127.0.0.1", resolve));
+    origin = "http://127.0.0.1:" + stock.address().port;
+    cluster = await testCluster({ participants: { orders: database }, stubs: ["stock"] });
+    service = enlist(pool, { client: cluster.client, participant: "orders", services: { [origin]: "stock" } });
+  });
+  beforeEach(() => cluster.reset().then(() => pool.query("TRUNCATE orders")));
+  afterAll(() => Promise.all([cluster.close(), pool.end(), stock.close()]));
+
+  test.each([[200, "committed", 1], [500, "aborted", 0]])("a stub answers %s", async (status, kind, rows) => {
+    const order = () => pool.query("INSERT INTO orders VALUES (1)").then(() => fetch(origin + "/" + status)).then(() => null);
+    expect((await service.transact(order, { key: "order-1" })).kind).toBe(kind);
+    expect((await pool.query("TABLE orders")).rowCount).toBe(rows);
+  });
+`;

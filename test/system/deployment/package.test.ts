@@ -27,11 +27,12 @@ import { parse } from "yaml";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { connect } from "../../../client/index.ts";
 import { inSoak } from "../../support/counts.ts";
+import { startServer } from "../../support/database-servers.ts";
 import { nodeOrms, runIn } from "../../support/orms.ts";
 import { ownFolder } from "../../orm/service.ts";
 import { dev, type Ready } from "../dev.ts";
 import { build, isIgnored, type BuiltImage } from "./image.ts";
-import { BOTH_WAYS_PRINTS, bothWays, JEST_FILE, TYPED_FILE } from "./loading.ts";
+import { BOTH_WAYS_PRINTS, bothWays, JEST_FILE, JEST_FIXTURE_FILE, TYPED_FILE } from "./loading.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "nemcon-package-"));
@@ -158,13 +159,25 @@ test("a program that imports and requires the library runs as it is, and as a bu
   expect((await run(process.execPath, ["-e", isOneCopy], { cwd: directory })).stdout).toBe("true\n");
 });
 
-test("every entry works under Jest's default settings, also in a worker's second file", async () => {
-  const project = join(directory, "jest");
-  mkdirSync(project);
+/** Runs two files with this text in one worker of Jest. @returns Jest's report */
+async function jestTwice(text: string, environment: Readonly<Record<string, string>> = {}): Promise<string> {
+  const project = mkdtempSync(join(directory, "jest-"));
   writeFileSync(join(project, "package.json"), "{}");
-  for (const name of ["first", "second"]) writeFileSync(join(project, `${name}.test.js`), JEST_FILE);
+  for (const name of ["first", "second"]) writeFileSync(join(project, `${name}.test.js`), text);
   const jest = [(await requireTools()).resolve("jest/bin/jest"), "--runInBand", "--cacheDirectory", ownFolder()];
-  expect((await run(process.execPath, jest, { cwd: project })).stderr).toContain("6 passed, 6 total");
+  return (await run(process.execPath, jest, { cwd: project, env: { ...process.env, ...environment } })).stderr;
+}
+
+test("every entry works under Jest's default settings, also in a worker's second file", async () => {
+  expect(await jestTwice(JEST_FILE)).toContain("6 passed, 6 total");
+});
+
+test.runIf(inSoak)("the fixture for enlisted services works under Jest, and lets it end", async () => {
+  const database = await startServer("postgres");
+  onTestFinished(() => database.close());
+  await database.create("orders", "CREATE TABLE orders (id integer)");
+  const report = await jestTwice(JEST_FIXTURE_FILE, { TEST_DATABASE_URL: database.urlOf("orders") });
+  expect(report).toContain("4 passed, 4 total");
 });
 
 test("CommonJS and ES modules have the same types, also where require can't load an ES module", async () => {
