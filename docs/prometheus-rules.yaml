@@ -124,6 +124,15 @@ groups:
           description: "Its log says why. Its nodes decide nothing until the store is back, and then go on by themselves."
           runbook_url: operate/operations.md#nemconjournalstoreaway
 
+      # A node that has never started has no other metrics, and no peer misses it.
+      - alert: NemconNotServed
+        expr: max by (job, cluster, name) (nemcon_replica_active) == 0
+        for: 1m
+        annotations:
+          summary: "No process of the cluster {{ $labels.cluster }} serves {{ $labels.name }}"
+          description: "The logs of its replicas say why, such as a database that refuses the login."
+          runbook_url: operate/operations.md#nemconnotserved
+
       # Minutes are counted, since one lost machine causes several failovers at once.
       - alert: NemconRepeatedTakeovers
         expr: count_over_time((count by (job) (nemcon_failovers_total > nemcon_failovers_total offset 1m))[30m:1m]) >= 3

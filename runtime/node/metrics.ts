@@ -158,6 +158,7 @@ export function processMetrics(identity: Pick<TlsIdentity, "validToMs"> | null):
 }
 
 interface MeasuredReplica {
+  readonly labels: { readonly cluster: string; readonly name: string };
   readonly replica: Pick<Replica, "trouble" | "takeovers" | "failovers">;
   readonly nodes: readonly unknown[];
 }
@@ -178,6 +179,12 @@ export function replicaMetrics(replicas: readonly MeasuredReplica[]): readonly M
       type: "gauge",
       help: "Shared journals that this replica holds; 0 at a standby.",
       samples: sum(({ nodes }) => nodes.length),
+    },
+    {
+      name: "nemcon_replica_active",
+      type: "gauge",
+      help: "Whether this process serves a participant or coordinator that it is configured for; 0 at a standby.",
+      samples: replicas.map(({ labels, nodes }) => ({ labels, value: Number(nodes.length > 0) })),
     },
     {
       name: "nemcon_takeovers_total",

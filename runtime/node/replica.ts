@@ -7,6 +7,7 @@ import { refusal } from "../link/index.ts";
 import type { Security } from "../net/index.ts";
 import { Replica, type Claimed, type HeldNode, type ReplicaReach, type JointMove } from "../shared-journal/index.ts";
 import type { Configs } from "../config/index.ts";
+import { POOL } from "../values/index.ts";
 import type { Callers } from "./callers.ts";
 import {
   callersOf,
@@ -116,6 +117,12 @@ export class ReplicaNodes<Parts extends NodeParts> {
   get isReady(): boolean {
     const isStandby = this.prepared.role === "participant" && this.replica.isFollowing;
     return (this.nodes[0]?.isReady === true && this.replica.cutOffFrom.length === 0) || isStandby;
+  }
+
+  /** The labels of its metrics, which are the same at all replicas that can take over from each other. */
+  get labels(): { readonly cluster: string; readonly name: string } {
+    const { role, config } = this.prepared;
+    return { cluster: config.cluster, name: role === "coordinator" ? POOL : config.node };
   }
 
   /** Whether this is the configured name, or the name that a restore has given to the node. */

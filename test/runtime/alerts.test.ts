@@ -23,6 +23,8 @@ const slots = (free: string, size: string, node = "a"): Case => ({
   [`nemcon_database_free_prepared_slots{node="${node}"}`]: free,
   [`nemcon_database_prepared_slots{node="${node}"}`]: size,
 });
+const active = (instance: string, name: string): string =>
+  `nemcon_replica_active{instance="${instance}", name="${name}"}`;
 const failovers = (instance: string): string => `nemcon_failovers_total{instance="${instance}"}`;
 
 /** Each case of `rings` fires the alert once after ten minutes, and those of `quiet` fire it at no time. */
@@ -89,6 +91,11 @@ const alerts: Readonly<Record<string, { readonly rings: readonly Case[]; readonl
   NemconJournalStoreAway: {
     rings: [{ nemcon_journal_store_up: "0x10" }],
     quiet: [{ nemcon_journal_store_up: "0 1x4 0 1x4" }],
+  },
+  NemconNotServed: {
+    rings: [{ [active("a", "orders")]: "0x10", [active("b", "orders")]: "0x10", [active("a", "stock")]: "1x10" }],
+    // A standby takes over.
+    quiet: [{ [active("a", "orders")]: "1x4 stale", [active("b", "orders")]: "0x5 1x4" }],
   },
   NemconRepeatedTakeovers: {
     // Two replicas that die in turn, and begin at 0 again.
