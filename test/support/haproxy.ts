@@ -12,10 +12,15 @@ const PROGRAM = "/usr/sbin/haproxy";
 export const isHaproxyMissing = !inCi && !existsSync(PROGRAM);
 
 /** Each new connection goes to the next server whose /readyz answers, as with a Service of Kubernetes. @returns its address */
-export async function haproxy(directory: string, addresses: readonly string[]): Promise<string> {
+export async function haproxy(
+  directory: string,
+  addresses: readonly string[],
+  probePorts: readonly number[] = [],
+): Promise<string> {
   const [port] = await freePorts(1);
   const file = join(directory, "haproxy.cfg");
-  const servers = addresses.map((address, at) => `server s${at} ${address} check inter 250ms fall 1 rise 1`);
+  const check = (at: number): string => (at < probePorts.length ? `check port ${probePorts[at]}` : "check");
+  const servers = addresses.map((address, at) => `server s${at} ${address} ${check(at)} inter 250ms fall 1 rise 1`);
   writeFileSync(
     file,
     `global

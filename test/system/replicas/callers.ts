@@ -2,11 +2,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
-import { connect, type Client, type ConnectOptions } from "../../../client/index.ts";
+import type { Client, ConnectOptions } from "../../../client/index.ts";
 import { randomFor } from "../../../lab/random.ts";
+import type { Access } from "./access.ts";
 import { History } from "./history.ts";
 
-const PATIENT: ConnectOptions = { defaultTimeoutMs: 10_000, retryBudget: { ratio: 1, reserve: 10_000 } };
+export const PATIENT: ConnectOptions = { defaultTimeoutMs: 10_000, retryBudget: { ratio: 1, reserve: 10_000 } };
 
 const LONGEST_PAUSE_MS = 2_000;
 
@@ -14,31 +15,29 @@ export class Callers {
   readonly history = new History();
   readonly random: ReturnType<typeof randomFor>;
   private readonly address: string;
+  private readonly access: Access;
   private readonly loops: Promise<void>[] = [];
   private isStopped = false;
 
-  constructor(address: string, seed: number) {
+  constructor(address: string, access: Access, seed: number) {
+    this.access = access;
     this.address = address;
     this.random = randomFor(seed);
     onTestFinished(() => void (this.isStopped = true));
   }
 
   /** Each client has a connection of its own, and so a coordinator of its own. */
-  connect(options = PATIENT): Client {
-    const client = connect(this.address, options);
+  connect(options = PATIENT, addresses = [this.address]): Client {
+    const client = this.access.connect(addresses, options);
     onTestFinished(() => client.close());
     return client;
   }
 
   /** Each request has a connection of its own, and so goes to another coordinator. @throws the reason of a refusal */
   async fetch<Answer>(path: string, timeoutMs: number, body?: object): Promise<Answer> {
-    const response = await fetch(`http://${this.address}/v1/${path}`, {
-      headers: { connection: "close", "content-type": "application/json" },
-      signal: AbortSignal.timeout(timeoutMs),
-      ...(body && { method: "POST", body: JSON.stringify(body) }),
-    });
-    const answer = (await response.json()) as Answer & { reason?: string };
-    if (!response.ok) throw new Error(answer.reason);
+    const response = await this.access.request(this.address, `/v1/${path}`, timeoutMs, body);
+    const answer = JSON.parse(response.text) as Answer & { reason?: string };
+    if (!response.isOk) throw new Error(answer.reason);
     return answer;
   }
 

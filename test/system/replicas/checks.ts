@@ -22,7 +22,7 @@ export async function untilAllIsTaken(cluster: Cluster): Promise<void> {
     [(await ids(cluster, "stock", "taken")).length, (await ids(cluster, "orders", "entry")).length] as const;
   const isAllTaken = () => counts().then(([taken, sent]) => taken >= sent);
   await group.until("every message is taken", isAllTaken).catch(async (error: Error) => {
-    const topics = await (await fetch(`http://${address}/v1/messages?at=orders`)).text();
+    const { text: topics } = await group.access.request(address, "/v1/messages?at=orders");
     const prepared = await postgres.primary.prepared();
     throw new Error(`${(await counts()).join(" of ")}: ${topics} ${prepared.join()} ${error.message}`);
   });
@@ -79,9 +79,10 @@ export async function expectStopAfterLaggingFailover({
   const lost = await postgres.failOverWithout(() =>
     Promise.all(["orders", "stock"].map((at) => group.commit(address, `lost at ${at}`, at))),
   );
-  const urls = coordinators.flatMap((each) => lost.map((id) => `http://${each.address}/v1/transactions/${id}`));
+  const ask = () =>
+    coordinators.flatMap((each) => lost.map((id) => group.access.request(each.address, `/v1/transactions/${id}`)));
   await group.until("all replicas have stopped", async () => {
-    const answers = await Promise.allSettled(urls.map(async (url) => (await fetch(url)).text()));
+    const answers = await Promise.allSettled(ask());
     expect(JSON.stringify(answers)).not.toContain("aborted");
     return group.all.every(({ isAlive }) => !isAlive);
   });

@@ -4,8 +4,10 @@
  */
 
 import { Pool } from "pg";
-import { onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import { LinkProxies } from "../../../lab/cluster/link-proxies.ts";
+import { freePorts } from "../../../runtime/process/ports.ts";
+import { nemcon } from "../../cli/nemcon.ts";
 import { haproxy } from "../../support/haproxy.ts";
 import { wayTo } from "./network.ts";
 import { primaryAndStandby } from "./postgres.ts";
@@ -19,38 +21,51 @@ const SCHEMA = [
   "CREATE TABLE fenced (at serial, lock text, token bigint)",
 ];
 
-/** apart: three processes for the coordinator and for each participant. together: two processes of `nemcon serve`. */
+/** apart: three processes for the coordinator and for each participant. together: two of `nemcon serve`, with TLS. */
 export const LAYOUTS = ["apart", "together"] as const;
 
 export type Cluster = Awaited<ReturnType<typeof startCluster>>;
 
 export async function startCluster(layout: (typeof LAYOUTS)[number]) {
   const isTogether = layout === "together";
-  const [group, postgres] = [replicas(), await primaryAndStandby()];
+  const group = replicas(isTogether ? "shop" : null);
+  const postgres = await primaryAndStandby();
+  if (isTogether) {
+    const holders = ["--serve", SERVICES.join(), "--hosts", "127.0.0.1", "--callers", "shop"];
+    expect(await nemcon(["certificates", "--directory", group.directory, ...holders])).toMatchObject({ code: 0 });
+  }
+  // The load balancer has no certificate for its health checks.
+  const probePorts = isTogether ? await freePorts(2) : [];
   for (const database of ["journals", ...SERVICES]) await postgres.primary.create(database, ...SCHEMA);
   const ways = new Map<ReplicaProcess, Awaited<ReturnType<typeof wayTo>>>();
   const network = new LinkProxies();
   onTestFinished(() => network.close());
-  const replicate = async (name: string, database: string, args: (url: string) => string[]) => {
+  const replicate = async (name: string, database: string, args: (url: string, index: number) => string[]) => {
     const some: ReplicaProcess[] = [];
     for (const letter of isTogether ? "ab" : "abc") {
       const way = await wayTo(() => postgres.primary.port);
       const [own, url] = [`${name}-${letter}`, `postgres://postgres@127.0.0.1:${way.port}/${database}`];
-      some.push(await group.add(own, ...args(url), "--fault-links-through", await network.proxyFor(own)));
+      some.push(await group.add(own, ...args(url, some.length), "--fault-links-through", await network.proxyFor(own)));
       network.name(some.at(-1)!.address, own);
       ways.set(some.at(-1)!, way);
     }
     return some;
   };
-  const serve = (url: string) => ["serve", ...SERVICES.map((name) => `${name}=${new URL(name, url).href}`)];
-  const coordinators = await replicate("coordinator", "journals", (url) => [
-    ...(isTogether ? serve(url) : ["coordinator"]),
+  const serve = (url: string, index: number) => [
+    "serve",
+    ...SERVICES.map((name) => `${name}=${new URL(name, url).href}`),
+    `--tls=${group.directory}`,
+    `--probes=127.0.0.1:${probePorts[index]}`,
+  ];
+  const coordinators = await replicate("coordinator", "journals", (url, index) => [
+    ...(isTogether ? serve(url, index) : ["coordinator"]),
     "--journal",
     url,
   ]);
   const address = await haproxy(
     group.directory,
     coordinators.map((each) => each.address),
+    probePorts,
   );
   const services: ReplicaProcess[][] = [];
   for (const name of SERVICES)

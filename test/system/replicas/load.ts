@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 import type { Client } from "../../../client/index.ts";
 import { joinPg } from "../../../orm/index.ts";
-import { Callers } from "./callers.ts";
+import { Callers, PATIENT } from "./callers.ts";
 import type { Cluster } from "./cluster.ts";
 import { enlistedServices } from "./enlisted.ts";
 import { compete, lead, watchHolder } from "./lockers.ts";
@@ -45,7 +45,7 @@ export class Load {
 
   constructor(cluster: Cluster, seed: number) {
     this.cluster = cluster;
-    const callers = (this.callers = new Callers(cluster.address, seed));
+    const callers = (this.callers = new Callers(cluster.address, cluster.group.access, seed));
     this.readers = new Readers(callers);
     const [submitter, inviter] = [(this.submitter = callers.connect()), callers.connect()];
     // These have the default retry budget, as an application's client does.
@@ -55,8 +55,10 @@ export class Load {
     this.run("ticket", (id) => this.invite(inviter, id));
     this.run("http", (id, number) => this.stepByStep(id, number % ABORTS_EACH === 0));
     if (cluster.isTogether) {
-      const services = enlistedServices(cluster, callers.connect());
-      this.run("enlisted", async (id) => (await services)(id));
+      // As on the page on production, the services know both addresses and need no load balancer.
+      const addresses = cluster.coordinators.map(({ address }) => address);
+      const services = enlistedServices(cluster, callers.connect(PATIENT, addresses));
+      this.run("enlisted", (id) => this.recorded(async () => (await services)(id)));
     }
     for (const client of [submitter, inviter]) lead(callers, client);
     for (const [at, client] of [submitter, inviter, callers.connect()].entries())
@@ -121,10 +123,15 @@ export class Load {
     });
   }
 
-  private async submit(id: string, isToAbort: boolean): Promise<Told> {
+  private submit(id: string, isToAbort: boolean): Promise<Told> {
+    return this.recorded(() => this.submitter.submit({ branches: isToAbort ? failing(id) : branches(id) }));
+  }
+
+  /** Adds a call that commits to the history, and has the readers ask about its transaction. */
+  private async recorded(commit: () => Promise<Told>): Promise<Told> {
     const record = this.callers.history.begin();
-    const outcome = await this.submitter.submit({ branches: isToAbort ? failing(id) : branches(id) });
-    if (outcome.transaction === null) return outcome;
+    const outcome = await commit();
+    if (!outcome.transaction) return outcome;
     record({ model: "transaction", object: outcome.transaction, kind: "commit", answer: answerOf(outcome) });
     this.readers.transactions.push(outcome.transaction);
     return outcome;
