@@ -1,12 +1,11 @@
 /** `nemcon serve --restore`: asks the operator, restores all journals of the journal database, and reports on each. */
 
-import type { RestoredReport } from "../../recovery/index.ts";
 import type { ServedDatabases } from "../../runtime/config/index.ts";
 import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
-import { openLog } from "../../runtime/logs/index.ts";
 import { agreed } from "../operator/agree.ts";
 import type { Shell } from "../shell.ts";
-import { StoreRestore } from "./store-restore.ts";
+import { logLineText, reportText } from "./restore-report.ts";
+import { StoreRestore, type LogLine } from "./store-restore.ts";
 
 export interface RestoreOptions {
   readonly reason?: string;
@@ -35,24 +34,18 @@ export async function restoreJournals(shell: Shell, served: ServedDatabases, opt
     NEMCON_TLS_KEY: key,
     NEMCON_TLS_AUTHORITY: authority,
   });
-  const { log, flush } = openLog({ level: "error", bindings: {} });
-  const restoring = new StoreRestore({ served, reason, decision, log, signal }).run().catch((cause: unknown) => {
+  const errors: LogLine[] = [];
+  const onError = (line: LogLine): void => {
+    errors.push(line);
+    output.note(logLineText(line));
+  };
+  const restoring = new StoreRestore({ served, reason, decision, onError, signal }).run().catch((cause: unknown) => {
     if (NemconError.is(cause)) throw cause;
     const message = `The restore is not complete: ${String(cause)}. Run the command again in the same directory.`;
     throw new NemconError("JOURNAL_UNAVAILABLE", message, { cause });
   });
-  const restores = await output.progress("restoring the journals", restoring).finally(flush);
-  const next = "Start the processes as usual. Then see what still waits with: nemcon operator in-doubt";
-  if (output.json) output.document({ restores });
-  else output.answer([...restores.flatMap(linesOf), next].join("\n"));
+  const report = await output.progress("restoring the journals", restoring);
+  if (output.json) output.document({ ...report, errors });
+  else output.answer(reportText(report));
   shell.exitCode = exit.done;
-}
-
-function linesOf({ service, node, unreadable, missing, prepared }: RestoredReport): string[] {
-  return [
-    `Restored the journal of ${service}, whose internal name is now ${node}.`,
-    ...(unreadable === "" ? [] : [`  Only a part of it could be read: ${unreadable}`]),
-    ...missing.map(({ transaction }) => `  It lacks the committed transaction ${transaction}.`),
-    ...prepared.map(({ transaction, decision }) => `  ${transaction} was prepared, and is recorded as: ${decision}.`),
-  ];
 }

@@ -18,18 +18,33 @@ import {
 import type { ServedDatabases } from "../../runtime/config/index.ts";
 import { usage } from "../../runtime/errors/index.ts";
 import { isEmpty, journalFile, movedFiles } from "../../runtime/journal/index.ts";
-import type { Log } from "../../runtime/logs/index.ts";
+import { openLog } from "../../runtime/logs/index.ts";
 import type { RunningPort } from "../../runtime/node/index.ts";
 import { moveOut, PostgresStore, type Head } from "../../runtime/shared-journal/index.ts";
 import { counted } from "../output.ts";
+import { OpenCommits, type CheckedCommits } from "./open-commits.ts";
 
 export interface StoreRestoreOptions {
   readonly served: ServedDatabases;
   readonly reason: string;
   readonly decision: KnownDecision | null;
-  readonly log: Log;
+  /** Called for each error or alarm that a node logs. */
+  readonly onError: (line: LogLine) => void;
   readonly signal: AbortSignal;
 }
+
+export type LogLine = {
+  readonly node: string;
+  readonly msg: string;
+  readonly alarm?: string;
+  readonly transaction?: string;
+};
+
+export type StoreRestoreReport = CheckedCommits & {
+  readonly restores: readonly RestoredReport[];
+  /** The transactions whose keys, messages and locks have ended by the operator's decision. */
+  readonly undecided: readonly { readonly transaction: string; readonly decision: KnownDecision | null }[];
+};
 
 /** The nodes run only to answer the restore and to move in, so they listen where no client looks for them. */
 const UNLISTED = { listen: "127.0.0.1:0", address: "", probes: "", callers: "" };
@@ -41,14 +56,18 @@ export class StoreRestore {
   private readonly options: StoreRestoreOptions;
   private readonly running: RunningPort[] = [];
   private readonly reports: RestoredReport[] = [];
+  private readonly undecided: string[] = [];
+  private readonly openCommits: OpenCommits;
 
   constructor(options: StoreRestoreOptions) {
     this.options = options;
+    this.openCommits = new OpenCommits(options.signal);
   }
 
   /** @throws NemconError USAGE, JOURNAL_LOCKED; Error if the store gives no answer */
-  async run(): Promise<RestoredReport[]> {
-    const { served, log } = this.options;
+  async run(): Promise<StoreRestoreReport> {
+    const { served, decision } = this.options;
+    const { log } = openLog({ level: "error", bindings: {}, stream: { write: (text) => this.onLogged(text) } });
     const heads = await this.heads();
     const names = heads.filter(({ role }) => role === "coordinator").map(({ name }) => name);
     const participants = served.participants.filter(({ node }) => heads.some(({ name }) => name === node));
@@ -60,20 +79,31 @@ export class StoreRestore {
       await this.moveOut(name);
     try {
       await this.restore(names, []);
-      for (const name of names)
-        this.running.push(await serveCoordinator({ ...served.coordinator, ...placeOf(name) }, optionsOf(name)));
+      const addresses = new Map<string, string>();
+      for (const name of names) {
+        const running = await serveCoordinator({ ...served.coordinator, ...placeOf(name) }, optionsOf(name));
+        this.running.push(running);
+        addresses.set(name, running.address);
+      }
       await this.untilMovedIn(names);
-      const coordinators = this.running.map(({ address }) => address);
+      const coordinators = [...addresses.values()];
       await this.restore(servedTogether, coordinators);
       for (const config of participants)
         this.running.push(
           await serveParticipant({ ...config, ...placeOf(config.node), coordinators }, optionsOf(config.node)),
         );
       await this.untilMovedIn(servedTogether);
-      return this.reports;
+      const undecided = this.undecided.map((transaction) => ({ transaction, decision }));
+      return { restores: this.reports, undecided, ...(await this.openCommits.settle(addresses)) };
     } finally {
       await Promise.all(this.running.map((each) => each.close()));
     }
+  }
+
+  private onLogged(text: string): void {
+    const line = JSON.parse(text) as LogLine;
+    const isRefuted = line.alarm === "heuristic" && this.openCommits.isComplete(line.transaction ?? "");
+    if (!isRefuted) this.options.onError(line);
   }
 
   private async heads(): Promise<Head[]> {
@@ -112,7 +142,11 @@ export class StoreRestore {
     const targets = names.map((name) => this.directoryOf(name)).filter((each) => !isEmpty(journalFile(each)));
     const plans = await Promise.all(targets.map((target) => planRestore({ ...request, target }, signal)));
     if (decision === null) checkDecided(plans);
-    for (const plan of plans) this.reports.push(carryOut(plan, reason));
+    this.undecided.push(...undecidedIn(plans));
+    for (const plan of plans) {
+      this.reports.push(carryOut(plan, reason));
+      this.openCommits.noteRestored(plan);
+    }
   }
 
   private async untilMovedIn(names: readonly string[]): Promise<void> {
@@ -130,10 +164,14 @@ export class StoreRestore {
   }
 }
 
+function undecidedIn(plans: readonly RestorePlan[]): Set<string> {
+  const branches = plans.flatMap(({ compared }) => [...compared.prepared, ...compared.forced]);
+  return new Set(branches.filter(([, known]) => known === null).map(([transaction]) => transaction));
+}
+
 /** One --decision applies to all journals, so the operator sees the transactions of all. @throws NemconError USAGE */
 function checkDecided(plans: readonly RestorePlan[]): void {
-  const branches = plans.flatMap(({ compared }) => [...compared.prepared, ...compared.forced]);
-  const undecided = new Set(branches.filter(([, known]) => known === null).map(([transaction]) => transaction));
+  const undecided = undecidedIn(plans);
   if (undecided.size === 0) return;
   const scope = plans.some(({ report }) => report.external === true)
     ? " That ends only their keys, messages and locks, not their part in a PostgreSQL or MySQL database (docs/reference/restores.md)."

@@ -9,6 +9,7 @@ import { LinkProxies } from "../../../lab/cluster/link-proxies.ts";
 import { nemcon, nemconAlone } from "../../cli/nemcon.ts";
 import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
+import { startPrometheus } from "../../support/prometheus.ts";
 import { hasManyLoopbacks } from "../deployment/containers.ts";
 import { cutBetween } from "./network.ts";
 import { ReplicaProcess, replicas } from "./replicas.ts";
@@ -65,15 +66,21 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
   test.runIf(inSoak)("outlasts a refused login with a store, at its first start and at a later one", async () => {
     const { postgres, group, serve, journal } = await setUp();
     const server = await group.add("only", ...serve, ...journal);
-    for (const life of ["first", "later"]) {
+    const prometheus = await startPrometheus([server.address], 2_000);
+    onTestFinished(() => prometheus.close());
+    const alertsOfOrders = async () =>
+      (await prometheus.firing()).flatMap(({ alertname, summary }) => (summary?.includes("orders") ? alertname : []));
+    for (const [life, alert] of Object.entries({ first: "NemconNotServed", later: "NemconDatabaseDown" })) {
       server.stderr = "";
       await postgres.sql("", "ALTER ROLE orders NOLOGIN");
       expect(await server.start(), server.stderr).toBe(true);
       await group.commit(server.address, `${life} beside`, "stock");
       await group.until("the log says why", () => server.stderr.includes("not permitted to log in"));
       expect(server.stderr).not.toContain("store is not available");
+      await group.until(`${alert} fires`, async () => (await alertsOfOrders()).includes(alert));
       await postgres.sql("", "ALTER ROLE orders LOGIN");
       await group.commit(server.address, `${life} mended`, "orders");
+      await group.until(`${alert} ends`, async () => (await alertsOfOrders()).length === 0);
       await server.kill("SIGTERM");
     }
   });
@@ -217,8 +224,16 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
       const { stderr: question } = await restore();
       expect(question).toContain("--decision commit or abort");
       expect(question).not.toContain("--at");
-      expect(await restore("--decision", "abort")).toMatchObject({ code: 0 });
+      const { transaction } = await submitting;
+      const restored = await restore("--decision", "abort");
+      expect(restored).toMatchObject({ code: 0 });
+      expect(restored.stdout).toContain(`${transaction}\nThey may have committed`);
       expect(await server.start(), server.stderr).toBe(true);
+      await group.until("its record is known to be lost", async () =>
+        (await nemcon(["tx", "show", transaction!, "--coordinator", server.address, "--json"])).stdout.includes(
+          "RECORD_LOST",
+        ),
+      );
       for (const name of SERVICES) {
         for (const key of ["first", "last"]) await group.commit(server.address, `${key} at ${name}`, name);
         const rows = await postgres.sql(name, "SELECT id FROM entry ORDER BY id");

@@ -1,0 +1,60 @@
+/** What `nemcon serve --restore` tells the operator, in sentences. */
+
+import type { RestoredReport } from "../../recovery/index.ts";
+import type { LogLine, StoreRestoreReport } from "./store-restore.ts";
+
+/** The fields that a sentence has already, or that say nothing about the error. */
+const USUAL_FIELDS = ["level", "time", "pid", "component", "node", "msg", "alarm", "transaction"];
+
+export function reportText({ restores, settled, unsettled, undecided }: StoreRestoreReport): string {
+  const forced = (decision: string): string[] =>
+    undecided.flatMap((each) => (each.decision === decision ? each.transaction : []));
+  return [
+    ...restores.flatMap(journalLines),
+    ...section(
+      "These transactions were committing during the backup:",
+      settled,
+      "They are committed, and all restored journals have them. nemcon tx show calls them heuristic and settled, which raises no alert. Check their rows only if you have restored the database of a service too, or have ended one of them manually since the backup.",
+    ),
+    ...undecidedSection(forced("abort"), "dropped their keys, messages and locks, so a retry would run again"),
+    ...undecidedSection(forced("commit"), "stored the keys, messages and locks that the backup has of them"),
+    ...section(
+      "These transactions need your attention:",
+      unsettled.map(({ transaction, state, detail }) => `${transaction} is ${state}: ${detail}`),
+      "The alert NemconDataNeedsRepair fires for each that is or becomes heuristic. Check its data at each participant, and then run nemcon operator forget (docs/operate/recovery.md#heuristic-outcomes).",
+    ),
+    "",
+    "Start the processes as usual. Then see what still waits with: nemcon operator in-doubt",
+  ].join("\n");
+}
+
+/** Further fields follow the sentence, since an alarm may list its transactions there. */
+export function logLineText(line: LogLine): string {
+  const { node, msg, alarm, transaction } = line;
+  const what = alarm === undefined ? "reports an error" : `raises the alarm ${alarm}`;
+  const fields = Object.entries(line).filter(([name]) => !USUAL_FIELDS.includes(name));
+  return [
+    `${node} ${what}${transaction === undefined ? "" : ` for ${transaction}`}: ${msg}`,
+    ...fields.map(([name, value]) => `  ${name}: ${JSON.stringify(value)}`),
+  ].join("\n");
+}
+
+function journalLines({ service, node, unreadable, missing }: RestoredReport): string[] {
+  return [
+    `Restored the journal of ${service}, whose internal name is now ${node}.`,
+    ...(unreadable === "" ? [] : [`  Only a part of it could be read: ${unreadable}`]),
+    ...missing.map(({ transaction }) => `  It lacks the committed transaction ${transaction}.`),
+  ];
+}
+
+function undecidedSection(transactions: readonly string[], effect: string): string[] {
+  return section(
+    "The backup has no decision for these transactions:",
+    transactions,
+    `They may have committed or aborted since: only your tables show which, and nemcon tx show answers RECORD_LOST. --decision has changed none of their rows. It has ${effect}. One that is still prepared in a database keeps its locks until you end it (docs/operate/recovery.md#orphaned-branches).`,
+  );
+}
+
+function section(title: string, items: readonly string[], explanation: string): string[] {
+  return items.length === 0 ? [] : ["", title, ...items.map((item) => `  ${item}`), explanation];
+}

@@ -1,0 +1,91 @@
+/** `nemcon serve --restore` on a backup that was taken while transactions were committing. */
+
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { connect } from "../../../client/index.ts";
+import { nemcon, nemconAlone } from "../../cli/nemcon.ts";
+import { inSoak } from "../../support/counts.ts";
+import { startServer } from "../../support/database-servers.ts";
+import { wayTo } from "./network.ts";
+import { replicas } from "./replicas.ts";
+
+const SCHEMA = [
+  "CREATE TABLE entry (id text)",
+  "CREATE SEQUENCE gate",
+  `CREATE FUNCTION await_gate() RETURNS void LANGUAGE plpgsql AS
+  'BEGIN WHILE NOT (SELECT is_called FROM gate) LOOP PERFORM pg_sleep(0.05); END LOOP; END'`,
+];
+
+async function waitingAt(address: string): Promise<string[]> {
+  const answer = await fetch(`http://${address}/v1/in-doubt`);
+  const { transactions } = (await answer.json()) as { transactions: { transaction: string }[] };
+  return transactions.map(({ transaction }) => transaction);
+}
+
+test.runIf(inSoak).for(["text", "json"])(
+  "%s: a commit that all journals have is settled, and one that a participant has rolled back keeps its alarm",
+  { timeout: 240_000 },
+  async (format) => {
+    const postgres = await startServer("postgres");
+    onTestFinished(() => postgres.close());
+    for (const name of ["journal", "silent", "early", "late"]) await postgres.create(name, ...SCHEMA);
+    const programs = String(await postgres.sql("", "SELECT setting FROM pg_config WHERE name = 'BINDIR'"));
+    const way = await wayTo(() => postgres.port);
+    const serve = [
+      "serve",
+      `silent=postgres://postgres@127.0.0.1:${way.port}/silent`,
+      ...["early", "late"].map((name) => `${name}=${postgres.urlOf(name)}`),
+      `--journal=${postgres.urlOf("journal")}`,
+    ];
+    const group = replicas();
+    const server = await group.add("only", ...serve);
+    await server.start();
+    const client = connect(server.address, { defaultTimeoutMs: 60_000 });
+    onTestFinished(() => client.close());
+
+    /** Returns the transaction when all but `late` have voted. */
+    const begin = async (id: string): Promise<string> => {
+      const before = await waitingAt(server.address);
+      const insert = { sql: "INSERT INTO entry VALUES (?)", parameters: [id] };
+      const branches = [
+        ...["silent", "early"].map((participant) => ({ participant, operations: [insert] })),
+        { participant: "late", operations: [insert, { sql: "SELECT await_gate()::text" }] },
+      ];
+      client.submit({ branches }).catch(() => undefined);
+      const added = async () => (await waitingAt(server.address)).filter((each) => !before.includes(each));
+      await group.until("two have voted", async () => (await added()).length >= 2);
+      return (await added())[0]!;
+    };
+    const whole = await begin("whole");
+    const broken = await begin("broken");
+    const confirmed = ["--reason=drill", "--yes"];
+    const resolve = ["operator", "resolve", broken, "--at", `early@${server.address}`, "--decision=abort"];
+    expect(await nemcon([...resolve, ...confirmed])).toMatchObject({ code: 0 });
+    // Without its database's answers, `silent` acknowledges neither commit.
+    way.cut();
+    await postgres.sql("late", "SELECT nextval('gate')");
+    await group.until("both are decided", async () => (await postgres.sql("late", "TABLE entry")).length === 2);
+    const input = execFileSync(join(programs, "pg_dump"), ["-Fc", postgres.urlOf("journal")]);
+    await server.kill();
+    way.mend();
+    execFileSync(join(programs, "pg_restore"), ["--clean", "-d", postgres.urlOf("journal")], { input });
+
+    const restore = [...serve, "--directory", server.directory, "--restore", ...confirmed];
+    const { code, stdout, stderr } = await nemconAlone(format === "json" ? [...restore, "--json"] : restore);
+    expect(code, stderr).toBe(0);
+    expect(stderr).toContain(`raises the alarm heuristic for ${broken}`);
+    expect(stderr).not.toContain(whole);
+    expect(stdout).toContain(format === "json" ? `"settled":["${whole}"]` : `${whole}\nThey are committed`);
+    expect(stdout).toContain(format === "json" ? `"unsettled":[{"transaction":"${broken}"` : `${broken} is heuristic`);
+
+    await server.start();
+    await group.until("both are committed", async () => (await postgres.sql("silent", "TABLE entry")).length === 2);
+    await group.until("only the true alarm is left", async () => !(await waitingAt(server.address)).includes(whole));
+    expect(await server.metric('nemcon_waiting_transactions{state="heuristic",node="coordinator.*"}')).toBe(1);
+    expect(await nemcon(["operator", "forget", broken, "--at", server.address, ...confirmed])).toMatchObject({
+      code: 0,
+    });
+    await group.until("nothing waits", async () => (await waitingAt(server.address)).length === 0);
+  },
+);
