@@ -1,10 +1,11 @@
 /** The processes of a run: nemcon's servers and the benchmark's own processes. All of them end with the run. */
 
-import { spawn, type ChildProcess } from "node:child_process";
+import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { appendFileSync, closeSync, openSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { commandFile, serverNode } from "../../../runtime/process/index.ts";
 import { describeExit, launch } from "../../cluster/index.ts";
@@ -94,8 +95,18 @@ export class Processes {
     return { name, pid: child.pid ?? 0, address: new URL(await Promise.race([url, this.lost])).host };
   }
 
-  /** Starts one of the benchmark's own processes: a server with the same Node options as nemcon's, or a client. */
-  worker(name: string, role: WorkerRole): StartedWorker {
+  /** Runs a short command of nemcon to its end. @throws Error if it fails */
+  async command(args: readonly string[]): Promise<void> {
+    this.checkRuns();
+    await promisify(execFile)(process.execPath, [commandFile, ...args], { env: environment });
+  }
+
+  /**
+   * Starts one of the benchmark's own processes: a server with the same Node options as nemcon's, or a client.
+   *
+   * @param more variables for its environment
+   */
+  worker(name: string, role: WorkerRole, more: Readonly<Record<string, string>> = {}): StartedWorker {
     this.checkRuns();
     const [program, ...flags] = role === "fan-out" ? serverNode : [process.execPath];
     const log = logFile(this.directory, name);
@@ -103,7 +114,7 @@ export class Processes {
     const child = spawn(program, [...this.profiling(name), ...flags, worker, role], {
       stdio: ["ignore", "ignore", descriptor, "ipc"],
       serialization: "advanced",
-      env: environment,
+      env: { ...environment, ...more },
       // As for servers: Ctrl-C reaches only the benchmark.
       detached: true,
     });

@@ -1,4 +1,4 @@
-/** The part `serve`: one of two processes of `nemcon serve` is killed while two enlisted services place orders. */
+/** The part `serve`: one of two processes of `nemcon serve` is killed while two enlisted services place orders over TLS. */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -28,6 +28,7 @@ export interface ServeTakeover extends AnswerCheck {
 
 type Urls = Readonly<Record<ShopServiceName, string>>;
 
+const CERTIFICATES = "certs";
 const BUYERS = 8;
 const ONE_ORDER: ShopDemand = { situation: { ...situations.random, inFlight: 1 }, durationMs: 0, timeoutMs: 30_000 };
 const COMMITS_BEFORE_KILL = 200;
@@ -35,7 +36,9 @@ const COMMITS_BEFORE_KILL = 200;
 const AGAIN_MS = 25;
 const GIVE_UP_MS = 120_000;
 
-export function measureServe(stage: ReplicaStage): Promise<ServeTakeover[]> {
+export async function measureServe(stage: ReplicaStage): Promise<ServeTakeover[]> {
+  const holders = ["--serve", SHOP_SERVICES.join(), "--hosts", "127.0.0.1", "--callers", "shop"];
+  await stage.processes.command(["certificates", "--directory", join(stage.directory, CERTIFICATES), ...holders]);
   const steps = VICTIMS.map((victim) => ({
     title: `the ${victim} process is killed`,
     run: async (round: number) => [await measureKill(stage, victim, round)],
@@ -60,6 +63,8 @@ async function measureKill(
     `stock=${urls.stock}`,
     "--journal",
     store.url,
+    "--tls",
+    join(directory, CERTIFICATES),
     "--cluster",
     cluster,
   ];
@@ -77,13 +82,18 @@ async function measureKill(
 }
 
 async function startServices(
-  { processes, workload }: ReplicaStage,
+  { processes, workload, directory }: ReplicaStage,
   urls: Urls,
   coordinator: string,
 ): Promise<Record<ShopServiceName, StartedWorker>> {
+  const tls = {
+    NEMCON_TLS_AUTHORITY: join(directory, CERTIFICATES, "authority.pem"),
+    NEMCON_TLS_CERTIFICATE: join(directory, CERTIFICATES, "shop.pem"),
+    NEMCON_TLS_KEY: join(directory, CERTIFICATES, "shop.key"),
+  };
   const workers = {
-    orders: processes.worker("orders", "shop-service"),
-    stock: processes.worker("stock", "shop-service"),
+    orders: processes.worker("orders", "shop-service", tls),
+    stock: processes.worker("stock", "shop-service", tls),
   };
   const origins = {
     orders: await workers.orders.call<string>("listen", null),
