@@ -3,6 +3,7 @@
 import { setTimeout } from "node:timers/promises";
 import type * as proto from "../proto/gen/index.ts";
 import { decisionIn } from "../participant/index.ts";
+import { purposeOf } from "../protocols/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { JournalCopy } from "../runtime/journal/index.ts";
 import type { Caller, TransactionService, TransactionStatus } from "../service/index.ts";
@@ -59,7 +60,7 @@ class Comparison {
       const { node, role } = await operator.list();
       if (this.respondents.has(node)) return;
       if (role === "coordinator") await this.askDecisions(at);
-      await this.askCommitted(operator, role === "coordinator");
+      await this.askCommitted(operator, at, role === "coordinator");
     });
   }
 
@@ -87,20 +88,45 @@ class Comparison {
     });
   }
 
-  private async askCommitted(operator: Operator, isCoordinator: boolean): Promise<void> {
+  private async askCommitted(operator: Operator, at: string, isCoordinator: boolean): Promise<void> {
     const { copy, service, respondents } = this;
     const { gaps } = respondents;
     const from = copy.coordinators.map((node) => this.openFrom(node)).filter((id) => id !== "");
+    const lacking: string[] = [];
+    let lastHeld = "";
     const told = await operator.committed({ participant: service }, from, (transactions) => {
-      for (const each of transactions) this.take(each, isCoordinator);
+      for (const each of transactions) {
+        this.take(each, isCoordinator);
+        if (!this.holds(each.transaction)) lacking.push(each.transaction);
+        else if (each.transaction > lastHeld) lastHeld = each.transaction;
+      }
     });
     respondents.add(told);
     const { node, forgotten } = told;
     if (!isCoordinator) return;
     this.isCoordinatorAsked = true;
+    // A convoy gets its id after its members, so the many transactions since the copy need no question each.
+    const candidates = lacking.filter((transaction) => transaction < lastHeld);
+    await this.dropMembersOfHeldConvoys(at, candidates);
     if (told.undecided) gaps.push(`${node} does not know yet how its last transactions ended`);
     if (forgotten !== "" && forgotten >= this.openFrom(node))
       gaps.push(`${node} no longer keeps all outcomes of its transactions up to ${forgotten}`);
+  }
+
+  /** A coordinator lists the members of a convoy, which the copy knows only by the convoy's id. */
+  private async dropMembersOfHeldConvoys(at: string, candidates: readonly string[]): Promise<void> {
+    await withCoordinator(this.signal, at, async (coordinator, caller) => {
+      for (const transaction of candidates) {
+        const told = await known(coordinator, caller, transaction, 0);
+        const purpose = told && purposeOf(told.state, told.detail);
+        if (purpose?.kind === "convoy-member" && this.holds(purpose.convoy)) this.missing.delete(transaction);
+      }
+    });
+  }
+
+  /** Whether the copy has this committed transaction once it is restored. */
+  private holds(transaction: string): boolean {
+    return this.owner === this.service && (this.copy.has(transaction) || this.prepared.get(transaction) === "commit");
   }
 
   private take(told: proto.Committed__Output, isCoordinator: boolean): void {
