@@ -8,6 +8,7 @@ import {
   type sendUnaryData,
 } from "@grpc/grpc-js";
 import { afterEach, expect, test } from "vitest";
+import { convoyMemberText } from "../../protocols/index.ts";
 import { compareCoordinator } from "../../recovery/coordinator-copy.ts";
 import { compareParticipant } from "../../recovery/participant-copy.ts";
 import type { JournalCopy } from "../../runtime/journal/index.ts";
@@ -24,9 +25,15 @@ const idOf = (sequence: number): string => `c.0001.0000000${sequence}`;
 /**
  * @param forgotten it may no longer have outcomes up to this id
  * @param status what it says of each transaction
+ * @param committed the ids that it lists
  * @returns its address
  */
-async function serve(role: "coordinator" | "participant", forgotten: string, status: object = {}): Promise<string> {
+async function serve(
+  role: "coordinator" | "participant",
+  forgotten: string,
+  status: object = {},
+  committed: string[] = [],
+): Promise<string> {
   const server = new Server();
   servers.push(server);
   const node = role === "coordinator" ? "c" : "bank-b";
@@ -40,7 +47,7 @@ async function serve(role: "coordinator" | "participant", forgotten: string, sta
     {
       ListInDoubt: answer({ node, role }),
       ListCommitted: (stream: ServerWritableStream<unknown, unknown>) => {
-        stream.write({ node, forgotten });
+        stream.write({ node, forgotten, transactions: committed.map((transaction) => ({ transaction })) });
         stream.end();
       },
       GetTransaction: answer({ transaction: status }),
@@ -102,3 +109,21 @@ test.each([
   const compared = await compareParticipant(signal, comparing, [await serve("coordinator", "", status)]);
   expect(compared.prepared).toEqual(new Map([[idOf(4), decision]]));
 });
+
+test.each([
+  { what: "has the convoy", has: [5, 7], missing: [8] },
+  { what: "has prepared the convoy", has: [5], prepares: [7], missing: [8] },
+  { what: "has only a later transaction", has: [5, 8], missing: [7, 6] },
+  { what: "has nothing since", has: [], missing: [8, 7, 6, 5] },
+  { what: "is another service's", has: [5, 7], service: "bank-b", missing: [8, 7, 6, 5] },
+])(
+  "6 has committed in the convoy 7, and the copy $what",
+  async ({ has, prepares = [], service = "bank-a", missing }) => {
+    const prepared = prepares.map((each) => ({ transaction: idOf(each), redo: new Uint8Array(0), isBound: true }));
+    const copy = { ...copyOf("participant", prepared), has: (id: string) => has.map(idOf).includes(id) };
+    const status = { state: "committed", participants: ["bank-a"], detail: convoyMemberText(idOf(7)) };
+    const address = await serve("coordinator", "", status, [8, 7, 6, 5].map(idOf));
+    const compared = await compareParticipant(signal, { copy, service, isDryRun: true }, [address]);
+    expect(compared.missing.map(({ transaction }) => transaction)).toEqual(missing.map(idOf));
+  },
+);
