@@ -11,6 +11,7 @@ export function reportText({ restores, settled, unsettled, undecided }: StoreRes
     undecided.flatMap((each) => (each.decision === decision ? each.transaction : []));
   return [
     ...restores.flatMap(journalLines),
+    "Idempotency keys and messages that are newer than the backup are lost, so a retry of such a request would run again.",
     ...section(
       "These transactions were committing during the backup:",
       settled,
@@ -24,7 +25,7 @@ export function reportText({ restores, settled, unsettled, undecided }: StoreRes
       "The alert NemconDataNeedsRepair fires for each that is or becomes heuristic. Check its data at each participant, and then run nemcon operator forget (docs/operate/recovery.md#heuristic-outcomes).",
     ),
     "",
-    "Start the processes as usual. Then see what still waits with: nemcon operator in-doubt",
+    "Start the processes as usual. Then see what still waits with: nemcon operator in-doubt --at ADDRESS",
   ].join("\n");
 }
 
