@@ -5,7 +5,8 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { withCoordinator } from "../../client/connection/coordinator.ts";
-import { using, type RestorePlan } from "../../recovery/index.ts";
+import { using } from "../../recovery/index.ts";
+import type { RestoredJournal, RestoreProgress } from "./restore-progress.ts";
 
 /** A type and not an interface, so that it is JSON to the compiler. */
 export type CheckedCommits = {
@@ -21,20 +22,21 @@ const LINK_MS = 30_000;
 const REASON = "the restored journals of all its participants have the commit";
 
 export class OpenCommits {
-  private readonly plans: RestorePlan[] = [];
+  private readonly progress: RestoreProgress;
   private readonly signal: AbortSignal;
 
-  constructor(signal: AbortSignal) {
+  constructor(progress: RestoreProgress, signal: AbortSignal) {
+    this.progress = progress;
     this.signal = signal;
-  }
-
-  noteRestored(plan: RestorePlan): void {
-    this.plans.push(plan);
   }
 
   /** Whether a coordinator's backup has this open commit, and the restored journals of all its participants have it. */
   isComplete(transaction: string): boolean {
-    return this.plans.some((plan) => this.completeIn(plan).includes(transaction));
+    return this.progress.journals.some((journal) =>
+      this.amongRestored(journal)
+        .get(transaction)
+        ?.every(({ commits }) => commits.includes(transaction)),
+    );
   }
 
   /** @param coordinators the addresses of the restored coordinators by name; their participants must be running */
@@ -42,12 +44,11 @@ export class OpenCommits {
     const settled: string[] = [];
     const unsettled: CheckedCommits["unsettled"][number][] = [];
     for (const [name, address] of coordinators) {
-      const plan = this.plans.find(({ report }) => report.service === name);
-      const complete = plan === undefined ? [] : this.completeIn(plan);
-      await this.untilEnded(address, plan === undefined ? [] : [...this.amongRestored(plan).keys()]);
+      const journal = this.progress.journals.find(({ report }) => report.service === name);
+      await this.untilEnded(address, journal === undefined ? [] : [...this.amongRestored(journal).keys()]);
       await using(this.signal, address, async (operator) => {
         for (const { transaction, state, detail } of (await operator.list()).transactions)
-          if (state === "heuristic" && complete.includes(transaction)) {
+          if (state === "heuristic" && this.isComplete(transaction)) {
             await operator.forget(transaction, REASON);
             settled.push(transaction);
           } else unsettled.push({ transaction, state, detail });
@@ -56,23 +57,12 @@ export class OpenCommits {
     return { settled, unsettled };
   }
 
-  private completeIn(coordinator: RestorePlan): string[] {
-    return [...this.amongRestored(coordinator)].flatMap(([transaction, participants]) =>
-      participants.every((participant) => hasCommit(participant, transaction)) ? transaction : [],
-    );
-  }
-
-  /** The open commits whose participants were all restored by this run, with those participants. */
-  private amongRestored({ copy }: RestorePlan): Map<string, RestorePlan[]> {
-    const commits = new Map<string, RestorePlan[]>();
-    for (const entry of copy.final) {
-      if (entry.kind !== "record") continue;
-      const { record } = entry;
-      const isCommit = record.kind === "commit" || (record.kind === "decided" && record.decision === "commit");
-      if (!isCommit) continue;
-      const { participants } = record;
-      const restored = this.plans.filter((plan) => participants.includes(plan.copy.meta?.node ?? ""));
-      if (restored.length === participants.length) commits.set(entry.transaction, restored);
+  /** The open commits whose participants were all restored, with those participants. */
+  private amongRestored({ openCommits }: RestoredJournal): Map<string, RestoredJournal[]> {
+    const commits = new Map<string, RestoredJournal[]>();
+    for (const [transaction, participants] of Object.entries(openCommits)) {
+      const restored = this.progress.journals.filter(({ formerNode }) => participants.includes(formerNode));
+      if (restored.length === participants.length) commits.set(transaction, restored);
     }
     return commits;
   }
@@ -86,9 +76,4 @@ export class OpenCommits {
           await delay(POLL_MS, null, { signal });
     });
   }
-}
-
-/** The operator's --decision proves nothing, and neither does a copy that can't be read to its end. */
-function hasCommit({ copy, compared }: RestorePlan, transaction: string): boolean {
-  return copy.damage === "" && (copy.has(transaction) || compared.prepared.get(transaction) === "commit");
 }

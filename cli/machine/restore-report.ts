@@ -25,7 +25,7 @@ export function reportText({ restores, settled, unsettled, undecided }: StoreRes
       "The alert NemconDataNeedsRepair fires for each that is or becomes heuristic. Check its data at each participant, and then run nemcon operator forget (docs/operate/recovery.md#heuristic-outcomes).",
     ),
     "",
-    "Start the processes as usual. Then see what still waits with: nemcon operator in-doubt --at ADDRESS",
+    "Transactions that began after the backup may still be prepared, and lock rows. Start the processes as usual, and then list them with: nemcon operator in-doubt --at ADDRESS",
   ].join("\n");
 }
 

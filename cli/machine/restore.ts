@@ -39,7 +39,8 @@ export async function restoreJournals(shell: Shell, served: ServedDatabases, opt
     errors.push(line);
     output.note(logLineText(line));
   };
-  const restoring = new StoreRestore({ served, reason, decision, onError, signal }).run().catch((cause: unknown) => {
+  const restore = new StoreRestore({ served, reason, decision, onError, signal });
+  const restoring = restore.run().catch((cause: unknown) => {
     if (NemconError.is(cause)) throw cause;
     const message = `The restore is not complete: ${String(cause)}. Run the command again in the same directory.`;
     throw new NemconError("JOURNAL_UNAVAILABLE", message, { cause });
@@ -47,5 +48,6 @@ export async function restoreJournals(shell: Shell, served: ServedDatabases, opt
   const report = await output.progress("restoring the journals", restoring);
   if (output.json) output.document({ ...report, errors });
   else output.answer(reportText(report));
+  restore.finish();
   shell.exitCode = exit.done;
 }

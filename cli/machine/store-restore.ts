@@ -23,6 +23,7 @@ import type { RunningPort } from "../../runtime/node/index.ts";
 import { moveOut, PostgresStore, type Head } from "../../runtime/shared-journal/index.ts";
 import { counted } from "../output.ts";
 import { OpenCommits, type CheckedCommits } from "./open-commits.ts";
+import { RestoreProgress, undecidedIn, type UndecidedTransaction } from "./restore-progress.ts";
 
 export interface StoreRestoreOptions {
   readonly served: ServedDatabases;
@@ -43,11 +44,14 @@ export type LogLine = {
 export type StoreRestoreReport = CheckedCommits & {
   readonly restores: readonly RestoredReport[];
   /** The transactions whose keys, messages and locks have ended by the operator's decision. */
-  readonly undecided: readonly { readonly transaction: string; readonly decision: KnownDecision | null }[];
+  readonly undecided: readonly UndecidedTransaction[];
 };
 
-/** The nodes run only to answer the restore and to move in, so they listen where no client looks for them. */
-const UNLISTED = { listen: "127.0.0.1:0", address: "", probes: "", callers: "" };
+/**
+ * The nodes run only to answer the restore and to move in, so they listen where no client looks for them. The store keeps
+ * the zone of a journal's last holder, which tells a later run that no server has used the journal since.
+ */
+const UNLISTED = { listen: "127.0.0.1:0", address: "", probes: "", callers: "", zone: "nemcon-restore" };
 const POLL_MS = 50;
 /** The SQLSTATE of a missing table. */
 const NO_TABLE = "42P01";
@@ -55,20 +59,22 @@ const NO_TABLE = "42P01";
 export class StoreRestore {
   private readonly options: StoreRestoreOptions;
   private readonly running: RunningPort[] = [];
-  private readonly reports: RestoredReport[] = [];
-  private readonly undecided: string[] = [];
+  private readonly progress: RestoreProgress;
   private readonly openCommits: OpenCommits;
 
   constructor(options: StoreRestoreOptions) {
     this.options = options;
-    this.openCommits = new OpenCommits(options.signal);
+    this.progress = new RestoreProgress(options.served.directory);
+    this.openCommits = new OpenCommits(this.progress, options.signal);
   }
 
   /** @throws NemconError USAGE, JOURNAL_LOCKED; Error if the store gives no answer */
   async run(): Promise<StoreRestoreReport> {
-    const { served, decision } = this.options;
+    const { served } = this.options;
+    const { progress } = this;
     const { log } = openLog({ level: "error", bindings: {}, stream: { write: (text) => this.onLogged(text) } });
     const heads = await this.heads();
+    this.resume(heads);
     const names = heads.filter(({ role }) => role === "coordinator").map(({ name }) => name);
     const participants = served.participants.filter(({ node }) => heads.some(({ name }) => name === node));
     const servedTogether = participants.map(({ node }) => node);
@@ -87,17 +93,42 @@ export class StoreRestore {
       }
       await this.untilMovedIn(names);
       const coordinators = [...addresses.values()];
-      await this.restore(servedTogether, coordinators);
+      // A second restore of a participant would list the commits of the first one as missing.
+      const unrestored = servedTogether.filter((name) => !progress.has(name));
+      await this.restore(unrestored, coordinators);
       for (const config of participants)
         this.running.push(
           await serveParticipant({ ...config, ...placeOf(config.node), coordinators }, optionsOf(config.node)),
         );
       await this.untilMovedIn(servedTogether);
-      const undecided = this.undecided.map((transaction) => ({ transaction, decision }));
-      return { restores: this.reports, undecided, ...(await this.openCommits.settle(addresses)) };
+      const checked = await this.openCommits.settle(addresses);
+      const { journals } = progress;
+      const undecided = new Map(
+        journals.flatMap((each) => each.undecided).map((each) => [each.transaction + each.decision, each]),
+      );
+      return { restores: journals.map(({ report }) => report), undecided: [...undecided.values()], ...checked };
     } finally {
       await Promise.all(this.running.map((each) => each.close()));
     }
+  }
+
+  /** To be called when the operator has the report. */
+  finish(): void {
+    this.progress.finish();
+  }
+
+  /** @throws NemconError USAGE if an interrupted run has taken out a journal that the store has again */
+  private resume(heads: readonly Head[]): void {
+    const twice = heads.find(({ name, base }) => base > 0 && !isEmpty(journalFile(this.directoryOf(name))));
+    if (twice !== undefined)
+      throw usage(
+        `${this.directoryOf(twice.name)} is from an unfinished restore, and a backup was loaded since. To restore that backup, name an empty folder with --directory.`,
+      );
+    this.progress.resume(({ service, node }) => {
+      const head = heads.find(({ name, zone }) => name === service && zone === UNLISTED.zone);
+      // The store learns the new name just after the move.
+      return this.isOutside(service) || head?.node === node || head?.state === "moving";
+    });
   }
 
   private onLogged(text: string): void {
@@ -142,11 +173,7 @@ export class StoreRestore {
     const targets = names.map((name) => this.directoryOf(name)).filter((each) => !isEmpty(journalFile(each)));
     const plans = await Promise.all(targets.map((target) => planRestore({ ...request, target }, signal)));
     if (decision === null) checkDecided(plans);
-    this.undecided.push(...undecidedIn(plans));
-    for (const plan of plans) {
-      this.reports.push(carryOut(plan, reason));
-      this.openCommits.noteRestored(plan);
-    }
+    for (const plan of plans) this.progress.add(plan, carryOut(plan, reason));
   }
 
   private async untilMovedIn(names: readonly string[]): Promise<void> {
@@ -164,14 +191,9 @@ export class StoreRestore {
   }
 }
 
-function undecidedIn(plans: readonly RestorePlan[]): Set<string> {
-  const branches = plans.flatMap(({ compared }) => [...compared.prepared, ...compared.forced]);
-  return new Set(branches.filter(([, known]) => known === null).map(([transaction]) => transaction));
-}
-
 /** One --decision applies to all journals, so the operator sees the transactions of all. @throws NemconError USAGE */
 function checkDecided(plans: readonly RestorePlan[]): void {
-  const undecided = undecidedIn(plans);
+  const undecided = new Set(plans.flatMap(undecidedIn));
   if (undecided.size === 0) return;
   const scope = plans.some(({ report }) => report.external === true)
     ? " That ends only their keys, messages and locks, not their part in a PostgreSQL or MySQL database (docs/reference/restores.md)."

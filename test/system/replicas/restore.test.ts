@@ -1,7 +1,8 @@
 /** Restores of backups that were taken while `nemcon serve` was committing transactions. */
 
-import { execFileSync } from "node:child_process";
-import { cpSync } from "node:fs";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../client/index.ts";
@@ -10,6 +11,7 @@ import { planRestore } from "../../../recovery/index.ts";
 import { nemcon, nemconAlone } from "../../cli/nemcon.ts";
 import { inSoak } from "../../support/counts.ts";
 import { startServer } from "../../support/database-servers.ts";
+import { main } from "../processes.ts";
 import { wayTo } from "./network.ts";
 import { replicas } from "./replicas.ts";
 
@@ -26,7 +28,7 @@ async function waitingAt(address: string): Promise<string[]> {
   return transactions.map(({ transaction }) => transaction);
 }
 
-test.runIf(inSoak).for(["text", "json"])(
+test.runIf(inSoak).for(["text", "json", "interrupted"])(
   "%s: a commit that all journals have is settled, and one that a participant has rolled back keeps its alarm",
   { timeout: 240_000 },
   async (format) => {
@@ -75,9 +77,23 @@ test.runIf(inSoak).for(["text", "json"])(
     execFileSync(join(programs, "pg_restore"), ["--clean", "-d", postgres.urlOf("journal")], { input });
 
     const restore = [...serve, "--directory", server.directory, "--restore", ...confirmed];
+    if (format === "interrupted") {
+      // The run can't get past `late`, whose database gives no answer. By then the other journals have moved in.
+      const silence = await wayTo(() => postgres.port);
+      silence.cut();
+      const stuck = restore.map((each) => each.replace(`:${postgres.port}/late`, `:${silence.port}/late`));
+      const child = spawn(process.execPath, [main, ...stuck], { stdio: "ignore" });
+      onTestFinished(() => void child.kill("SIGKILL"));
+      await group.until("early has moved in", () =>
+        existsSync(join(server.directory, "early.restore", "journal.db-moved")),
+      );
+      child.kill("SIGKILL");
+      await once(child, "exit");
+    }
     const { code, stdout, stderr } = await nemconAlone(format === "json" ? [...restore, "--json"] : restore);
     expect(code, stderr).toBe(0);
-    expect(stderr).toContain(`raises the alarm heuristic for ${broken}`);
+    expect(stdout).not.toContain(`lacks the committed transaction ${whole}`);
+    if (format !== "interrupted") expect(stderr).toContain(`raises the alarm heuristic for ${broken}`);
     expect(stderr).not.toContain(whole);
     expect(stdout).toContain(format === "json" ? `"settled":["${whole}"]` : `${whole}\nThey are committed`);
     expect(stdout).toContain(format === "json" ? `"unsettled":[{"transaction":"${broken}"` : `${broken} is heuristic`);
