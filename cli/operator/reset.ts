@@ -12,7 +12,6 @@ import {
   restoreUnderNewName,
   type JournalCopy,
 } from "../../runtime/journal/index.ts";
-import { counted } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { agreed } from "./agree.ts";
 
@@ -23,6 +22,9 @@ interface FoundJournal extends JournalCopy {
 }
 
 const REASON = "its database was recreated";
+/** No journal can count them: a service prepares its part before the participant votes. */
+const STILL_PREPARED =
+  "In a database that was not recreated, prepared transactions keep their locks: nemcon operator in-doubt lists them after the start.";
 
 /** @throws NemconError USAGE; JOURNAL_LOCKED if one of the participants is running */
 export async function reset(
@@ -39,16 +41,7 @@ export async function reset(
   // One running participant stops the command before it has changed any journal.
   for (const { file } of journals) lockJournal(file).release();
   const names = journals.map(({ participant }) => participant).join(", ");
-  const warnings = journals
-    .filter(({ prepared }) => prepared.length > 0)
-    .map(
-      ({ participant, prepared }) =>
-        `${participant} forgets ${counted(prepared.length, "prepared branch", "prepared branches")}, whose rows stay locked unless its database was recreated.`,
-    );
-  const text = [
-    `This deletes the idempotency keys, messages, locks and votes of ${names}, and can't be undone.`,
-    ...warnings,
-  ].join(" ");
+  const text = `This deletes the idempotency keys, messages, locks and votes of ${names}, and can't be undone. ${STILL_PREPARED}`;
   if ((await agreed(shell, { word: "reset", text, unasked: text, reason: REASON, yes })) === null) {
     output.note("Nothing was done.");
     shell.exitCode = exit.failed;
@@ -59,7 +52,7 @@ export async function reset(
     node: empty(journal),
     directory: dirname(journal.file),
   }));
-  if (yes) for (const warning of warnings) output.note(warning);
+  if (yes) output.note(STILL_PREPARED);
   if (output.json) output.document({ participants });
   else output.answer(`Reset ${names}. Start nemcon again with the same command.`);
   shell.exitCode = exit.done;
@@ -67,7 +60,8 @@ export async function reset(
 
 function journalsIn(directory: string): FoundJournal[] {
   const name = basename(journalFile(directory));
-  return globSync([name, `*/${name}`], { cwd: directory })
+  // An unfinished `serve --restore` keeps journals of the store in these folders.
+  return globSync([name, `*/${name}`], { cwd: directory, exclude: [`*.restore/${name}`] })
     .toSorted()
     .flatMap((path) => {
       const copy = readCopy(resolve(directory, path));

@@ -224,8 +224,14 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
       const { stderr: question } = await restore();
       expect(question).toContain("--decision commit or abort");
       expect(question).not.toContain("--at");
+      expect((await nemcon(["operator", "reset", server.directory, "--yes"])).stderr).toContain("has no journal");
+
+      execFileSync(join(programs, "pg_restore"), ["--clean", "-d", postgres.urlOf("journal")], { input });
+      expect((await restore()).stderr).toContain("name an empty folder with --directory");
+      const elsewhere = ["--directory", join(group.directory, "empty")];
+      expect((await restore(...elsewhere)).stderr).toContain("--decision commit or abort");
       const { transaction } = await submitting;
-      const restored = await restore("--decision", "abort");
+      const restored = await restore(...elsewhere, "--decision", "abort");
       expect(restored).toMatchObject({ code: 0 });
       expect(restored.stdout).toContain(`${transaction}\nThey may have committed`);
       expect(await server.start(), server.stderr).toBe(true);
