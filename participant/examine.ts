@@ -8,7 +8,7 @@ import { databaseKindOf } from "../runtime/values/index.ts";
 import { DefinedOperations } from "./operations/defined-operations.ts";
 import { parameterNamesFor, sqlServerOf } from "./open-resource.ts";
 import { ServerConnection } from "./resources/sql-common/connections.ts";
-import { servedBeforeText } from "./resources/sql-common/continuity.ts";
+import { servedBeforeText, type Generation } from "./resources/sql-common/continuity.ts";
 import { unavailable } from "./resources/external/resource.ts";
 import {
   statement,
@@ -81,10 +81,13 @@ async function ticketFindings({ tickets }: SqlServer, run: RunStatements, isUsab
  * A new journal knows no keys, votes or messages, and a new coordinator would accept it. So a replica makes none if the
  * database was served under another one. @returns null: it was not @throws if the database gives no answer
  */
-export async function whyNoNewJournal(config: ParticipantConfig): Promise<string | null> {
+export async function whyNoNewJournal(config: ParticipantConfig, isServedTogether: boolean): Promise<string | null> {
   const { node: service } = config;
   if (!(await wasServed(unownedServer(config), service))) return null;
-  return `The database was served by ${service} with a journal that the store does not have. This replica waits until that journal has moved in: start ${service} once on its directory, with \`journal\`. To begin with an empty journal, start it once on a new directory without \`journal\`, and move the new journal in (docs/operate/replicas.md).`;
+  const afresh = isServedTogether
+    ? "docs/operate/deployment.md#one-command says how to start afresh."
+    : "To begin with an empty journal, start it once on a new directory without `journal`, and move the new journal in (docs/operate/replicas.md).";
+  return `The database was served by ${service} with a journal that the store does not have. Check the addresses of the store and the database. This replica waits until that journal has moved in: start ${service} once on its directory, with \`journal\`. ${afresh}`;
 }
 
 /**
@@ -94,21 +97,34 @@ export async function whyNoNewJournal(config: ParticipantConfig): Promise<string
  * @throws NemconError CONFIG_INVALID
  */
 export async function checkNewJournal(config: ParticipantConfig): Promise<void> {
-  const { node: service, database, directory } = config;
-  const kind = databaseKindOf(database);
-  if (kind === "sqlite" || kind === "application" || !isEmpty(journalFile(directory))) return;
-  const server = unownedServer(config);
-  const answer = wasServed(server, service).catch(() => false);
-  if (await Promise.race([answer, delay(ANSWER_MS, false, { ref: false })]))
-    throw new NemconError("CONFIG_INVALID", `${directory} has no journal. ${servedBeforeText(service, server)}`);
+  if (!(await lacksItsJournal(config))) return;
+  const why = servedBeforeText(config.node, unownedServer(config));
+  throw new NemconError("CONFIG_INVALID", `${config.directory} has no journal. ${why}`);
 }
 
-async function wasServed(server: SqlServer, service: string): Promise<boolean> {
+/** Whether the database was served, but not with a journal in the directory. false: also if it gives no answer. */
+export async function lacksItsJournal(config: ParticipantConfig): Promise<boolean> {
+  const { node: service, database, directory } = config;
+  const kind = databaseKindOf(database);
+  if (kind === "sqlite" || kind === "application" || !isEmpty(journalFile(directory))) return false;
+  const answer = wasServed(unownedServer(config), service).catch(() => false);
+  return Promise.race([answer, delay(ANSWER_MS, false, { ref: false })]);
+}
+
+function wasServed(server: SqlServer, service: string): Promise<boolean> {
+  return hasNode(server, `participant = '${service}'`);
+}
+
+/** Whether the database at this process's address has reached a journal's generation. false: also if it gives no answer. */
+export async function hasGeneration(config: ParticipantConfig, { owner, generation }: Generation): Promise<boolean> {
+  if (!/^[\w-]+$/.test(owner)) return false;
+  return hasNode(unownedServer(config), `owner = '${owner}' AND generation >= ${generation}`).catch(() => false);
+}
+
+async function hasNode(server: SqlServer, condition: string): Promise<boolean> {
   const connection = new ServerConnection(await server.connect("own"));
   try {
-    const { rows } = await connection.run(
-      statement(`SELECT 1 FROM ${server.tables.nodes} WHERE participant = '${service}'`),
-    );
+    const { rows } = await connection.run(statement(`SELECT 1 FROM ${server.tables.nodes} WHERE ${condition}`));
     return rows.length > 0;
   } catch (error) {
     if (isMissingTable(error)) return false;

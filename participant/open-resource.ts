@@ -43,7 +43,7 @@ export interface OpenResource {
   /** Why the database takes no work, and for how long; null: it does. */
   readonly outage: () => { readonly why: string; readonly forMs: number } | null;
   /** null: the database is no SQL server. */
-  readonly server: Pick<SqlDatabase, "capacity" | "locksOf" | "outageCause"> | null;
+  readonly server: Pick<SqlDatabase, "capacity" | "locksOf" | "outageCause" | "lackedGeneration"> | null;
   /** Absent: the database commits with the journal. */
   readonly wasCommitted?: ExternalResource["wasCommitted"];
   /** Absent: the database commits with the journal. */

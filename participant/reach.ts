@@ -9,7 +9,8 @@ import type { ParticipantConfig } from "../runtime/config/index.ts";
 import { reachesNode } from "../runtime/link/index.ts";
 import type { Security } from "../runtime/net/index.ts";
 import type { ReplicaReach } from "../runtime/node/index.ts";
-import { reachesDatabase } from "./examine.ts";
+import { hasGeneration, reachesDatabase } from "./examine.ts";
+import type { Generation } from "./resources/sql-common/continuity.ts";
 
 export interface ParticipantLinks {
   /** `name@host:port` of each coordinator, or only its name if it is found at a configured address. */
@@ -18,9 +19,13 @@ export interface ParticipantLinks {
   acceptors(): readonly (readonly string[])[];
   isUp(node: string): boolean;
   hasDatabase(): boolean;
+  lackedGeneration(): Generation | null;
 }
 
-/** A need is a kind, and the peers of which a majority is needed. `coordinator` alone stands for any coordinator. */
+/**
+ * A need is a kind, and the peers of which a majority is needed. `coordinator` alone stands for any coordinator. A holder
+ * whose address leads to the wrong database needs `database OWNER GENERATION`, so only a standby with the right one offers.
+ */
 export class ParticipantReach implements ReplicaReach {
   readonly patienceMs: number;
   private readonly config: ParticipantConfig;
@@ -38,7 +43,9 @@ export class ParticipantReach implements ReplicaReach {
     if (own === undefined) return [];
     const coordinators = own.coordinators().map((place) => `coordinator ${place}`);
     const acceptors = own.acceptors().map((places) => `acceptors ${places.join(" ")}`);
-    return ["database", "coordinator", ...coordinators, ...new Set(acceptors)];
+    const lacked = own.lackedGeneration();
+    const database = lacked === null ? "database" : `database ${lacked.owner} ${lacked.generation}`;
+    return [database, "coordinator", ...coordinators, ...new Set(acceptors)];
   }
 
   async lacks(needs: readonly string[]): Promise<string[]> {
@@ -57,13 +64,18 @@ export class ParticipantReach implements ReplicaReach {
       return (
         this.config.journal === "database" ||
         own?.hasDatabase() === true ||
-        Promise.race([reachesDatabase(this.config), delay(this.timeoutMs, false, { ref: false })])
+        Promise.race([this.probeDatabase(places), delay(this.timeoutMs, false, { ref: false })])
       );
     const isUp = (place: string): boolean => own?.isUp(place.split("@")[0] ?? "") === true;
     if (places.length === 0) return own?.coordinators().some(isUp) === true || this.probe("");
     const isMajority = (count: number): boolean => 2 * count > places.length;
     if (isMajority(places.filter(isUp).length)) return true;
     return isMajority((await Promise.all(places.map((place) => this.probe(place)))).filter(Boolean).length);
+  }
+
+  private probeDatabase([owner, generation]: readonly string[]): Promise<boolean> {
+    if (owner === undefined) return reachesDatabase(this.config);
+    return hasGeneration(this.config, { owner, generation: Number(generation) });
   }
 
   private async probe(place: string): Promise<boolean> {

@@ -141,7 +141,7 @@ export function prepareParticipant(
         }),
       reach: (own, security) => new ParticipantReach(config, security, () => own()?.parts.linked),
       whyNotNew: () =>
-        whyNoNewJournal(config).catch((error: unknown) => {
+        whyNoNewJournal(config, options.servedTogether !== undefined).catch((error: unknown) => {
           if (options.servedTogether === undefined) throw error;
           // The replica would report this as a failure of the store, which the other nodes of the process share.
           return `${node} starts when it can use its database. ${unavailable(error)}`;
@@ -322,6 +322,7 @@ function partsOf(
       acceptors: () => neighbours.acceptorPlaces(),
       isUp: (peer) => host.links.isUp(peer),
       hasDatabase: () => outage() === null,
+      lackedGeneration: () => server?.lackedGeneration ?? null,
     },
     open: (replayed) => participant.open(replayed),
     onControl: (from, item) => {

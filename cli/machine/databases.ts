@@ -1,7 +1,7 @@
 /** Runs a coordinator, and a participant for each database of the command line, in this process. */
 
 import { prepareCoordinator } from "../../coordinator/index.ts";
-import { checkNewJournal } from "../../participant/examine.ts";
+import { checkNewJournal, lacksItsJournal } from "../../participant/examine.ts";
 import { prepareParticipant } from "../../participant/index.ts";
 import type { Configs, Role, ServedDatabases } from "../../runtime/config/index.ts";
 import { openLog } from "../../runtime/logs/index.ts";
@@ -12,6 +12,7 @@ import {
   type NodeParts,
   type ServeOptions,
 } from "../../runtime/node/index.ts";
+import type { Head } from "../../runtime/shared-journal/index.ts";
 import { runServer, type Server } from "../serve.ts";
 import type { Shell } from "../shell.ts";
 
@@ -35,7 +36,14 @@ export async function serveDatabases(
     const main = prepareCoordinator(coordinator, optionsOf("coordinator", coordinator));
     const neighbours = participants.map((config) => prepareParticipant(config, optionsOf("participant", config)));
     if (journal === "") return (await serveNodes<NodeParts>([main, ...neighbours])).running;
-    return (await serveReplica(main, { neighbours })).running;
+    return (await serveReplica({ ...main, replication: { ...main.replication, whyNotNew } }, { neighbours })).running;
+  }
+
+  /** A coordinator on the wrong store would keep clients from the other process, and could serve none of them. */
+  async function whyNotNew(heads: readonly Head[]): Promise<string | null> {
+    if (heads.some(({ role }) => role === "participant")) return null;
+    if (!(await Promise.all(participants.map(lacksItsJournal))).includes(true)) return null;
+    return "The coordinator waits until the journal database has the journal of a participant. Check --journal.";
   }
 
   function announce(listened: string, refused: (Misconfiguration & { readonly node: string }) | null = null): void {

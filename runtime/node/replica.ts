@@ -5,7 +5,14 @@ import { NemconError } from "../errors/index.ts";
 import { joinServices, OpenCalls, type ServedService } from "../grpc/index.ts";
 import { refusal } from "../link/index.ts";
 import type { Security } from "../net/index.ts";
-import { Replica, type Claimed, type HeldNode, type ReplicaReach, type JointMove } from "../shared-journal/index.ts";
+import {
+  Replica,
+  type Claimed,
+  type Head,
+  type HeldNode,
+  type ReplicaReach,
+  type JointMove,
+} from "../shared-journal/index.ts";
 import type { Configs } from "../config/index.ts";
 import { POOL } from "../values/index.ts";
 import type { Callers } from "./callers.ts";
@@ -33,7 +40,7 @@ interface ReplicaRole<Parts extends NodeParts> {
   /** Runs before the replica starts. @throws NemconError if it must not start */
   readonly check?: () => Promise<void>;
   /** Why no new journal may be made, as a sentence. Default: one may. */
-  readonly whyNotNew?: () => Promise<string | null>;
+  readonly whyNotNew?: (heads: readonly Head[]) => Promise<string | null>;
   /** @param own returns the node under its own name, if there is one */
   reach(own: () => PresentNode<Parts> | undefined, security: Security): ReplicaReach;
   /** @param own returns the node under its own name, and throws JOURNAL_UNAVAILABLE if there is none */
@@ -102,7 +109,7 @@ export class ReplicaNodes<Parts extends NodeParts> {
         onFatal,
         address: () => this.host.address,
         open: (claimed) => this.open(claimed),
-        whyNotNew: role.whyNotNew ?? (() => Promise.resolve(null)),
+        whyNotNew: async () => role.whyNotNew?.(this.replica.heads) ?? null,
         jointMove,
         reach: role.reach(() => this.nodes[0], this.host.security),
         onLook: () => this.onLook(),

@@ -23,7 +23,7 @@ export interface ContinuityOptions {
   /** Lists what an older copy of the database lacks. @returns a summary, in sentences */
   readonly listLost: (copy: DatabaseCopy) => string;
   /** The generation that the journal had when it was restored, and the owner under which the database had reached it. */
-  readonly reached: { readonly owner: string; readonly generation: number };
+  readonly reached: Generation;
   /** Branches and parts that have committed since the restored copy held them prepared, and that copy's last row. */
   readonly expected?:
     | { readonly owner: string; readonly sequence: number; readonly ids: readonly string[] }
@@ -34,6 +34,12 @@ export interface ContinuityOptions {
   readonly mustBeFirst?: boolean;
   /** The journal's directory, for the advice to reset it. Absent: the journal is shared, and can't be reset. */
   readonly directory?: string | undefined;
+}
+
+/** How far a journal has served its database. */
+export interface Generation {
+  readonly owner: string;
+  readonly generation: number;
 }
 
 /** Journal and database do not belong together. */
@@ -102,7 +108,7 @@ export class Continuity {
         : ` If you have recreated it in development, stop ${service} and run: ${command("operator", "reset", directory)} (docs/use/testing.md).`;
     const what =
       theirs < ours
-        ? `it is an older copy of the database that ${service} has served, or another database.${afresh} ${await this.report(run, theirs)}`
+        ? `it is an older copy of the database that ${service} has served, or another database. Check its address.${afresh} ${await this.report(run, theirs)}`
         : `the journal of ${service} is an older copy, which may lack votes.`;
     throw new Discontinuity(
       `${what} To go on nevertheless, end the prepared transactions named nc1:${owner}:… manually, compare the data, and run: UPDATE ${server.tables.nodes} SET generation = ${ours} WHERE owner = '${owner}' (docs/operate/recovery.md).`,

@@ -104,6 +104,10 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     return this.ownership.outageCause;
   }
 
+  get lackedGeneration(): Ownership["lackedGeneration"] {
+    return this.ownership.lackedGeneration;
+  }
+
   /** The free room of the pool for branches, and that of the server when it was last asked. */
   get capacity(): Partial<ServerCapacity> & { readonly connections: Capacity } {
     return { connections: { size: this.options.connections, free: this.setting.pool.free }, ...this.server?.capacity };

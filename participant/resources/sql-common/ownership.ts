@@ -8,7 +8,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
 import { isMissingTable, Refusal } from "../../sql/refusal.ts";
 import { ServerConnection } from "./connections.ts";
-import { Continuity, Discontinuity, type ContinuityOptions } from "./continuity.ts";
+import { Continuity, Discontinuity, type ContinuityOptions, type Generation } from "./continuity.ts";
 import { statement, type ConnectionUse, type RunStatements } from "./server.ts";
 
 export interface OwnershipOptions extends ContinuityOptions {
@@ -59,6 +59,12 @@ export class Ownership {
   get outageCause(): "replaced" | "unusable" | "" {
     if (this.continuity.isReplaced) return "replaced";
     return this.isUnusable ? "unusable" : "";
+  }
+
+  /** The generation that a replaced database has not reached; null: the database is not replaced. */
+  get lackedGeneration(): Generation | null {
+    const { owner, journal } = this.options;
+    return this.continuity.isReplaced ? { owner, generation: journal.generation } : null;
   }
 
   /** The connection that holds the lock. It is for short statements. */

@@ -57,6 +57,53 @@ describe.skipIf(isMissing("postgres"))("databases that were served before", () =
     expect(journalsOf(first)).toEqual([]);
   });
 
+  test.runIf(inSoak)("keep their clients when one process has the wrong --journal", async () => {
+    const { postgres, group, first, second, journal } = await setUp();
+    await postgres.create("wrong", "SELECT 1");
+    await first.start(journal);
+    for (const name of SERVICES) await group.commit(first.address, name, name);
+    void second.start(["--journal", postgres.urlOf("wrong")]);
+    await group.until("the log says why", () => second.stderr.includes("Check --journal"));
+    const client = connect([second.address, first.address], { defaultTimeoutMs: 60_000 });
+    onTestFinished(() => client.close());
+    const outcome = await client.transact((tx) => tx.on("orders").sql("INSERT INTO entry VALUES ('beside')"));
+    expect(outcome.kind).toBe("committed");
+    expect(await postgres.sql("wrong", "SELECT name FROM nemcon.names")).toEqual([]);
+  });
+
+  test.runIf(inSoak)("are handed on by a process that has swapped them, but only to one that has not", async () => {
+    const { postgres, group, first, journal } = await setUp();
+    await first.start(journal);
+    const transaction = await group.commit(first.address, "before", "orders");
+    await group.commit(first.address, "before", "stock");
+    for (const name of SERVICES) {
+      const raised = `SELECT 1 FROM nemcon.nodes WHERE owner LIKE 'row-%'`;
+      await group.until("the generation has risen", async () => (await postgres.sql(name, raised)).length > 0);
+    }
+    await first.kill("SIGTERM");
+    const swapped = ["serve", `orders=${postgres.urlOf("stock")}`, `stock=${postgres.urlOf("orders")}`, ...journal];
+    const holder = await group.add("holder", ...swapped);
+    await holder.start();
+    await group.until("the log says why", () => holder.stderr.includes("or another database. Check its address"));
+    const alike = await group.add("alike", ...swapped);
+    await alike.start();
+    await first.start(journal);
+    for (const name of SERVICES) await group.commit(first.address, "after", name);
+    expect(await group.commit(first.address, "before", "orders")).toBe(transaction);
+    expect(alike.stderr).not.toContain("or another database");
+  });
+
+  test.runIf(inSoak)("are served again after both processes were killed at once", async () => {
+    const { group, first, second, journal } = await setUp();
+    for (const life of ["first", "second", "third"]) {
+      await Promise.all([first.start(journal), second.start(journal)]);
+      await group.commit(first.address, life, "orders");
+      await group.commit(second.address, life, "stock");
+      await Promise.all([first.kill(), second.kill()]);
+    }
+    expect(first.stderr + second.stderr).not.toContain('"alarm"');
+  });
+
   test.runIf(inSoak)("refuse journals that were created during an outage, and none of these moves in", async () => {
     const { postgres, group, first, second, journal, serveOnce, allowConnections } = await setUp();
     const transactions = await serveOnce(first, journal);
