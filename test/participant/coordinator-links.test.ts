@@ -22,6 +22,30 @@ test("the link to a name's holder ends when the name has moved, and only then", 
   expect([[...dialled], ended]).toEqual([["successor:1"], ["paused:1"]]);
 });
 
+test("a load balancer's link gives way to the direct one, and is dialled again when no replica is linked", async () => {
+  const replica = started("c1", "coordinator");
+  const direct = await replica.listen();
+  const balancer = await started("c1", "coordinator").listen();
+  const participant = started("stock", "participant");
+  const looks: (() => void)[] = [];
+  const after = (_ms: number, look: () => void) => {
+    looks.push(look);
+    return { cancel: () => undefined };
+  };
+  const coordinators = new CoordinatorLinks(() => participant.links, [balancer], { after });
+  coordinators.dialConfigured();
+  await participant.next("up");
+  coordinators.take([{ node: "c1", role: "coordinator", address: direct }]);
+  expect(participant.links.peerAt(balancer)).toBeNull();
+  await participant.next("up");
+  expect(coordinators.named.map((node) => coordinators.placeOf(node))).toEqual([`c1@${direct}`]);
+  coordinators.drop(["c1"]);
+  expect([participant.links.isUp("c1"), coordinators.placeOf("c1")]).toEqual([false, "c1"]);
+  for (let left = 2; left > 0; left -= 1) looks.shift()!();
+  await participant.next("up");
+  expect(participant.links.peerAt(balancer)).toBe("c1");
+});
+
 function started(...options: ConstructorParameters<typeof TestNode>): TestNode {
   const node = new TestNode(...options);
   onTestFinished(() => node.close());

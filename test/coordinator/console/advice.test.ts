@@ -201,6 +201,7 @@ test.each<[string, Sighting[], string[], string[]]>([
   ["not by a commit without all votes", [seen("d", "active")], [], ["abort"]],
   ["not by the commit of a convoy", [seen("d", "in-doubt", { isConvoy: true })], [], ["abort"]],
   ["not while a participant is silent", [], ["d"], []],
+  ["not while a branch is orphaned", [seen("d", "orphaned")], [], []],
   ["not while a database is down", [withoutDatabase], [], []],
   ["not while the coordinator can abort", [seen("c", "preparing"), seen("d", "in-doubt")], [], []],
 ])("one action ends all branches %s", async (_, others, dead, allowed) => {
@@ -220,4 +221,19 @@ test("that action stops at a participant that refuses, and names those that have
   });
   await expect(ending).rejects.toThrow("was rolled back at a, manually. The action has stopped at b");
   expect(asked).toEqual(["a", "b"]);
+});
+
+test("that action's label, warning and commands all name its own decision", () => {
+  const offers = resolveAllOffers(findings([...twoInDoubt, seen("d", "in-doubt")]));
+  expect(offers.map(({ label }) => label)).toEqual(["Roll back at all participants", "Commit at all participants"]);
+  for (const { decision, command, risks } of offers) {
+    expect(command.match(/(?<=--decision )\w+/g)).toEqual([decision, decision, decision]);
+    expect(risks[0]).toContain("No node that answers knows the decision");
+  }
+});
+
+test("that action is not offered for one branch, and is refused when all have ended", async () => {
+  expect(resolveAllOffers(findings([inDoubt]))).toEqual([]);
+  const ending = resolveAll(findings([seen("a", "committed")]), "commit", async () => undefined);
+  await expect(ending).rejects.toThrow("No branch is in doubt");
 });
