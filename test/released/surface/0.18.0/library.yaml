@@ -549,12 +549,6 @@ members:
       (type): "@SqliteResource"
     SqliteResourceOptions:
       (type): "@SqliteResourceOptions"
-    checkNewJournal:
-      (value):
-        (takes):
-          parameter 1: "@ParticipantConfig"
-        (result):
-          (Promise): unknown
     decisionIn:
       (value):
         (takes):
@@ -677,8 +671,6 @@ members:
             (takes):
               parameter 1: "@NemconError"
             (result): never
-          localServices?:
-            (item): "@ServedService"
     removeGuards:
       (value):
         (takes):
@@ -887,8 +879,6 @@ members:
             (takes):
               parameter 1: "@NemconError"
             (result): never
-          localServices?:
-            (item): "@ServedService"
     serveCoordinator:
       (value):
         (takes):
@@ -2991,8 +2981,6 @@ definitions:
         parameter 1: "@Misconfiguration"
         parameter 2: string
       (result): unknown
-    localServices?:
-      (item): "@ServedService"
     operations?:
       (any key):
         arguments?: "@ArgumentTypes"
@@ -3015,10 +3003,6 @@ definitions:
     isBesideApplication?: boolean = false
     localListen?: string
     address?: string
-  ServedService:
-    definition:
-      (any key): MethodDefinition
-    implementation: UntypedServiceImplementation
   ServiceConsumeOptions:
     as: string
     lanes?: number
