@@ -15,13 +15,14 @@ const special: Readonly<Record<string, BranchOperation>> = {
   "(tenant 2)": sql("SELECT set_config('app.tenant', $1, true)", { parameters: [2n] }),
 };
 
-/** The first step that aborts the transaction, counted from the end, with the cause. */
+/** The first step that aborts the transaction, counted from the end, with the cause. `A:` sends a native statement. */
 function abortIn(script: string) {
   const branch = new SharedBranch();
   const steps = script.split(" | ");
   for (const [at, step] of steps.entries()) {
     const text = step.slice(2);
-    const found = branch.add(step.startsWith("C") ? CALLER : step.charAt(0), [special[text] ?? sql(text)]);
+    const operation = special[text] ?? sql(text, step[1] === ":" ? { native: "query" } : {});
+    const found = branch.add(step.startsWith("C") ? CALLER : step.charAt(0), [operation]);
     if (found !== null) return { stepsLeft: steps.length - 1 - at, ...found };
   }
   return null;
@@ -130,6 +131,28 @@ test.for([
 ] as const)("after %j, another party's %s is a conflict that names the function", ([step, call]) => {
   const detail = expect.stringMatching(`^${call.replace(/\W+/, "")}\\(\\) would answer`);
   expect(abortIn(`A INSERT | ${step} | A SELECT ${call}`)).toEqual({ stepsLeft: 0, reason: "CONFLICT", detail });
+});
+
+test.for([
+  "CREATE TEMP TABLE Cart (id int) ON COMMIT DROP",
+  'CREATE LOCAL TEMPORARY TABLE IF NOT EXISTS "cart" (id int) ON COMMIT DELETE ROWS',
+])("after %j, only that enlisted service may use the table", (create) => {
+  expect(abortIn(`A:${create} | B:SELECT * FROM item | A:SELECT * FROM cart`)).toBeNull();
+  expect(abortIn(`A ${create} | B SELECT * FROM cart`)).toBeNull();
+  for (const use of ["SELECT * FROM cart", "INSERT INTO cart VALUES (1)"])
+    expect(abortIn(`A:${create} | B:${use}`)).toMatchObject(REFUSED);
+  expect(abortIn(`A:${create} | B:${create} | B:SELECT * FROM cart`)).toMatchObject({ reason: REFUSED.reason });
+});
+
+test("an enlisted service's currval after another party's insert is a conflict", () => {
+  expect(abortIn("A INSERT | B INSERT | A:SELECT 1 | A SELECT currval('s')")).toBeNull();
+  expect(abortIn("A INSERT | B INSERT | A:SELECT currval('s')")).toMatchObject({ stepsLeft: 0, reason: "CONFLICT" });
+});
+
+test("a party still wants its earlier setting after a local transaction", () => {
+  const before = "A (tenant 1) | A (begin) | A (tenant 2) | A (end)";
+  expect(abortIn(`${before} | B (tenant 1) | A SELECT 1`)).toBeNull();
+  expect(abortIn(`${before} | C (tenant 2) | A SELECT 1`)).toMatchObject(REFUSED);
 });
 
 test("only a native statement can have a result without having run", () => {
