@@ -71,7 +71,9 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     "the Python package, installed as its page says, passes its tests and runs the page's examples",
     { timeout: 3_600_000 },
     async () => {
-      const [folder, take, [python]] = [ownFolder(), pageOf("docs/use/python.md"), await pythonOrms()];
+      const folder = ownFolder();
+      const take = pageOf("docs/use/python.md", "docs/reference/python-tickets.md");
+      const [python] = await pythonOrms();
       mkdirSync(join(folder, "node_modules"));
       symlinkSync(root, join(folder, "node_modules", "nemcon"));
       const [installed, tests] = [join(folder, "installed"), join(root, "python", "tests")];
@@ -88,7 +90,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
         ORDERS_URL: orders.url,
         PYTHONPATH: [installed, tests].join(delimiter),
       });
-      expect(await orders.sql("TABLE sale")).toEqual([["a"]]);
+      expect(await orders.sql("TABLE sale ORDER BY id")).toEqual([["a"], ["b"]]);
       expect(await cluster.messages("orders", "placed")).toEqual([{ item: "lamp" }]);
     },
   );

@@ -1,32 +1,55 @@
-"""The examples of docs/use/python.md. pytest runs them beside the package's own tests."""
+"""The examples of docs/use/python.md and docs/reference/python-tickets.md. pytest runs them beside the package's own tests."""
 import os
 import threading
-import fastapi, flask, pytest, sentry_sdk, sqlalchemy
+import fastapi, flask, pytest, requests, sentry_sdk, sqlalchemy
 import nemcon
 import stacks
 from django.conf import settings
 
 lamp = threading.Lock()
 
-def enlisted(url):
+def selling(url, item):
     engine = sqlalchemy.create_engine(url.replace("postgres:", "postgresql+psycopg:"))
-    # PAGE: enlist(engine)
 
     def save():
         with engine.begin() as connection:
-            return connection.exec_driver_sql(stacks.sell("a")).rowcount
+            return connection.exec_driver_sql(stacks.sell(item)).rowcount
 
+    return engine, save
+
+def enlisted(url):
+    engine, save = selling(url, "a")
+    # PAGE: enlist(engine)
     return service, save
 
-def test_a_caller_and_a_fastapi_service():
+@pytest.fixture
+def stock_url():
     service, reserve = enlisted(stacks.DATABASE)
     app = fastapi.FastAPI()
     app.post("/reserve")(reserve)
     # PAGE: add_middleware
-    stock_url = stacks.serve_asgi(app)
+    return stacks.serve_asgi(app)
+
+def test_an_enlisted_caller_and_a_fastapi_service(stock_url):
+    from nemcon.sqlalchemy import enlist
+
+    for rows in (["a"], []):
+        engine, save_order = selling(os.environ["ORDERS_URL"], "b")
+        # PAGE: service.transact(place_order
+        assert (order_id, stacks.sold()) == (1, rows)
+
+    def fail(tx):
+        requests.post(f"{stock_url}/reserve").raise_for_status()
+        raise ValueError("the card was refused")
+
+    with pytest.raises(ValueError, match="refused"):
+        service.transact(fail)
+    assert stacks.sold() == []
+
+def test_a_caller_with_explicit_tickets(stock_url):
     service, save_order = enlisted(os.environ["ORDERS_URL"])
     for rows in (["a"], []):
-        # PAGE: def place_order
+        # PAGE: nemcon.transact(place_order
         assert (order_id, stacks.sold()) == (1, rows)
 
 def test_flask():
