@@ -9,7 +9,7 @@ import type { ParticipantConfig } from "../runtime/config/index.ts";
 import { reachesNode } from "../runtime/link/index.ts";
 import type { Security } from "../runtime/net/index.ts";
 import type { ReplicaReach } from "../runtime/node/index.ts";
-import { hasGeneration, reachesDatabase } from "./examine.ts";
+import { hasGeneration, reachesDatabase } from "./database-probes.ts";
 import type { Generation } from "./resources/sql-common/continuity.ts";
 
 export interface ParticipantLinks {

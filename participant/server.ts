@@ -32,7 +32,7 @@ import { identityOf, services, unary, type ServedService } from "../runtime/grpc
 import { operationsFromProto } from "../service/grpc/index.ts";
 import { CoordinatorLinks } from "./coordinator-links.ts";
 import { ParticipantDescription } from "./description.ts";
-import { whyNoNewJournal } from "./examine.ts";
+import { whyNoNewJournal } from "./database-probes.ts";
 import { WorkForwarder } from "./forward.ts";
 import { Messaging } from "./messaging/messaging.ts";
 import { unavailable } from "./resources/external/resource.ts";

@@ -3,7 +3,7 @@
 import type { ParticipantConfig } from "../runtime/config/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
-import { unownedServer } from "./examine.ts";
+import { unownedServer } from "./database-probes.ts";
 import { ServerConnection } from "./resources/sql-common/connections.ts";
 import type { Finding } from "./resources/sql-common/server.ts";
 

@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { ParticipantConfig } from "../runtime/config/index.ts";
-import { unownedServer } from "./examine.ts";
+import { unownedServer } from "./database-probes.ts";
 import { sqlServerOf } from "./open-resource.ts";
 import { ServerConnection } from "./resources/sql-common/connections.ts";
 import { statement } from "./resources/sql-common/server.ts";

@@ -22,7 +22,20 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        area: [protocols, engine, shared-journal, external, sql-common, mariadb, postgres-guard, sql, transactions, orm]
+        area:
+          [
+            protocols,
+            engine,
+            shared-journal,
+            reach,
+            external,
+            sql-common,
+            mariadb,
+            postgres-guard,
+            sql,
+            transactions,
+            orm,
+          ]
     steps:
       - uses: actions/checkout@v5
         with:

@@ -1,7 +1,7 @@
 /** Runs a coordinator, and a participant for each database of the command line, in this process. */
 
 import { prepareCoordinator } from "../../coordinator/index.ts";
-import { checkNewJournal, lacksItsJournal } from "../../participant/examine.ts";
+import { checkNewJournal, lacksItsJournal } from "../../participant/database-probes.ts";
 import { prepareParticipant } from "../../participant/index.ts";
 import type { Configs, Role, ServedDatabases } from "../../runtime/config/index.ts";
 import { openLog } from "../../runtime/logs/index.ts";

@@ -67,7 +67,7 @@ const allowed: Readonly<Record<string, Row>> = {
       "unforced-votes.ts",
       "test-databases.ts",
       // The command needs more of these two than the package exports.
-      "{server,examine}.ts",
+      "{server,database-probes}.ts",
       "tables/index.ts",
       "messaging/*",
       "resources/external/{resource,tickets,parts,branch,own-tables,journal-tables}.ts",

@@ -178,6 +178,10 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: ["runtime/shared-journal"],
     tests: ["test/runtime/shared-journal", `${databases}/log-store.test.ts`],
   },
+  reach: {
+    sources: ["participant/reach.ts", "participant/database-probes.ts"],
+    tests: onServer("reach"),
+  },
   external: {
     sources: ["participant/resources/external"],
     tests: [
