@@ -49,6 +49,18 @@ function journalsOf({ directory }: ReplicaProcess): string[] {
   return globSync("*/journal.db", { cwd: directory });
 }
 
+test.runIf(inSoak)("a coordinator on a new store does not wait for databases that refuse connections", async () => {
+  const { postgres, group, first, journal, allowConnections } = await setUp();
+  await allowConnections(SERVICES, false);
+  const starting = first.start(journal);
+  const names = () => postgres.sql("journal", "SELECT name FROM nemcon.names").catch(() => []);
+  await group.until("the coordinator has a journal", async () => (await names()).length > 0);
+  expect(await names()).toEqual([[expect.stringContaining("coordinator")]]);
+  await allowConnections(SERVICES, true);
+  expect(await starting, first.stderr).toBe(true);
+  for (const name of SERVICES) await group.commit(first.address, name, name);
+});
+
 describe.skipIf(isMissing("postgres"))("databases that were served before", () => {
   test("get no new journal when --journal is forgotten", async () => {
     const { first, journal, serveOnce } = await setUp();
