@@ -63,8 +63,8 @@ export default defineConfig({
     sequence: { sequencer: ProcessesFirst },
     reporters: ["default", "./tools/tally-reporter.ts"],
     globalSetup: "./tools/bundle-for-tests.ts",
-    // Two more than there are processors, since tests of processes also wait for timeouts.
-    maxWorkers: availableParallelism() + (tier === "quick" ? 0 : 2),
+    // More than there are processors, since tests also wait for the disk and for timeouts.
+    maxWorkers: availableParallelism() + (tier === "quick" ? 1 : 2),
     projects: [
       {
         test: {

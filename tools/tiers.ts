@@ -21,10 +21,11 @@ const fromCiOn = [
   "test/released/surface.test.ts",
   "test/cli/{compare,compile-cache,completion,explore,launcher,lock,messages,serve,simulate,tx}.test.ts",
   "test/conformance/{crash-points,machines}.test.ts",
-  "test/integration/{claims,embedded,client/join,client/submit}.test.ts",
+  "test/integration/{claims,embedded,client/join,client/submit,client/transact}.test.ts",
   "test/integration/http/{browser,console,dashboard,metrics,stop}.test.ts",
   "test/integration/databases/**/*.test.ts",
-  "test/lab/{bugs,explore/external,explore/planted,explore/two-phase,testing/consume}.test.ts",
+  "test/lab/{bugs,explore/external,explore/planted,explore/two-phase,key-value}.test.ts",
+  "test/lab/testing/{consume,crashes,keys}.test.ts",
   "test/lab/simulate/{any-coordinator,convoys,databases-messages,databases-money,replacement,run}.test.ts",
   "test/participant/differential.test.ts",
   "test/participant/resources/sqlite/schemas/{foreign-keys,migrations}.test.ts",
@@ -47,7 +48,8 @@ const fromSoakOn = [
 
 /** Long files for which one machine has no time within CI's half hour. CI's shards run them, and so does the soak. */
 const inShards = [
-  "test/{lab/bugs,cli/simulate}.test.ts",
+  "test/{lab/bugs,lab/simulate/run,cli/simulate}.test.ts",
+  "test/participant/resources/sqlite/{planned,promise,ways}.test.ts",
   "test/system/lab/{bench,compare,dev}.test.ts",
   "test/system/load/{disk,flood,full-disk,overload}.test.ts",
   "test/system/manual/{lab,sagas,shop}.test.ts",
