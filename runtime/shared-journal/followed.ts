@@ -21,14 +21,16 @@ export class FollowedJournals {
   private readonly followers = new Map<string, Follower>();
   /** By name. The witness gets a position only after the comparison: an older copy may have been served since. */
   private readonly confirmed = new Map<string, ConfirmedPosition>();
+  /** The names whose logs had every confirmed row when they were last compared. */
+  private readonly intact = new Set<string>();
 
   constructor(options: FollowedOptions) {
     this.options = options;
   }
 
-  /** The names whose whole logs it has read. */
+  /** The names whose whole logs it has read, and found to lack nothing. */
   get names(): string[] {
-    return [...this.followers].flatMap(([name, { last }]) => (last.base > 0 ? name : []));
+    return [...this.followers].flatMap(([name, { last }]) => (last.base > 0 && this.intact.has(name) ? name : []));
   }
 
   /** @throws NemconError JOURNAL_RESTORED after it has marked the store, and as `Follower.catchUp` */
@@ -38,8 +40,11 @@ export class FollowedJournals {
     await follower.catchUp();
     const { session } = store;
     const loss = witness.lossOf(name, follower.read(historyIn));
-    if (loss === null) witness.note(name, this.confirmed.get(name) ?? null);
-    else if (!(await store.heads(name)).some((head) => explainsLoss(head, follower.last))) {
+    this.intact.delete(name);
+    if (loss === null) {
+      this.intact.add(name);
+      witness.note(name, this.confirmed.get(name) ?? null);
+    } else if (!(await store.heads(name)).some((head) => explainsLoss(head, follower.last))) {
       if (loss.isCertain) await markStale(store, session, name, newHolderId());
       throw staleError(loss.evidence);
     }
@@ -51,6 +56,7 @@ export class FollowedJournals {
   release(name: string): void {
     this.followers.get(name)?.close();
     this.followers.delete(name);
+    this.intact.delete(name);
   }
 
   keepOnly(names: readonly string[]): void {

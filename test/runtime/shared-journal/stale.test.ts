@@ -40,6 +40,26 @@ test.each([
   }
 });
 
+test("a replica that has seen a loss is no standby, also if another one marks the store during its look", async () => {
+  const { create, directory, append, until } = await afterLoss("participant");
+  const onLook = vi.fn<() => void>().mockImplementationOnce(() => append("a", { holder: "witness", state: "stale" }));
+  const made = create({ directory, onLook });
+  await made.start();
+  expect(made.replica.isFollowing).toBe(false);
+  await until(() => made.fatal !== null);
+  expect([made.fatal, made.events]).toEqual([RESTORED.reason, []]);
+});
+
+test("a replica that has seen a loss is no standby while it fails to mark the store", async () => {
+  const { create, directory, until, states } = await afterLoss("participant");
+  const made = create({ directory });
+  vi.spyOn(made.store, "append").mockRejectedValueOnce(new Error("the connection is lost"));
+  await made.start();
+  expect(made.replica.isFollowing).toBe(false);
+  await until(() => made.fatal !== null);
+  expect(states()).toEqual(["stale host-1"]);
+});
+
 test("a participant is not judged by what another one has seen in the same directory", async () => {
   const { start, directory } = await afterLoss("participant");
   expect((await start({ directory, node: "b" })).events).toEqual(["serve b"]);
