@@ -6,9 +6,9 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, parseCLI, type TestSpecification } from "vitest/node";
-import { leftOut, soakOnly, tierOf } from "./tools/tiers.ts";
+import { leftOut, tierOf } from "./tools/tiers.ts";
 
-const system = ["test/system/**/*.test.ts", "test/released/system/**/*.test.ts", soakOnly];
+const system = ["test/system/**/*.test.ts", "test/released/system/**/*.test.ts", "test/soak/**/*.test.ts"];
 const integration = "test/integration/**/*.test.ts";
 /**
  * Files that get a process of their own, and Vite's module runner: they replace a module with `vi.mock`, or install
@@ -24,9 +24,9 @@ const isolated = [
 const waiting = /system\/\w+\/(compare|dev-page|flood)\.test/;
 
 // Only the arguments: the path of the program itself may contain anything.
-const { filter: named, options } = parseCLI(["vitest", ...process.argv.slice(2)], { allowUnknownOptions: true });
+const { filter: named } = parseCLI(["vitest", ...process.argv.slice(2)], { allowUnknownOptions: true });
 const tier = tierOf(process.env);
-const excluded = leftOut(tier, named, options.shard !== undefined);
+const excluded = leftOut(tier, named);
 
 // Workers and the processes that they start would each strip the types of hundreds of modules, and compile them.
 process.env["NODE_COMPILE_CACHE"] ??= join(import.meta.dirname, "node_modules", ".cache", "compiled");

@@ -11,12 +11,23 @@ export function tierOf({ TIER, CI }: Readonly<Record<string, string | undefined>
   return tier;
 }
 
-/** Files that only the soak runs. */
-export const soakOnly = "test/soak/**/*.test.ts";
+const NEEDS_HISTORY = "It installs and runs earlier releases from git's history, which a shallow clone lacks.";
+
+/** The only files that CI leaves out, each with its reason. */
+export const soakOnly: Readonly<Record<string, string>> = {
+  "test/soak/brokers.test.ts": "It downloads and starts Kafka and RabbitMQ, which takes minutes at any size.",
+  "test/soak/compare-figures.test.ts": "Its statistics need 45 runs on a machine that does nothing else.",
+  "test/soak/compare-situations.test.ts": "Its verdicts need a machine that keeps up a fixed rate of transactions.",
+  "test/soak/enlist-upgrade.test.ts": NEEDS_HISTORY,
+  "test/soak/image.test.ts": "It builds the container image, which needs root and buildah.",
+  "test/soak/install.test.ts": "It installs the package in eight ways, and downloads two more versions of Node.",
+  "test/soak/ticket-upgrade.test.ts": NEEDS_HISTORY,
+  "test/soak/upgrade.test.ts": NEEDS_HISTORY,
+};
 
 /** Files that `npm test` leaves to CI, since they start many processes, wait for database servers, or search long. */
 const fromCiOn = [
-  "test/system/**/!(transactions).test.ts",
+  "test/system/**/!(transactions|kill-at-random).test.ts",
   "test/released/system/**/*.test.ts",
   "test/released/surface.test.ts",
   "test/cli/{compare,compile-cache,completion,explore,launcher,lock,messages,serve,simulate,tx}.test.ts",
@@ -36,35 +47,12 @@ const fromCiOn = [
   "test/tools/{soak,spec,tiers}.test.ts",
 ];
 
-/** Files that CI leaves to the soak: bounds on memory, power cuts, long series of faults, and benchmarks. */
-const fromSoakOn = [
-  "test/system/{protocols/kill-at-random,load/million,recovery/old-copies,messaging/pipeline}.test.ts",
-  "test/system/kill-at-write/{2pc-*,3pc,paxos-commit*}.test.ts",
-  "test/system/{replicas/faults,replicas/handovers,messaging/messages-everywhere,messaging/lock-holders}.test.ts",
-  "test/system/{replicas/moving,replicas/rewinds,recovery/second-loss,recovery/way-back,messaging/lock-owners}.test.ts",
-  "test/system/{neighbours/chores,neighbours/same-process,console/lost,console/protocols,lab/dev-supervisor}.test.ts",
-  "test/system/lab/{bench-replicas,bench-shop,dev-page}.test.ts",
-];
-
-/** Long files for which one machine has no time within CI's half hour. CI's shards run them, and so does the soak. */
-const inShards = [
-  "test/{lab/bugs,lab/simulate/run,cli/simulate}.test.ts",
-  "test/participant/resources/sqlite/{planned,promise,ways}.test.ts",
-  "test/system/lab/{bench,compare,dev}.test.ts",
-  "test/system/load/{disk,flood,full-disk,overload}.test.ts",
-  "test/system/manual/{lab,sagas,shop}.test.ts",
-  "test/system/protocols/{counts,retention}.test.ts",
-  "test/system/recovery/{by-hand,lost-memory,reconfigure}.test.ts",
-  "test/system/{clients/migrations,console/on-call,deployment/alerts}.test.ts",
-];
-
 /**
  * The files that a run leaves out, as patterns.
  *
  * @param named the files or folders on the command line; they run in any tier
  */
-export function leftOut(tier: Tier, named: readonly string[], isShard = false): string[] {
+export function leftOut(tier: Tier, named: readonly string[]): string[] {
   const namesSoak = named.some((name) => /(^|[\\/])test[\\/]soak([\\/]|$)/.test(name));
-  const later = { quick: fromCiOn, ci: [...fromSoakOn, ...(isShard ? [] : inShards)], soak: [] }[tier];
-  return [...(named.length === 0 ? later : []), ...(namesSoak ? [] : [soakOnly])];
+  return [...(tier === "quick" && named.length === 0 ? fromCiOn : []), ...(namesSoak ? [] : Object.keys(soakOnly))];
 }

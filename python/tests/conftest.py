@@ -1,4 +1,4 @@
-"""test/integration/databases/recipes.test.ts starts the database and the cluster, and runs these tests."""
+"""python/test starts the database and the cluster, and runs these tests."""
 
 import functools
 import json

@@ -10,7 +10,6 @@ from queue import Queue
 from typing import Any
 
 import pytest
-from conftest import IN_SOAK
 from sqlalchemy.util import await_only, greenlet_spawn
 from stacks import NEVER_S, Alchemy, Handler, Regret, Stack, admin, forbid_sharing, sell, sold
 from topics import Topic
@@ -140,7 +139,6 @@ def test_the_callers_own_part_and_its_calls_see_each_other(sync_api: Alchemy) ->
     assert (caller.runs, sold()) == (1, [])
 
 
-@pytest.mark.skipif(not IN_SOAK, reason="The coordinator waits for three seconds.")
 def test_a_call_within_a_local_transaction_that_has_written_aborts(sync_api: Alchemy) -> None:
     def work() -> None:
         with sync_api.transaction() as run:

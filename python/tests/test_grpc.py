@@ -13,7 +13,6 @@ from typing import Any
 import grpc
 import pytest
 import sqlalchemy
-from conftest import IN_SOAK
 from grpc import StatusCode
 from grpclib.client import Channel, UnaryUnaryMethod
 from sqlalchemy.util import greenlet_spawn
@@ -99,7 +98,7 @@ class Shop:
         return self.sell.future(text).result() if style == "future" else self.sell.with_call(text, NEVER_S)[0]
 
 
-@pytest.fixture(scope="module", params=["threads", "aio"] if IN_SOAK else ["threads"])
+@pytest.fixture(scope="module", params=["threads", "aio"])
 def served(request: Any) -> Iterator[Shop]:
     shop = Shop(request.param)
     yield shop

@@ -4,7 +4,6 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { inSoak } from "../support/counts.ts";
 import { nemcon } from "./nemcon.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-simulate-"));
@@ -65,7 +64,7 @@ test("a bug of another protocol is refused with a word", async () => {
   expect(stderr).toContain('"lost-promise" is a bug of paxos-commit');
 });
 
-test.runIf(inSoak)("what is known to be unsafe is never called valid", async () => {
+test("what is known to be unsafe is never called valid", async () => {
   const simulate = (...more: string[]) => nemcon(["simulate", "--protocol", "3pc-plain", ...more]);
   const broken = await simulate("--schedules", "200");
   expect(broken.code).toBe(1);

@@ -9,7 +9,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 import { freePorts } from "../../runtime/process/ports.ts";
 import { installed, runIn, type CommandLine } from "./orms.ts";
-import { soakPackages } from "./queues.ts";
+import { supportPackages } from "./queues.ts";
 
 export interface Broker {
   readonly address: string;
@@ -23,7 +23,7 @@ const UNPACK = `(xargs apt-get download < rabbitmq.txt || (apt-get update && xar
   for each in *.deb; do dpkg -x "$each" . && rm "$each" || exit; done`;
 
 export async function startRabbitMq(directory: string): Promise<Broker> {
-  const programs = await installed("rabbitmq", ["rabbitmq.txt"], ["sh", "-c", UNPACK], soakPackages);
+  const programs = await installed("rabbitmq", ["rabbitmq.txt"], ["sh", "-c", UNPACK], supportPackages);
   const erlang = join(programs, "usr/lib/erlang");
   const [port = 0, mapperPort = 0, nodePort = 0] = await freePorts(3);
   const [runtime = ""] = globSync(join(erlang, "erts-*/bin"));
@@ -63,7 +63,7 @@ export async function startRabbitMq(directory: string): Promise<Broker> {
 
 export async function startKafka(directory: string): Promise<Broker> {
   const install = ["mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies"] as const;
-  const jars = join(await installed("kafka", ["pom.xml"], install, soakPackages), "target", "dependency", "*");
+  const jars = join(await installed("kafka", ["pom.xml"], install, supportPackages), "target", "dependency", "*");
   const java = ["java", "-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", jars] as const;
   const [port = 0, controllerPort = 0] = await freePorts(2);
   const file = join(directory, "server.properties");

@@ -9,6 +9,7 @@ const tier = tierOf(process.env);
 
 /** True in the soak, too. A test whose service is missing fails then, instead of being skipped. */
 export const inCi = tier !== "quick";
+/** Chooses counts and combinations, and never whether a test runs. */
 export const inSoak = tier === "soak";
 
 /** Where random tests begin. The soak draws a new one for each run. */
@@ -22,4 +23,17 @@ export function byTier<const T>(values: Readonly<Record<Tier, T>>): T {
 /** In CI all of them, otherwise the first of each so many. */
 export function sampled<T>(all: readonly T[], each: number): T[] {
   return all.filter((_, at) => inCi || at % each === 0);
+}
+
+/** The cases of a matrix. The soak has every combination, and the other tiers the fewest that have each value once. */
+export function covering<const A, const B>(rows: readonly A[], columns: readonly B[]): [A, B][] {
+  const length = Math.max(rows.length, columns.length);
+  return inSoak
+    ? rows.flatMap((row) => columns.map((column): [A, B] => [row, column]))
+    : Array.from({ length }, (_, at) => [rows[at % rows.length]!, columns[at % columns.length]!]);
+}
+
+/** The columns that `covering` gives to one row. */
+export function coveredWith<const A, const B>(row: A, rows: readonly A[], columns: readonly B[]): B[] {
+  return covering(rows, columns).flatMap(([each, column]) => (each === row ? [column] : []));
 }

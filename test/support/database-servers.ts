@@ -54,7 +54,8 @@ const ROOM_BYTES = 4 * 2 ** 30;
  * time. A server that is killed finds there what it would find on a disk. The soak keeps the timing of a disk.
  */
 function dataFolder(): string {
-  if (inSoak || !existsSync(MEMORY)) return tmpdir();
+  const mayUseMemory = !inSoak && existsSync(MEMORY);
+  if (!mayUseMemory) return tmpdir();
   const { bavail, bsize } = statfsSync(MEMORY);
   return bavail * bsize >= ROOM_BYTES ? MEMORY : tmpdir();
 }

@@ -4,7 +4,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { readManifest } from "../spec/manifest.ts";
 import { moduleOf } from "../surface/checkout.ts";
-import { leftOut, soakOnly } from "../tiers.ts";
+import { soakOnly } from "../tiers.ts";
 
 /** One run of Node, in the root of the repository. */
 export interface Job {
@@ -32,7 +32,8 @@ const patterns = {
 } as const;
 
 /** What a test file names if it does more in the soak, or takes a seed: itself, or by one of these two modules. */
-const DOES_MORE = /\b(inSoak|byTier|firstSeed|killAtWrites|brokenOverDatabases)\b|env\["SEED"\]/;
+const DOES_MORE =
+  /\b(inSoak|byTier|covering|coveredWith|TIER|firstSeed|killAtWrites|brokenOverDatabases)\b|env\["SEED"\]/;
 
 function testFile(file: string, seed: number): Job {
   return {
@@ -63,9 +64,8 @@ function configuration(name: string): Job {
 /** All that CI leaves out, or that does more in the soak. A new test file is found by what it imports. */
 export async function kindsIn(root: string): Promise<Kind[]> {
   const { workloads } = await moduleOf<{ readonly workloads: readonly string[] }>(root, "cli/commands/simulate.ts");
-  const notInCi = new Set(globSync(leftOut("ci", []), { cwd: root }));
-  const files = globSync("test/**/*.test.ts", { cwd: root, exclude: [soakOnly] })
-    .filter((file) => notInCi.has(file) || DOES_MORE.test(readFileSync(join(root, file), "utf8")))
+  const files = globSync("test/**/*.test.ts", { cwd: root, exclude: Object.keys(soakOnly) })
+    .filter((file) => DOES_MORE.test(readFileSync(join(root, file), "utf8")))
     .toSorted();
   const kindOf = (file: string): string | undefined =>
     Object.entries(patterns).find(([, pattern]) => pattern.test(file))?.[0];
@@ -78,9 +78,7 @@ export async function kindsIn(root: string): Promise<Kind[]> {
     })),
     {
       name: "releases",
-      jobs: globSync(soakOnly, { cwd: root })
-        .toSorted()
-        .map((file) => (seed: number) => testFile(file, seed)),
+      jobs: Object.keys(soakOnly).map((file) => (seed: number) => testFile(file, seed)),
     },
     {
       name: "simulations",

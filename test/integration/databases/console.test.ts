@@ -81,17 +81,14 @@ for (const kind of inSoak ? allServerKinds : serverKinds)
       },
     );
 
-    test.runIf(inSoak)(
-      "a server that answers is not called down while another process serves its database",
-      async () => {
-        const { bank } = await oneBank();
-        const second = await ExternalCluster.start();
-        await second.serve("a", { database: bank.url });
-        await expect
-          .poll(new ConsoleApi(second.coordinator.address).titles)
-          .toEqual([expect.stringContaining("of a answers, but can't be used")]);
-      },
-    );
+    test("a server that answers is not called down while another process serves its database", async () => {
+      const { bank } = await oneBank();
+      const second = await ExternalCluster.start();
+      await second.serve("a", { database: bank.url });
+      await expect
+        .poll(new ConsoleApi(second.coordinator.address).titles)
+        .toEqual([expect.stringContaining("of a answers, but can't be used")]);
+    });
 
     test("a branch of another journal is shown as orphaned, until it has ended", async () => {
       const { cluster, bank } = await oneBank();

@@ -1,4 +1,4 @@
-/** The Python package, and the manual's recipes for Go and Java. */
+/** The manual's examples for Python, and its recipes for Go and Java. */
 
 import { once } from "node:events";
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -11,7 +11,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { joinPg } from "../../../orm/index.ts";
 import { recipeWith } from "../../orm/recipes.ts";
 import { ownFolder, programOf, startService } from "../../orm/service.ts";
-import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { goOrms, javaOrms, pythonOrms, runIn, type CommandLine } from "../../support/orms.ts";
 import { pageOf } from "../../system/manual/page.ts";
@@ -39,7 +38,7 @@ function project(): string {
   return folder;
 }
 
-test.runIf(inSoak)("Spring's guard tells an overwrite from a relative update", async () => {
+test("Spring's guard tells an overwrite from a relative update", async () => {
   const folder = project();
   const java = await javaOrms(folder, ["-d", ".", "Boot.java", "Overwrites.java"]);
   const cases = Object.entries({
@@ -67,33 +66,33 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     return { ...shop, orders, sidecar };
   }
 
-  test(
-    "the Python package, installed as its page says, passes its tests and runs the page's examples",
-    { timeout: 3_600_000 },
-    async () => {
-      const folder = ownFolder();
-      const take = pageOf("docs/use/python.md", "docs/reference/python-tickets.md");
-      const [python] = await pythonOrms();
-      mkdirSync(join(folder, "node_modules"));
-      symlinkSync(root, join(folder, "node_modules", "nemcon"));
-      const [installed, tests] = [join(folder, "installed"), join(root, "python", "tests")];
-      const PATH = [dirname(python), process.env["PATH"]].join(delimiter);
-      await runIn(folder, ["sh", "-c", `${take("pip install").trim()} --target installed`], { PATH });
-      writeFileSync(join(folder, "test_page.py"), programOf("python_page.py", take));
-      const messaging = programOf("python_messaging_page.py", pageOf("docs/use/python-messaging.md"));
-      writeFileSync(join(folder, "test_messaging_page.py"), messaging);
-      const { cluster, url, orders, sidecar } = await withOrders();
-      const flags = ["--quiet", "--exitfirst", "--tb=short", "-p", "no:cacheprovider"];
-      await runIn(folder, [python, "-B", "-m", "pytest", ...flags, tests, "test_messaging_page.py", "test_page.py"], {
+  test("the Python package, installed as its page says, runs the page's examples", async () => {
+    const folder = ownFolder();
+    const take = pageOf("docs/use/python.md", "docs/reference/python-tickets.md");
+    const [python] = await pythonOrms();
+    mkdirSync(join(folder, "node_modules"));
+    symlinkSync(root, join(folder, "node_modules", "nemcon"));
+    const [installed, tests] = [join(folder, "installed"), join(root, "python", "tests")];
+    const PATH = [dirname(python), process.env["PATH"]].join(delimiter);
+    await runIn(folder, ["sh", "-c", `${take("pip install").trim()} --target installed`], { PATH });
+    writeFileSync(join(folder, "test_page.py"), programOf("python_page.py", take));
+    const messaging = programOf("python_messaging_page.py", pageOf("docs/use/python-messaging.md"));
+    writeFileSync(join(folder, "test_messaging_page.py"), messaging);
+    const { cluster, url, orders, sidecar } = await withOrders();
+    const flags = ["--quiet", "--exitfirst", "--tb=short", "-p", "no:cacheprovider"];
+    await runIn(
+      folder,
+      [python, "-B", "-m", "pytest", ...flags, "-p", "conftest", "test_messaging_page.py", "test_page.py"],
+      {
         ...sidecar,
         DATABASE_URL: url,
         ORDERS_URL: orders.url,
         PYTHONPATH: [installed, tests].join(delimiter),
-      });
-      expect(await orders.sql("TABLE sale ORDER BY id")).toEqual([["a"], ["b"]]);
-      expect(await cluster.messages("orders", "placed")).toEqual([{ item: "lamp" }]);
-    },
-  );
+      },
+    );
+    expect(await orders.sql("TABLE sale ORDER BY id")).toEqual([["a"], ["b"]]);
+    expect(await cluster.messages("orders", "placed")).toEqual([{ item: "lamp" }]);
+  });
 
   test("the caller in Go aborts after a failed call, runs again after a conflict, and uses a key once", async () => {
     const folder = project();
@@ -119,43 +118,37 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     }
   });
 
-  test.runIf(inSoak)(
-    "behind the filter, a Spring Boot request keeps its meaning or aborts with the cause",
-    async () => {
-      const folder = project();
-      const java = await javaOrms(folder, ["-d", ".", "Boot.java"]);
-      const { url, order, sold } = await stockOn(server);
-      const port = await startService(folder, [...java, "stock.Boot", url])("", "", "");
-      const post = (path: string) => async (ticket?: string) => {
-        const headers = ticket === undefined ? {} : { "Nemcon-Ticket": ticket };
-        const response = await fetch(`http://127.0.0.1:${port}/${path}`, { method: "POST", headers });
-        return `${response.status} ${response.headers.get("Nemcon-Failure") ?? (await response.text())}`;
-      };
-      for (const path of ["plain", "duplicate", "rollback", "404"]) {
-        const plain = await post(path)();
-        expect.soft(await sold(), path).toEqual(["a", "b"]);
-        expect.soft([...(await order(post(path))), await sold()], path).toEqual([plain, "committed", ["a", "b"]]);
-        expect.soft([...(await order(post(path), "abort")), await sold()], path).toEqual([plain, "aborted", []]);
-      }
-      const causes = {
-        503: "503",
-        throw: "500 OPERATION_FAILED",
-        async: "500 OPERATION_FAILED",
-        conflict: "500 CONFLICT",
-        setting: "SET LOCAL",
-        new: "REQUIRES_NEW",
-        serializable: "isolation level",
-      };
-      for (const [path, cause] of Object.entries(causes))
-        expect
-          .soft([...(await order(post(path))), await sold()], path)
-          .toEqual([expect.stringContaining(cause), "aborted", []]);
-      expect([await post("plain")("made up"), await sold()]).toEqual([
-        expect.stringContaining("400 TICKET_REFUSED"),
-        [],
-      ]);
-    },
-  );
+  test("behind the filter, a Spring Boot request keeps its meaning or aborts with the cause", async () => {
+    const folder = project();
+    const java = await javaOrms(folder, ["-d", ".", "Boot.java"]);
+    const { url, order, sold } = await stockOn(server);
+    const port = await startService(folder, [...java, "stock.Boot", url])("", "", "");
+    const post = (path: string) => async (ticket?: string) => {
+      const headers = ticket === undefined ? {} : { "Nemcon-Ticket": ticket };
+      const response = await fetch(`http://127.0.0.1:${port}/${path}`, { method: "POST", headers });
+      return `${response.status} ${response.headers.get("Nemcon-Failure") ?? (await response.text())}`;
+    };
+    for (const path of ["plain", "duplicate", "rollback", "404"]) {
+      const plain = await post(path)();
+      expect.soft(await sold(), path).toEqual(["a", "b"]);
+      expect.soft([...(await order(post(path))), await sold()], path).toEqual([plain, "committed", ["a", "b"]]);
+      expect.soft([...(await order(post(path), "abort")), await sold()], path).toEqual([plain, "aborted", []]);
+    }
+    const causes = {
+      503: "503",
+      throw: "500 OPERATION_FAILED",
+      async: "500 OPERATION_FAILED",
+      conflict: "500 CONFLICT",
+      setting: "SET LOCAL",
+      new: "REQUIRES_NEW",
+      serializable: "isolation level",
+    };
+    for (const [path, cause] of Object.entries(causes))
+      expect
+        .soft([...(await order(post(path))), await sold()], path)
+        .toEqual([expect.stringContaining(cause), "aborted", []]);
+    expect([await post("plain")("made up"), await sold()]).toEqual([expect.stringContaining("400 TICKET_REFUSED"), []]);
+  });
 
   const others: Readonly<Record<string, (folder: string) => Promise<CommandLine>>> = {
     SQLAlchemy: async () => [...(await pythonOrms()), "with_sqlalchemy.py"],
@@ -167,7 +160,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     Spring: async (folder) => [...(await javaOrms(folder, ["Spring.java"])), "Spring"],
   };
 
-  test.runIf(inSoak).for(Object.entries(others))("%s commits and rolls back with its caller", async ([orm, build]) => {
+  test.for(Object.entries(others))("%s commits and rolls back with its caller", async ([orm, build]) => {
     const folder = project();
     const command = await build(folder);
     const shop = await stockOn(server);

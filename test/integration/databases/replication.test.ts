@@ -6,7 +6,6 @@ import { Client } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { PostgresStore } from "../../../runtime/shared-journal/postgres.ts";
 import { nemcon } from "../../cli/nemcon.ts";
-import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { follow } from "../../system/replicas/postgres.ts";
 import { callee } from "./callee.ts";
@@ -154,7 +153,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   });
 });
 
-test.runIf(inSoak)("a replica of MariaDB is warned of, unless commits always wait for it", async () => {
+test("a replica of MariaDB is warned of, unless commits always wait for it", async () => {
   const [primary, replica] = await Promise.all([
     ownServer("mariadb", { "log-bin": "log", "server-id": 1 }),
     ownServer("mariadb", { "server-id": 2, "rpl-semi-sync-slave-enabled": 1 }),

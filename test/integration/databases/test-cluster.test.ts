@@ -80,35 +80,32 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
       expect(await server.sql("orders", "SELECT count(*) FROM orders")).toEqual([["6"]]);
     });
 
-    test.runIf(inSoak)(
-      "it rolls back the branches of an ended test run, and not those of a live one or a real cluster",
-      async () => {
-        const nodes = kind === "postgres" ? "nemcon.nodes" : "nemcon_nodes";
-        await (await opened({ participants: { ended: orders } })).close();
-        const [[owner] = []] = await server.sql("orders", `SELECT owner FROM ${nodes} WHERE participant = 'ended'`);
-        const real = `nc1:${owner}:coordinator-1.0001.00000001`;
-        const insert = "INSERT INTO orders (id) VALUES ('left')";
-        for (const name of [real, `nc1:${owner}:nemcon-test-0.0001.00000001`])
-          await (kind === "postgres"
-            ? server.sql("orders", "BEGIN", insert, `PREPARE TRANSACTION '${name}'`)
-            : server.sql("orders", `XA START '${name}'`, insert, `XA END '${name}'`, `XA PREPARE '${name}'`));
-        const { client } = await opened({ participants: { orders } });
-        expect(await server.prepared()).toEqual([real]);
-        await server.endByHand("orders", real, "ROLLBACK");
-        if (kind !== "postgres") return;
+    test("it rolls back the branches of an ended test run, and not those of a live one or a real cluster", async () => {
+      const nodes = kind === "postgres" ? "nemcon.nodes" : "nemcon_nodes";
+      await (await opened({ participants: { ended: orders } })).close();
+      const [[owner] = []] = await server.sql("orders", `SELECT owner FROM ${nodes} WHERE participant = 'ended'`);
+      const real = `nc1:${owner}:coordinator-1.0001.00000001`;
+      const insert = "INSERT INTO orders (id) VALUES ('left')";
+      for (const name of [real, `nc1:${owner}:nemcon-test-0.0001.00000001`])
+        await (kind === "postgres"
+          ? server.sql("orders", "BEGIN", insert, `PREPARE TRANSACTION '${name}'`)
+          : server.sql("orders", `XA START '${name}'`, insert, `XA END '${name}'`, `XA PREPARE '${name}'`));
+      const { client } = await opened({ participants: { orders } });
+      expect(await server.prepared()).toEqual([real]);
+      await server.endByHand("orders", real, "ROLLBACK");
+      if (kind !== "postgres") return;
 
-        const live = await client.begin();
-        await live.on("orders").invite(async (ticket) => {
-          const connection = await new pg.Client(orders).connect();
-          await connection.query("BEGIN");
-          const { rows } = await connection.query<{ join: string }>("SELECT nemcon.join($1)", [ticket]);
-          await connection.query(rows[0]?.join ?? "");
-          await connection.end();
-        });
-        await opened({ participants: { orders } });
-        expect(await live.commit()).toMatchObject({ kind: "committed" });
-      },
-    );
+      const live = await client.begin();
+      await live.on("orders").invite(async (ticket) => {
+        const connection = await new pg.Client(orders).connect();
+        await connection.query("BEGIN");
+        const { rows } = await connection.query<{ join: string }>("SELECT nemcon.join($1)", [ticket]);
+        await connection.query(rows[0]?.join ?? "");
+        await connection.end();
+      });
+      await opened({ participants: { orders } });
+      expect(await live.commit()).toMatchObject({ kind: "committed" });
+    });
 
     if (kind !== "postgres") return;
 
@@ -124,7 +121,7 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
       expect(await server.sql("orders", "SELECT id FROM orders")).toEqual([]);
     });
 
-    test.runIf(inSoak)("the page's test for Python passes", async () => {
+    test("the page's test for Python passes", async () => {
       const cwd = await project();
       writeFileSync(join(cwd, "test_orders.py"), example("test_orders.py"));
       writeFileSync(join(cwd, "nemcon"), `#!/bin/sh\nexec "${process.execPath}" "${main}" "$@"`, { mode: 0o755 });
@@ -136,7 +133,7 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
       expect(await server.sql("orders", "SELECT item FROM orders WHERE id = 'order-2'")).toEqual([["lamp"]]);
     });
 
-    test.runIf(inSoak).each([
+    test.each([
       ["nock", "committed aborted committed aborted"],
       ["msw", "committed aborted committed aborted"],
       ["an early fetch", "committed aborted"],

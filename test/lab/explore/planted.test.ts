@@ -42,7 +42,7 @@ test("all that have such a model are here", () => {
 });
 
 /** 20,000 states take about a second. */
-const MOST_STATES = byTier({ quick: 12_000, ci: 50_000, soak: Infinity });
+const MOST_STATES = byTier({ quick: 12_000, ci: Infinity, soak: Infinity });
 
 describe.each(found.filter(([, , distinct]) => distinct < MOST_STATES))("%s", (name, rule, distinct, steps) => {
   const bug = bugNamed(name);

@@ -7,7 +7,7 @@ import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
 import { shrink } from "../../../lab/simulate/shrink.ts";
 import { isBalanced, transferOf } from "../../../lab/simulate/actors/transfers.ts";
 import { keptSeed } from "../kept-seeds.ts";
-import { inSoak } from "../../support/counts.ts";
+import { inCi } from "../../support/counts.ts";
 
 test("no transfer makes money or takes any, and each has a number of its own at every participant that it touches", () => {
   for (const protocol of safeRuns)
@@ -47,7 +47,7 @@ test.each(seen)("who only looks at answers and accounts sees %s", async (bug, pr
   expect((await runSchedule(draw(seed))).violations, `seed ${seed} without the bug`).toEqual([]);
 });
 
-test.runIf(inSoak)("shrunk, it still moves money from account to account", async () => {
+test.runIf(inCi)("shrunk, it still moves money from account to account", async () => {
   await withBug("leader-aborts-alone", "paxos-commit", async (options) => {
     const drawn = drawSchedule("paxos-commit", 10, { workload: "money" });
     const { schedule, outcome } = await shrink(drawn, "money", options);

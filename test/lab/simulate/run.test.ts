@@ -12,7 +12,7 @@ import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
 import { shrink } from "../../../lab/simulate/shrink.ts";
 import { describeSchedule } from "../../../lab/simulate/schedule/story.ts";
 import { mergeTraces, type TraceEvent } from "../../../trace/index.ts";
-import { byTier, firstSeed, inCi, inSoak } from "../../support/counts.ts";
+import { byTier, firstSeed, inCi } from "../../support/counts.ts";
 
 test("the same seed gives the same hash, and another one another", async () => {
   for (const protocol of names) {
@@ -32,7 +32,7 @@ test("a trace that is kept changes nothing", async () => {
   }
 });
 
-test.runIf(inSoak)("how many threads run it changes nothing", async () => {
+test("how many threads run it changes nothing", async () => {
   const batch = { protocol: "2pc", seed: 1, schedules: 110 } as const;
   const [one] = await simulate([batch], { bug: null, workers: 1 });
   const [two] = await simulate([batch], { bug: null, workers: 2 });
@@ -88,7 +88,7 @@ test("an answer that an operator has forced is listed as heuristic, and breaks n
   expect(judgeTrace(mergeTraces([events]))).toMatchObject({ violations: [], heuristic: ["C C.0001.00000001"] });
 });
 
-test.runIf(inSoak)("3pc-plain breaks where a slow node is taken for a dead one", async () => {
+test("3pc-plain breaks where a slow node is taken for a dead one", async () => {
   const [tally] = await simulate([{ protocol: "3pc-plain", seed: 1, schedules: 20_000, faults: "all" }], {
     bug: null,
     stopAtFirst: true,
@@ -104,35 +104,30 @@ test.runIf(inSoak)("3pc-plain breaks where a slow node is taken for a dead one",
   expect(schedule.transactions.length).toBeLessThanOrEqual(2);
 });
 
-test.runIf(inSoak)(
-  "in a mixed run each transaction has a safe protocol of its own, and a violation shows the one that has the bug",
-  async () => {
-    const drawn = Array.from({ length: 50 }, (_, at) => drawSchedule("mixed", at + 1));
-    expect(new Set(drawn.flatMap(({ transactions }) => transactions.map(({ protocol }) => protocol)))).toEqual(
-      new Set(safeNames),
+test("in a mixed run each transaction has a safe protocol of its own, and a violation shows the one that has the bug", async () => {
+  const drawn = Array.from({ length: 50 }, (_, at) => drawSchedule("mixed", at + 1));
+  expect(new Set(drawn.flatMap(({ transactions }) => transactions.map(({ protocol }) => protocol)))).toEqual(
+    new Set(safeNames),
+  );
+  expect(drawn.some(({ transactions }) => new Set(transactions.map(({ protocol }) => protocol)).size >= 4)).toBe(true);
+  await withBug("lost-promise", "mixed", async (options) => {
+    const { broken } = await runBatch({ protocol: "mixed", seed: 1, schedules: 10 }, options);
+    const { schedule } = await shrink(drawSchedule("mixed", broken[0]?.seed ?? 0), "paxos", options);
+    expect(schedule.transactions.map(({ protocol }) => protocol)).toContainEqual(
+      expect.stringMatching(/^paxos-commit/),
     );
-    expect(drawn.some(({ transactions }) => new Set(transactions.map(({ protocol }) => protocol)).size >= 4)).toBe(
-      true,
-    );
-    await withBug("lost-promise", "mixed", async (options) => {
-      const { broken } = await runBatch({ protocol: "mixed", seed: 1, schedules: 10 }, options);
-      const { schedule } = await shrink(drawSchedule("mixed", broken[0]?.seed ?? 0), "paxos", options);
-      expect(schedule.transactions.map(({ protocol }) => protocol)).toContainEqual(
-        expect.stringMatching(/^paxos-commit/),
-      );
-      expect(describeSchedule(schedule).join("\n")).toMatch(/transaction \d, paxos-commit/);
-    });
-    await withBug("lost-locks", "mixed", async (options) => {
-      const { broken } = await runBatch({ protocol: "mixed", seed: 55, schedules: 10 }, options);
-      const [first] = broken;
-      const rule = first?.violations[0]?.rule ?? "agreement";
-      const { schedule } = await shrink(drawSchedule("mixed", first?.seed ?? 0), rule, options);
-      // What nobody needs is gone.
-      expect(schedule.setup.acceptors + schedule.setup.spares).toBe(0);
-      expect(schedule.transactions.map(({ protocol }) => protocol)).toContain("2pc");
-    });
-  },
-);
+    expect(describeSchedule(schedule).join("\n")).toMatch(/transaction \d, paxos-commit/);
+  });
+  await withBug("lost-locks", "mixed", async (options) => {
+    const { broken } = await runBatch({ protocol: "mixed", seed: 55, schedules: 10 }, options);
+    const [first] = broken;
+    const rule = first?.violations[0]?.rule ?? "agreement";
+    const { schedule } = await shrink(drawSchedule("mixed", first?.seed ?? 0), rule, options);
+    // What nobody needs is gone.
+    expect(schedule.setup.acceptors + schedule.setup.spares).toBe(0);
+    expect(schedule.transactions.map(({ protocol }) => protocol)).toContain("2pc");
+  });
+});
 
 test("what is not needed for a violation is left out of it", async () => {
   await withBug("m3-early-commit", "2pc", async (options) => {

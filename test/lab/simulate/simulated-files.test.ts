@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { inSoak } from "../../support/counts.ts";
+import { inCi } from "../../support/counts.ts";
 import { notSimulated as rows } from "./not-simulated.ts";
 
 const root = new URL("../../../", import.meta.url);
@@ -15,7 +15,7 @@ function hasCode(file: string): boolean {
   return /^(export )?((async )?function|(abstract )?class|const .*=>)/m.test(readFileSync(new URL(file, root), "utf8"));
 }
 
-test.runIf(inSoak)("the list names exactly the files that no simulation runs, and tests that are there", () => {
+test.runIf(inCi)("the list names exactly the files that no simulation runs, and tests that are there", () => {
   const script = fileURLToPath(new URL("simulated-files.ts", import.meta.url));
   // V8 does not count the calls of functions that come from a compile cache.
   const env = { ...process.env, NODE_DISABLE_COMPILE_CACHE: "1" };

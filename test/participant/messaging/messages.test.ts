@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { newKey, type BranchOperation, type ConsumerLane, type MessageBatch } from "../../../runtime/values/index.ts";
-import { inCi, inSoak } from "../../support/counts.ts";
+import { inCi } from "../../support/counts.ts";
 import { Shop } from "../shop.ts";
 
 let shop: Shop;
@@ -400,7 +400,6 @@ test.runIf(inCi)("topics are listed in pages, by rows and by bytes", () => {
     [],
   ]);
   // To fill a page by bytes takes 15,000 consumers.
-  if (!inSoak) return;
   const start = { lane: 0, lanes: 1, after: 0, through: 0 };
   for (const topic of names.slice(0, 30))
     shop.run(

@@ -83,7 +83,7 @@ const plantedLong: readonly Planted[] = [
 ];
 
 describe("is found:", () => {
-  test.each([...planted, ...(inSoak ? plantedLong : [])])("%s", async (_what, model, steps) => {
+  test.each([...planted, ...plantedLong])("%s", async (_what, model, steps) => {
     const { violations } = await explore(new CompetingBallots(model), { untilBroken: true });
     expect(violations[0]).toMatchObject({ rule: "one value a branch", trace: { length: steps + 1 } });
   });

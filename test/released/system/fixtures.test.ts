@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connect, type Client } from "../../../client/index.ts";
 import { Application } from "../../integration/databases/application.ts";
-import { inSoak } from "../../support/counts.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { ReleaseCluster } from "../data/cluster.ts";
 import { fixtureNames, unpackFixture, type Fixture, type FixtureTransaction } from "../data/fixture.ts";
@@ -14,9 +13,6 @@ import { loadDatabase } from "../data/server-dump.ts";
 import { APPLIED, keyedWork } from "../data/work.ts";
 
 const OVER = ["committed", "aborted", "heuristic", "forgotten"];
-/** CI opens the data of the first two releases, which differs most from today's, and of the latest ones. */
-const ONLY_IN_SOAK = new Set(["0.2.0", "0.3.0", "0.4.0", "0.6.0", "0.10.0", "0.11.0"]);
-const releases = fixtureNames().filter((name) => inSoak || !ONLY_IN_SOAK.has(name));
 const servers = new Map<string, DatabaseServer>();
 
 describe.skipIf(serverKinds.some(isMissing))("released data", () => {
@@ -27,7 +23,7 @@ describe.skipIf(serverKinds.some(isMissing))("released data", () => {
 
   afterAll(() => Promise.all(servers.values().map((server) => server.close())));
 
-  describe.each(releases)("of %s", (name) => {
+  describe.each(fixtureNames())("of %s", (name) => {
     const database = `bank_${name.replaceAll(".", "_")}`;
     const application = new Application();
     /** By transaction: its state in the end, and for some also the one before any participant ran. */

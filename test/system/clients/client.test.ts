@@ -2,7 +2,6 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { connect, type Client, type Outcome } from "../../../client/index.ts";
 import { Cluster, eventually } from "../processes.ts";
-import { inSoak } from "../../support/counts.ts";
 let cluster: Cluster;
 let client: Client;
 
@@ -32,25 +31,22 @@ async function ledger(bank: string): Promise<unknown[]> {
   return rows.map(([number]) => number);
 }
 
-test.runIf(inSoak)(
-  "a coordinator killed again and again under many submits: each ends with what the databases hold, none is done twice",
-  async () => {
-    const submits: Promise<Outcome>[] = [];
-    for (let life = 0; life < 3; life += 1) {
-      const first = submits.length;
-      for (let each = 0; each < 300; each += 1) submits.push(submit(submits.length));
-      // The stream is there and some are answered.
-      await Promise.race(submits.slice(first));
-      await cluster.coordinator.kill();
-      await cluster.start();
-    }
-    const outcomes = await Promise.all(submits);
-    expect(outcomes.filter(({ kind }) => kind !== "committed" && kind !== "aborted")).toEqual([]);
-    await cluster.settled();
-    const committed = outcomes.flatMap(({ kind }, number) => (kind === "committed" ? [number] : []));
-    for (const { name } of cluster.banks) expect(await ledger(name), name).toEqual(committed);
-  },
-);
+test("a coordinator killed again and again under many submits: each ends with what the databases hold, none is done twice", async () => {
+  const submits: Promise<Outcome>[] = [];
+  for (let life = 0; life < 3; life += 1) {
+    const first = submits.length;
+    for (let each = 0; each < 300; each += 1) submits.push(submit(submits.length));
+    // The stream is there and some are answered.
+    await Promise.race(submits.slice(first));
+    await cluster.coordinator.kill();
+    await cluster.start();
+  }
+  const outcomes = await Promise.all(submits);
+  expect(outcomes.filter(({ kind }) => kind !== "committed" && kind !== "aborted")).toEqual([]);
+  await cluster.settled();
+  const committed = outcomes.flatMap(({ kind }, number) => (kind === "committed" ? [number] : []));
+  for (const { name } of cluster.banks) expect(await ledger(name), name).toEqual(committed);
+});
 
 test("a coordinator stopped in the middle: a deadline is no verdict, and the id tells when it goes on", async () => {
   expect(await submit(1)).toMatchObject({ kind: "committed" });

@@ -107,7 +107,7 @@ describe.skipIf(serverKinds.some(isMissing))("three kinds of database", () => {
     },
   );
 
-  test.runIf(inSoak)("examples/databases ends with a valid verdict, and leaves no table", async () => {
+  test("examples/databases ends with a valid verdict, and leaves no table", async () => {
     await Promise.all(servers.map((server) => server.create("example")));
     const example = fileURLToPath(new URL("../../../examples/databases/run.mts", import.meta.url));
     const { stdout } = await promisify(execFile)(

@@ -9,7 +9,6 @@ import { promisify } from "node:util";
 import SqliteDatabase from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { Cluster, eventually } from "../processes.ts";
-import { inSoak } from "../../support/counts.ts";
 
 const root = new URL("../../../", import.meta.url);
 
@@ -49,58 +48,55 @@ test("a service runs everything itself", async () => {
   for (const database of [shop, bank]) database.close();
 });
 
-test.runIf(inSoak)(
-  "what a function of the service chose at random is committed after a kill -9 of the service",
-  async () => {
-    const cluster = await Cluster.open({ banks: 1, participantArgs: ["--times-lock-wait-ms", "20000"] });
-    const database = new SqliteDatabase(join(cluster.directory, "payments.db"));
-    let service: ChildProcess | null = null;
-    onTestFinished(async () => {
-      service?.kill("SIGKILL");
-      database.close();
-      await cluster.close();
-    });
-    database.exec(`CREATE TABLE checking (customer INTEGER PRIMARY KEY, balance INTEGER); INSERT INTO checking VALUES (1, 100);
+test("what a function of the service chose at random is committed after a kill -9 of the service", async () => {
+  const cluster = await Cluster.open({ banks: 1, participantArgs: ["--times-lock-wait-ms", "20000"] });
+  const database = new SqliteDatabase(join(cluster.directory, "payments.db"));
+  let service: ChildProcess | null = null;
+  onTestFinished(async () => {
+    service?.kill("SIGKILL");
+    database.close();
+    await cluster.close();
+  });
+  database.exec(`CREATE TABLE checking (customer INTEGER PRIMARY KEY, balance INTEGER); INSERT INTO checking VALUES (1, 100);
     CREATE TABLE payments (id TEXT PRIMARY KEY, customer INTEGER, amount INTEGER)`);
-    const source = exampleOf("docs/use/defined-operations.md", "nemcon/participant");
-    const own = `coordinators: ["${cluster.coordinator.address}"], listen: "127.0.0.1:0"`;
-    writeFileSync(join(cluster.directory, "service.mts"), source.replace('coordinators: ["127.0.0.1:7410"]', own));
-    const start = async (): Promise<ChildProcess> => {
-      const options = { cwd: cluster.directory, stdio: "ignore" } as const;
-      service = spawn(process.execPath, ["service.mts"], options);
-      await eventually("payments is reached", () => cluster.caller.reaches("payments"));
-      return service;
-    };
-    await cluster.start();
-    const first = await start();
+  const source = exampleOf("docs/use/defined-operations.md", "nemcon/participant");
+  const own = `coordinators: ["${cluster.coordinator.address}"], listen: "127.0.0.1:0"`;
+  writeFileSync(join(cluster.directory, "service.mts"), source.replace('coordinators: ["127.0.0.1:7410"]', own));
+  const start = async (): Promise<ChildProcess> => {
+    const options = { cwd: cluster.directory, stdio: "ignore" } as const;
+    service = spawn(process.execPath, ["service.mts"], options);
+    await eventually("payments is reached", () => cluster.caller.reaches("payments"));
+    return service;
+  };
+  await cluster.start();
+  const first = await start();
 
-    // As long as a row of the other bank is locked, the payment is prepared and not decided.
-    const update = "UPDATE checking SET balance = balance + 10 WHERE customer = 1";
-    const holder = await cluster.client.begin();
-    await holder.on("bank-a").sql(update);
-    const outcome = cluster.client.submit({
-      branches: [
-        { participant: "payments", operations: [{ call: "charge", arguments: { customer: 1, amount: 10 } }] },
-        { participant: "bank-a", operations: [{ sql: update }] },
-      ],
-    });
-    await eventually("the payment is prepared", async () =>
-      (await cluster.caller.openAt("payments")).includes("in-doubt"),
-    );
-    const died = once(first, "close");
-    first.kill("SIGKILL");
-    await died;
-    const payments = database.prepare("SELECT id, customer, amount FROM payments").raw();
-    expect(payments.all()).toEqual([]);
-    await start();
-    await holder.abort();
+  // As long as a row of the other bank is locked, the payment is prepared and not decided.
+  const update = "UPDATE checking SET balance = balance + 10 WHERE customer = 1";
+  const holder = await cluster.client.begin();
+  await holder.on("bank-a").sql(update);
+  const outcome = cluster.client.submit({
+    branches: [
+      { participant: "payments", operations: [{ call: "charge", arguments: { customer: 1, amount: 10 } }] },
+      { participant: "bank-a", operations: [{ sql: update }] },
+    ],
+  });
+  await eventually("the payment is prepared", async () =>
+    (await cluster.caller.openAt("payments")).includes("in-doubt"),
+  );
+  const died = once(first, "close");
+  first.kill("SIGKILL");
+  await died;
+  const payments = database.prepare("SELECT id, customer, amount FROM payments").raw();
+  expect(payments.all()).toEqual([]);
+  await start();
+  await holder.abort();
 
-    const committed = await outcome;
-    if (committed.kind !== "committed") throw new Error(JSON.stringify(committed));
-    const chosen = committed.results["payments"]?.[0]?.objects()[0]?.["payment"];
-    expect(chosen).toMatch(/^[\da-f-]{36}$/);
-    await eventually("the payment is applied", async () => payments.all().length > 0);
-    expect(payments.all()).toEqual([[chosen, 1, 10]]);
-    expect(database.prepare("SELECT balance FROM checking").pluck().get()).toBe(90);
-  },
-);
+  const committed = await outcome;
+  if (committed.kind !== "committed") throw new Error(JSON.stringify(committed));
+  const chosen = committed.results["payments"]?.[0]?.objects()[0]?.["payment"];
+  expect(chosen).toMatch(/^[\da-f-]{36}$/);
+  await eventually("the payment is applied", async () => payments.all().length > 0);
+  expect(payments.all()).toEqual([[chosen, 1, 10]]);
+  expect(database.prepare("SELECT balance FROM checking").pluck().get()).toBe(90);
+});

@@ -52,33 +52,30 @@ test(`${AT_ONCE} that read and then write one row at once all commit`, async () 
   await cluster.settled();
 });
 
-test.each(inSoak ? (["read and write", "submit"] as const) : (["submit"] as const))(
-  "two coordinators get equal shares of one row: %s",
-  async (how) => {
-    const customer = 2;
-    const committed = clients.map(() => 0);
+test.each(["read and write", "submit"] as const)("two coordinators get equal shares of one row: %s", async (how) => {
+  const customer = 2;
+  const committed = clients.map(() => 0);
 
-    const statement = "UPDATE checking SET balance = balance - 1 WHERE customer = ?";
-    const once = (client: Client) =>
-      how === "submit"
-        ? client.submit({
-            retryConflicts: true,
-            branches: cluster.banks.map(({ name }) => ({
-              participant: name,
-              operations: [{ sql: statement, parameters: [customer] }],
-            })),
-          })
-        : spend(client, customer);
-    const work = async (client: Client, at: number) => {
-      while (committed.reduce((sum, count) => sum + count) < TURNS) {
-        const { kind } = await once(client);
-        if (kind === "committed") committed[at] = (committed[at] ?? 0) + 1;
-      }
-    };
-    await Promise.all(clients.flatMap((client, at) => Array.from({ length: 8 }, () => work(client, at))));
-    const [least = 0, most = 0] = committed.toSorted((a, b) => a - b);
-    process.stdout.write(`${how}: ${committed.join(" and ")}\n`);
-    expect(least).toBeGreaterThan(most / 2);
-    await cluster.settled();
-  },
-);
+  const statement = "UPDATE checking SET balance = balance - 1 WHERE customer = ?";
+  const once = (client: Client) =>
+    how === "submit"
+      ? client.submit({
+          retryConflicts: true,
+          branches: cluster.banks.map(({ name }) => ({
+            participant: name,
+            operations: [{ sql: statement, parameters: [customer] }],
+          })),
+        })
+      : spend(client, customer);
+  const work = async (client: Client, at: number) => {
+    while (committed.reduce((sum, count) => sum + count) < TURNS) {
+      const { kind } = await once(client);
+      if (kind === "committed") committed[at] = (committed[at] ?? 0) + 1;
+    }
+  };
+  await Promise.all(clients.flatMap((client, at) => Array.from({ length: 8 }, () => work(client, at))));
+  const [least = 0, most = 0] = committed.toSorted((a, b) => a - b);
+  process.stdout.write(`${how}: ${committed.join(" and ")}\n`);
+  expect(least).toBeGreaterThan(most / 2);
+  await cluster.settled();
+});

@@ -14,7 +14,6 @@ import { CoordinatorStub, OperatorStub } from "../../../runtime/grpc/index.ts";
 import { silentLog } from "../../../runtime/logs/index.ts";
 import { freePorts } from "../../../runtime/process/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
-import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { launch, type Running } from "../../support/launch.ts";
 import { eventually } from "../processes.ts";
@@ -141,7 +140,7 @@ describe.skipIf(isMissing("postgres"))("through a sidecar", () => {
     await expect(promisify(operator.Resolve.bind(operator))({})).rejects.toThrow("UNIMPLEMENTED");
   });
 
-  test.runIf(inSoak)("an open transaction ends with its application's connection", async () => {
+  test("an open transaction ends with its application's connection", async () => {
     const stub = new CoordinatorStub(local);
     onTestFinished(() => stub.close());
     const presence = stub.KeepOpen({ client: "gone" }).on("error", () => undefined);

@@ -119,7 +119,7 @@ test("the branches of an answer are in the order of the request, whoever votes f
   expect(said()).toContain("ordered,bank-a\nbank-a,ordered\n".repeat(10));
 });
 
-test.runIf(inSoak)("an application's database is of use with the next cluster, too", async () => {
+test("an application's database is of use with the next cluster, too", async () => {
   for (const time of ["first", "second"]) {
     const args = ["--port", "0", "--acceptors", "0", "--coordinators", "1", "--participants", "1"];
     const own = dev(args, main, { XDG_STATE_HOME: directory });

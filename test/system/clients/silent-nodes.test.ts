@@ -3,7 +3,6 @@
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
 import { freshDirectory, serving, start } from "../../cli/nemcon.ts";
-import { inSoak } from "../../support/counts.ts";
 
 test("a command's first word names the paused node, also without a terminal", async () => {
   const { child, address } = await serving(["coordinator", "--node", "c", "--directory", freshDirectory()]);
@@ -15,7 +14,7 @@ test("a command's first word names the paused node, also without a terminal", as
     "operator acceptors --at ",
     "members --coordinator ",
     "tx watch --coordinator ",
-  ].slice(0, inSoak ? undefined : 2);
+  ];
   const firstWords = commands.map(async (line) => {
     const command = start(`${line}${address}`.split(" ")).child;
     onTestFinished(() => void command.kill("SIGKILL"));

@@ -83,35 +83,32 @@ async function expectAnswers({ answers }: Heedless, count: number, before: numbe
   return committed;
 }
 
-test.runIf(inSoak)(
-  "very many submits at once: each is answered, most are refused, and memory stays bounded",
-  async () => {
-    const count = inSoak ? 100_000 : 30_000;
-    const before = await committedAtBanks();
-    // Less time than all of them need, on any machine.
-    const stream = heedless(count, 200);
-    let most = 0;
-    await progresses(
-      "submits are answered",
-      async () => {
-        most = Math.max(most, memoryMib(cluster.coordinator.pid));
-        // Others are heard meanwhile.
-        await cluster.client.query("bank-a", "SELECT 1");
-        return stream.answers.size;
-      },
-      count,
-      ANSWERED_MS,
-    );
-    await stream.ended;
-    await eventually("the log says so", () =>
-      Promise.resolve(/requests were refused in 5 s/.test(cluster.coordinator.stderr)),
-    );
-    expect([...stream.answers.values()].some(({ refusal }) => refusal)).toBe(true);
-    expect(most).toBeLessThan(MOST_MIB);
-    await cluster.settled();
-    expect(await expectAnswers(stream, count, before)).toBeGreaterThan(0);
-  },
-);
+test("very many submits at once: each is answered, most are refused, and memory stays bounded", async () => {
+  const count = inSoak ? 100_000 : 30_000;
+  const before = await committedAtBanks();
+  // Less time than all of them need, on any machine.
+  const stream = heedless(count, 200);
+  let most = 0;
+  await progresses(
+    "submits are answered",
+    async () => {
+      most = Math.max(most, memoryMib(cluster.coordinator.pid));
+      // Others are heard meanwhile.
+      await cluster.client.query("bank-a", "SELECT 1");
+      return stream.answers.size;
+    },
+    count,
+    ANSWERED_MS,
+  );
+  await stream.ended;
+  await eventually("the log says so", () =>
+    Promise.resolve(/requests were refused in 5 s/.test(cluster.coordinator.stderr)),
+  );
+  expect([...stream.answers.values()].some(({ refusal }) => refusal)).toBe(true);
+  expect(most).toBeLessThan(MOST_MIB);
+  await cluster.settled();
+  expect(await expectAnswers(stream, count, before)).toBeGreaterThan(0);
+});
 
 test("answers that nobody reads: the stream is read no further, others go on, and later every answer comes", async () => {
   const count = 20_000;

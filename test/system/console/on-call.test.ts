@@ -7,7 +7,6 @@ import { freePorts } from "../../../runtime/process/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
 import { ConsoleApi, lookAt } from "../../support/console.ts";
-import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { Cluster, eventually, RECOVERY_MS, Server } from "../processes.ts";
 
@@ -174,7 +173,7 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("on call", () =>
     await isFine();
   });
 
-  test.runIf(inSoak)("one action ends a transaction at all its participants", async () => {
+  test("one action ends a transaction at all its participants", async () => {
     const before = await items();
     await leaveInDoubt("order-4712");
     await expect.poll(async () => (await api.overview()).inDoubt).toHaveLength(2);

@@ -2,13 +2,12 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../client/index.ts";
-import { inSoak } from "../../support/counts.ts";
 import { ConsoleApi } from "../../support/console.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { Cluster } from "../processes.ts";
 import { replicas } from "../replicas/replicas.ts";
 
-test.runIf(inSoak)("under Paxos Commit it names the acceptors that a transaction waits for", async () => {
+test("under Paxos Commit it names the acceptors that a transaction waits for", async () => {
   const cluster = await Cluster.open({ acceptors: 3 });
   onTestFinished(() => cluster.close());
   await cluster.start();

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { condaPrograms } from "../../support/conda.ts";
-import { inCi, inSoak } from "../../support/counts.ts";
+import { inCi } from "../../support/counts.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { deploy, hasManyLoopbacks } from "./containers.ts";
 import { containersOf, isWorkload, KubernetesCluster, selects, ZONE, type Manifest } from "./kubernetes-cluster.ts";
@@ -112,8 +112,6 @@ describe.skipIf(programs === null && !inCi)("what kustomize builds", () => {
         return orders.every((id) => stored.includes(id));
       });
 
-      // The rest waits for a lease to end.
-      if (!inSoak) return;
       await postgres.kill();
       const coordinator = pod("coordinators-1");
       await cluster.until("it is not ready", async () => !(await cluster.passes(coordinator, "readinessProbe")));

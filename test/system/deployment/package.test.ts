@@ -26,7 +26,6 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { connect } from "../../../client/index.ts";
-import { inSoak } from "../../support/counts.ts";
 import { startServer } from "../../support/database-servers.ts";
 import { nodeOrms, runIn } from "../../support/orms.ts";
 import { ownFolder } from "../../orm/service.ts";
@@ -63,14 +62,11 @@ beforeAll(async () => {
 
 const isInstalled = (program: string): boolean => spawnSync(program, ["--version"]).error === undefined;
 
-test.runIf(inSoak && ["python3", "curl"].every(isInstalled))(
-  "the example runs in a project as npm makes it",
-  async () => {
-    writeFileSync(join(directory, "package.json"), '{"type": "commonjs"}');
-    cpSync(join(nemcon, "examples", "shop"), join(directory, "shop"), { recursive: true });
-    expect((await run(process.execPath, ["shop/run.mts"], { cwd: directory })).stdout).toContain("It adds up");
-  },
-);
+test.runIf(["python3", "curl"].every(isInstalled))("the example runs in a project as npm makes it", async () => {
+  writeFileSync(join(directory, "package.json"), '{"type": "commonjs"}');
+  cpSync(join(nemcon, "examples", "shop"), join(directory, "shop"), { recursive: true });
+  expect((await run(process.execPath, ["shop/run.mts"], { cwd: directory })).stdout).toContain("It adds up");
+});
 
 test("a project that installs the package has the command and the library", async () => {
   const command = join(nemcon, "bin", "nemcon.cjs");
@@ -172,7 +168,7 @@ test("every entry works under Jest's default settings, also in a worker's second
   expect(await jestTwice(JEST_FILE)).toContain("6 passed, 6 total");
 });
 
-test.runIf(inSoak)("the fixture for enlisted services works under Jest, and lets it end", async () => {
+test("the fixture for enlisted services works under Jest, and lets it end", async () => {
   const database = await startServer("postgres");
   onTestFinished(() => database.close());
   await database.create("orders", "CREATE TABLE orders (id integer)");
@@ -189,7 +185,7 @@ test("CommonJS and ES modules have the same types, also where require can't load
   await expect(runIn(directory, [process.execPath, tsc, ...flags])).resolves.toBeUndefined();
 });
 
-test.runIf(inSoak)("TypeScript 5.0 finds the types of every entry with moduleResolution node", async () => {
+test("TypeScript 5.0 finds the types of every entry with moduleResolution node", async () => {
   const tools = ownFolder();
   await runIn(tools, ["npm", "install", "--prefix", tools, "typescript@5.0.4", "@types/node@18.11.19"]);
   cpSync(join(nemcon, ".."), join(tools, "node_modules"), {
@@ -243,46 +239,42 @@ interface Compose {
   >;
 }
 
-test.runIf(inSoak)(
-  "three machines run from the package as compose.yaml says",
-  async () => {
-    const data = join(directory, "machines");
-    const deploy = join(directory, "deploy");
-    mkdirSync(data);
-    cpSync(join(root, "deploy"), deploy, { recursive: true });
-    // Each container has an address of its own there.
-    const ports = await freePorts(3);
-    const addressOf = (machine: string): string => `127.0.0.1:${ports[Number(machine.slice(1)) - 1]}`;
-    const cluster = readFileSync(join(deploy, "cluster.yaml"), "utf8");
-    const own = cluster.replace(
-      /"(m\d):7410", listen: "0.0.0.0:7410"/g,
-      (_all, machine: string) => `"${addressOf(machine)}"`,
-    );
-    writeFileSync(join(deploy, "cluster.yaml"), own);
-    const { services } = parse(readFileSync(join(deploy, "compose.yaml"), "utf8"), { merge: true }) as Compose;
-    const { prepare, ...machines } = services;
-    const options = { cwd: data, env: { ...process.env, PATH: image.path } };
-    await run("sh", ["-ec", prepare!.command.join(" ").replaceAll("/deploy", deploy)], options);
-    const running = Object.values(machines).map(({ command }) => spawn("nemcon", [...command, "--json"], options));
-    const ended = running.map((child) => once(child, "exit"));
-    onTestFinished(async () => {
-      for (const child of running) child.kill("SIGTERM");
-      await Promise.all(ended);
-    });
-    const ready = await Promise.all(running.map(({ stdout }) => once(createInterface(stdout), "line")));
-    expect(ready.map(([line]) => (JSON.parse(String(line)) as Ready).ready)).toEqual([true, true, true]);
-    const file = (name: string): string => join(data, "certs", name);
-    const tls = { certificate: file("shop.pem"), key: file("shop.key"), authority: file("authority.pem") };
-    const client = connect(Object.keys(machines).map(addressOf), { tls });
-    const branches = ["payments", "stock"].map((participant) => ({
-      participant,
-      operations: [{ sql: "UPDATE account SET amount = amount - 1", expect: { rows: 1 } }],
-    }));
-    expect(await client.submit({ branches })).toMatchObject({ kind: "committed" });
-    client.close();
-  },
-  60_000,
-);
+test("three machines run from the package as compose.yaml says", async () => {
+  const data = join(directory, "machines");
+  const deploy = join(directory, "deploy");
+  mkdirSync(data);
+  cpSync(join(root, "deploy"), deploy, { recursive: true });
+  // Each container has an address of its own there.
+  const ports = await freePorts(3);
+  const addressOf = (machine: string): string => `127.0.0.1:${ports[Number(machine.slice(1)) - 1]}`;
+  const cluster = readFileSync(join(deploy, "cluster.yaml"), "utf8");
+  const own = cluster.replace(
+    /"(m\d):7410", listen: "0.0.0.0:7410"/g,
+    (_all, machine: string) => `"${addressOf(machine)}"`,
+  );
+  writeFileSync(join(deploy, "cluster.yaml"), own);
+  const { services } = parse(readFileSync(join(deploy, "compose.yaml"), "utf8"), { merge: true }) as Compose;
+  const { prepare, ...machines } = services;
+  const options = { cwd: data, env: { ...process.env, PATH: image.path } };
+  await run("sh", ["-ec", prepare!.command.join(" ").replaceAll("/deploy", deploy)], options);
+  const running = Object.values(machines).map(({ command }) => spawn("nemcon", [...command, "--json"], options));
+  const ended = running.map((child) => once(child, "exit"));
+  onTestFinished(async () => {
+    for (const child of running) child.kill("SIGTERM");
+    await Promise.all(ended);
+  });
+  const ready = await Promise.all(running.map(({ stdout }) => once(createInterface(stdout), "line")));
+  expect(ready.map(([line]) => (JSON.parse(String(line)) as Ready).ready)).toEqual([true, true, true]);
+  const file = (name: string): string => join(data, "certs", name);
+  const tls = { certificate: file("shop.pem"), key: file("shop.key"), authority: file("authority.pem") };
+  const client = connect(Object.keys(machines).map(addressOf), { tls });
+  const branches = ["payments", "stock"].map((participant) => ({
+    participant,
+    operations: [{ sql: "UPDATE account SET amount = amount - 1", expect: { rows: 1 } }],
+  }));
+  expect(await client.submit({ branches })).toMatchObject({ kind: "committed" });
+  client.close();
+}, 60_000);
 
 test("the files for containers and systemd have no mistakes", async () => {
   const dockerfile = readFileSync(join(root, "deploy", "Dockerfile"), "utf8");
@@ -306,19 +298,16 @@ test("the manual's line installs a project from its lock file without Python", a
 });
 
 // Last, since it changes the installation.
-test.runIf(inSoak)(
-  "a project that pins the oldest drivers installs the package, and a pg that can't work is refused by name",
-  async () => {
-    const project = join(nemcon, "..", "..");
-    for (const file of globSync(join(directory, "package", "nemcon", "*.tgz")))
-      cpSync(file, join(project, basename(file)));
-    await run("npm", ["install", "--save-exact", "--prefer-offline", "pg@8.1.0", "mariadb@3.0.0"], { cwd: project });
-    const [port, coordinatorPort] = await freePorts(2);
-    const database = `postgres://app@127.0.0.1:${port}/orders`;
-    const participant = ["participant", "--node", "orders", "--database", database, "--listen", "127.0.0.1:0"];
-    participant.push("--coordinators", `127.0.0.1:${coordinatorPort}`);
-    await expect(
-      run(process.execPath, [join(nemcon, "bin", "nemcon.cjs"), ...participant], { cwd: directory }),
-    ).rejects.toThrow(/needs the driver pg 8\.2 or newer/);
-  },
-);
+test("a project that pins the oldest drivers installs the package, and a pg that can't work is refused by name", async () => {
+  const project = join(nemcon, "..", "..");
+  for (const file of globSync(join(directory, "package", "nemcon", "*.tgz")))
+    cpSync(file, join(project, basename(file)));
+  await run("npm", ["install", "--save-exact", "--prefer-offline", "pg@8.1.0", "mariadb@3.0.0"], { cwd: project });
+  const [port, coordinatorPort] = await freePorts(2);
+  const database = `postgres://app@127.0.0.1:${port}/orders`;
+  const participant = ["participant", "--node", "orders", "--database", database, "--listen", "127.0.0.1:0"];
+  participant.push("--coordinators", `127.0.0.1:${coordinatorPort}`);
+  await expect(
+    run(process.execPath, [join(nemcon, "bin", "nemcon.cjs"), ...participant], { cwd: directory }),
+  ).rejects.toThrow(/needs the driver pg 8\.2 or newer/);
+});

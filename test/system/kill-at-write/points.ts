@@ -2,7 +2,8 @@
  * Each process killed right before and right after each of its forced writes in turn, alone or with all others
  * at that moment, in a short scenario that has every kind of transaction: a fault point in the journal. All of
  * them in the soak, or with WRITES=all, which takes half an hour. CI takes every fifth write under the two default
- * protocols. Any other run that names a file takes a seeded sample. The traces are judged, too.
+ * protocols. The other protocols, and `npm test` with a named file, take a seeded sample.
+ * The traces are judged, too.
  */
 
 import { afterAll, beforeAll, expect, test } from "vitest";

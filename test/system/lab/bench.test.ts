@@ -9,16 +9,13 @@ import type { PostgresResults } from "../../../lab/bench/postgres/figures.ts";
 import { nemconAlone, start } from "../../cli/nemcon.ts";
 import { isAlive } from "../dev.ts";
 import { eventually } from "../processes.ts";
-import { inCi, inSoak } from "../../support/counts.ts";
+import { inCi } from "../../support/counts.ts";
 import { withoutProgress } from "./progress.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-bench-test-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const small = ["--quick", "--rows", "20000", "--directory", directory];
-
-/** What the planted baseline needs, and the forced writes. The soak runs all. */
-const IN_CI = "streamed,storage,library,unary,limits";
 
 interface Report {
   readonly verdict: string;
@@ -54,7 +51,6 @@ test.runIf(inCi)(
       page,
       "--plant",
       "slow-baseline",
-      ...(inSoak ? [] : ["--only", IN_CI]),
     ]);
     expect({ code, stderr: withoutProgress(stderr) }).toEqual({ code: 0, stderr: "" });
     const report = JSON.parse(stdout) as Report;
@@ -64,8 +60,16 @@ test.runIf(inCi)(
     expect(new Set(report.measurements.map(({ system }) => system))).toEqual(
       new Set([
         "2pc",
-        ...(inSoak ? ["paxos-commit", "2pc-keyed", "2pc-messages", "2pc-watched", "fan-out"] : []),
-        ...(inSoak ? ["2pc-unsynced", "2pc-unguarded", "2pc-traced", "2pc-tls", "2pc-fresh"] : []),
+        "paxos-commit",
+        "2pc-keyed",
+        "2pc-messages",
+        "2pc-watched",
+        "fan-out",
+        "2pc-unsynced",
+        "2pc-unguarded",
+        "2pc-traced",
+        "2pc-tls",
+        "2pc-fresh",
       ]),
     );
     for (const { name, committed, compared, perSecond, violations, cpuMicros } of report.measurements) {
@@ -76,18 +80,17 @@ test.runIf(inCi)(
       const sum = Object.values(cpuMicros.processes).reduce((all, micros) => all + micros, 0);
       expect(cpuMicros.total).toBeCloseTo(sum, 6);
     }
-    if (inSoak)
-      expect(report.measurements.find(({ system }) => system === "2pc-fresh")).toMatchObject({
-        committed: 1_000,
-        compared: 1_000,
-      });
+    expect(report.measurements.find(({ system }) => system === "2pc-fresh")).toMatchObject({
+      committed: 1_000,
+      compared: 1_000,
+    });
     const processesOf = (system: string): string[] => {
       const measured = report.measurements.find((each) => each.system === system);
       return Object.keys(measured!.cpuMicros.processes).toSorted();
     };
     const servers = ["bank-a", "bank-b", "bank-c", "client", "coordinator"];
     expect(processesOf("2pc")).toEqual(servers);
-    if (inSoak) expect(processesOf("paxos-commit")).toEqual(["acceptor-1", "acceptor-2", "acceptor-3", ...servers]);
+    expect(processesOf("paxos-commit")).toEqual(["acceptor-1", "acceptor-2", "acceptor-3", ...servers]);
     const [streamed] = report.measurements;
     // A participant forces a yes and a commit, the coordinator a decision: group commit makes them fewer.
     const [{ forcedWrites } = { forcedWrites: {} }] = report.storage;
@@ -97,11 +100,10 @@ test.runIf(inCi)(
     }
     expect(report.limits).toHaveLength(1);
 
-    if (inSoak)
-      expect(report.figures.find(({ name }) => name === "paxos")).toMatchObject({
-        reached: expect.any(Boolean),
-        invalid: null,
-      });
+    expect(report.figures.find(({ name }) => name === "paxos")).toMatchObject({
+      reached: expect.any(Boolean),
+      invalid: null,
+    });
 
     const unary = report.figures.find(({ name }) => name === "unary");
     expect(unary).toMatchObject({ reached: null, invalid: expect.stringContaining("too slow to compare with") });
@@ -110,7 +112,7 @@ test.runIf(inCi)(
   },
 );
 
-test.runIf(inSoak)("a committed write that is gone makes the run invalid, and no figure of it is reached", async () => {
+test("a committed write that is gone makes the run invalid, and no figure of it is reached", async () => {
   const { code, stdout } = await nemconAlone([
     "bench",
     ...small,
@@ -127,10 +129,10 @@ test.runIf(inSoak)("a committed write that is gone makes the run invalid, and no
   expect(figures.map(({ reached }) => reached)).toEqual(figures.map(() => null));
 });
 
-/** In the soak a part for each kind of process; otherwise servers and one worker. */
-const EACH_KIND = inSoak ? "streamed,storage,fan-out,limits" : "streamed";
+/** A part for each kind of process. */
+const EACH_KIND = "streamed,storage,fan-out,limits";
 /** A coordinator, three participants, three servers of the fan-out, four that write alone, client, echo, limits. */
-const PROCESSES = inSoak ? 14 : 5;
+const PROCESSES = 14;
 
 /** As Linux lists them. */
 function childrenOf(parent: number): number[] {
@@ -146,7 +148,7 @@ function childrenOf(parent: number): number[] {
   });
 }
 
-test.runIf(inSoak)("Ctrl-C ends every process and leaves nothing behind", async () => {
+test("Ctrl-C ends every process and leaves nothing behind", async () => {
   const { child, finished } = start(["bench", ...small, "--only", EACH_KIND]);
   onTestFinished(() => void child.kill("SIGKILL"));
   let pids: number[] = [];
@@ -160,26 +162,23 @@ test.runIf(inSoak)("Ctrl-C ends every process and leaves nothing behind", async 
   expect(readdirSync(directory).filter((name) => name.startsWith("nemcon-bench-"))).toEqual([]);
 });
 
-test.runIf(inSoak)(
-  "a run that is stopped has shown its progress in a log, and reports what it has measured",
-  async () => {
-    const { child, finished } = start(
-      "bench --databases postgres --only raw,local --rows 1000 --seconds 0.1 --rounds 999 --json".split(" "),
-    );
-    onTestFinished(() => void child.kill("SIGKILL"));
-    let log = "";
-    child.stderr?.on("data", (text) => (log += text));
-    await expect.poll(() => log, { timeout: 300_000 }).toMatch(/^This takes about [^]* round 2 of 999: .* left/);
-    child.kill("SIGTERM");
-    const { code, stdout } = await finished;
-    const { verdict, cutShort, measurements, rounds } = JSON.parse(stdout);
-    expect([code, verdict, cutShort]).toEqual([2, "valid", expect.stringMatching(/^Stopped before the end:/)]);
-    expect(rounds).toBe(measurements.at(-1).round);
-    expect(measurements[0].committed).toBeGreaterThan(0);
-  },
-);
+test("a run that is stopped has shown its progress in a log, and reports what it has measured", async () => {
+  const { child, finished } = start(
+    "bench --databases postgres --only raw,local --rows 1000 --seconds 0.1 --rounds 999 --json".split(" "),
+  );
+  onTestFinished(() => void child.kill("SIGKILL"));
+  let log = "";
+  child.stderr?.on("data", (text) => (log += text));
+  await expect.poll(() => log, { timeout: 300_000 }).toMatch(/^This takes about [^]* round 2 of 999: .* left/);
+  child.kill("SIGTERM");
+  const { code, stdout } = await finished;
+  const { verdict, cutShort, measurements, rounds } = JSON.parse(stdout);
+  expect([code, verdict, cutShort]).toEqual([2, "valid", expect.stringMatching(/^Stopped before the end:/)]);
+  expect(rounds).toBe(measurements.at(-1).round);
+  expect(measurements[0].committed).toBeGreaterThan(0);
+});
 
-test.runIf(inSoak)("with PostgreSQL it measures each way, and compares their answers with the databases", async () => {
+test("with PostgreSQL it measures each way, and compares their answers with the databases", async () => {
   // Not in the test's own folder, which PostgreSQL's user can't enter.
   const { code, stdout, stderr } = await nemconAlone(["bench", "--databases", "postgres", "--quick", "--json"]);
   expect({ code, stderr: withoutProgress(stderr) }, stdout).toEqual({ code: 0, stderr: "" });
@@ -203,7 +202,7 @@ test.runIf(inSoak)("with PostgreSQL it measures each way, and compares their ans
     expect([committed > 0, compared >= committed]).toEqual([true, true]);
 });
 
-test.runIf(inSoak)("one snapshot stays open through all rounds, and tickets are profiled", async () => {
+test("one snapshot stays open through all rounds, and tickets are profiled", async () => {
   const args = "bench --databases postgres --only tickets --rounds 3 --seconds 0.1 --rows 5000";
   const { code, stdout, stderr } = await nemconAlone([...args.split(" "), "--open-snapshot", "--profile", "--json"]);
   expect({ code, stderr: withoutProgress(stderr) }, stdout).toEqual({ code: 0, stderr: "" });

@@ -9,7 +9,6 @@ import { afterAll, expect, test } from "vitest";
 import { SmallDisk } from "../../../lab/cluster/index.ts";
 import { nemconAlone, start } from "../../cli/nemcon.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
-import { inSoak } from "../../support/counts.ts";
 import { expectTrueHeadlines } from "./recomputed.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-compare-test-"));
@@ -36,15 +35,13 @@ const OUTAGE_MS = 5_000;
 /** A rate that a busy machine keeps up, too: otherwise the comparison ends without a verdict. */
 const slowly = ["--rate", "8"];
 
-const faults = ["none", "coordinator-loss", ...(inSoak ? ["partition"] : [])];
-const fewer = inSoak ? [] : ["--faults", faults.join()];
+const faults = ["none", "coordinator-loss", "partition"];
 
 test("the safe protocols agree under every fault, and two-phase commit waits for its coordinator", async () => {
   const { code, stdout } = await nemconAlone([
     "compare",
     "--quick",
     ...slowly,
-    ...fewer,
     "--directory",
     join(directory, "quick"),
     "--json",
@@ -112,29 +109,26 @@ test.for([
   }
 });
 
-test.runIf(inSoak)(
-  "plain three-phase commit loses atomicity when the network is cut, which is expected of it",
-  async () => {
-    const args = [
-      "--protocols",
-      "3pc-plain",
-      "--faults",
-      "partition",
-      "--seconds",
-      "4",
-      ...slowly,
-      "--report",
-      directory,
-    ];
-    // Where databases disagree, they are kept.
-    const kept = ["--directory", join(directory, "data")];
-    const { code, stdout } = await nemconAlone(["compare", ...args, ...kept, "--json"]);
-    const { verdict, report, runs } = JSON.parse(stdout) as Comparison;
-    expect(runs).toMatchObject([{ verdict: "invalid", expected: "invalid" }]);
-    expect({ verdict, code }).toEqual({ verdict: "valid", code: 0 });
-    expect(readFileSync(report, "utf8")).toContain("a transaction that changed one database and not the other");
-  },
-);
+test("plain three-phase commit loses atomicity when the network is cut, which is expected of it", async () => {
+  const args = [
+    "--protocols",
+    "3pc-plain",
+    "--faults",
+    "partition",
+    "--seconds",
+    "4",
+    ...slowly,
+    "--report",
+    directory,
+  ];
+  // Where databases disagree, they are kept.
+  const kept = ["--directory", join(directory, "data")];
+  const { code, stdout } = await nemconAlone(["compare", ...args, ...kept, "--json"]);
+  const { verdict, report, runs } = JSON.parse(stdout) as Comparison;
+  expect(runs).toMatchObject([{ verdict: "invalid", expected: "invalid" }]);
+  expect({ verdict, code }).toEqual({ verdict: "valid", code: 0 });
+  expect(readFileSync(report, "utf8")).toContain("a transaction that changed one database and not the other");
+});
 
 /** What the first coordinator has traced so far, in a comparison with this temporary folder. */
 function traceIn(temporary: string): string {
@@ -143,24 +137,24 @@ function traceIn(temporary: string): string {
   return existsSync(file) ? readFileSync(file, "utf8") : "";
 }
 
-test.each([...(inSoak ? [["while servers start", '"kind":"start"']] : []), ["under load", '"kind":"step"']])(
-  "Ctrl-C %s ends all processes, and leaves nothing behind",
-  async (_when, event) => {
-    const temporary = mkdtempSync(join(directory, "tmp-"));
-    const { child, finished } = start(["compare", "--quick", "--report", directory], { TMPDIR: temporary });
+test.each([
+  ["while servers start", '"kind":"start"'],
+  ["under load", '"kind":"step"'],
+])("Ctrl-C %s ends all processes, and leaves nothing behind", async (_when, event) => {
+  const temporary = mkdtempSync(join(directory, "tmp-"));
+  const { child, finished } = start(["compare", "--quick", "--report", directory], { TMPDIR: temporary });
 
-    await expect.poll(() => traceIn(temporary), { timeout: 120_000 }).toContain(event);
-    child.kill("SIGINT");
-    const { code, stderr } = await finished;
-    expect(code).not.toBe(0);
-    expect(stderr).toMatch(/^Stopped before all faults had been tried\.\n$/m);
-    expect(stderr).not.toMatch(/Error|INTERNAL/);
-    expect(readdirSync(temporary)).toEqual([]);
-    expect(execFileSync("ps", ["-eo", "args"], { encoding: "utf8" })).not.toContain(temporary);
-  },
-);
+  await expect.poll(() => traceIn(temporary), { timeout: 120_000 }).toContain(event);
+  child.kill("SIGINT");
+  const { code, stderr } = await finished;
+  expect(code).not.toBe(0);
+  expect(stderr).toMatch(/^Stopped before all faults had been tried\.\n$/m);
+  expect(stderr).not.toMatch(/Error|INTERNAL/);
+  expect(readdirSync(temporary)).toEqual([]);
+  expect(execFileSync("ps", ["-eo", "args"], { encoding: "utf8" })).not.toContain(temporary);
+});
 
-test.runIf(inSoak)("a second Ctrl-C ends everything at once, and leaves nothing behind either", async () => {
+test("a second Ctrl-C ends everything at once, and leaves nothing behind either", async () => {
   const temporary = mkdtempSync(join(directory, "tmp-"));
   const { child, finished } = start(["compare", "--quick", "--report", directory], { TMPDIR: temporary });
   const serving = (): readonly string[] =>
@@ -174,7 +168,7 @@ test.runIf(inSoak)("a second Ctrl-C ends everything at once, and leaves nothing 
   await expect.poll(() => execFileSync("ps", ["-eo", "args"], { encoding: "utf8" })).not.toContain(temporary);
 });
 
-test.runIf(inSoak)("servers that fall behind the load end the comparison, and the rate is named", async () => {
+test("servers that fall behind the load end the comparison, and the rate is named", async () => {
   const temporary = mkdtempSync(join(directory, "tmp-"));
   const { child, finished } = start(["compare", ...slowly, "--report", directory, "--json"], { TMPDIR: temporary });
   await expect.poll(() => traceIn(temporary), { timeout: 120_000 }).toContain('"kind":"step"');
@@ -189,7 +183,7 @@ test.runIf(inSoak)("servers that fall behind the load end the comparison, and th
   });
 });
 
-test.runIf(inSoak)("a rate that no machine keeps up ends the comparison at once, and is named", async () => {
+test("a rate that no machine keeps up ends the comparison at once, and is named", async () => {
   const { code, stdout } = await nemconAlone(["compare", "--rate", "10000", "--report", directory, "--json"]);
   const why = expect.stringMatching(/^Stopped, since this machine is too slow for 10000 transactions a second/);
   expect({ code, said: JSON.parse(stdout) }).toEqual({
@@ -198,7 +192,7 @@ test.runIf(inSoak)("a rate that no machine keeps up ends the comparison at once,
   });
 });
 
-const disk = inSoak ? SmallDisk.mount(512) : null;
+const disk = SmallDisk.mount(512);
 afterAll(() => disk?.unmount());
 
 test.skipIf(disk === null)("a full disk ends the comparison without a verdict, and says what to do", async () => {

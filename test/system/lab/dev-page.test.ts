@@ -8,7 +8,6 @@ import { promisify } from "node:util";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ClusterView } from "../../../service/http/index.ts";
-import { inSoak } from "../../support/counts.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
 import { dev, isAlive, main, type Dev, type Ready } from "../dev.ts";
 import { eventually } from "../processes.ts";
@@ -132,7 +131,7 @@ test("a transaction commits under three protocols, and `nemcon tx show` agrees",
   expect(await page.locator("details svg").first().textContent()).toContain("vote yes");
 });
 
-test.runIf(inSoak)("without the coordinator two-phase commit waits, and the others decide", async ({ skip }) => {
+test("without the coordinator two-phase commit waits, and the others decide", async ({ skip }) => {
   skip(whyNoBrowser !== null, whyNoBrowser ?? "");
   await page.getByLabel("slow motion").check();
   await press("Run it, and kill the coordinator after the votes");

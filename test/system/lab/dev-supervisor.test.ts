@@ -6,7 +6,6 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { supervisorNotes } from "../../../cli/dev/tell.ts";
 import { Supervisor } from "../../../lab/cluster/supervisor.ts";
 import { freshDirectory } from "../../cli/nemcon.ts";
-import { inSoak } from "../../support/counts.ts";
 import { isAlive } from "../dev.ts";
 
 const name = "coordinator-1";
@@ -123,22 +122,19 @@ test("a server that can't start is reported with its own reason", async () => {
   });
 });
 
-test.runIf(inSoak)(
-  "the reason why a server is refused at its restarts is printed once, and the server is back when it is mended",
-  async () => {
-    const [directory, notes] = [join(freshDirectory(), name), [] as string[]];
-    const events = supervisorNotes({ note: (text) => void notes.push(text) });
-    const died = vi.spyOn(events, "died");
-    const supervisor = new Supervisor(events);
-    onTestFinished(() => supervisor.stop());
-    const args = ["coordinator", "--node", name, "--listen", "127.0.0.1:0", "--directory", directory];
-    process.kill(await supervisor.start({ name, args, logFile: `${directory}.log` }), "SIGKILL");
-    renameSync(directory, `${directory}.away`);
-    writeFileSync(directory, "no directory");
-    await expect.poll(() => died.mock.calls.length).toBeGreaterThan(2);
-    rmSync(directory);
-    renameSync(`${directory}.away`, directory);
-    await expect.poll(() => notes.at(-1)).toContain("is back");
-    expect(notes.slice(0, -1)).toEqual([expect.stringContaining("SIGKILL"), expect.stringContaining(directory)]);
-  },
-);
+test("the reason why a server is refused at its restarts is printed once, and the server is back when it is mended", async () => {
+  const [directory, notes] = [join(freshDirectory(), name), [] as string[]];
+  const events = supervisorNotes({ note: (text) => void notes.push(text) });
+  const died = vi.spyOn(events, "died");
+  const supervisor = new Supervisor(events);
+  onTestFinished(() => supervisor.stop());
+  const args = ["coordinator", "--node", name, "--listen", "127.0.0.1:0", "--directory", directory];
+  process.kill(await supervisor.start({ name, args, logFile: `${directory}.log` }), "SIGKILL");
+  renameSync(directory, `${directory}.away`);
+  writeFileSync(directory, "no directory");
+  await expect.poll(() => died.mock.calls.length).toBeGreaterThan(2);
+  rmSync(directory);
+  renameSync(`${directory}.away`, directory);
+  await expect.poll(() => notes.at(-1)).toContain("is back");
+  expect(notes.slice(0, -1)).toEqual([expect.stringContaining("SIGKILL"), expect.stringContaining(directory)]);
+});

@@ -11,7 +11,6 @@ import { DevBranches } from "../../../lab/cluster/branches.ts";
 import type { DemoFigures } from "../../../lab/demo/demo.ts";
 import { dev, isAlive, main, type Ready } from "../dev.ts";
 import { eventually } from "../processes.ts";
-import { inSoak } from "../../support/counts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-dev-test-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -23,7 +22,7 @@ interface Money {
 }
 
 // CI sees a demonstration end VALID in dev-orders.test.ts.
-test.runIf(inSoak)("the demonstration ends VALID over one directory, with seed 1, then 2", async () => {
+test("the demonstration ends VALID over one directory, with seed 1, then 2", async () => {
   for (const seed of ["1", "2"]) {
     const { ended, line, stderr } = dev([
       "--once",
@@ -62,7 +61,7 @@ test.runIf(inSoak)("the demonstration ends VALID over one directory, with seed 1
   }
 });
 
-test.runIf(inSoak)("data that was deleted is new at the next start, whoever remembers it", async () => {
+test("data that was deleted is new at the next start, whoever remembers it", async () => {
   const data = join(directory, "deleted");
   for (const deleted of [[], ["bank-a.db", "acceptor-1", "coordinator-1"]]) {
     for (const name of deleted) rmSync(join(data, name), { recursive: true });
@@ -83,7 +82,7 @@ test.runIf(inSoak)("data that was deleted is new at the next start, whoever reme
   }
 });
 
-test.runIf(inSoak).each(["kv-a", "docs/shop.sql"])("the demonstration of %s ends VALID", async (workload) => {
+test.each(["kv-a", "docs/shop.sql"])("the demonstration of %s ends VALID", async (workload) => {
   const args = ["--once", "--port", "0", "--workload", workload, "--directory", join(directory, basename(workload))];
   const { ended, line, stderr } = dev(args);
   await line<Ready>();

@@ -7,7 +7,6 @@ import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Outcome } from "../../../client/index.ts";
 import { Cluster, eventually, Server } from "../processes.ts";
-import { inSoak } from "../../support/counts.ts";
 
 let cluster: Cluster;
 beforeAll(async () => {
@@ -117,32 +116,29 @@ test("a program that holds a participant's write lock for seconds delays it alon
 });
 
 // The fourth try ends after ten seconds.
-test.runIf(inSoak)(
-  "a participant outwaits a program that keeps the write lock for long; what it had promised is kept",
-  async () => {
-    const [bank] = cluster.banks;
-    const [victim] = cluster.participants;
-    await cluster.coordinator.kill();
-    // The coordinator dies before its commit is durable: both are in doubt.
-    await cluster.coordinator.start(["--fault-kill-before-write", "1"]);
-    await cluster.linked();
-    const outcome = cluster.client.submit(insertInBoth(300_000));
-    await cluster.coordinator.ended;
-    const outside = new Database(bank?.file ?? "");
-    outside.exec("BEGIN IMMEDIATE");
-    await cluster.coordinator.start();
-    if (victim) await written(victim, "This node waits (try 4)");
-    outside.exec("COMMIT");
-    outside.close();
-    await cluster.linked();
-    expect(victim?.isAlive).toBe(true);
-    const { kind } = await outcome;
-    await cluster.settled();
-    const held = cluster.banks.map(({ file }) => customers(file).has(300_000));
-    expect(new Set(held).size).toBe(1);
-    if (kind !== "unknown") expect(held).toEqual([kind === "committed", kind === "committed"]);
-  },
-);
+test("a participant outwaits a program that keeps the write lock for long; what it had promised is kept", async () => {
+  const [bank] = cluster.banks;
+  const [victim] = cluster.participants;
+  await cluster.coordinator.kill();
+  // The coordinator dies before its commit is durable: both are in doubt.
+  await cluster.coordinator.start(["--fault-kill-before-write", "1"]);
+  await cluster.linked();
+  const outcome = cluster.client.submit(insertInBoth(300_000));
+  await cluster.coordinator.ended;
+  const outside = new Database(bank?.file ?? "");
+  outside.exec("BEGIN IMMEDIATE");
+  await cluster.coordinator.start();
+  if (victim) await written(victim, "This node waits (try 4)");
+  outside.exec("COMMIT");
+  outside.close();
+  await cluster.linked();
+  expect(victim?.isAlive).toBe(true);
+  const { kind } = await outcome;
+  await cluster.settled();
+  const held = cluster.banks.map(({ file }) => customers(file).has(300_000));
+  expect(new Set(held).size).toBe(1);
+  if (kind !== "unknown") expect(held).toEqual([kind === "committed", kind === "committed"]);
+});
 
 test("a directory that can't be written is named, and what to do", async () => {
   const closed = join(cluster.directory, "closed");

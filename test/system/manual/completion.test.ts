@@ -1,4 +1,4 @@
-/** With the manual's line, Tab completes in a real shell on a terminal. zsh and fish run in the soak, where they are installed. */
+/** With the manual's line, Tab completes in a real shell on a terminal. */
 
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freshDirectory, nemcon } from "../../cli/nemcon.ts";
 import { main } from "../../support/command.ts";
-import { inSoak } from "../../support/counts.ts";
+import { inCi } from "../../support/counts.ts";
 import { eventually } from "../processes.ts";
 import { examplesOf } from "./page.ts";
 
@@ -28,7 +28,7 @@ const typed = [
 test.for(shells)("$name", async ({ name, command, before }, { skip }) => {
   const line = examplesOf("docs/use/installing.md").find((each) => each.includes(`completion ${name}`)) ?? "false";
   expect((await nemcon(["completion", "--help"])).stdout).toContain(`$ ${line}`);
-  skip(name !== "bash" && (!inSoak || spawnSync(name, ["--version"]).status !== 0), `${name} is left out`);
+  skip(!inCi && spawnSync(name, ["--version"]).status !== 0, `${name} is not installed`);
   const HOME = freshDirectory();
   // Without the last one, fish reads all manual pages in the background.
   for (const folder of ["bin", "data", ".local/share/fish/generated_completions"])

@@ -1,7 +1,6 @@
 /** The commands of the pages on the lab and on comparing protocols run as they stand. */
 
 import { expect, test } from "vitest";
-import { inSoak } from "../../support/counts.ts";
 import { pageOf, readmeCommand } from "./page.ts";
 import { Terminal } from "./terminal.ts";
 
@@ -20,5 +19,5 @@ test("simulating, drawing, exploring and comparing", async () => {
   const compare = comparing("--quick");
   expect(readmeCommand("compare").replace(/ +#.*/, "")).toBe(compare);
   // It takes a minute. Its verdict is unknown, with exit code 2, on a machine that is too busy for its rate.
-  if (inSoak) expect(await terminal.run(`${compare.trim()} || test $? = 2`)).toContain("paxos-commit");
+  expect(await terminal.run(`${compare.trim()} || test $? = 2`)).toContain("paxos-commit");
 });

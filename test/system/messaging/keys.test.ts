@@ -151,43 +151,40 @@ test("of functions with one key that run at once only one has an effect, and all
   expect(await balances(4)).toEqual(before.map((each) => each + 1));
 });
 
-test.runIf(inSoak)(
-  "a coordinator that is gone holds up only what may be decided, and answers when it is back",
-  async () => {
-    const client = connect([cluster.coordinator.address, cluster.standbys[0]?.address ?? ""]);
-    onTestFinished(() => client.close());
-    const total = async () =>
-      (await Promise.all(requests.map(({ customer }) => balances(customer)))).map(([a = 0, b = 0]) => b - a);
-    const requests = Array.from({ length: 40 }, (_, at) => ({
-      key: `gone-${at}`,
-      customer: 20 + at,
-      timeoutMs: 8_000,
-    }));
-    const before = await total();
-    // On a busy machine a request with so little time may be refused. Nothing of it is begun then.
-    const asked = requests.map((request) =>
-      move(client, request).catch((error: unknown) => {
-        if (NemconError.is(error) && error.reason === "OVERLOADED") return null;
-        throw error;
-      }),
-    );
-    await Promise.race(asked);
-    await cluster.coordinator.kill();
-    const outcomes = (await Promise.all(asked)).filter((outcome) => outcome !== null);
-    expect(outcomes).not.toEqual([]);
-    const inProgress = outcomes.filter((outcome) => outcome.kind === "aborted" && outcome.reason === "KEY_IN_PROGRESS");
-    const committed = outcomes.filter(({ kind }) => kind === "committed");
-    // The other coordinator waits for the earlier request until shortly before the deadline, which a busy machine misses.
-    const late = outcomes.filter(
-      ({ kind, transaction }) => kind === "unknown" && transaction?.startsWith("c2.") === true,
-    );
-    expect(committed.length + inProgress.length + late.length, JSON.stringify(outcomes)).toBe(outcomes.length);
-    await cluster.start();
-    const again = await Promise.all(requests.map(({ key, customer }) => move(client, { key, customer })));
-    expect(again.filter(({ kind }) => kind !== "committed")).toEqual([]);
-    expect(await total()).toEqual(before.map((difference) => difference + 2));
-  },
-);
+test("a coordinator that is gone holds up only what may be decided, and answers when it is back", async () => {
+  const client = connect([cluster.coordinator.address, cluster.standbys[0]?.address ?? ""]);
+  onTestFinished(() => client.close());
+  const total = async () =>
+    (await Promise.all(requests.map(({ customer }) => balances(customer)))).map(([a = 0, b = 0]) => b - a);
+  const requests = Array.from({ length: 40 }, (_, at) => ({
+    key: `gone-${at}`,
+    customer: 20 + at,
+    timeoutMs: 8_000,
+  }));
+  const before = await total();
+  // On a busy machine a request with so little time may be refused. Nothing of it is begun then.
+  const asked = requests.map((request) =>
+    move(client, request).catch((error: unknown) => {
+      if (NemconError.is(error) && error.reason === "OVERLOADED") return null;
+      throw error;
+    }),
+  );
+  await Promise.race(asked);
+  await cluster.coordinator.kill();
+  const outcomes = (await Promise.all(asked)).filter((outcome) => outcome !== null);
+  expect(outcomes).not.toEqual([]);
+  const inProgress = outcomes.filter((outcome) => outcome.kind === "aborted" && outcome.reason === "KEY_IN_PROGRESS");
+  const committed = outcomes.filter(({ kind }) => kind === "committed");
+  // The other coordinator waits for the earlier request until shortly before the deadline, which a busy machine misses.
+  const late = outcomes.filter(
+    ({ kind, transaction }) => kind === "unknown" && transaction?.startsWith("c2.") === true,
+  );
+  expect(committed.length + inProgress.length + late.length, JSON.stringify(outcomes)).toBe(outcomes.length);
+  await cluster.start();
+  const again = await Promise.all(requests.map(({ key, customer }) => move(client, { key, customer })));
+  expect(again.filter(({ kind }) => kind !== "committed")).toEqual([]);
+  expect(await total()).toEqual(before.map((difference) => difference + 2));
+});
 
 // The last one: the coordinator takes a participant that has just started for slow, and refuses requests with little time.
 test("while a participant is down a request with a key is refused like one without", async () => {

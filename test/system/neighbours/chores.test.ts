@@ -12,7 +12,7 @@ import { postgresPrograms } from "../../../lab/bench/postgres/server.ts";
 import { joinPg } from "../../../orm/index.ts";
 import { ExternalCluster } from "../../integration/databases/cluster.ts";
 import { condaPrograms } from "../../support/conda.ts";
-import { inSoak } from "../../support/counts.ts";
+import { coveredWith, inSoak } from "../../support/counts.ts";
 import {
   allServerKinds,
   isMissing,
@@ -45,8 +45,10 @@ const SCHEMA = ["CREATE TABLE item (id INTEGER PRIMARY KEY, note INT)", "CREATE 
 const WAL_BYTES = 1024 * 1024;
 let databases = 0;
 
-function choresOf(kind: Kind, all: readonly Chore[]): (readonly [string, Chore])[] {
-  const chosen = all.filter(({ isSample, only = kind }) => only === kind && (inSoak || isSample));
+/** @param alike the kinds of server that share these chores */
+function choresOf(kind: Kind, all: readonly Chore[], alike: readonly Kind[] = [kind]): (readonly [string, Chore])[] {
+  const common = all.filter(({ only }) => only === undefined);
+  const chosen = [...coveredWith(kind, alike, common), ...all.filter(({ only }) => only === kind)];
   return chosen.map((chore) => [chore.name, chore]);
 }
 
@@ -57,21 +59,22 @@ describe("beside a participant of sqlite", () => {
   });
 });
 
-for (const kind of inSoak ? allServerKinds : serverKinds)
+for (const kind of allServerKinds)
   describe.skipIf(isMissing(kind))(`beside a participant of ${kind}`, () => {
     let server: DatabaseServer;
     const settings = isPostgres(kind) ? { wal_level: "logical" } : { "log-bin": "binlog" };
     beforeAll(async () => void (server = await startServer(kind, settings)));
     afterAll(() => server.close());
 
-    test.each(choresOf(kind, isPostgres(kind) ? postgresChores : mariadbChores))("%s", async (_, chore) => {
+    const alike = allServerKinds.filter((each) => isPostgres(each) === isPostgres(kind));
+    test.each(choresOf(kind, isPostgres(kind) ? postgresChores : mariadbChores, alike))("%s", async (_, chore) => {
       const cluster = await ExternalCluster.start();
       expect(await inEachState(kind, cluster, await serverSite(kind, server), chore)).toEqual([]);
     });
   });
 
 for (const kind of serverKinds)
-  describe.runIf(inSoak && !isMissing(kind))(`beside a participant of ${kind} with a live replica`, () => {
+  describe.skipIf(isMissing(kind))(`beside a participant of ${kind} with a live replica`, () => {
     let primary: DatabaseServer;
     let replica: DatabaseServer;
     beforeAll(async () => {
@@ -84,7 +87,7 @@ for (const kind of serverKinds)
     afterAll(() => Promise.all([primary.close(), replica.close()]));
 
     const chores = replicatedChores(isPostgres(kind) ? postgresChores : mariadbChores);
-    test.each(choresOf(kind, chores))("%s", async (_, chore) => {
+    test.each(choresOf(kind, inSoak ? chores : chores.slice(-1)))("%s", async (_, chore) => {
       const site = await serverSite(kind, primary);
       expect(await inEachState(kind, await ExternalCluster.start(), site, chore)).toEqual([]);
       const stateOf = async (server: DatabaseServer): Promise<string> =>

@@ -22,7 +22,7 @@ export interface Chore {
   readonly name: string;
   /** @param folder an empty one for its files */
   readonly run: (site: Site, folder: string) => unknown;
-  /** Whether CI runs it. The soak runs all. */
+  /** Whether it also runs beside a live replica. */
   readonly isSample?: true;
   /** Absent: every server of its dialect has it. */
   readonly only?: Kind;

@@ -10,7 +10,6 @@ import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { embed } from "../../../embedded/index.ts";
 import { silentLog } from "../../../runtime/logs/index.ts";
-import { inSoak } from "../../support/counts.ts";
 import { eventually } from "../processes.ts";
 
 const root = new URL("../../../", import.meta.url);
@@ -142,7 +141,7 @@ describe("files in the child process", () => {
     expect(result).toMatchObject({ said: ["committed"], end: 0 });
   });
 
-  test.runIf(inSoak)("an open transaction outlasts a long synchronous call", async () => {
+  test("an open transaction outlasts a long synchronous call", async () => {
     const result = await run(`
       await start({ links: { pingMs: 100 } });
       const tx = await client.begin({ timeoutMs: 60000 });
@@ -153,7 +152,7 @@ describe("files in the child process", () => {
     expect(result).toMatchObject({ said: ["committed"], end: 0 });
   });
 
-  test.runIf(inSoak)("the child outwaits a long migration, which does not count as a statement's time", async () => {
+  test("the child outwaits a long migration, which does not count as a statement's time", async () => {
     const result = await run(`
       import { pino } from "pino";
       const waited = Promise.withResolvers();
@@ -168,7 +167,7 @@ describe("files in the child process", () => {
     expect(result).toEqual({ said: ["aborted", "committed"], end: 0, visits: 1 });
   });
 
-  test.runIf(inSoak)("close ends a child that waits for the application's own write lock", async () => {
+  test("close ends a child that waits for the application's own write lock", async () => {
     const result = await run(`
       await start(); await commit(); id += 1;
       const own = await blockChild();
@@ -182,12 +181,12 @@ describe("files in the child process", () => {
     expect(await run(program)).toMatchObject(stopped);
   });
 
-  test.runIf(inSoak)("the death of the child is reported to onFatal", async () => {
+  test("the death of the child is reported to onFatal", async () => {
     const program = `await start(); await commit(); process.kill(holder(), "SIGKILL"); await forEver();`;
     expect(await run(program)).toMatchObject(stopped);
   });
 
-  test.runIf(inSoak)("a child in an endless statement ends with its application", async () => {
+  test("a child in an endless statement ends with its application", async () => {
     const result = await run(`
       await start({ times: { statementMs: 3600000 } }); await commit();
       const sql = "WITH RECURSIVE up(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM up) SELECT max(n) FROM up";
@@ -207,13 +206,13 @@ describe.runIf(process.platform === "linux")("files in the application's process
     expect(await run(program)).toEqual({ ...stopped, visits });
   });
 
-  test.runIf(inSoak)("they stay there if no child process can be started", async () => {
+  test("they stay there if no child process can be started", async () => {
     const program = `process.execPath = "./missing"; await start(); await commit();
       console.log(holder() === process.pid); await client.close();`;
     expect(await run(program)).toMatchObject({ said: ["committed", "true"], end: 0 });
   });
 
-  test.runIf(inSoak)("a write lock that the application keeps stops the participant", async () => {
+  test("a write lock that the application keeps stops the participant", async () => {
     const result = await run(`
       import Database from "better-sqlite3";
       await start(withFunctions); await commit();

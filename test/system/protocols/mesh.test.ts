@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { eventually, Server } from "../processes.ts";
-import { inCi, inSoak } from "../../support/counts.ts";
+import { inCi } from "../../support/counts.ts";
 
 const open: { readonly servers: Server[]; readonly directory: string }[] = [];
 afterEach(async () => {
@@ -132,7 +132,7 @@ function replaced({ servers }: Mesh): string[] {
   );
 }
 
-test.runIf(inSoak)("each pair has one link, whoever starts first, and after deaths in any order", async () => {
+test("each pair has one link, whoever starts first, and after deaths in any order", async () => {
   const all = await mesh();
   await all.start(...banks);
   await all.start(...acceptors);

@@ -6,7 +6,6 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Outcome } from "../../../client/index.ts";
 import { CoordinatorStub } from "../../../runtime/grpc/index.ts";
 import { Cluster, eventually, type Server } from "../processes.ts";
-import { inSoak } from "../../support/counts.ts";
 
 let cluster: Cluster;
 // The smallest bounds that the configuration takes.
@@ -121,7 +120,7 @@ async function putBack(victim: Server | undefined, files: readonly string[]): Pr
   await victim?.start();
 }
 
-test.each(inSoak ? (["coordinator", "participant"] as const) : (["coordinator"] as const))(
+test.each(["coordinator", "participant"] as const)(
   "a %s whose files were put back to an older copy is refused and ends",
   async (role) => {
     const victim = role === "coordinator" ? cluster.coordinator : cluster.participants[0];

@@ -72,7 +72,7 @@ describe.each(accepted)("%s, coordinator and one of three acceptors gone for goo
   });
 });
 
-test.runIf(inSoak)("two-phase commit waits for its coordinator, and ends when it is back", async () => {
+test("two-phase commit waits for its coordinator, and ends when it is back", async () => {
   await open("2pc", { standbys: 1 });
   await cluster.coordinator.kill();
   await cluster.coordinator.start(["--fault-kill-before-write", "1"]);

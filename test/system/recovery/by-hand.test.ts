@@ -129,7 +129,7 @@ describe.each(sites)("%s, one branch left of two, and no coordinator", (protocol
     expect(bank(0).stderr).toContain("c and bank-b burned");
   });
 
-  test.runIf(inSoak)("ended as is decided later: no damage, and over like any other", async () => {
+  test("ended as is decided later: no damage, and over like any other", async () => {
     const id = await alone(protocol);
     expect(await resolve(bank(0), id, "abort", "c and bank-b burned")).toMatchObject({ state: "heuristic" });
     await cluster.start();
@@ -172,7 +172,7 @@ describe("3pc, a coordinator in p, and every participant lost", () => {
     }
   });
 
-  test.runIf(inSoak)("a person says what the sites decide later: an outcome like any other", async () => {
+  test("a person says what the sites decide later: an outcome like any other", async () => {
     const id = await left();
     expect(await resolve(cluster.coordinator, id, "abort", "both banks burned")).toMatchObject({
       state: "heuristic",

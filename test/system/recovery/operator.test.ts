@@ -5,7 +5,6 @@ import { OperatorStub } from "../../../runtime/grpc/index.ts";
 import { nemcon, type Finished } from "../../cli/nemcon.ts";
 import { Cluster, eventually } from "../processes.ts";
 import { Stubs } from "../stubs.ts";
-import { inSoak } from "../../support/counts.ts";
 
 let cluster: Cluster;
 let stubs: Stubs;
@@ -154,7 +153,7 @@ describe("ended by hand while the coordinator is gone", () => {
     expect(cluster.participants[0]?.stderr).toContain("disk of c lost");
   });
 
-  test.runIf(inSoak)("as was decided: it does no harm, and is over like any other", async () => {
+  test("as was decided: it does no harm, and is over like any other", async () => {
     const { id, at } = await stuck("after");
     const ended = await operator(at, "resolve", id, "--decision", "commit", "--reason", "it was decided", "--yes");
     expect(ended.code).toBe(0);

@@ -16,7 +16,7 @@ import { Cluster, eventually, Server } from "../processes.ts";
 import { settingFor } from "../settings.ts";
 import { call, Stubs } from "../stubs.ts";
 import { transfer } from "../transfers.ts";
-import { inCi, inSoak } from "../../support/counts.ts";
+import { inCi } from "../../support/counts.ts";
 
 const REASON = "the disk of acceptor-3 is lost";
 const UNDERWAY = 16;
@@ -193,45 +193,42 @@ test("at the address of the lost one: what is open finishes with the old group, 
   expect(judged()).toEqual([[], []]);
 });
 
-test.runIf(inSoak)(
-  "at another address: another coordinator finishes what the first one began with the new group",
-  async () => {
-    const [port] = await freePorts(1);
-    await lose();
-    const acceptor4 = await successor(`127.0.0.1:${port}`);
-    const group = [member(1), member(2), acceptor4];
-    await Promise.all([replaced(cluster.coordinator, group), replaced(standby(), group)]);
-    const names = [...cluster.participants, cluster.coordinator, standby()];
-    await eventually("everybody has met acceptor-4", () =>
-      Promise.resolve(names.every((each) => cluster.knownTo(each).includes(acceptor4.name))),
-    );
-    await member(1).kill();
-    acceptor4.signal("SIGSTOP");
-    const before = readBooks(cluster.banks);
-    const run = Array.from({ length: UNDERWAY }, (_, at) =>
-      transfer(at + 1, {
-        what: "two banks",
-        changes: [
-          ["bank-a", -1],
-          ["bank-b", 1],
-        ],
-        customers: [at + 1, at + 1 + UNDERWAY],
-      }),
-    );
-    for (const each of run) void cluster.caller.run(each).catch(() => undefined);
-    await eventually("every branch has voted", async () => {
-      const open = (await cluster.caller.branchesOrNull()) ?? [];
-      return open.filter(({ state }) => state === "in-doubt").length === 2 * UNDERWAY;
-    });
-    await cluster.coordinator.kill();
-    acceptor4.signal("SIGCONT");
-    await cluster.settled();
-    const heard = run.map((each) => ({ ...each, told: null, transaction: "" }));
-    const halves = contradictions(before, readBooks(cluster.banks), heard).filter((text) => !text.includes("has it"));
-    expect(halves, halves.join("\n")).toEqual([]);
-    expect(judged()).toEqual([[], []]);
-  },
-);
+test("at another address: another coordinator finishes what the first one began with the new group", async () => {
+  const [port] = await freePorts(1);
+  await lose();
+  const acceptor4 = await successor(`127.0.0.1:${port}`);
+  const group = [member(1), member(2), acceptor4];
+  await Promise.all([replaced(cluster.coordinator, group), replaced(standby(), group)]);
+  const names = [...cluster.participants, cluster.coordinator, standby()];
+  await eventually("everybody has met acceptor-4", () =>
+    Promise.resolve(names.every((each) => cluster.knownTo(each).includes(acceptor4.name))),
+  );
+  await member(1).kill();
+  acceptor4.signal("SIGSTOP");
+  const before = readBooks(cluster.banks);
+  const run = Array.from({ length: UNDERWAY }, (_, at) =>
+    transfer(at + 1, {
+      what: "two banks",
+      changes: [
+        ["bank-a", -1],
+        ["bank-b", 1],
+      ],
+      customers: [at + 1, at + 1 + UNDERWAY],
+    }),
+  );
+  for (const each of run) void cluster.caller.run(each).catch(() => undefined);
+  await eventually("every branch has voted", async () => {
+    const open = (await cluster.caller.branchesOrNull()) ?? [];
+    return open.filter(({ state }) => state === "in-doubt").length === 2 * UNDERWAY;
+  });
+  await cluster.coordinator.kill();
+  acceptor4.signal("SIGCONT");
+  await cluster.settled();
+  const heard = run.map((each) => ({ ...each, told: null, transaction: "" }));
+  const halves = contradictions(before, readBooks(cluster.banks), heard).filter((text) => !text.includes("has it"));
+  expect(halves, halves.join("\n")).toEqual([]);
+  expect(judged()).toEqual([[], []]);
+});
 
 test.runIf(inCi)(
   "a wrong name, a wrong address, a group that is none, no reason or no word: nothing is changed, and all goes on",

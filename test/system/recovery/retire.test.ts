@@ -86,73 +86,67 @@ test.each(inSoak ? (["2pc", "paxos-commit"] as const) : (["2pc"] as const))(
   },
 );
 
-test.runIf(inSoak)(
-  "a transaction that the bank alone decided, and never told, is unknown until its database is found",
-  async () => {
-    cluster = await Cluster.open();
-    await cluster.start();
-    await cluster.meshed();
-    const { client, coordinator } = cluster;
-    const [, bank] = cluster.participants;
-    if (bank === undefined) throw new Error("no bank-b");
-    // It commits, and dies before it tells.
-    await bank.kill();
-    await bank.start(["--fault-kill-after-write", "1"]);
-    await cluster.linked();
-    const pending = client.submit({ branches: [add("bank-b", 1)], timeoutMs: 5_000 });
-    await bank.ended;
-    const retire = [
-      "operator",
-      "retire",
-      "bank-b",
-      "--at",
-      coordinator.address,
-      "--reason",
-      "scrapped",
-      "--yes",
-      "--json",
-    ];
-    const retired = JSON.parse((await nemcon(retire)).stdout) as Retired;
-    const outcome = await pending;
-    expect(outcome.kind).toBe("unknown");
-    const id = outcome.transaction ?? "";
-    expect(retired.coordinators[0]).toMatchObject({ lost: [{ transaction: id, participants: ["bank-b"] }], open: [] });
-    expect(await client.transaction(id)).toMatchObject({ state: "heuristic" });
+test("a transaction that the bank alone decided, and never told, is unknown until its database is found", async () => {
+  cluster = await Cluster.open();
+  await cluster.start();
+  await cluster.meshed();
+  const { client, coordinator } = cluster;
+  const [, bank] = cluster.participants;
+  if (bank === undefined) throw new Error("no bank-b");
+  // It commits, and dies before it tells.
+  await bank.kill();
+  await bank.start(["--fault-kill-after-write", "1"]);
+  await cluster.linked();
+  const pending = client.submit({ branches: [add("bank-b", 1)], timeoutMs: 5_000 });
+  await bank.ended;
+  const retire = [
+    "operator",
+    "retire",
+    "bank-b",
+    "--at",
+    coordinator.address,
+    "--reason",
+    "scrapped",
+    "--yes",
+    "--json",
+  ];
+  const retired = JSON.parse((await nemcon(retire)).stdout) as Retired;
+  const outcome = await pending;
+  expect(outcome.kind).toBe("unknown");
+  const id = outcome.transaction ?? "";
+  expect(retired.coordinators[0]).toMatchObject({ lost: [{ transaction: id, participants: ["bank-b"] }], open: [] });
+  expect(await client.transaction(id)).toMatchObject({ state: "heuristic" });
 
-    await follow(await refusal(bank));
-    await cluster.start();
-    const { rows } = await client.query("bank-b", "SELECT balance FROM checking WHERE customer = 1");
-    expect(rows).toEqual([[100_001]]);
-  },
-);
+  await follow(await refusal(bank));
+  await cluster.start();
+  const { rows } = await client.query("bank-b", "SELECT balance FROM checking WHERE customer = 1");
+  expect(rows).toEqual([[100_001]]);
+});
 
-test.runIf(inSoak)(
-  "a coordinator that has never seen the participant refuses it, too, and no server misses it",
-  async () => {
-    cluster = await Cluster.open({ standbys: 1 });
-    const { coordinator, standbys, participants } = cluster;
-    const [, bank] = participants;
-    if (bank === undefined) throw new Error("no bank-b");
-    await Promise.all([coordinator, ...participants].map((server) => server.start()));
-    await cluster.linked();
-    await bank.kill();
-    for (const standby of standbys) await standby.start();
-    const at = [...standbys, coordinator].map(({ address }) => address).join(",");
-    const retire = (name: string) =>
-      nemcon(["operator", "retire", name, "--at", at, "--reason", "scrapped", "--yes", "--json"]);
-    expect(JSON.parse((await retire("bank-z")).stdout)).toMatchObject({ error: { reason: "UNKNOWN_PARTICIPANT" } });
-    const retired = JSON.parse((await retire("bank-b")).stdout) as Retired;
-    expect(retired.coordinators.map(({ node }) => node)).toEqual(["c2", "c"]);
+test("a coordinator that has never seen the participant refuses it, too, and no server misses it", async () => {
+  cluster = await Cluster.open({ standbys: 1 });
+  const { coordinator, standbys, participants } = cluster;
+  const [, bank] = participants;
+  if (bank === undefined) throw new Error("no bank-b");
+  await Promise.all([coordinator, ...participants].map((server) => server.start()));
+  await cluster.linked();
+  await bank.kill();
+  for (const standby of standbys) await standby.start();
+  const at = [...standbys, coordinator].map(({ address }) => address).join(",");
+  const retire = (name: string) =>
+    nemcon(["operator", "retire", name, "--at", at, "--reason", "scrapped", "--yes", "--json"]);
+  expect(JSON.parse((await retire("bank-z")).stdout)).toMatchObject({ error: { reason: "UNKNOWN_PARTICIPANT" } });
+  const retired = JSON.parse((await retire("bank-b")).stdout) as Retired;
+  expect(retired.coordinators.map(({ node }) => node)).toEqual(["c2", "c"]);
 
-    const missed = async ({ address }: Server): Promise<string[]> => {
-      const text = await (await fetch(`http://${address}/metrics`)).text();
-      return text.split("\n").filter((line) => /^nemcon_peer_up.* 0$/.test(line));
-    };
-    for (const server of [coordinator, ...standbys, ...participants.slice(0, 1)])
-      await eventually(`${server.name} misses nobody`, async () => (await missed(server)).length === 0);
-    const everywhere = await nemcon(["operator", "in-doubt", "--at", coordinator.address, "--json"]);
-    expect(JSON.parse(everywhere.stdout)).toEqual({ node: "c", role: "coordinator", transactions: [], unanswered: [] });
-    await coordinator.kill();
-    expect(await refusal(bank)).toMatch(/PARTICIPANT_RETIRED/);
-  },
-);
+  const missed = async ({ address }: Server): Promise<string[]> => {
+    const text = await (await fetch(`http://${address}/metrics`)).text();
+    return text.split("\n").filter((line) => /^nemcon_peer_up.* 0$/.test(line));
+  };
+  for (const server of [coordinator, ...standbys, ...participants.slice(0, 1)])
+    await eventually(`${server.name} misses nobody`, async () => (await missed(server)).length === 0);
+  const everywhere = await nemcon(["operator", "in-doubt", "--at", coordinator.address, "--json"]);
+  expect(JSON.parse(everywhere.stdout)).toEqual({ node: "c", role: "coordinator", transactions: [], unanswered: [] });
+  await coordinator.kill();
+  expect(await refusal(bank)).toMatch(/PARTICIPANT_RETIRED/);
+});

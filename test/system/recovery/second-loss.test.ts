@@ -79,20 +79,17 @@ test("lost twice, and the clock was ahead the first time: the later copy serves,
   expect(cluster.knownTo(cluster.coordinator)).toContain(node);
 });
 
-test.runIf(inSoak)(
-  "the coordinator crashed with the participant, and can't know yet what the copy lacks: the list says so",
-  async () => {
-    const { a, file } = await open(settingFor("paxos-commit"));
-    const copy = await backUp(file);
-    await commit();
-    await Promise.all([cluster.coordinator.kill(), a.kill()]);
-    await cluster.coordinator.start();
-    expect(await restored(a, file, copy)).toMatchObject({
-      complete: false,
-      gaps: ["c does not know yet how its last transactions ended"],
-    });
-  },
-);
+test("the coordinator crashed with the participant, and can't know yet what the copy lacks: the list says so", async () => {
+  const { a, file } = await open(settingFor("paxos-commit"));
+  const copy = await backUp(file);
+  await commit();
+  await Promise.all([cluster.coordinator.kill(), a.kill()]);
+  await cluster.coordinator.start();
+  expect(await restored(a, file, copy)).toMatchObject({
+    complete: false,
+    gaps: ["c does not know yet how its last transactions ended"],
+  });
+});
 
 /** Waits until an entry is in the journal of bank-b. */
 async function written(what: string, isMeant: (entry: WrittenEntry) => boolean): Promise<void> {
@@ -144,78 +141,63 @@ test.runIf(inCi)(
   },
 );
 
-test.runIf(inSoak)(
-  "a coordinator that comes from a copy itself names the participants, which know more; who is down is named, too",
-  async () => {
-    const { a, file } = await open({ banks: 3 });
-    const { coordinator } = cluster;
-    const [directory, before] = [join(cluster.directory, "c"), join(cluster.directory, "copy")];
-    await coordinator.kill();
-    cpSync(directory, before, { recursive: true });
-    await cluster.start();
-    await commit();
-    await cluster.settled();
-    const copy = await backUp(file);
-    const committed = [await commit(), await commit()];
-    await cluster.settled();
-    await coordinator.kill();
-    rmSync(directory, { recursive: true });
-    cpSync(before, directory, { recursive: true });
-    await follow(await refusal(coordinator));
-    await Promise.all([a.kill(), cluster.participants[2]?.kill()]);
-    await coordinator.start();
-    await eventually("bank-b has linked", () => cluster.caller.reaches("bank-b"));
-    lose(file);
-    cpSync(copy, file);
-    const restored = await follow(await refusal(a));
-    expect(idsOf(restored)).toEqual(committed.toSorted());
-    expect(restored.gaps).toEqual(["only a restored copy of c was asked", "bank-c could not be asked"]);
-  },
-);
+test("a coordinator that comes from a copy itself names the participants, which know more; who is down is named, too", async () => {
+  const { a, file } = await open({ banks: 3 });
+  const { coordinator } = cluster;
+  const [directory, before] = [join(cluster.directory, "c"), join(cluster.directory, "copy")];
+  await coordinator.kill();
+  cpSync(directory, before, { recursive: true });
+  await cluster.start();
+  await commit();
+  await cluster.settled();
+  const copy = await backUp(file);
+  const committed = [await commit(), await commit()];
+  await cluster.settled();
+  await coordinator.kill();
+  rmSync(directory, { recursive: true });
+  cpSync(before, directory, { recursive: true });
+  await follow(await refusal(coordinator));
+  await Promise.all([a.kill(), cluster.participants[2]?.kill()]);
+  await coordinator.start();
+  await eventually("bank-b has linked", () => cluster.caller.reaches("bank-b"));
+  lose(file);
+  cpSync(copy, file);
+  const restored = await follow(await refusal(a));
+  expect(idsOf(restored)).toEqual(committed.toSorted());
+  expect(restored.gaps).toEqual(["only a restored copy of c was asked", "bank-c could not be asked"]);
+});
 
-test.runIf(inSoak)(
-  "a branch was ended by hand against the decision, and only the copy knows: the damage is still told, until it is looked after",
-  async () => {
-    const { a, b, file } = await open();
-    // bank-b votes and dies, then the coordinator: nobody can tell bank-a how it ends.
-    await b.kill();
-    await b.start(["--fault-kill-after-write", "1"]);
-    await cluster.linked();
-    void transfer().catch(() => undefined);
-    await b.ended;
-    let id = "";
-    await eventually("bank-a is in doubt", async () => {
-      id = (await inDoubt(a)).find(({ state }) => state === "in-doubt")?.transaction ?? "";
-      return id !== "";
-    });
-    await cluster.coordinator.kill();
-    const words = ["--reason", "c burned", "--yes"];
-    const act = ["operator", "resolve", id, "--at", a.address, "--decision", "commit", ...words];
-    expect((await nemcon(act)).code).toBe(0);
-    const copy = await backUp(file);
-    await a.kill();
-    await cluster.coordinator.start();
-    // Nobody is there who could confirm the coordinator's journal, so that it can't say what was decided: a person does.
-    await expect(restored(a, file, copy)).rejects.toThrow(/1 branch in doubt.*--decision/);
-    await follow(await refusal(a), {}, ["--decision", "abort"]);
-    await cluster.start();
-    await eventually("the coordinator knows of the damage", async () =>
-      (await inDoubt(cluster.coordinator)).some(
-        ({ transaction, detail }) =>
-          transaction === id && /abort was decided.*bank-a-\w+ committed: c burned/.test(detail),
-      ),
-    );
-    const forget = [
-      "operator",
-      "forget",
-      id,
-      "--at",
-      cluster.coordinator.address,
-      "--reason",
-      "booked by hand",
-      "--yes",
-    ];
-    expect((await nemcon(forget)).code).toBe(0);
-    await cluster.settled();
-  },
-);
+test("a branch was ended by hand against the decision, and only the copy knows: the damage is still told, until it is looked after", async () => {
+  const { a, b, file } = await open();
+  // bank-b votes and dies, then the coordinator: nobody can tell bank-a how it ends.
+  await b.kill();
+  await b.start(["--fault-kill-after-write", "1"]);
+  await cluster.linked();
+  void transfer().catch(() => undefined);
+  await b.ended;
+  let id = "";
+  await eventually("bank-a is in doubt", async () => {
+    id = (await inDoubt(a)).find(({ state }) => state === "in-doubt")?.transaction ?? "";
+    return id !== "";
+  });
+  await cluster.coordinator.kill();
+  const words = ["--reason", "c burned", "--yes"];
+  const act = ["operator", "resolve", id, "--at", a.address, "--decision", "commit", ...words];
+  expect((await nemcon(act)).code).toBe(0);
+  const copy = await backUp(file);
+  await a.kill();
+  await cluster.coordinator.start();
+  // Nobody is there who could confirm the coordinator's journal, so that it can't say what was decided: a person does.
+  await expect(restored(a, file, copy)).rejects.toThrow(/1 branch in doubt.*--decision/);
+  await follow(await refusal(a), {}, ["--decision", "abort"]);
+  await cluster.start();
+  await eventually("the coordinator knows of the damage", async () =>
+    (await inDoubt(cluster.coordinator)).some(
+      ({ transaction, detail }) =>
+        transaction === id && /abort was decided.*bank-a-\w+ committed: c burned/.test(detail),
+    ),
+  );
+  const forget = ["operator", "forget", id, "--at", cluster.coordinator.address, "--reason", "booked by hand", "--yes"];
+  expect((await nemcon(forget)).code).toBe(0);
+  await cluster.settled();
+});

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import type { Outcome } from "../../../client/index.ts";
 import { describeJournal } from "../../../runtime/journal/index.ts";
 import { freePorts } from "../../../runtime/process/ports.ts";
-import { inSoak } from "../../support/counts.ts";
+import { covering, inSoak } from "../../support/counts.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { Cluster, eventually, main, Server } from "../processes.ts";
 
@@ -103,7 +103,7 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
       expect([describeJournal(db.directory).format, db.node.stderr]).toEqual([1, expect.not.stringContaining("alarm")]);
     });
 
-    test.runIf(inSoak)("or it is rolled back, as decided", async () => {
+    test("or it is rolled back, as decided", async () => {
       const { db, decide, balance } = await withLostVote("SELECT * FROM missing");
       expect((await decide()).kind).toBe("aborted");
       await db.start();
@@ -145,8 +145,8 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
       expect(await db.sql("SELECT balance FROM account WHERE id = 2")).toEqual([0]);
     });
 
-    const points = [0, 3].flatMap((acceptors) => ["before", "after"].map((when) => [when, acceptors] as const));
-    test.runIf(inSoak).each(points)(
+    const points = covering(["before", "after"], [0, 3]);
+    test.each(points)(
       "killed %s each forced write in turn, with %i acceptors, it applies what clients are told, once",
       { timeout: 600_000 },
       async (when, acceptors) => {
@@ -162,7 +162,7 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
           return outcome;
         };
         let kills = 0;
-        for (let write = 1, isKilled = true; isKilled; write += 1) {
+        for (let write = 1, isKilled = true; isKilled; write += inSoak ? 1 : 2) {
           await victim.start([`--fault-kill-${when}-write`, String(write)]);
           // New ids, since votes on those from before a start are forced.
           cluster.renewClient();

@@ -169,7 +169,7 @@ function withoutJournal(file: string): void {
   database.close();
 }
 
-test.each(inSoak ? [found.slice(0, 3), found.slice(3)] : [found.slice(0, 3)])(
+test.each([found.slice(0, 3), found.slice(3)])(
   "whatever is found in place of the newest files, the message names the command that takes it into service: %s; %s; %s",
   async (...these) => {
     const { bank, file } = await open();
@@ -214,7 +214,7 @@ async function diesUndecided(bank: Server): Promise<void> {
   await bank.ended;
 }
 
-test.runIf(inSoak)("a branch that the copy holds prepared becomes what was decided since", async () => {
+test("a branch that the copy holds prepared becomes what was decided since", async () => {
   const { bank, file } = await open();
   await diesUndecided(bank);
   const copy = join(cluster.directory, "copy.db");
@@ -306,7 +306,7 @@ test("a coordinator without any copy comes back from its new directory, and bran
   expect(stdout).toContain(`c (replaced by ${restored.node}, linked)`);
 });
 
-test.runIf(inSoak)("the newest files, after a copy of them had been served by mistake", async () => {
+test("the newest files, after a copy of them had been served by mistake", async () => {
   const { bank, file } = await open();
   await commit();
   await cluster.settled();

@@ -15,7 +15,7 @@ export interface Fault {
 
 type Step = (victim: ReplicaProcess) => unknown;
 
-/** All kinds in a random order, and then again. Partial cuts take long, and come from the second round on. */
+/** All kinds in a random order, and then again. */
 export function* faultsOf(cluster: Cluster, load: Load, seed: number): Generator<Fault, never> {
   const { group, postgres, ways, coordinators, services } = cluster;
   const random = randomFor(seed);
@@ -75,7 +75,7 @@ export function* faultsOf(cluster: Cluster, load: Load, seed: number): Generator
   const cuts = cluster.isTogether
     ? [{ name: "cut between the processes", run: () => cutApart(cluster, load) }]
     : partialCuts;
-  for (let left = [...faults]; ; left = [...faults, ...cuts])
+  for (let left = [...faults, ...cuts]; ; left = [...faults, ...cuts])
     while (left.length > 0) yield left.splice(Math.floor(random.next() * left.length), 1)[0]!;
 }
 

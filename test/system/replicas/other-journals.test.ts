@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../client/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
-import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { replicas, type ReplicaProcess } from "./replicas.ts";
 
@@ -49,7 +48,7 @@ function journalsOf({ directory }: ReplicaProcess): string[] {
   return globSync("*/journal.db", { cwd: directory });
 }
 
-test.runIf(inSoak)("a coordinator on a new store does not wait for databases that refuse connections", async () => {
+test("a coordinator on a new store does not wait for databases that refuse connections", async () => {
   const { postgres, group, first, journal, allowConnections } = await setUp();
   await allowConnections(SERVICES, false);
   const starting = first.start(journal);
@@ -69,7 +68,7 @@ describe.skipIf(isMissing("postgres"))("databases that were served before", () =
     expect(journalsOf(first)).toEqual([]);
   });
 
-  test.runIf(inSoak)("keep their clients when one process has the wrong --journal", async () => {
+  test("keep their clients when one process has the wrong --journal", async () => {
     const { postgres, group, first, second, journal } = await setUp();
     await postgres.create("wrong", "SELECT 1");
     await first.start(journal);
@@ -83,7 +82,7 @@ describe.skipIf(isMissing("postgres"))("databases that were served before", () =
     expect(await postgres.sql("wrong", "SELECT name FROM nemcon.names")).toEqual([]);
   });
 
-  test.runIf(inSoak)("are handed on by a process that has swapped them, but only to one that has not", async () => {
+  test("are handed on by a process that has swapped them, but only to one that has not", async () => {
     const { postgres, group, first, journal } = await setUp();
     await first.start(journal);
     const transaction = await group.commit(first.address, "before", "orders");
@@ -105,7 +104,7 @@ describe.skipIf(isMissing("postgres"))("databases that were served before", () =
     expect(alike.stderr).not.toContain("or another database");
   });
 
-  test.runIf(inSoak)("are served again after both processes were killed at once", async () => {
+  test("are served again after both processes were killed at once", async () => {
     const { group, first, second, journal } = await setUp();
     for (const life of ["first", "second", "third"]) {
       await Promise.all([first.start(journal), second.start(journal)]);
@@ -116,7 +115,7 @@ describe.skipIf(isMissing("postgres"))("databases that were served before", () =
     expect(first.stderr + second.stderr).not.toContain('"alarm"');
   });
 
-  test.runIf(inSoak)("refuse journals that were created during an outage, and none of these moves in", async () => {
+  test("refuse journals that were created during an outage, and none of these moves in", async () => {
     const { postgres, group, first, second, journal, serveOnce, allowConnections } = await setUp();
     const transactions = await serveOnce(first, journal);
     await allowConnections(SERVICES, false);
@@ -146,28 +145,25 @@ describe.skipIf(isMissing("postgres"))("databases that were served before", () =
     expect(await serveOnce(first, journal)).toEqual(transactions);
   });
 
-  test.runIf(inSoak)(
-    "keep their keys through an interrupted move, and when the coordinator moves in alone",
-    async () => {
-      const { group, postgres, first, journal, serveOnce } = await setUp();
-      const transactions = await serveOnce(first);
-      const partial = await group.add("first", "serve", `orders=${postgres.urlOf("orders")}`);
-      expect(await partial.start(journal), partial.stderr).toBe(true);
-      await partial.kill();
-      // The coordinator has moved. The store has all of orders, which has not noted that yet, and nothing of stock.
-      const file = join(first.directory, "orders", "journal.db");
-      renameSync(`${file}-moved`, `${file}-moving`);
-      expect(await serveOnce(first, journal)).toEqual(transactions);
-      expect(globSync("*/journal.db-moved", { cwd: first.directory })).toHaveLength(3);
+  test("keep their keys through an interrupted move, and when the coordinator moves in alone", async () => {
+    const { group, postgres, first, journal, serveOnce } = await setUp();
+    const transactions = await serveOnce(first);
+    const partial = await group.add("first", "serve", `orders=${postgres.urlOf("orders")}`);
+    expect(await partial.start(journal), partial.stderr).toBe(true);
+    await partial.kill();
+    // The coordinator has moved. The store has all of orders, which has not noted that yet, and nothing of stock.
+    const file = join(first.directory, "orders", "journal.db");
+    renameSync(`${file}-moved`, `${file}-moving`);
+    expect(await serveOnce(first, journal)).toEqual(transactions);
+    expect(globSync("*/journal.db-moved", { cwd: first.directory })).toHaveLength(3);
 
-      const moveOut = ["operator", "move-out", join(first.directory, "coordinator"), "--node", "coordinator"];
-      expect(await nemcon([...moveOut, ...journal])).toMatchObject({ code: 0 });
-      expect(await serveOnce(first, journal)).toEqual(transactions);
-      expect(journalsOf(first)).toEqual([]);
-    },
-  );
+    const moveOut = ["operator", "move-out", join(first.directory, "coordinator"), "--node", "coordinator"];
+    expect(await nemcon([...moveOut, ...journal])).toMatchObject({ code: 0 });
+    expect(await serveOnce(first, journal)).toEqual(transactions);
+    expect(journalsOf(first)).toEqual([]);
+  });
 
-  test.runIf(inSoak)("are served from the earlier folder, after a reset or a restore, or afresh", async () => {
+  test("are served from the earlier folder, after a reset or a restore, or afresh", async () => {
     const { postgres, group, first, second, serveOnce } = await setUp();
     const runs = async (): Promise<number> => (await postgres.sql("orders", "TABLE entry")).length;
     const transactions = await serveOnce(first);

@@ -9,7 +9,6 @@ import { connect } from "../../../client/index.ts";
 import { purposeOf } from "../../../protocols/index.ts";
 import { planRestore } from "../../../recovery/index.ts";
 import { nemcon, nemconAlone } from "../../cli/nemcon.ts";
-import { inSoak } from "../../support/counts.ts";
 import { startServer } from "../../support/database-servers.ts";
 import { main } from "../processes.ts";
 import { wayTo } from "./network.ts";
@@ -28,7 +27,7 @@ async function waitingAt(address: string): Promise<string[]> {
   return transactions.map(({ transaction }) => transaction);
 }
 
-test.runIf(inSoak).for(["text", "json", "interrupted"])(
+test.for(["text", "json", "interrupted"])(
   "%s: a commit that all journals have is settled, and one that a participant has rolled back keeps its alarm",
   { timeout: 240_000 },
   async (format) => {
@@ -109,43 +108,40 @@ test.runIf(inSoak).for(["text", "json", "interrupted"])(
   },
 );
 
-test.runIf(inSoak)(
-  "a participant's backup lacks a member of a convoy only if it lacks the convoy",
-  async ({ signal }) => {
-    const postgres = await startServer("postgres");
-    onTestFinished(() => postgres.close());
-    const names = ["orders", "stock"];
-    for (const name of names) await postgres.create(name, ...SCHEMA);
-    const group = replicas();
-    const server = await group.add("only", "serve", ...names.map((name) => `${name}=${postgres.urlOf(name)}`));
-    await server.start();
-    const client = connect(server.address, { defaultTimeoutMs: 60_000 });
-    onTestFinished(() => client.close());
-    const branches = names.map((participant) => ({
-      participant,
-      operations: [{ sql: "INSERT INTO entry VALUES ('')" }],
-    }));
-    const commitMember = async () => {
-      for (;;) {
-        const outcomes = await Promise.all(Array.from({ length: 16 }, () => client.submit({ branches })));
-        const { transaction, state, detail } = await client.transaction(outcomes.at(-1)!.transaction!);
-        const purpose = purposeOf(state, detail);
-        if (purpose.kind === "convoy-member") return { member: transaction, convoy: purpose.convoy };
-      }
-    };
+test("a participant's backup lacks a member of a convoy only if it lacks the convoy", async ({ signal }) => {
+  const postgres = await startServer("postgres");
+  onTestFinished(() => postgres.close());
+  const names = ["orders", "stock"];
+  for (const name of names) await postgres.create(name, ...SCHEMA);
+  const group = replicas();
+  const server = await group.add("only", "serve", ...names.map((name) => `${name}=${postgres.urlOf(name)}`));
+  await server.start();
+  const client = connect(server.address, { defaultTimeoutMs: 60_000 });
+  onTestFinished(() => client.close());
+  const branches = names.map((participant) => ({
+    participant,
+    operations: [{ sql: "INSERT INTO entry VALUES ('')" }],
+  }));
+  const commitMember = async () => {
+    for (;;) {
+      const outcomes = await Promise.all(Array.from({ length: 16 }, () => client.submit({ branches })));
+      const { transaction, state, detail } = await client.transaction(outcomes.at(-1)!.transaction!);
+      const purpose = purposeOf(state, detail);
+      if (purpose.kind === "convoy-member") return { member: transaction, convoy: purpose.convoy };
+    }
+  };
 
-    const before = await commitMember();
-    // The pause keeps the coordinator from closing the member's id, which would tell the backup of it.
-    server.signal("SIGSTOP");
-    const target = join(group.directory, "backup", "journal.db");
-    cpSync(join(server.directory, "orders"), dirname(target), { recursive: true });
-    server.signal("SIGCONT");
-    const after = await commitMember();
+  const before = await commitMember();
+  // The pause keeps the coordinator from closing the member's id, which would tell the backup of it.
+  server.signal("SIGSTOP");
+  const target = join(group.directory, "backup", "journal.db");
+  cpSync(join(server.directory, "orders"), dirname(target), { recursive: true });
+  server.signal("SIGCONT");
+  const after = await commitMember();
 
-    const request = { target, at: server.address, isAtGiven: true, node: null, cluster: null, decision: null };
-    const { report } = await planRestore({ ...request, isDryRun: true }, signal);
-    const missing = report.missing.map(({ transaction }) => transaction);
-    expect(missing.includes(before.member)).toBe(missing.includes(before.convoy));
-    expect(missing).toContain(after.member);
-  },
-);
+  const request = { target, at: server.address, isAtGiven: true, node: null, cluster: null, decision: null };
+  const { report } = await planRestore({ ...request, isDryRun: true }, signal);
+  const missing = report.missing.map(({ transaction }) => transaction);
+  expect(missing.includes(before.member)).toBe(missing.includes(before.convoy));
+  expect(missing).toContain(after.member);
+});

@@ -3,7 +3,6 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../client/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
-import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { wayTo } from "./network.ts";
 import { copyByDump, primaryAndStandby } from "./postgres.ts";
@@ -34,49 +33,38 @@ async function ownServer() {
 }
 
 describe.skipIf(isMissing("postgres"))("on real servers", () => {
-  test.runIf(inSoak)(
-    "after a failover that loses commits all replicas stop, stay stopped on new disks, and can be restored",
-    async () => {
-      const [store, data] = await Promise.all([primaryAndStandby(), ownServer()]);
-      const way = await wayTo(() => store.primary.port);
-      const journal = `postgres://postgres@127.0.0.1:${way.port}/postgres`;
-      const { group, coordinators, address, shop, order, startAll } = await shopOver(journal, data.urlOf("shop"));
-      const kept = await order("kept");
-      const lost = await store.failOverWithout(() => order("lost"));
-      await group.until("all have stopped", () => group.all.every(({ isAlive }) => !isAlive));
-      for (const { stderr } of group.all) expect(stderr).toContain('"alarm":"stale-store"');
-      await Promise.all(group.all.map((each) => each.lose()));
-      expect(await startAll()).toEqual([false, false]);
+  test("after a failover that loses commits all replicas stop, stay stopped on new disks, and can be restored", async () => {
+    const [store, data] = await Promise.all([primaryAndStandby(), ownServer()]);
+    const way = await wayTo(() => store.primary.port);
+    const journal = `postgres://postgres@127.0.0.1:${way.port}/postgres`;
+    const { group, coordinators, address, shop, order, startAll } = await shopOver(journal, data.urlOf("shop"));
+    const kept = await order("kept");
+    const lost = await store.failOverWithout(() => order("lost"));
+    await group.until("all have stopped", () => group.all.every(({ isAlive }) => !isAlive));
+    for (const { stderr } of group.all) expect(stderr).toContain('"alarm":"stale-store"');
+    await Promise.all(group.all.map((each) => each.lose()));
+    expect(await startAll()).toEqual([false, false]);
 
-      const steps = [
-        [coordinators[0]!, "coordinator-1", []],
-        [shop, "shop", ["--at", address]],
-      ] as const;
-      for (const [replica, node, at] of steps) {
-        const moved = await nemcon(["operator", "move-out", replica.directory, "--node", node, "--journal", journal]);
-        expect(moved.stdout).toContain("restore it before you start it");
-        expect(await replica.start(["--node", node])).toBe(false);
-        const restored = await nemcon([
-          "operator",
-          "restore",
-          replica.directory,
-          ...at,
-          "--reason",
-          "failover",
-          "--yes",
-        ]);
-        expect(restored.stdout, restored.stderr).toContain("There may be more");
-        expect(restored.stdout).not.toContain("coordinator-1 was not asked");
-        expect(await replica.start(["--node", node]), replica.stderr).toBe(true);
-        expect((await nemcon(["operator", "restore", replica.directory, "--list"])).stdout).toContain("(failover)");
-      }
-      await order("later");
-      expect(await order("kept")).toBe(kept);
-      const client = connect(address);
-      onTestFinished(() => client.close());
-      await expect(client.transaction(lost)).rejects.toMatchObject({ reason: "RECORD_LOST" });
-    },
-  );
+    const steps = [
+      [coordinators[0]!, "coordinator-1", []],
+      [shop, "shop", ["--at", address]],
+    ] as const;
+    for (const [replica, node, at] of steps) {
+      const moved = await nemcon(["operator", "move-out", replica.directory, "--node", node, "--journal", journal]);
+      expect(moved.stdout).toContain("restore it before you start it");
+      expect(await replica.start(["--node", node])).toBe(false);
+      const restored = await nemcon(["operator", "restore", replica.directory, ...at, "--reason", "failover", "--yes"]);
+      expect(restored.stdout, restored.stderr).toContain("There may be more");
+      expect(restored.stdout).not.toContain("coordinator-1 was not asked");
+      expect(await replica.start(["--node", node]), replica.stderr).toBe(true);
+      expect((await nemcon(["operator", "restore", replica.directory, "--list"])).stdout).toContain("(failover)");
+    }
+    await order("later");
+    expect(await order("kept")).toBe(kept);
+    const client = connect(address);
+    onTestFinished(() => client.close());
+    await expect(client.transaction(lost)).rejects.toMatchObject({ reason: "RECORD_LOST" });
+  });
 
   test("replicas that were stopped while their store went back notice it by their directories", async () => {
     const server = await ownServer();

@@ -7,7 +7,6 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../client/index.ts";
 import { LinkProxies } from "../../../lab/cluster/link-proxies.ts";
 import { nemcon, nemconAlone } from "../../cli/nemcon.ts";
-import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { startPrometheus } from "../../support/prometheus.ts";
 import { hasManyLoopbacks } from "../deployment/containers.ts";
@@ -63,7 +62,7 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     expect(group.all.map(({ stdout, stderr }) => stdout + stderr).join()).not.toContain(PASSWORD);
   });
 
-  test.runIf(inSoak)("outlasts a refused login with a store, at its first start and at a later one", async () => {
+  test("outlasts a refused login with a store, at its first start and at a later one", async () => {
     const { postgres, group, serve, journal } = await setUp();
     const server = await group.add("only", ...serve, ...journal);
     const prometheus = await startPrometheus([server.address], 2_000);
@@ -85,55 +84,42 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     }
   });
 
-  test.runIf(inSoak)(
-    "keeps its other nodes when one is taken over, and all gather on one side of a cut",
-    async () => {
-      const { postgres, group, serve, journal } = await setUp();
-      const network = new LinkProxies();
-      onTestFinished(() => network.close());
-      const start = async (name: string): Promise<ReplicaProcess> => {
-        const server = await group.add(
-          name,
-          ...serve,
-          ...journal,
-          "--fault-links-through",
-          await network.proxyFor(name),
-        );
-        network.name(server.address, name);
-        await server.start(["--times-lease-ms", "5000", "--links-ping-ms", "1000"]);
-        return server;
-      };
-      const first = await start("first");
-      const second = await start("second");
-      const holds = (server: ReplicaProcess, count: number) =>
-        group.until(
-          `${server.name} holds ${count}`,
-          async () => (await server.metric("nemcon_journals_held")) === count,
-        );
-      const client = connect(first.address, { defaultTimeoutMs: 60_000 });
-      onTestFinished(() => client.close());
-      let runs = 0;
-      const outcome = await client.transact(async (tx) => {
-        runs += 1;
-        await tx.on("orders").sql("INSERT INTO entry VALUES ('open')");
-        // The pause keeps the holder from reconnecting before the other process has noticed.
-        first.signal("SIGSTOP");
-        await postgres.sql("journal", END_SESSION_OF_STOCK);
-        await holds(second, 2);
-        first.signal("SIGCONT");
-        await holds(first, 2);
-      });
-      expect({ kind: outcome.kind, runs }).toEqual({ kind: "committed", runs: 1 });
-      await group.commit(first.address, "apart", "stock");
+  test("keeps its other nodes when one is taken over, and all gather on one side of a cut", async () => {
+    const { postgres, group, serve, journal } = await setUp();
+    const network = new LinkProxies();
+    onTestFinished(() => network.close());
+    const start = async (name: string): Promise<ReplicaProcess> => {
+      const server = await group.add(name, ...serve, ...journal, "--fault-links-through", await network.proxyFor(name));
+      network.name(server.address, name);
+      await server.start(["--times-lease-ms", "5000", "--links-ping-ms", "1000"]);
+      return server;
+    };
+    const first = await start("first");
+    const second = await start("second");
+    const holds = (server: ReplicaProcess, count: number) =>
+      group.until(`${server.name} holds ${count}`, async () => (await server.metric("nemcon_journals_held")) === count);
+    const client = connect(first.address, { defaultTimeoutMs: 60_000 });
+    onTestFinished(() => client.close());
+    let runs = 0;
+    const outcome = await client.transact(async (tx) => {
+      runs += 1;
+      await tx.on("orders").sql("INSERT INTO entry VALUES ('open')");
+      // The pause keeps the holder from reconnecting before the other process has noticed.
+      first.signal("SIGSTOP");
+      await postgres.sql("journal", END_SESSION_OF_STOCK);
+      await holds(second, 2);
+      first.signal("SIGCONT");
+      await holds(first, 2);
+    });
+    expect({ kind: outcome.kind, runs }).toEqual({ kind: "committed", runs: 1 });
+    await group.commit(first.address, "apart", "stock");
 
-      cutBetween(network, ["first"], ["second"]);
-      await holds(second, 1);
-      await group.commit(first.address, "gathered", "stock");
-    },
-    240_000,
-  );
+    cutBetween(network, ["first"], ["second"]);
+    await holds(second, 1);
+    await group.commit(first.address, "gathered", "stock");
+  }, 240_000);
 
-  test.runIf(inSoak)("applies the rights of callers through either process", async () => {
+  test("applies the rights of callers through either process", async () => {
     const { group, serve, journal } = await setUp();
     const file = (name: string): string => join(group.directory, name);
     await nemcon(["certificates", "--directory", group.directory, "--serve", SERVICES.join(), "--callers", "shop,web"]);
@@ -159,7 +145,7 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     }
   });
 
-  test.runIf(inSoak && hasManyLoopbacks)("links with itself at an address that its certificate lacks", async () => {
+  test.runIf(hasManyLoopbacks)("links with itself at an address that its certificate lacks", async () => {
     const { group, serve, journal } = await setUp();
     await nemcon(["certificates", "--directory", group.directory, "--serve", SERVICES.join()]);
     const address = `127.0.0.2:${String(await freePorts(1))}`;
@@ -175,77 +161,73 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     expect(await nemconAlone(submit, { environment })).toMatchObject({ code: 0 });
   });
 
-  test.runIf(inSoak)(
-    "restores a backup with an undecided branch in a second run, and only when all have stopped",
-    async () => {
-      const { postgres, group, serve, journal } = await setUp();
-      const programs = String(await postgres.sql("", "SELECT setting FROM pg_config WHERE name = 'BINDIR'"));
-      const server = await group.add("only", ...serve, ...journal);
-      const restore = (...more: string[]) =>
-        nemconAlone([
-          ...serve,
-          ...journal,
-          "--directory",
-          server.directory,
-          "--restore",
-          "--reason=drill",
-          "--yes",
-          ...more,
-        ]);
-      expect((await restore()).stderr).toContain("Load its backup first");
-      await server.start();
-      for (const name of SERVICES) await group.commit(server.address, `first at ${name}`, name);
-      expect((await restore()).stderr).toContain("Stop all its replicas first");
+  test("restores a backup with an undecided branch in a second run, and only when all have stopped", async () => {
+    const { postgres, group, serve, journal } = await setUp();
+    const programs = String(await postgres.sql("", "SELECT setting FROM pg_config WHERE name = 'BINDIR'"));
+    const server = await group.add("only", ...serve, ...journal);
+    const restore = (...more: string[]) =>
+      nemconAlone([
+        ...serve,
+        ...journal,
+        "--directory",
+        server.directory,
+        "--restore",
+        "--reason=drill",
+        "--yes",
+        ...more,
+      ]);
+    expect((await restore()).stderr).toContain("Load its backup first");
+    await server.start();
+    for (const name of SERVICES) await group.commit(server.address, `first at ${name}`, name);
+    expect((await restore()).stderr).toContain("Stop all its replicas first");
 
-      await postgres.sql(
-        "stock",
-        "CREATE SEQUENCE gate",
-        `CREATE FUNCTION await_gate() RETURNS void LANGUAGE plpgsql AS
+    await postgres.sql(
+      "stock",
+      "CREATE SEQUENCE gate",
+      `CREATE FUNCTION await_gate() RETURNS void LANGUAGE plpgsql AS
       'BEGIN WHILE NOT (SELECT is_called FROM gate) LOOP PERFORM pg_sleep(0.05); END LOOP; END'`,
-      );
-      const client = connect(server.address, { defaultTimeoutMs: 60_000 });
-      onTestFinished(() => client.close());
-      const insert = { sql: "INSERT INTO entry VALUES ('undecided')" };
-      const branches = [
-        { participant: "orders", operations: [insert] },
-        { participant: "stock", operations: [insert, { sql: "SELECT await_gate()::text" }] },
-      ];
-      const submitting = client.submit({ branches });
-      await group.until("orders has voted", async () =>
-        (await nemcon(["operator", "in-doubt", "--at", server.address])).stdout.includes("At the participant orders"),
-      );
-      const input = execFileSync(join(programs, "pg_dump"), ["-Fc", postgres.urlOf("journal")]);
-      await postgres.sql("stock", "SELECT nextval('gate')");
-      expect(await submitting).toMatchObject({ kind: "committed" });
-      await server.kill("SIGTERM");
-      execFileSync(join(programs, "pg_restore"), ["--clean", "-d", postgres.urlOf("journal")], { input });
-      expect(await server.start()).toBe(false);
+    );
+    const client = connect(server.address, { defaultTimeoutMs: 60_000 });
+    onTestFinished(() => client.close());
+    const insert = { sql: "INSERT INTO entry VALUES ('undecided')" };
+    const branches = [
+      { participant: "orders", operations: [insert] },
+      { participant: "stock", operations: [insert, { sql: "SELECT await_gate()::text" }] },
+    ];
+    const submitting = client.submit({ branches });
+    await group.until("orders has voted", async () =>
+      (await nemcon(["operator", "in-doubt", "--at", server.address])).stdout.includes("At the participant orders"),
+    );
+    const input = execFileSync(join(programs, "pg_dump"), ["-Fc", postgres.urlOf("journal")]);
+    await postgres.sql("stock", "SELECT nextval('gate')");
+    expect(await submitting).toMatchObject({ kind: "committed" });
+    await server.kill("SIGTERM");
+    execFileSync(join(programs, "pg_restore"), ["--clean", "-d", postgres.urlOf("journal")], { input });
+    expect(await server.start()).toBe(false);
 
-      const { stderr: question } = await restore();
-      expect(question).toContain("--decision commit or abort");
-      expect(question).not.toContain("--at");
-      expect((await nemcon(["operator", "reset", server.directory, "--yes"])).stderr).toContain("has no journal");
+    const { stderr: question } = await restore();
+    expect(question).toContain("--decision commit or abort");
+    expect(question).not.toContain("--at");
+    expect((await nemcon(["operator", "reset", server.directory, "--yes"])).stderr).toContain("has no journal");
 
-      execFileSync(join(programs, "pg_restore"), ["--clean", "-d", postgres.urlOf("journal")], { input });
-      expect((await restore()).stderr).toContain("name an empty folder with --directory");
-      const elsewhere = ["--directory", join(group.directory, "empty")];
-      expect((await restore(...elsewhere)).stderr).toContain("--decision commit or abort");
-      const { transaction } = await submitting;
-      const restored = await restore(...elsewhere, "--decision", "abort");
-      expect(restored).toMatchObject({ code: 0 });
-      expect(restored.stdout).toContain(`${transaction}\nThey may have committed`);
-      expect(await server.start(), server.stderr).toBe(true);
-      await group.until("its record is known to be lost", async () =>
-        (await nemcon(["tx", "show", transaction!, "--coordinator", server.address, "--json"])).stdout.includes(
-          "RECORD_LOST",
-        ),
-      );
-      for (const name of SERVICES) {
-        for (const key of ["first", "last"]) await group.commit(server.address, `${key} at ${name}`, name);
-        const rows = await postgres.sql(name, "SELECT id FROM entry ORDER BY id");
-        expect(rows.flat()).toEqual([`first at ${name}`, `last at ${name}`, "undecided"]);
-      }
-    },
-    240_000,
-  );
+    execFileSync(join(programs, "pg_restore"), ["--clean", "-d", postgres.urlOf("journal")], { input });
+    expect((await restore()).stderr).toContain("name an empty folder with --directory");
+    const elsewhere = ["--directory", join(group.directory, "empty")];
+    expect((await restore(...elsewhere)).stderr).toContain("--decision commit or abort");
+    const { transaction } = await submitting;
+    const restored = await restore(...elsewhere, "--decision", "abort");
+    expect(restored).toMatchObject({ code: 0 });
+    expect(restored.stdout).toContain(`${transaction}\nThey may have committed`);
+    expect(await server.start(), server.stderr).toBe(true);
+    await group.until("its record is known to be lost", async () =>
+      (await nemcon(["tx", "show", transaction!, "--coordinator", server.address, "--json"])).stdout.includes(
+        "RECORD_LOST",
+      ),
+    );
+    for (const name of SERVICES) {
+      for (const key of ["first", "last"]) await group.commit(server.address, `${key} at ${name}`, name);
+      const rows = await postgres.sql(name, "SELECT id FROM entry ORDER BY id");
+      expect(rows.flat()).toEqual([`first at ${name}`, `last at ${name}`, "undecided"]);
+    }
+  }, 240_000);
 });

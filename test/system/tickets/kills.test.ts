@@ -33,7 +33,7 @@ const RUNS = inSoak
       ...(["grpc", "shared", "mariadb"] as const).map((kind) => run(kind, PROTOCOLS, 300, 30)),
       ...(["explicit", "enlisted"] as const).flatMap((kind) => PROTOCOLS.map((each) => run(kind, [each], 2_000, 60))),
     ]
-  : [run("enlisted", PROTOCOLS, 36, 6)];
+  : (["explicit", "enlisted", "grpc", "shared", "mariadb"] as const).map((kind) => run(kind, PROTOCOLS, 36, 6));
 /** Without a unique key, so that an order which took effect twice shows. */
 const SCHEMA = [
   "CREATE TABLE entry (id integer)",
@@ -91,8 +91,7 @@ async function startAll(kind: ServiceKind, count: (what: string) => void) {
   await Promise.all(services.map(({ start }) => start()));
   // The sample has only B's database server and participant.
   const others = inSoak ? [...servers, ...cluster.participants] : [servers[1]!, cluster.participants[1]!];
-  const acceptors = inSoak ? [cluster.acceptors[0]!] : [];
-  const victims = [...services, ...others, ...cluster.coordinators, ...acceptors];
+  const victims = [...services, ...others, ...cluster.coordinators, cluster.acceptors[0]!];
   return { cluster, servers, victims, url: `http://127.0.0.1:${ports[0]}` };
 }
 

@@ -17,7 +17,7 @@ const FIRST_CASES = rules.map((rule) => ({ ...rule, cases: rule.cases.slice(0, 1
 describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   const stages = sharedStages("postgres");
 
-  describe.for(["sqlalchemy", "django", ...(inSoak ? (["spring"] as const) : [])] as const)("%s", (name) => {
+  describe.for(["sqlalchemy", "django", "spring"] as const)("%s", (name) => {
     const stage = stages(name, async (url, { participant }, NEMCON_URL) => {
       const folder = mkdtempSync(join(tmpdir(), "nemcon-puppet-"));
       const { command, env } = await foreignPuppets[name]!(folder);
@@ -30,10 +30,10 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     });
     describeContract(stage, name);
     testRaces(stage, name);
-    if (name === "spring" || (name === "sqlalchemy" && !inSoak)) return;
+    if (name === "spring") return;
     describe("in a shared session", () => {
       describeContract(stage, "shared", inSoak ? rules : FIRST_CASES);
-      if (inSoak) testRaces(stage, "shared");
+      testRaces(stage, "shared");
     });
   });
 });

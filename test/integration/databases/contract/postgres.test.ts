@@ -17,7 +17,7 @@ for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["post
       testRaces(stage, route);
     });
 
-    describe.runIf(inSoak)("the branch route by shared tickets", () => {
+    describe("the branch route by shared tickets", () => {
       const stage = stages("shared", (url, caller) => pgPuppet(url, caller));
       const sharing: typeof stage = () => ({ ...stage(), run: (given, joined) => stage().run(given, joined, true) });
       describeContract(sharing, "branch");

@@ -6,7 +6,6 @@ import { DatabaseSync } from "node:sqlite";
 import { expect, onTestFinished, test } from "vitest";
 import { ownFolder, programOf } from "../../../orm/service.ts";
 import { expectTypes } from "../../../orm/types.ts";
-import { inSoak } from "../../../support/counts.ts";
 import { isMissing, startServer, type ServerKind } from "../../../support/database-servers.ts";
 import { nodeOrms, runIn } from "../../../support/orms.ts";
 import { pageOf } from "../../../system/manual/page.ts";
@@ -79,7 +78,7 @@ test.for(["mariadb", "mysql"] as const)(
   },
 );
 
-test.runIf(inSoak)("on PostgreSQL, the ORMs answer as on a plain connection", async () => {
+test("on PostgreSQL, the ORMs answer as on a plain connection", async () => {
   const { cluster, expectPassed } = await project("postgresql");
   await expectPassed(
     "branch-postgres.mts",

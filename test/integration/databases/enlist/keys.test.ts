@@ -15,7 +15,6 @@ import { enlist, enlistSqlite, type EnlistedService, type EnlistOptions } from "
 import { loadConfig } from "../../../../runtime/config/index.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { temporaryDirectory } from "../../../runtime/journal/journals.ts";
-import { byTier } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 import { examplesOf } from "../../../system/manual/page.ts";
@@ -92,10 +91,9 @@ test("keys.keepMs is what the manual's flag or variable says", () => {
   ]);
 });
 
-const isSoak = byTier({ quick: false, ci: false, soak: true });
 const need = sharedOrms("express", "compression", "fastify", "koa", "@hono/node-server");
 
-describe.skipIf(!isSoak || isMissing("mariadb"))("on MariaDB", () => {
+describe.skipIf(isMissing("mariadb"))("on MariaDB", () => {
   const server = sharedServer("mariadb");
 
   test("a response is replayed until keys.keepMs is over", async () => {
@@ -270,7 +268,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     expect([second, await items()]).toMatchObject([{ kind: "committed", transaction: first.transaction }, "a"]);
   });
 
-  test.each(Object.entries(frameworks).filter(([name]) => isSoak || name !== "NestJS"))(
+  test.each(Object.entries(frameworks))(
     "%s parses the body, and a repeat gets the first response",
     async (_, start) => {
       const { service, put, items } = open();
@@ -350,7 +348,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     },
   );
 
-  test.runIf(isSoak)("the 16th refusal is stored", async () => {
+  test("the 16th refusal is stored", async () => {
     const { post } = await counting();
     for (let run = 1; run <= 16; run += 1) expect(await post({ headers: { status: "403" } })).toBe(`403 ${run}`);
     expect(await post()).toBe("403 16 again");

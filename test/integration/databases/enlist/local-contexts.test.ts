@@ -8,7 +8,6 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { enlist, prismaExtension, type MessagingService } from "../../../../orm/index.ts";
 import { refuse } from "../../../orm/recording.ts";
 import { shared } from "../../../orm/shared.ts";
-import { inSoak } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { nodeOrms } from "../../../support/orms.ts";
 import { sharedOrms, takeMessages } from "./servers.ts";
@@ -17,14 +16,14 @@ import { sharedShops } from "./shop.ts";
 type Local = (work: () => Promise<unknown>) => Promise<unknown>;
 
 /** Prisma's client takes seconds to generate. */
-const WITH_CALLBACK = ["knex", "sequelize", "typeorm", ...(inSoak ? ["prisma"] : [])];
+const WITH_CALLBACK = ["knex", "sequelize", "typeorm", "prisma"];
 
 describe.skipIf(isMissing("postgres"))("the code of a local transaction", () => {
   const shop = sharedShops()("shop");
   const need = sharedOrms("kysely", "drizzle-orm/node-postgres", "knex", "sequelize", "typeorm");
   const generated = shared("prisma-client", async () => {
     const folder = mkdtempSync(join(tmpdir(), "nemcon-prisma-"));
-    if (inSoak) await nodeOrms(folder, "model item {\n  id String @id\n}");
+    await nodeOrms(folder, "model item {\n  id String @id\n}");
     return { file: join(folder, "generated", "client.ts"), close: () => rmSync(folder, { recursive: true }) };
   });
 

@@ -5,14 +5,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client } from "pg";
 import { expect, onTestFinished, test } from "vitest";
-import { connect } from "../../client/index.ts";
-import { until } from "../integration/databases/cluster.ts";
-import { sharedServer } from "../integration/databases/enlist/servers.ts";
-import { ReleaseCluster } from "../released/data/cluster.ts";
-import { runIn, type CommandLine } from "../support/orms.ts";
-import { nodeQueues, pythonQueues } from "../support/queues.ts";
-import { examplesOf } from "../system/manual/page.ts";
-import { main } from "../system/processes.ts";
+import { connect } from "../../../client/index.ts";
+import { until } from "../../integration/databases/cluster.ts";
+import { sharedServer } from "../../integration/databases/enlist/servers.ts";
+import { ReleaseCluster } from "../../released/data/cluster.ts";
+import { runIn, type CommandLine } from "../../support/orms.ts";
+import { nodeQueues, pythonQueues } from "../../support/queues.ts";
+import { examplesOf } from "../manual/page.ts";
+import { main } from "../processes.ts";
 
 const example = (words: string): string => examplesOf("docs/use/job-queues.md").find((each) => each.includes(words))!;
 

@@ -9,25 +9,26 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { connect } from "../../client/index.ts";
-import { SeededRandom } from "../../lab/index.ts";
-import { GrpcConnection } from "../../participant/resources/application/grpc.ts";
+import { connect } from "../../../client/index.ts";
+import { SeededRandom } from "../../../lab/index.ts";
+import { GrpcConnection } from "../../../participant/resources/application/grpc.ts";
 import {
   branchesAnswer,
   endAnswer,
   voteAnswer,
   type JsonCall,
-} from "../../participant/resources/application/statements.ts";
-import { freePorts } from "../../runtime/process/ports.ts";
-import { freshDirectory } from "../cli/nemcon.ts";
-import { ReleaseCluster } from "../released/data/cluster.ts";
-import type { CommandLine } from "../support/orms.ts";
-import { service } from "../system/tickets/services.ts";
-import { programs } from "./applications/programs.ts";
+} from "../../../participant/resources/application/statements.ts";
+import { freePorts } from "../../../runtime/process/ports.ts";
+import { freshDirectory } from "../../cli/nemcon.ts";
+import { ReleaseCluster } from "../../released/data/cluster.ts";
+import type { CommandLine } from "../../support/orms.ts";
+import { service } from "../tickets/services.ts";
+import { programs } from "./programs.ts";
+import { coveredWith, inSoak } from "../../support/counts.ts";
 
-const KILLS = Number(process.env["KILLS"] ?? 36);
+const KILLS = Number(process.env["KILLS"] ?? (inSoak ? 36 : 6));
 const TIMEOUT_MS = 900_000;
-const page = readFileSync(new URL("../../docs/reference/applications.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/reference/applications.md", import.meta.url), "utf8");
 const random = new SeededRandom(Number(process.env["SEED"] ?? 1));
 
 const move = (id: number, amount: number) => ({ call: "move", arguments: { id, amount } });
@@ -82,7 +83,8 @@ describe.each(Object.entries(programs))("an application in %s", { timeout: TIMEO
     expect(await account.audit()).toEqual({ balance: 30, reserved: 0, applied: [1] });
   });
 
-  test.each(["2pc", "3pc", "paxos-commit"] as const)("loses and invents nothing under %s", async (protocol) => {
+  const protocols = coveredWith(language, Object.keys(programs), ["2pc", "3pc", "paxos-commit"]);
+  test.each(protocols)("loses and invents nothing under %s", async (protocol) => {
     const left = await startAccount(program);
     const right = await startAccount(program);
     const databases = { left: left.url, right: right.url };

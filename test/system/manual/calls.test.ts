@@ -9,17 +9,17 @@ import { compileFunction } from "node:vm";
 import * as grpc from "@grpc/grpc-js";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { enlist } from "../../orm/index.ts";
-import { freePorts } from "../../runtime/process/index.ts";
-import { bytesOf, grpcClient, SELL } from "../integration/databases/enlist/grpc.ts";
-import type { Untyped } from "../integration/databases/enlist/servers.ts";
-import { sharedShops } from "../integration/databases/enlist/shop.ts";
-import { patchingHttp } from "../orm/globals.ts";
-import { refuse } from "../orm/recording.ts";
-import { isMissing } from "../support/database-servers.ts";
-import { installed, NPM_INSTALL } from "../support/orms.ts";
-import { soakPackages } from "../support/queues.ts";
-import { examplesOf } from "../system/manual/page.ts";
+import { enlist } from "../../../orm/index.ts";
+import { freePorts } from "../../../runtime/process/index.ts";
+import { bytesOf, grpcClient, SELL } from "../../integration/databases/enlist/grpc.ts";
+import type { Untyped } from "../../integration/databases/enlist/servers.ts";
+import { sharedShops } from "../../integration/databases/enlist/shop.ts";
+import { patchingHttp } from "../../orm/globals.ts";
+import { refuse } from "../../orm/recording.ts";
+import { isMissing } from "../../support/database-servers.ts";
+import { installed, NPM_INSTALL } from "../../support/orms.ts";
+import { supportPackages } from "../../support/queues.ts";
+import { examplesOf } from "./page.ts";
 
 const PROTO = `syntax = "proto3"; package shop;
 message Item { string id = 1; }
@@ -96,7 +96,7 @@ describe.skipIf(isMissing("postgres"))("the page's caller", () => {
       "nest",
       ["package.json", "package-lock.json"],
       NPM_INSTALL,
-      join(soakPackages, "nest"),
+      join(supportPackages, "nest"),
     );
     const need = createRequire(join(kept, "package.json"));
     const { NestFactory } = need("@nestjs/core");

@@ -1,4 +1,4 @@
-/** The account of test/soak/application-kills.test.ts as a Node application. Its arguments are a port and a directory. */
+/** The account of test/system/applications/kills.test.ts as a Node application. Its arguments are a port and a directory. */
 
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

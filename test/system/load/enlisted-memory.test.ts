@@ -4,10 +4,11 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { enlistedShop } from "../integration/databases/enlist/shop.ts";
-import { startServer } from "../support/database-servers.ts";
+import { enlistedShop } from "../../integration/databases/enlist/shop.ts";
+import { startServer } from "../../support/database-servers.ts";
+import { inSoak } from "../../support/counts.ts";
 
-const REQUESTS = Number(process.env["REQUESTS"] ?? 20_000);
+const REQUESTS = Number(process.env["REQUESTS"] ?? (inSoak ? 20_000 : 1_000));
 const [STAGES, AT_ONCE] = [5, 16];
 
 const SERVICE = `
@@ -26,7 +27,7 @@ test("the heap stays flat over joined requests, of which a tenth fail", { timeou
   const server = await startServer("postgres");
   onTestFinished(() => server.close());
   const { url, cluster } = await enlistedShop(server);
-  const cwd = fileURLToPath(new URL("../../", import.meta.url));
+  const cwd = fileURLToPath(new URL("../../../", import.meta.url));
   const child = spawn(process.execPath, ["--expose-gc", "--input-type=module", "--eval", SERVICE, url], { cwd });
   onTestFinished(() => void child.kill("SIGKILL"));
   const origin = `http://127.0.0.1:${Number.parseInt(String(await once(child.stdout, "data")))}`;

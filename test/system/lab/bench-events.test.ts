@@ -1,10 +1,10 @@
 /** `nemcon bench --events` at its smallest, on real processes and PostgreSQL. */
 
 import { expect, test } from "vitest";
-import type { EventResults } from "../../lab/bench/events/figures.ts";
-import type { BenchReport } from "../../lab/bench/index.ts";
-import { nemconAlone } from "../cli/nemcon.ts";
-import { isMissing } from "../support/database-servers.ts";
+import type { EventResults } from "../../../lab/bench/events/figures.ts";
+import type { BenchReport } from "../../../lab/bench/index.ts";
+import { nemconAlone } from "../../cli/nemcon.ts";
+import { isMissing } from "../../support/database-servers.ts";
 
 test.skipIf(isMissing("postgres"))(
   "each way applies each event once, and the figures count every process",

@@ -2,13 +2,13 @@
 
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../runtime/process/ports.ts";
-import { startServer } from "../support/database-servers.ts";
-import { hasManyLoopbacks } from "../system/deployment/containers.ts";
-import { examplesOf, pageOf } from "../system/manual/page.ts";
-import { Terminal } from "../system/manual/terminal.ts";
+import { freePorts } from "../../../runtime/process/ports.ts";
+import { startServer } from "../../support/database-servers.ts";
+import { hasManyLoopbacks } from "../deployment/containers.ts";
+import { examplesOf, pageOf } from "./page.ts";
+import { Terminal } from "./terminal.ts";
 
-const root = fileURLToPath(new URL("../../", import.meta.url));
+const root = fileURLToPath(new URL("../../../", import.meta.url));
 const tutorial = (words: string): string => examplesOf("docs/use/tutorial.md").find((each) => each.includes(words))!;
 
 test.skipIf(!hasManyLoopbacks)(

@@ -5,14 +5,14 @@ import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { status } from "@grpc/grpc-js";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { grpcClient, serveGrpc, withCode } from "../integration/databases/enlist/grpc.ts";
-import { sharedShops } from "../integration/databases/enlist/shop.ts";
-import { patchingHttp } from "../orm/globals.ts";
-import { refuse } from "../orm/recording.ts";
-import { programOf } from "../orm/service.ts";
-import { isMissing } from "../support/database-servers.ts";
-import { pythonOrms } from "../support/orms.ts";
-import { examplesOf } from "../system/manual/page.ts";
+import { grpcClient, serveGrpc, withCode } from "../../integration/databases/enlist/grpc.ts";
+import { sharedShops } from "../../integration/databases/enlist/shop.ts";
+import { patchingHttp } from "../../orm/globals.ts";
+import { refuse } from "../../orm/recording.ts";
+import { programOf } from "../../orm/service.ts";
+import { isMissing } from "../../support/database-servers.ts";
+import { pythonOrms } from "../../support/orms.ts";
+import { examplesOf } from "../manual/page.ts";
 
 const example = (words: string) => examplesOf("docs/use/calls.md").find((each) => each.includes(words))!;
 
@@ -26,7 +26,7 @@ describe.skipIf(isMissing("postgres"))("gRPC between languages", () => {
     const faults: (() => Promise<unknown>)[] = [];
     const inNode = await serveGrpc([callee.service.grpcInterceptor], (text) => callee.put(text).then(faults.shift()));
     const program = programOf("python_calls_page.py", example).replaceAll("orders:50051", inNode);
-    const PYTHONPATH = fileURLToPath(new URL("../../python/src", import.meta.url));
+    const PYTHONPATH = fileURLToPath(new URL("../../../python/src", import.meta.url));
     const env = { PYTHONPATH, DATABASE_URL: stock.url, NEMCON_URL: stock.coordinatorUrl, NEMCON_PARTICIPANT: "stock" };
     const [python] = await pythonOrms();
     const child = spawn(python, ["-B", "-c", program], { env, stdio: ["ignore", "pipe", "inherit"] });

@@ -4,9 +4,9 @@ import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import type { ComparedRun, Contender } from "../../lab/compare/index.ts";
-import { nemconAlone } from "../cli/nemcon.ts";
-import { isMissing } from "../support/database-servers.ts";
+import type { ComparedRun, Contender } from "../../../lab/compare/index.ts";
+import { nemconAlone } from "../../cli/nemcon.ts";
+import { isMissing } from "../../support/database-servers.ts";
 
 /** Many leases long, so that a takeover ends within it on a busy machine, too. */
 const OUTAGE_MS = 15_000;
