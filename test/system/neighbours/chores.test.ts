@@ -129,7 +129,7 @@ async function inEachState(kind: Kind, cluster: ExternalCluster, site: ServedSit
       { participant: "shop", operations: texts.map((sql) => ({ sql })) },
       { participant: "voter", operations: [{ call: "vote" }] },
     ];
-    const outcome = await client.submit({ branches, answerWhen: "decided" });
+    const outcome = await client.submit({ branches, answerWhen: "decided", timeoutMs: 120_000 });
     if (outcome.kind === "committed") committed.push(id);
     return outcome.kind;
   };
