@@ -36,6 +36,8 @@ import type { Witness } from "./witness.ts";
 
 /** Lets a resource check, inside the transaction, whether what it computed before still holds. */
 export interface Guard {
+  /** Stands for BEGIN IMMEDIATE, also when only waiting entries are written. */
+  begin?(): void;
   /** Asked right after the transaction began. */
   valid(): boolean;
   /** Computes again, outside the transaction. Then `valid` is asked again. */
@@ -431,7 +433,8 @@ export class SqliteJournal implements Journal {
   private beginTransaction(): void {
     for (let tries = 1; ; tries += 1) {
       try {
-        this.begin.run();
+        if (this.guard?.begin === undefined) this.begin.run();
+        else this.guard.begin();
         return;
       } catch (thrown) {
         if (isFull(thrown)) throw thrown;

@@ -1,6 +1,7 @@
 /**
  * A journal's metadata: the table `nemcon_meta`, one row for each key, as text that any SQLite tool shows. A checksum
- * covers all keys, since a damaged incarnation would lead to duplicate tokens and ids.
+ * covers its keys, since a damaged incarnation would lead to duplicate tokens and ids. Other keys are ignored: a SQLite
+ * participant counts outside writes there.
  */
 
 import type Database from "better-sqlite3";

@@ -20,6 +20,7 @@ export * from "./expected-settings.ts";
 export * from "./native.ts";
 export { isList } from "./notes.ts";
 export { afterTransaction, firstPage } from "./pages.ts";
+export * from "./sqlite-value.ts";
 export * from "./tickets.ts";
 export { mistakeInText, wallClockOf } from "./typed.ts";
 export * from "./values.ts";

@@ -63,6 +63,13 @@ export const LOCAL_TRANSACTION = {
  */
 export const BEGINS_LOCAL = "/* nemcon begin */";
 
+/** In front of a native statement for SQLite, this says that nobody can run its transaction again after a conflict. */
+export const RUNS_ONCE = "/* nemcon once */";
+
+export function runsOnce(operation: { readonly kind: string; readonly statement?: string } | undefined): boolean {
+  return operation?.statement?.startsWith(RUNS_ONCE) === true;
+}
+
 export function beginsLocal(operation: BranchOperation | undefined): operation is SqlOperation {
   return operation?.kind === "sql" && operation.native !== undefined && operation.statement.startsWith(BEGINS_LOCAL);
 }

@@ -48,7 +48,12 @@ export class Commits {
       return {
         transaction,
         branch,
-        misfit: branch.seenAt === now ? null : misfitOf(this.journal, rows, schema, branch.changes),
+        misfit:
+          branch.seenAt === now
+            ? null
+            : (misfitOf(this.journal, rows, schema, branch.changes) ??
+              branch.reads?.findChange(this.file.stateAt(now)) ??
+              null),
       };
     });
     const refused = new Map<TransactionId, ResourceResult>();
@@ -56,12 +61,14 @@ export class Commits {
       if (misfit === null) {
         branch.phase = "prepared";
         branch.seenAt = now;
-        this.open.guards?.hold(branch, schema);
+        this.open.guards?.hold(branch, schema, this.open.lockTable.of(transaction));
       } else {
         this.open.forget(transaction);
         this.tables.order.aborted(transaction);
         const detail = shorten(`${whatIsWrong(transaction, branch, misfit)} Begin again.`);
-        refused.set(transaction, { kind: "prepared", vote: "no", reason: "RESOURCE_FAILED", detail });
+        const reason = branch.unreadable === null ? "CONFLICT" : "RESOURCE_FAILED";
+        this.open.turns.noteLoser(branch.began);
+        refused.set(transaction, { kind: "prepared", vote: "no", reason, detail });
       }
     return refused;
   }

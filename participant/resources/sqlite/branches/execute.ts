@@ -7,6 +7,7 @@ import { UnreadableBytes } from "../../../../runtime/packing/index.ts";
 import {
   limits,
   packResults,
+  runsOnce,
   sqliteFailureText,
   unpackWork,
   type BranchWork,
@@ -34,12 +35,13 @@ import { attemptWithSavepoints, hasSavepoints, passed } from "../prepare/savepoi
 import { locksOfFailure, obstacleBehind, obstacleOf, type Obstacle } from "../prepare/verdict.ts";
 import { newBranch, type SqliteBranch } from "../rows/branch.ts";
 import { forUpdate, ownTableLock, type Lock } from "../rows/locks.ts";
+import { ReadSet } from "../rows/read-set.ts";
 import { locksOfUpdate, packRedo, packUpdate, unpackRedo, type KeyMark } from "../rows/redo.ts";
 import type { RowUpdate } from "../rows/rows.ts";
 import { failureOf } from "../statements/failure.ts";
 import type { FileWatch } from "./file-watch.ts";
 import type { OpenBranches } from "./open.ts";
-import type { WorkSession } from "./session.ts";
+import { DEFAULT_BUSY_MS, type WorkSession } from "./session.ts";
 
 const ONE_ROW = packResults([{ rowsAffected: 1, columns: [], rows: [] }]);
 
@@ -70,12 +72,22 @@ export class Executor {
   }
 
   execute(calls: readonly ResourceCall[]): readonly (ResourceAnswer | null)[] {
+    const admitted = this.open.turns.admit(calls);
+    const answers = this.executeNow(admitted);
+    if (admitted.length === calls.length) return answers;
+    const byCall = new Map(admitted.map((call, at) => [call, answers[at]]));
+    return calls.map((call) => (byCall.has(call) ? (byCall.get(call) ?? null) : { kind: "later" }));
+  }
+
+  private executeNow(calls: readonly ResourceCall[]): readonly (ResourceAnswer | null)[] {
     if (calls.length === 0) return [];
     if (!calls.some((call) => this.needsWork(call))) {
       this.file.lookOutside();
       return calls.map((call) => this.withoutWork(call));
     }
     try {
+      // Before any read: new triggers are a change of the schema, which would fail the branches that have scanned a table.
+      this.open.guards?.install(this.options.busyMs ?? DEFAULT_BUSY_MS);
       this.session.read();
     } catch (error) {
       const { detail } = failureOf(error);
@@ -128,7 +140,7 @@ export class Executor {
     return this.refuseIfInvalidated(call, branch) ?? this.prepared(transaction, branch, packResults([]), false);
   }
 
-  /** Refuses a branch that lost to an older one, or whose rows another program changed. The no vote releases its locks. */
+  /** Refuses a branch that lost to an older one or to an outside write, or whose rows are unreadable. The no vote releases its locks. */
   private refuseIfInvalidated(call: ResourceCall, branch: SqliteBranch): ResourceAnswer | null {
     if (branch.phase !== "active" || (branch.outsideWrite ?? branch.overtaken) === null) return null;
     if (call.request.act === "prepare") this.open.forget(call.transaction);
@@ -179,7 +191,9 @@ export class Executor {
   private run(call: ResourceCall, work: CallWork | null): ResourceAnswer {
     const { transaction, request } = call;
     if (request.act !== "work" && request.act !== "prepare") throw new Error(`${request.act} is not executed`);
-    const updated = request.act === "prepare" && work !== null ? this.updateRow(call, work) : null;
+    // A rerun takes the write lock before it reads, so that a writer which began before the rerun's claim has ended.
+    const mayPlan = this.mayPlan && !this.open.turns.isRerun(transaction);
+    const updated = mayPlan && request.act === "prepare" && work !== null ? this.updateRow(call, work) : null;
     if (updated !== null) return updated;
     const branch = this.open.branches.get(transaction) ?? newBranch();
     const refusal = this.refuseIfInvalidated(call, branch);
@@ -190,6 +204,7 @@ export class Executor {
     if (work.operations.length > limits.operationsPerBranch)
       return no(call, "LIMIT_EXCEEDED", `A branch has at most ${limits.operationsPerBranch} operations.`, true);
     const operations = work.operations.every(isOnDatabase) ? work.operations : work.operations.filter(isOnDatabase);
+    branch.runsOnce ||= runsOnce(operations[0]);
     const isPlain = work.heading.kind === "none" && operations === work.operations;
     const own = isPlain ? null : this.onOwnTables(call, branch, work);
     if (own !== null && "kind" in own) return own;
@@ -203,7 +218,7 @@ export class Executor {
     const isWhole =
       branch.brokenKey === null && (branch.changes.rows.length === 0 || branch.seenAt === this.open.checkedAt);
     const planned =
-      this.mayPlan && isWhole && !isNative(operations) ? this.session.planner?.attempt(before, operations) : null;
+      mayPlan && isWhole && !isNative(operations) ? this.session.planner?.attempt(before, operations) : null;
     if (planned) {
       this.ways.planned += 1;
       return this.decided(call, branch, asAsked(planned, operations), own);
@@ -211,8 +226,11 @@ export class Executor {
     try {
       return this.refuseIfInvalidatedAtWork(call, branch) ?? this.tryOut(call, branch, before, work, operations, own);
     } catch (error) {
-      if (error === this.session.unworkable) return no(call, "RESOURCE_FAILED", failureOf(error).detail, true);
-      throw error;
+      if (error !== this.session.unworkable) throw error;
+      const { code, detail } = failureOf(error);
+      // A service can't repeat one statement of a joined request, but its caller repeats the transaction after a conflict.
+      const isConflict = isNative(operations) && code.startsWith("SQLITE_BUSY");
+      return no(call, isConflict ? "CONFLICT" : "RESOURCE_FAILED", detail, !isConflict);
     }
   }
 
@@ -221,8 +239,7 @@ export class Executor {
     const { heading, operations } = work;
     const operation = operations[0];
     if (operation?.kind !== "sql" || operations.length > 1) return null;
-    if (!this.mayPlan || this.open.branches.has(transaction) || (this.options.shortage?.() ?? null) !== null)
-      return null;
+    if (this.open.branches.has(transaction) || (this.options.shortage?.() ?? null) !== null) return null;
     const planned = this.session.planner?.updateRow(operation) ?? null;
     if (planned === null) return null;
     let used: KeyMark | null = null;
@@ -334,7 +351,9 @@ export class Executor {
     outcome: Done | Failed,
     own: OwnWork | null,
   ): ResourceAnswer {
-    return outcome.ok ? this.succeeded(call, branch, outcome, own) : this.failed(call, branch, outcome);
+    const answer = outcome.ok ? this.succeeded(call, branch, outcome, own) : this.failed(call, branch, outcome);
+    if (answer.kind !== "blocked") branch.waitsFor = null;
+    return answer;
   }
 
   private succeeded(call: ResourceCall, branch: SqliteBranch, done: Done, own: OwnWork | null): ResourceAnswer {
@@ -342,6 +361,7 @@ export class Executor {
     const locks = own === null ? done.locks : [...done.locks, ...own.locks];
     const obstacle = obstacleOf(this.open.lockTable.take(transaction, locks));
     if (obstacle !== null) return this.conflict(call, obstacle);
+    this.noteReads(branch, readsAmong(done, request));
     branch.began = call.began;
     branch.votedAtOnce = request.act === "prepare";
     branch.changes = done.changes;
@@ -365,6 +385,12 @@ export class Executor {
       : this.prepared(transaction, branch, result, request.act === "prepare" && request.holds === true);
   }
 
+  private noteReads(branch: SqliteBranch, locks: readonly Lock[]): void {
+    if (locks.length === 0) return;
+    assert(this.open.checkedAt !== null, "work runs after a look at outside writes");
+    (branch.reads ??= new ReadSet()).add(locks, this.file.stateAt(this.open.checkedAt));
+  }
+
   private failed(call: ResourceCall, branch: SqliteBranch, failed: Failed): ResourceAnswer {
     const { transaction, request } = call;
     const { schema } = this.session.connectWork();
@@ -382,6 +408,7 @@ export class Executor {
     if (hasCode && writers !== null) return this.conflict(call, writers);
     const usable = writers === null;
     if (usable) {
+      this.noteReads(branch, looked);
       branch.began = call.began;
       this.open.branches.set(transaction, branch);
     }
@@ -394,26 +421,26 @@ export class Executor {
     const encounter = decideLockConflict(
       call,
       request.act === "prepare",
-      holders.map((holder) => this.open.holder(holder)),
+      holders.map((holder) => this.open.holder(holder, transaction)),
     );
     if (encounter === "holders-give-way") {
       for (const holder of holders) this.giveWay(holder, transaction);
       return this.run(call, this.workOf(call));
     }
-    if (call.mayWait && encounter !== "conflict")
+    if (call.mayWait && encounter !== "conflict") {
+      this.open.noteWait(transaction, holders);
       return { kind: "blocked", by: holders, isBrief: encounter === "wait-briefly" };
+    }
     if (request.act === "prepare") this.open.forget(transaction);
     // It gives up its locks with the whole transaction.
     return no(call, reason, detail, false);
   }
 
-  /** A branch that has not voted loses what it did; whatever is asked of it next is refused. */
   private giveWay(transaction: TransactionId, to: TransactionId): void {
-    this.open.forget(transaction);
     // Of this turn's branches that were tried out together, the later ones would see what it wrote, and no lock on it.
     if (this.session.isShared) this.session.rollback();
     const overtaken = `The transaction ${to}, which began earlier, needed what this one had locked. Try again.`;
-    this.open.branches.set(transaction, { ...newBranch(), overtaken });
+    this.open.overtake(transaction, overtaken);
   }
 }
 
@@ -431,6 +458,12 @@ function asAsked<T extends Done | Failed>(outcome: T, operations: readonly Datab
     locks: isForUpdate ? forUpdate(locks) : locks,
     results: hasParts ? results.filter((_, at) => !isPart(operations[at])) : results,
   };
+}
+
+/** The locks whose subjects have to be compared at the vote. The vote itself tries a branch's final changes out. */
+function readsAmong({ locks, isForUpdate, savepoints }: Done, request: ResourceCall["request"]): readonly Lock[] {
+  if (request.act === "work" || isForUpdate || savepoints !== undefined) return locks;
+  return locks.filter(({ mode }) => mode === "read" || mode === "share");
 }
 
 /** Only a statement that runs alone on the work connection has declared types and its branch's last rowid. */

@@ -1,16 +1,20 @@
-/** Follows what other programs do to the file: changes of its schema, and writes to rows that branches hold. */
+/** Follows what other programs do to the file: changes of its schema, and writes to what branches have read or changed. */
 
 import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../../protocols/index.ts";
 import type { SqliteResourceOptions } from "../options.ts";
 import type { SqliteBranch } from "../rows/branch.ts";
 import { adaptToSchema, locksUnder } from "../rows/follow.ts";
+import { writeCountKey } from "../rows/guard-triggers.ts";
 import { differenceFrom } from "../rows/images.ts";
+import type { FileState } from "../rows/read-set.ts";
 import { Rows } from "../rows/rows.ts";
 import { outsideCounter } from "../snapshot.ts";
 import { isUnreadable } from "../statements/failure.ts";
 import { readSchema, schemaVersion, type Schema } from "../statements/schema.ts";
 import type { OpenBranches } from "./open.ts";
+
+const COUNT = "SELECT value FROM main.nemcon_meta WHERE key = ?";
 
 export class FileWatch {
   /** Changes whenever another program has written. */
@@ -19,6 +23,7 @@ export class FileWatch {
   private readonly journal: Database.Database;
   private readonly open: OpenBranches;
   applying: { readonly schema: Schema; readonly rows: Rows } | null = null;
+  private latest: (FileState & { readonly outside: number }) | null = null;
 
   constructor(options: SqliteResourceOptions, open: OpenBranches) {
     this.options = options;
@@ -36,6 +41,24 @@ export class FileWatch {
     return this.applying;
   }
 
+  /** @param outside the present value of `outside` */
+  stateAt(outside: number): FileState {
+    if (this.latest?.outside === outside) return this.latest;
+    const { schema, rows } = this.forApply();
+    const isCounted = this.open.guards?.areCurrent() === true;
+    const versions = new Map<string, string>();
+    const versionOf = (table: string): string => {
+      // Without current triggers, any outside commit may have written to any table.
+      if (!isCounted) return `commit ${outside}`;
+      const version =
+        versions.get(table) ?? `schema ${schema.version} ${String(rows.prepare(COUNT).get(writeCountKey(table)))}`;
+      versions.set(table, version);
+      return version;
+    };
+    this.latest = { schema, rows, versionOf, outside };
+    return this.latest;
+  }
+
   /** Every branch's changes, locks and guards are those of the schema that is there: no list of values meets other columns. */
   private followSchema({ schema, rows }: { readonly schema: Schema; readonly rows: Rows }): void {
     this.open.settleUpdates();
@@ -44,11 +67,12 @@ export class FileWatch {
       branch.isFollowing = true;
       this.open.highest.take(transaction, branch.changes);
       this.open.lockTable.takeAnyway(transaction, locksUnder(schema, rows, branch.changes));
-      if (branch.phase === "prepared" && branch.outsideWrite === null) this.open.guards?.hold(branch, schema);
+      if (branch.phase === "prepared" && branch.outsideWrite === null)
+        this.open.guards?.hold(branch, schema, this.open.lockTable.of(transaction));
     }
   }
 
-  /** Raises the alarm for branches whose rows someone outside nemcon changed, early rather than at their commit. */
+  /** After an outside write, fails the working branches that it has hit, and raises the alarm for prepared ones early. */
   lookOutside(): void {
     const now = this.outside();
     if (now === this.open.checkedAt) return;
@@ -56,8 +80,15 @@ export class FileWatch {
     this.open.checkedAt = now;
     if (this.open.branches.size === 0) return;
     const { schema, rows } = this.forApply();
-    for (const [transaction, branch] of this.open.branches) {
+    for (const [transaction, branch] of Array.from(this.open.branches)) {
       const difference = this.difference(rows, schema, branch);
+      if (branch.phase === "active" && branch.unreadable === null) {
+        const change = difference ?? branch.reads?.findChange(this.stateAt(now)) ?? null;
+        if (change === null) continue;
+        this.open.turns.noteLoser(branch.began);
+        this.open.overtake(transaction, `${whatIsWrong(transaction, branch, change)} Begin again.`);
+        continue;
+      }
       // seenAt stays: whether unique values and parents are still there is looked at when it commits.
       if (difference === null) continue;
       const advice = branch.phase === "prepared" && branch.unreadable === null ? ` ${UNDO}` : "";

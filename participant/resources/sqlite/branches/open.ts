@@ -12,10 +12,12 @@ import { HighestInserts } from "../rows/highest.ts";
 import { LockTable, lockText } from "../rows/locks.ts";
 import { unpackRedo, type RowChange } from "../rows/redo.ts";
 import { UpdateBranches } from "../rows/updates.ts";
+import { WriteTurns } from "./write-turns.ts";
 
 export class OpenBranches implements Others {
   /** null: writes from outside are only detected. */
   readonly guards: Guards | null;
+  readonly turns: WriteTurns;
   readonly branches = new SequenceMap<TransactionId, SqliteBranch>();
   readonly updates = new UpdateBranches();
   readonly lockTable = new LockTable((lock) => this.updates.holdersOf(lock));
@@ -23,7 +25,8 @@ export class OpenBranches implements Others {
   /** The count of other programs' writes at which branches were last compared with the file. */
   checkedAt: number | null = null;
 
-  constructor(guards: Guards | null) {
+  constructor(file: string, guards: Guards | null) {
+    this.turns = new WriteTurns(file, () => this.all.find(({ phase }) => phase === "prepared")?.transaction);
     this.guards = guards;
   }
 
@@ -41,11 +44,37 @@ export class OpenBranches implements Others {
     }
   }
 
-  holder(transaction: TransactionId): LockHolder {
+  /** @param requester wants a lock of the transaction */
+  holder(transaction: TransactionId, requester: TransactionId): LockHolder {
     const update = this.updates.get(transaction);
     if (update !== undefined) return { transaction, began: update.began, phase: "voted-at-once" };
-    const { phase, began, votedAtOnce } = this.branches.get(transaction) ?? newBranch();
+    const { phase, began, votedAtOnce, runsOnce } = this.branches.get(transaction) ?? newBranch();
+    // The requester waits for it, as for a branch that can no longer give way.
+    if (runsOnce && !this.isWaitingFor(transaction, requester)) return { transaction, began, phase: "voted" };
     return { transaction, began, phase: phase === "active" ? "working" : votedAtOnce ? "voted-at-once" : "voted" };
+  }
+
+  private isWaitingFor(waiter: TransactionId, holder: TransactionId): boolean {
+    const reached = new Set([waiter]);
+    for (const each of reached) for (const next of this.branches.get(each)?.waitsFor ?? []) reached.add(next);
+    return reached.has(holder);
+  }
+
+  /** A new wait may close a cycle through a branch that runs once, so the waiting calls are tried again then. */
+  noteWait(transaction: TransactionId, holders: readonly TransactionId[]): void {
+    const branch = this.branches.get(transaction);
+    if (branch === undefined || branch.waitsFor?.join() === holders.join()) return;
+    branch.waitsFor = holders;
+    if (holders.some((holder) => this.isWaitingFor(holder, transaction))) this.lockTable.noteReleased();
+  }
+
+  /** A branch that has not voted loses its work and its locks. Whatever is asked of it next is refused with this detail. */
+  overtake(transaction: TransactionId, detail: string): void {
+    const branch = this.branches.get(transaction) ?? newBranch();
+    this.forget(transaction);
+    this.turns.noteSpent(transaction);
+    // The same object, since one of its calls may be running.
+    this.branches.set(transaction, Object.assign(branch, newBranch(), { overtaken: detail }));
   }
 
   reservedBy(self: TransactionId): Map<string, bigint> {
@@ -70,6 +99,7 @@ export class OpenBranches implements Others {
   }
 
   forget(transaction: TransactionId): void {
+    this.turns.noteEnd(transaction);
     if (this.updates.delete(transaction)) {
       this.lockTable.noteReleased();
       return;

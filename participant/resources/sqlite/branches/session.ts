@@ -8,12 +8,14 @@ import type { Rows } from "../rows/rows.ts";
 import { snapshotOf, type Snapshot } from "../snapshot.ts";
 import { schemaVersion } from "../statements/schema.ts";
 import type { FileWatch } from "./file-watch.ts";
+import type { WriteTurns } from "./write-turns.ts";
 
 export const DEFAULT_BUSY_MS = 1000;
 
 export class WorkSession {
   private readonly options: SqliteResourceOptions;
   private readonly file: FileWatch;
+  private readonly turns: WriteTurns;
   private readonly snapshot: Snapshot;
   private work: WorkConnection | null = null;
   planner: Planner | null = null;
@@ -24,7 +26,8 @@ export class WorkSession {
   /** The snapshot has none of the idempotency keys of the calls that are being executed. */
   areKeysNew = false;
 
-  constructor(options: SqliteResourceOptions, file: FileWatch) {
+  constructor(options: SqliteResourceOptions, file: FileWatch, turns: WriteTurns) {
+    this.turns = turns;
     this.options = options;
     this.file = file;
     this.snapshot = snapshotOf(options.journalDatabase);
@@ -54,7 +57,7 @@ export class WorkSession {
     try {
       for (;;) {
         const work = this.connectWork();
-        work.begin();
+        this.turns.begin(work.lock);
         if (schemaVersion(work.db) === work.schema.version) return work;
         work.rollback();
         this.closeWork();

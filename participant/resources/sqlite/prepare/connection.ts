@@ -2,6 +2,7 @@
 
 import SqliteDatabase from "better-sqlite3";
 import type Database from "better-sqlite3";
+import { WriteLock } from "../../../../runtime/write-turns/index.ts";
 import { Capture } from "./capture.ts";
 import { Reentry } from "./reentry.ts";
 import { GUARDS, hasGuards } from "../rows/guard-triggers.ts";
@@ -20,8 +21,7 @@ export interface WorkConnection {
   readonly capture: Capture;
   readonly reentry: Reentry;
   readonly analyst: Analyst;
-  /** @throws SQLite's error where another program keeps the file locked */
-  begin(): void;
+  readonly lock: WriteLock;
   rollback(): void;
   /** Around one branch. */
   readonly savepoint: { begin(): void; undo(): void };
@@ -60,7 +60,7 @@ export function openWorkConnection(file: string, busyMs: number): WorkConnection
     const capture = new Capture(db, schema);
     // An insert here sets what last_insert_rowid() says.
     db.exec("CREATE TEMP TABLE nemcon_last(id INTEGER PRIMARY KEY)");
-    const [begin, rollbackAll] = [db.prepare("BEGIN IMMEDIATE"), db.prepare("ROLLBACK")];
+    const rollbackAll = db.prepare("ROLLBACK");
     const [savepoint, rollback, release] = ["SAVEPOINT", "ROLLBACK TO", "RELEASE"].map((word) =>
       db.prepare(`${word} nemcon_branch`),
     );
@@ -74,9 +74,7 @@ export function openWorkConnection(file: string, busyMs: number): WorkConnection
       capture,
       reentry,
       analyst: new Analyst(plain, db, schema),
-      begin: () => {
-        begin.run();
-      },
+      lock: new WriteLock(db),
       rollback: () => {
         rollbackAll.run();
       },

@@ -131,11 +131,11 @@ class Stretches {
       );
     const { schema } = this.work;
     const changes = adaptToSchema(made, schema, this.committed);
-    // Only a branch's present rows are watched for writes from outside.
+    // The savepoint's rows may not fit a table that was migrated since.
     const difference = differenceFrom(this.committed, schema, changes);
     if (difference !== null)
       throw new Refusal(
-        "RESOURCE_FAILED",
+        "CONFLICT",
         `Someone outside nemcon wrote to what the savepoint ${name} holds: ${difference}. Begin again.`,
       );
     this.soFar = { ...this.soFar, changes };

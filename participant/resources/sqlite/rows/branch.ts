@@ -1,7 +1,9 @@
 /** One branch in memory: what it would change, its locks by name of its transaction. */
 
+import type { TransactionId } from "../../../../protocols/index.ts";
 import type { BranchKey, TableChange } from "../../../tables/index.ts";
 import type { HeldKey } from "./held.ts";
+import type { ReadSet } from "./read-set.ts";
 import { type Changes, noChanges } from "./redo.ts";
 
 /** A caller's SAVEPOINT (prepare/savepoints.ts). */
@@ -23,12 +25,18 @@ export interface SqliteBranch {
   began: number;
   /** The request to prepare brought work: it may have waited for locks while other branches had voted. */
   votedAtOnce: boolean;
-  /** The older transaction that took its locks, in words; null: none did. */
+  /** How it has lost to an older transaction or to an outside write, in words; null: it has not. */
   overtaken: string | null;
   /** In the columns that its tables have by now: read them after `forApply`, which sees to it. */
   changes: Changes;
   /** The same as they were when it was worked on last, or prepared (follow.ts). */
   made: Changes;
+  /** What has to be unchanged at its vote, beside the rows of `changes`; null: nothing. */
+  reads: ReadSet | null;
+  /** Nobody can run its transaction again, so it gives way only in a deadlock. */
+  runsOnce: boolean;
+  /** The holders of the locks for which its call waits; null: no call waits. */
+  waitsFor: readonly TransactionId[] | null;
   /** The innermost last. */
   savepoints: readonly Savepoint[];
   /** What it changes in nemcon's own tables. */
@@ -58,6 +66,9 @@ export function newBranch(): SqliteBranch {
     overtaken: null,
     changes: noChanges,
     made: noChanges,
+    reads: null,
+    runsOnce: false,
+    waitsFor: null,
     savepoints: NO_SAVEPOINTS,
     own: [],
     key: null,

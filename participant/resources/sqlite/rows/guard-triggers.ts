@@ -1,7 +1,8 @@
 /**
  * Triggers by which SQLite refuses a write from outside nemcon to what a prepared branch holds. They run in the
  * application's own connection, in whatever language, so they are plain SQL and compare with the table `nemcon_held`
- * (held.ts). nemcon's own connections read the schema without them (trigger-guard.ts).
+ * (held.ts). Further triggers count each table's outside writes, for read-set.ts.
+ * nemcon's own connections read the schema without them (trigger-guard.ts).
  */
 
 import SqliteDatabase from "better-sqlite3";
@@ -32,6 +33,14 @@ function refusal(table: string): string {
 }
 
 const HELD = `CREATE TABLE nemcon_held (space TEXT NOT NULL, turn INTEGER NOT NULL, keys TEXT NOT NULL, PRIMARY KEY (space, turn)) STRICT, WITHOUT ROWID`;
+
+/**
+ * A table's count of outside writes is the row of `nemcon_meta` with this key, which the journal ignores. Schema tools
+ * that were given a list of nemcon's tables would drop a further table.
+ */
+export function writeCountKey(table: string): string {
+  return `writes ${table}`;
+}
 
 /** A condition on `sqlite_schema`: nemcon's own triggers. */
 export const GUARDS = "type = 'trigger' AND name LIKE 'nemcon\\_guard\\_%' ESCAPE '\\'";
@@ -94,7 +103,7 @@ function guardsIn(db: Database.Database): Map<string, string> {
   return new Map(rows.all().map(({ name, sql }) => [name, sql]));
 }
 
-function hasHeld(db: Database.Database): boolean {
+export function hasHeld(db: Database.Database): boolean {
   return db.prepare("SELECT 1 FROM main.sqlite_schema WHERE name = 'nemcon_held'").get() !== undefined;
 }
 
@@ -102,6 +111,14 @@ function hasHeld(db: Database.Database): boolean {
 function triggersOf(schema: Schema): Map<string, string> {
   const triggers = new Map<string, string>();
   for (const table of schema.tables.values()) {
+    // BEFORE, since a trigger of the application can keep later AFTER triggers from running.
+    for (const event of ["INSERT", "UPDATE", "DELETE"]) {
+      const name = `nemcon_guard_count_${event}_${table.id}`.toLowerCase();
+      triggers.set(
+        name,
+        `CREATE TRIGGER ${quoteName(name)} BEFORE ${event} ON ${quoteName(table.name)} BEGIN INSERT INTO nemcon_meta VALUES (${quoteText(writeCountKey(table.id))}, 1) ON CONFLICT (key) DO UPDATE SET value = value + 1; END`,
+      );
+    }
     if (!table.isGuarded) continue;
     const add = (when: string, event: string, conditions: readonly string[]): void => {
       if (conditions.length === 0) return;

@@ -7,8 +7,9 @@
 import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../../protocols/index.ts";
 import type { SqliteBranch } from "./branch.ts";
-import { installGuards } from "./guard-triggers.ts";
+import { hasHeld, installGuards } from "./guard-triggers.ts";
 import { HeldKeys, valuesHeld } from "./held.ts";
+import { subjectOf, type Lock, type LockTable } from "./locks.ts";
 import { unpackRedo } from "./redo.ts";
 import type { UpdateBranch } from "./updates.ts";
 import { type Schema, schemaVersion } from "../statements/schema.ts";
@@ -32,23 +33,24 @@ export class Guards {
   }
 
   /** Outside any transaction of this process. @throws SQLite's error where another program keeps the file locked */
-  install(): void {
+  install(busyMs?: number): void {
     if (this.areCurrent()) return;
-    this.version = installGuards(this.file, busyMsOf(this.journal));
+    this.version = installGuards(this.file, busyMs ?? busyMsOf(this.journal));
     // Whoever changed the schema may have emptied the table, or taken it away.
     this.held.isUnknown = true;
   }
 
   /** Inside each transaction of the journal, last thing. */
   write(): void {
-    // A flush comes without a look at the schema. What it leaves is written with the next vote or commit.
-    if (this.areCurrent()) this.held.write();
+    // A flush comes without a look at the schema. Writers that take turns wait for the releases in it.
+    if (this.areCurrent() || hasHeld(this.journal)) this.held.write();
   }
 
   /** Refuses writes to what the branch changes from the next `write` on, until `release`. */
-  hold(branch: SqliteBranch, schema: Schema): void {
+  hold(branch: SqliteBranch, schema: Schema, locks: readonly Lock[]): void {
     this.release(branch);
     branch.held = this.held.take(branch.changes, schema);
+    if (branch.held === null && locks.some((lock) => subjectOf(lock) !== null)) branch.held = this.held.takeReads();
   }
 
   holdUpdate(branch: UpdateBranch, schema: Schema): void {
@@ -65,10 +67,10 @@ export class Guards {
   }
 
   /** After a start, and after `install`: the file may be a copy, or have been served without guards. */
-  restore(branches: Iterable<readonly [TransactionId, SqliteBranch]>, schemaNow: () => Schema): void {
+  restore(branches: Iterable<readonly [TransactionId, SqliteBranch]>, locks: LockTable, schemaNow: () => Schema): void {
     const schema = schemaNow();
-    for (const [, branch] of branches)
-      if (branch.phase === "prepared" && branch.outsideWrite === null) this.hold(branch, schema);
+    for (const [transaction, branch] of branches)
+      if (branch.phase === "prepared" && branch.outsideWrite === null) this.hold(branch, schema, locks.of(transaction));
     this.journal.transaction(() => this.write()).immediate();
   }
 }

@@ -176,6 +176,11 @@ export class HeldKeys {
     return this.add(holdsIn(table).rows, Number.isSafeInteger(rowid) ? rowid : keyOf(key), null);
   }
 
+  /** For a branch that has only read. No trigger looks here, but writers that take turns wait for any row. */
+  takeReads(): HeldKey {
+    return this.add("reads", EVERYTHING, null);
+  }
+
   private add(space: string, key: string | number, next: HeldKey | null): HeldKey {
     const segment = this.current.get(space) ?? this.begin(space);
     segment.keys.push(key);

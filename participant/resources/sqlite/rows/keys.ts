@@ -54,6 +54,18 @@ export function keysOf(values: readonly SqlValue[], collations: readonly Collati
   return keys;
 }
 
+/** Values that equal those which `keysOf` was given, under the same collations. null: a NUL may have cut a text short. */
+export function valuesOfKeys(keys: string): SqlValue[] | null {
+  if (keys.includes("\0")) return null;
+  return (keys.match(/(?:[^\\,]+|\\.)+/gs) ?? []).map((key) => {
+    const text = key.slice(1);
+    if (key.startsWith("i")) return BigInt(text);
+    if (key.startsWith("r")) return Number(text);
+    if (key.startsWith("b")) return Buffer.from(text, "hex");
+    return key.startsWith("t") ? text.replaceAll(/\\(.)/gs, "$1") : null;
+  });
+}
+
 /** NaN can't be stored and no two values differ: equal to the bit, as SQLite's `typeof` and content go. */
 export function isSame(a: SqlValue, b: SqlValue): boolean {
   if (typeof a !== "object" || typeof b !== "object") return Object.is(a, b);

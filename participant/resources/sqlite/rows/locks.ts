@@ -43,6 +43,21 @@ export function ownTableLock({ table, key, mode }: RowLock): Lock {
   return { resource: `own\0${table}\0${key}`, mode };
 }
 
+/** What a lock is on. Without an index, the key is that of a row. Without a key, the lock is on the whole table. */
+interface LockSubject {
+  readonly table: string;
+  readonly index: string | null;
+  readonly key: string | null;
+}
+
+/** @returns null for nemcon's own tables, and for a whole index, which only a write locks */
+export function subjectOf({ resource }: Lock): LockSubject | null {
+  const [kind, table = "", ...rest] = resource.split("\0");
+  if (kind === "own" || (kind === "value" && rest[1] === WHOLE)) return null;
+  const index = kind === "value" ? (rest.shift() ?? null) : null;
+  return { table, index, key: kind === "table" ? null : rest.join("\0") };
+}
+
 /** The locks of a read that is followed by a write: nobody else can read so, or write, in between. */
 export function forUpdate(locks: readonly Lock[]): Lock[] {
   return locks.flatMap(({ resource, mode }): Lock[] => {

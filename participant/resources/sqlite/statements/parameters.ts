@@ -2,13 +2,14 @@
 
 import {
   isList,
-  parameterToJsonText,
+  isSqliteValue,
+  toSqliteValue,
   type ParameterValue,
   type SqlOperation,
   type SqlValue,
 } from "../../../../runtime/values/index.ts";
 import type { Token } from "../../../sql/tokens.ts";
-import { Refusal } from "../../../sql/refusal.ts";
+import { Refusal, refused } from "../../../sql/refusal.ts";
 
 /** Values for nameless parameters in their order, values for named ones. */
 export interface Bound {
@@ -63,7 +64,7 @@ export function bind(operation: SqlOperation, tokens: readonly Token[]): Bound {
   const given = isList(operation.parameters)
     ? byPosition(operation.parameters, names)
     : byName(operation.parameters, names);
-  const values = given.every(isStorable) ? given : given.map(storable);
+  const values = given.every(isSqliteValue) ? given : given.map((value) => toSqliteValue(value, refused));
   if (isNameless) return { nameless: values, named: NONE, values };
   const nameless: SqlValue[] = [];
   const named: Record<string, SqlValue> = {};
@@ -76,33 +77,6 @@ export function bind(operation: SqlOperation, tokens: readonly Token[]): Bound {
 }
 
 const NONE: Readonly<Record<string, SqlValue>> = {};
-
-function isStorable(value: ParameterValue): value is SqlValue {
-  return typeof value === "object" ? value === null || value instanceof Uint8Array : typeof value !== "boolean";
-}
-
-/** What SQLite makes of the same value in a statement's text; an array is JSON, for json_each. @throws Refusal */
-function storable(value: ParameterValue): SqlValue {
-  if (isStorable(value)) return value;
-  if (typeof value === "boolean") return BigInt(value);
-  switch (value.type) {
-    case "array":
-      return parameterToJsonText(value);
-    case "json":
-      return value.text;
-    case "decimal": {
-      const whole = value.text.includes(".") ? null : BigInt(value.text);
-      return whole !== null && BigInt.asIntN(64, whole) === whole ? whole : Number(value.text);
-    }
-    case "timestamp":
-      throw new Refusal(
-        "STATEMENT_REFUSED",
-        "SQLite has no type for dates. Send the text or the number that the column holds, such as date.toISOString().",
-      );
-    default:
-      return value satisfies never;
-  }
-}
 
 function byPosition(given: readonly ParameterValue[], slots: Slots["names"]): readonly ParameterValue[] {
   if (given.length !== slots.length)

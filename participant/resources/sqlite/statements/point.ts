@@ -49,7 +49,9 @@ export function pointOf({ table, candidates }: Pattern, bound: Bound): Point | n
   for (const { index, parts } of candidates) {
     const values: SqlValue[] = [];
     for (const { operand, affinity } of parts) {
-      const value = valueOf(operand, bound);
+      const given = valueOf(operand, bound);
+      // better-sqlite3 binds every number as REAL.
+      const value = index === null && typeof given === "number" && Number.isSafeInteger(given) ? BigInt(given) : given;
       if (index === null ? typeof value !== "bigint" : !comparesAsIs(value, affinity)) break;
       values.push(value);
     }

@@ -77,6 +77,9 @@ export class Bench {
     const journal = new SqliteDatabase(this.file);
     for (const pragma of ["journal_mode = WAL", "synchronous = FULL", "foreign_keys = OFF"]) journal.pragma(pragma);
     journal.exec("CREATE TABLE IF NOT EXISTS nemcon_journal(sequence INTEGER PRIMARY KEY, entries BLOB)");
+    journal.exec(
+      "CREATE TABLE IF NOT EXISTS nemcon_meta(key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT, WITHOUT ROWID",
+    );
     const resource = openSqliteResource({
       file: this.file,
       journalDatabase: journal,
@@ -173,7 +176,7 @@ export class Bench {
   }
 
   /** One turn, as the engine runs it: a yes is one when it is confirmed in the transaction that makes it durable. */
-  private vote(calls: readonly ResourceCall[]): readonly ResourceAnswer[] {
+  vote(calls: readonly ResourceCall[]): readonly ResourceAnswer[] {
     const answers = this.resource.execute(calls).map((answer) => answer!);
     // The bytes of a request are only lent: what is still needed of them has to be copied.
     for (const { request } of calls) if ("work" in request) request.work?.fill(0);

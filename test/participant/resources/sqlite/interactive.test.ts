@@ -211,9 +211,7 @@ test("a renamed column ends the open branches that changed its table", () => {
   const at = open(people);
   at.work(id(1), 1, sql("UPDATE t SET n = 1 WHERE id = 1"));
   at.outside("ALTER TABLE t RENAME COLUMN n TO m");
-  expect(describeAnswer(at.work(id(1), 2, sql("SELECT * FROM t")))).toMatch(
-    /^RESOURCE_FAILED: .*columns of the table t/,
-  );
+  expect(describeAnswer(at.work(id(1), 2, sql("SELECT * FROM t")))).toMatch(/^CONFLICT: .*columns of the table t/);
 });
 
 test("redo of several calls is one, and survives a restart", () => {

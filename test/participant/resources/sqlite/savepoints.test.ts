@@ -114,12 +114,12 @@ test("ROLLBACK TO brings back no row over one that another program wrote", () =>
   const bench = open();
   calls(bench, "INSERT INTO c VALUES (1, 1)", "SAVEPOINT a", "DELETE FROM c WHERE id = 1");
   bench.outside("INSERT INTO c VALUES (1, 2)");
-  expect(calls(bench, "ROLLBACK TO a")).toMatch(/^RESOURCE_FAILED: Someone outside nemcon/);
+  expect(calls(bench, "ROLLBACK TO a")).toMatch(/^CONFLICT: Someone outside nemcon/);
 });
 
 test("ROLLBACK TO goes on in a table that has a column more", () => {
   const bench = open();
-  calls(bench, "INSERT INTO c VALUES (1, 1)", "SAVEPOINT a", "UPDATE c SET p = 2");
+  calls(bench, "INSERT INTO c VALUES (1, 1)", "SAVEPOINT a", "UPDATE c SET p = 2 WHERE id = 1");
   bench.outside("ALTER TABLE c ADD COLUMN more DEFAULT 'x'");
   expect(calls(bench, "ROLLBACK TO a")).toBe("ok");
   bench.prepare(id(1), null);

@@ -271,7 +271,7 @@ describe.each([
     const at = open(plain);
     at.work(id(1), 1, work);
     at.outside(script);
-    expect(voteOf(at.prepare(id(1), null))).toBe("RESOURCE_FAILED");
+    expect(voteOf(at.prepare(id(1), null))).toBe("CONFLICT");
     expect(at.resource.openBranches).toEqual([]);
     expect(at.alarms).toEqual([]);
   });
@@ -281,7 +281,7 @@ describe.each([
     at.work(id(1), 1, work);
     at.outside(script);
     at.work(id(1), 2, sql("SELECT * FROM t WHERE id = 2"));
-    expect(voteOf(at.prepare(id(1), null))).toBe("RESOURCE_FAILED");
+    expect(voteOf(at.prepare(id(1), null))).toBe("CONFLICT");
     expect(at.alarms).toEqual([]);
   });
 
@@ -290,10 +290,10 @@ describe.each([
     at.beforeVote = () => at.outside(script);
     const both = [
       { transaction: id(1), operations: work },
-      { transaction: id(2), operations: sql("SELECT * FROM t WHERE id = 2", "INSERT INTO other VALUES (1)") },
+      { transaction: id(2), operations: sql("INSERT INTO other VALUES (1)") },
     ];
     const answers = at.prepareAll(both);
-    expect(answers.map(voteOf)).toEqual(["RESOURCE_FAILED", "yes"]);
+    expect(answers.map(voteOf)).toEqual(["CONFLICT", "yes"]);
     expect(at.resource.openBranches.map(({ transaction }) => transaction)).toEqual([id(2)]);
     expect(at.commit(id(2))).toEqual([{ kind: "applied", outcome: "ok" }]);
     expect(at.alarms).toEqual([]);
@@ -361,7 +361,7 @@ test("a setting takes the guards away from a file that has them, and gives them 
   const at = open(plain);
   const redo = { [id(1)]: redoOf(at.prepare(id(1), change)) };
   const names = "SELECT name FROM sqlite_schema WHERE name LIKE 'nemcon_guard%' OR name = 'nemcon_held'";
-  expect(at.rows(names)).toHaveLength(7);
+  expect(at.rows(names)).toHaveLength(13);
   at.outsideWrites = "detected";
   at.restart(redo);
   expect(at.rows(names)).toEqual([]);
@@ -394,7 +394,7 @@ test("a copy is written like any database when its triggers are removed", () => 
   at.outside(`VACUUM INTO '${file}'`);
   const copy = new SqliteDatabase(file);
   expect(() => copy.exec("UPDATE t SET n = 5")).toThrow(refusal);
-  expect(removeGuards(file, 0)).toBe(6);
+  expect(removeGuards(file, 0)).toBe(12);
   copy.exec("UPDATE t SET n = 5");
   expect(
     copy.prepare("SELECT name FROM sqlite_schema WHERE name LIKE 'nemcon_guard%' OR name = 'nemcon_held'").all(),

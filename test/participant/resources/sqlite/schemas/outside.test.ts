@@ -114,8 +114,8 @@ test("an open branch whose rows were overtaken says no", () => {
   at.work(id(1), 1, sql("UPDATE t SET v = 'x' WHERE id = 1"));
   at.outside("UPDATE t SET v = 'y' WHERE id = 1");
   const answer = at.work(id(1), 2, sql("UPDATE t SET v = 'z' WHERE id = 2"));
-  expect(describeAnswer(answer)).toMatch(/^RESOURCE_FAILED: .*row 1 of t/);
-  expect(voteOf(at.prepare(id(1), null))).toBe("RESOURCE_FAILED");
+  expect(describeAnswer(answer)).toMatch(/^CONFLICT: .*row 1 of t/);
+  expect(voteOf(at.prepare(id(1), null))).toBe("CONFLICT");
   expect(at.resource.locks(id(1))).toEqual([]);
   expect(at.alarms).toEqual([]);
 });

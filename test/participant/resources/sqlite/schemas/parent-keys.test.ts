@@ -56,7 +56,7 @@ test("a branch that deletes a generated parent key votes no after another progra
   const bench = open(GENERATED, "k TEXT REFERENCES p(k)", "INSERT INTO p VALUES (1, 'Ann')");
   bench.work(id(1), 1, sql(DELETE));
   bench.outside(CHILD);
-  expect(voteOf(bench.prepare(id(1), null))).toBe("RESOURCE_FAILED");
+  expect(voteOf(bench.prepare(id(1), null))).toBe("CONFLICT");
 });
 
 test.each([

@@ -1,0 +1,159 @@
+/**
+ * Keeps branches and the application's own writers from starving each other (docs/reference/sqlite.md#taking-turns). The
+ * participant claims the next turn while it waits for the write lock, and for a transaction that runs again after an outside
+ * write. While the application claims it, new votes and new reruns are postponed, so that the prepared branches drain.
+ */
+
+import { realpathSync } from "node:fs";
+import type { TransactionId } from "../../../../protocols/index.ts";
+import type { ResourceCall, ResourceHost } from "../../../../runtime/engine/index.ts";
+import { WriteClaim, type WriteLock } from "../../../../runtime/write-turns/index.ts";
+
+/** How long a claim lasts unless it is renewed. */
+const CLAIM_MS = 250;
+/** How long one rerun may keep the application's writers waiting. */
+export const LONGEST_RERUN_MS = 2_000;
+export const LONGEST_POSTPONEMENT_MS = 1_000;
+const POLL_MS = 2;
+const REMEMBERED_LOSERS = 1_024;
+const SLEEPER = new Int32Array(new SharedArrayBuffer(4));
+
+export class WriteTurns {
+  /** null: no engine would repeat a postponed call. */
+  host: Pick<ResourceHost, "ready"> | null = null;
+  private readonly own: WriteClaim;
+  private readonly application: WriteClaim;
+  private readonly oldestPrepared: () => TransactionId | undefined;
+  /** The start times of transactions that have lost to an outside write. A rerun has the same one. */
+  private readonly losers = new Set<number>();
+  /** The reruns that claim the turn, each with the time at which it stops claiming. */
+  private readonly reruns = new Map<TransactionId, number>();
+  /** The branches that claim no turn any more: their time is over, or they have lost their work. */
+  private readonly spent = new Set<TransactionId>();
+  private postponed = new Set<TransactionId>();
+  private postponedSinceMs = 0;
+  /** The calls that were postponed last, and pass now. */
+  private resumed = new Set<TransactionId>();
+  /** The start time of the youngest transaction that was allowed to vote. */
+  private youngestVoter = 0;
+  /** A prepared branch that has outlasted a postponement. Until it ends, postponing would not help the application. */
+  private inDoubt: TransactionId | undefined;
+  private timer: NodeJS.Timeout | undefined;
+
+  constructor(file: string, oldestPrepared: () => TransactionId | undefined) {
+    this.own = new WriteClaim(realpathSync(file), "participant");
+    this.application = new WriteClaim(realpathSync(file), "application");
+    this.oldestPrepared = oldestPrepared;
+  }
+
+  /** Begins a write transaction. @throws SQLite's error if another program keeps the lock for the whole busy timeout */
+  begin(lock: WriteLock): void {
+    let busy = lock.tryBegin();
+    if (busy === null) return;
+    const startMs = performance.now();
+    try {
+      for (; busy !== null; busy = lock.tryBegin()) {
+        const waitedMs = performance.now() - startMs;
+        if (waitedMs >= lock.timeoutMs) throw busy;
+        this.own.extend(CLAIM_MS);
+        Atomics.wait(SLEEPER, 0, 0, Math.min(0.5 + waitedMs / 10, 20));
+      }
+    } finally {
+      if (this.reruns.size === 0) this.own.withdraw();
+    }
+  }
+
+  /** @returns the calls that may run now. The host hears when the others are to be repeated */
+  admit(calls: readonly ResourceCall[]): readonly ResourceCall[] {
+    let isClaimed: boolean | undefined;
+    return calls.filter((call) => {
+      const { transaction, began, request } = call;
+      const isNewRerun = this.losers.has(began) && !this.isRerun(transaction) && !this.spent.has(transaction);
+      if (this.mayPostpone(call, isNewRerun) && (isClaimed ??= this.application.isActive)) {
+        if (this.postponed.size === 0) this.postponedSinceMs = performance.now();
+        this.postponed.add(transaction);
+        this.pollLater();
+        return false;
+      }
+      if (request.act === "prepare") this.youngestVoter = Math.max(this.youngestVoter, began);
+      if (isNewRerun) this.claimFor(transaction);
+      return true;
+    });
+  }
+
+  isRerun(transaction: TransactionId): boolean {
+    return this.reruns.size > 0 && this.reruns.has(transaction);
+  }
+
+  /** The transaction has lost to an outside write. */
+  noteLoser(began: number): void {
+    if (began !== 0) this.losers.add(began);
+    for (const oldest of this.losers) {
+      if (this.losers.size <= REMEMBERED_LOSERS) break;
+      this.losers.delete(oldest);
+    }
+  }
+
+  noteSpent(transaction: TransactionId): void {
+    this.noteEnd(transaction);
+    this.spent.add(transaction);
+  }
+
+  /** The branch holds nothing any more. */
+  noteEnd(transaction: TransactionId): void {
+    if (transaction === this.inDoubt) this.inDoubt = undefined;
+    if (this.spent.size > 0) this.spent.delete(transaction);
+    if (this.isRerun(transaction)) this.endClaim(transaction);
+  }
+
+  close(): void {
+    clearTimeout(this.timer);
+    this.own.withdraw();
+  }
+
+  /**
+   * A vote waits only for older transactions, or two participants could each postpone the vote that the other's prepared
+   * branch needs. It does not wait during a rerun either, which may need its locks.
+   */
+  private mayPostpone({ transaction, began, request }: ResourceCall, isNewRerun: boolean): boolean {
+    const isNewVote = request.act === "prepare" && began > this.youngestVoter && this.reruns.size === 0;
+    if (this.host === null || this.inDoubt !== undefined || !(isNewRerun || isNewVote)) return false;
+    return this.resumed.size === 0 || !this.resumed.delete(transaction);
+  }
+
+  private claimFor(transaction: TransactionId): void {
+    this.reruns.set(transaction, performance.now() + LONGEST_RERUN_MS);
+    this.own.extend(CLAIM_MS);
+    this.pollLater();
+  }
+
+  private endClaim(transaction: TransactionId): void {
+    this.reruns.delete(transaction);
+    if (this.reruns.size === 0) this.own.withdraw();
+  }
+
+  private pollLater(): void {
+    this.timer ??= setTimeout(() => this.poll(), POLL_MS).unref();
+  }
+
+  private poll(): void {
+    this.timer = undefined;
+    const nowMs = performance.now();
+    for (const [transaction, untilMs] of this.reruns) {
+      if (nowMs >= untilMs) this.noteSpent(transaction);
+    }
+    if (this.reruns.size > 0) this.own.extend(CLAIM_MS);
+    if (this.postponed.size > 0) this.resumeIfDue(nowMs);
+    if (this.reruns.size + this.postponed.size > 0) this.pollLater();
+  }
+
+  private resumeIfDue(nowMs: number): void {
+    if (this.application.isActive) {
+      if (nowMs - this.postponedSinceMs < LONGEST_POSTPONEMENT_MS) return;
+      this.inDoubt = this.oldestPrepared();
+    }
+    this.resumed = this.postponed;
+    this.postponed = new Set();
+    for (const transaction of this.resumed) this.host?.ready(transaction);
+  }
+}
