@@ -255,7 +255,9 @@ export class InteractiveTransactions {
     if (unfinished !== null) return this.runner.abandon(session, unfinished, onOutcome);
     const timeMs = this.runner.timeOf(timeoutMs || session.timeoutMs);
     this.admission.begin(session.id, [...session.branches.keys()], 0, timeMs, session.caller);
-    this.runner.startSession(session, timeMs, onOutcome, this.answerWhen);
+    // A ticket's holder reads on its own connection afterwards, also from a SQLite file.
+    const answerWhen = this.tickets.hasGiven(session) ? "applied" : this.answerWhen;
+    this.runner.startSession(session, timeMs, onOutcome, answerWhen);
   }
 
   private checkLast(session: Session, participant: NodeId): void {

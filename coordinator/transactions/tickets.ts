@@ -74,6 +74,10 @@ export class Tickets {
     this.options = options;
   }
 
+  hasGiven(session: Session): boolean {
+    return this.bySession.has(session);
+  }
+
   /** Makes a ticket. @returns it as the result of the operation @throws NemconError */
   async give(session: Session, participant: NodeId, timeoutMs: number, giver: string): Promise<ExecutedWork> {
     const all = this.bySession.get(session) ?? new Map<string, GivenTicket>();
