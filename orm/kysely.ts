@@ -98,7 +98,7 @@ interface KyselyDialect<Adapter, Compiler, Introspector, Db> {
 
 /**
  * A dialect for a SQLite participant: `new Kysely({ dialect: kyselyDialect(service, kysely) })`. It refuses `stream`
- * with INVALID_REQUEST.
+ * with INVALID_REQUEST, except on a service's own connection.
  *
  * @param branch what `enlistSqlite` returns; or `tx.on(name)`, and then it refuses `transaction` too
  */

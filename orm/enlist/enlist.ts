@@ -16,6 +16,7 @@ import type { EnlistedPool } from "./scope-ports.ts";
 import { pgDriver } from "./postgres/driver.ts";
 import { PgRoutes } from "./postgres/routes.ts";
 import { serviceOf, type GrpcService } from "./service.ts";
+import { sqliteRoutes } from "./sqlite/driver.ts";
 
 const ENLISTED = Symbol.for("nemcon.enlisted");
 
@@ -48,6 +49,11 @@ function routesOf(found: FoundPool, options: EnlistOptions): [PoolDriver, Enlist
   if (found.dialect === "pg") return [pgDriver, new ComparedPool(found, branchOptions(options), samplePg)];
   if (found.dialect === "mysql2")
     return [mysqlDriver, new ComparedPool(found, branchOptions(options), sampleCheckedMysql)];
+  if (found.dialect === "better-sqlite3") return sqliteRoutes(found, branchOptions(options));
+  if (found.dialect.startsWith("sqlite"))
+    throw invalid(
+      'enlist does not support the package sqlite3. Give Knex the client "better-sqlite3". With Sequelize, send joined work by service.query of enlistSqlite (docs/use/sqlite-services.md).',
+    );
   if (/^(mysql|mariadb)$/.test(found.dialect))
     throw invalid(`enlist does not support the package ${found.dialect}. Use mysql2 in its place.`);
   throw invalid(`enlist does not support the driver ${found.dialect} (docs/use/orms.md).`);

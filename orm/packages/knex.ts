@@ -54,3 +54,24 @@ export function knexLimitOf(client: KnexClient): unknown {
     memberAt(client, "config.connectionPool.config.connectionLimit")
   );
 }
+
+interface KnexSqliteQuery {
+  readonly sql?: string;
+  readonly bindings?: unknown[];
+  readonly options?: { readonly safeIntegers?: boolean };
+  response?: unknown;
+  context?: { readonly lastID: unknown; readonly changes: number };
+}
+
+/** The prototype of the clients for better-sqlite3. */
+export interface KnexSqliteDialect {
+  _query: (this: KnexSqliteDialect, connection: object | undefined, query: KnexSqliteQuery) => Promise<unknown>;
+  _formatBindings(bindings: unknown[] | undefined): unknown[];
+}
+
+/** @throws NemconError INVALID_REQUEST */
+export function sqliteDialectOf(client: KnexClient): KnexSqliteDialect {
+  const dialect = Reflect.getPrototypeOf(client);
+  checkMembers("knex", dialect, { _query: "function", _formatBindings: "function" });
+  return dialect as KnexSqliteDialect;
+}

@@ -1,5 +1,6 @@
 /** The private members of TypeORM. */
 
+import { isSqliteDatabase, type SqliteDatabase } from "./better-sqlite3.ts";
 import { checkMembers, memberAt, senderAt } from "./members.ts";
 
 export interface TypeOrmDriver {
@@ -68,4 +69,51 @@ export function typeOrmDriverOf(target: unknown): TypeOrmDriver | null {
 
 export function queryRunnerOf(manager: unknown): unknown {
   return senderAt("typeorm", manager, "queryRunner", "query");
+}
+
+export interface TypeOrmSqliteDriver extends TypeOrmDriver {
+  readonly databaseConnection: SqliteDatabase;
+  createQueryRunner(): TypeOrmSqliteRunner;
+}
+
+export interface TypeOrmSqliteRunner extends TypeOrmRunner {
+  query: (this: unknown, text: string, values?: unknown[], ...more: unknown[]) => Promise<unknown>;
+  startTransaction(level: unknown): Promise<void>;
+}
+
+export function isSqliteDriver(driver: TypeOrmDriver): driver is TypeOrmSqliteDriver {
+  return isSqliteDatabase(memberAt(driver, "databaseConnection"));
+}
+
+export function newSqliteRunner(driver: TypeOrmSqliteDriver, like: TypeOrmSqliteRunner): TypeOrmSqliteRunner {
+  return Reflect.construct(like.constructor, [driver]) as TypeOrmSqliteRunner;
+}
+
+/**
+ * The runner's `query`, with its logs, events and errors, over `send`. That method awaits only the preparing of a
+ * statement, so the statement runs then, and the prepared statement hands out its result.
+ *
+ * @throws NemconError INVALID_REQUEST
+ */
+export function queryWith(
+  runner: TypeOrmSqliteRunner,
+  send: (text: string, values: readonly unknown[]) => Promise<unknown>,
+): TypeOrmSqliteRunner["query"] {
+  checkMembers("typeorm", runner, { getStmt: "function" });
+  const { query } = runner;
+  return (text, values, ...more) => {
+    const getStmt = async (): Promise<object> => {
+      try {
+        const bound = (values ?? []).map((value) => (typeof value === "boolean" ? Number(value) : value));
+        const result = await send(text, bound);
+        return { reader: Array.isArray(result), all: () => result, run: () => result };
+      } catch (thrown) {
+        const run = (): never => {
+          throw thrown;
+        };
+        return { reader: false, run };
+      }
+    };
+    return query.call(Object.assign(Object.create(runner), { getStmt }), text, values, ...more);
+  };
 }

@@ -11,8 +11,8 @@ export interface Stage {
   readonly participant: string;
   /** Whether transactions begin with the option `shared`. */
   readonly isShared: boolean;
-  /** How many sessions wait for a lock. */
-  countWaiters(): Promise<number>;
+  /** How many sessions wait for a lock. @param quietMs for how long the latest step has been allowed */
+  countWaiters(quietMs: number): Promise<number>;
 }
 
 export interface Played {
@@ -23,7 +23,7 @@ export interface Played {
   answers: Answer[];
 }
 
-interface Step {
+export interface Step {
   readonly at: number;
   readonly request: number;
   /** Empty: the step ends the request or its transaction. */
@@ -33,7 +33,7 @@ interface Step {
 
 export const PLANNED_ABORT = "aborted as planned";
 
-function stepsOf({ steps }: ContractCase): Step[] {
+export function stepsOf({ steps }: ContractCase): Step[] {
   return steps.map((step, at) => {
     const [, request, connection = "", text = ""] = /^(\d*)([a-z]?) (.*)$/s.exec(step) ?? [];
     return { at, request: Number(request || 1), connection, text };
@@ -61,10 +61,12 @@ export async function play(stage: Stage, given: ContractCase, joined: readonly n
   all.catch(String);
   for (const { at } of steps) {
     turns.allow(at);
+    const startMs = performance.now();
     while (turns.busy > 0) {
       await Promise.race([turns.changed.promise, delay(5)]);
       const { busy, changed } = turns;
-      if (busy > 0 && (await stage.countWaiters()) >= busy && changed === turns.changed) break;
+      if (busy > 0 && (await stage.countWaiters(performance.now() - startMs)) >= busy && changed === turns.changed)
+        break;
     }
   }
   turns.allow(Number.POSITIVE_INFINITY);

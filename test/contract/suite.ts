@@ -13,13 +13,13 @@ import { rules, type ContractCase, type Implementation } from "./cases.ts";
 import { PLANNED_ABORT, play, requestsOf, type Played } from "./play.ts";
 import type { Puppet } from "./puppet.ts";
 
-const TABLES = {
+export const TABLES = {
   stock: "id int PRIMARY KEY, free int CHECK (free >= 0), version int DEFAULT 0",
   booking: "room int, guest int",
   room: "id int PRIMARY KEY",
   seen: "n int",
 };
-const ROWS = ["INSERT INTO stock (id, free) VALUES (1, 10), (2, 20)", "INSERT INTO room VALUES (7)"];
+export const ROWS = ["INSERT INTO stock (id, free) VALUES (1, 10), (2, 20)", "INSERT INTO room VALUES (7)"];
 const WAITERS = {
   // The guard's first attempt waits for a millisecond, which does not count.
   postgres: "SELECT count(*) FROM pg_locks WHERE NOT granted AND waitstart < clock_timestamp() - interval '5 ms'",
@@ -87,7 +87,7 @@ export function sharedStages(kind: ServerKind) {
 export type SharedStage = ReturnType<ReturnType<typeof sharedStages>>;
 
 /** Every choice of the requests that have tickets. The choice of none shows that the case's code is right by itself. */
-function choicesOf(given: ContractCase): number[][] {
+export function choicesOf(given: ContractCase): number[][] {
   const all = requestsOf(given);
   if (given.calls !== undefined || given.sent !== undefined || given.holds === undefined) return [all];
   const optional = all.filter((request) => !given.joined.includes(request));

@@ -116,7 +116,7 @@ const allowed: Readonly<Record<string, Row>> = {
   },
   cli: { folders: [...processes, ...roles, ...labs, "service/document", "relay", "recovery"], packages: any },
   // What an application may import.
-  examples: { folders: [], packages: /^(node:|nemcon(\/orm)?$|express$|pg$|mariadb$)/ },
+  examples: { folders: [], packages: /^(node:|nemcon(\/orm)?$|better-sqlite3$|express$|pg$|mariadb$)/ },
   tools: { folders: [], packages: any },
   test: { folders: "any", packages: any },
 };

@@ -84,6 +84,8 @@ export async function nodeOrms(folder: string, prismaModels?: string, provider =
   for (const scope of ["@hono", "@nestjs", "@prisma", "@sentry", "@trpc", "@types"])
     mkdirSync(join(folder, "node_modules", scope), { recursive: true });
   for (const name of Object.keys(dependencies)) symlinkSync(join(modules, name), join(folder, "node_modules", name));
+  for (const name of ["better-sqlite3", "@types/better-sqlite3"])
+    symlinkSync(join(root, "node_modules", name), join(folder, "node_modules", name));
   symlinkSync(root, join(folder, "node_modules", "nemcon"));
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
   if (prismaModels !== undefined) {

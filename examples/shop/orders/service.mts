@@ -1,8 +1,9 @@
-/** The orders team's service: takes orders and sign-ups over HTTP. */
+/** The orders team's service: takes orders and sign-ups over HTTP, and shows the latest orders. */
 
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
+import Database from "better-sqlite3";
 import { connect, NemconError } from "nemcon";
 import { enlistSqlite } from "nemcon/orm";
 
@@ -22,7 +23,12 @@ class Refusal extends Error {}
 
 const urls = { stock: String(process.env.STOCK_URL), users: String(process.env.USERS_URL) };
 const services = { [urls.stock]: "stock", [urls.users]: "users" };
-const orders = enlistSqlite({ client: connect(), participant: "orders", services });
+const orders = enlistSqlite({
+  client: connect(),
+  participant: "orders",
+  services,
+  open: () => new Database("orders.db"),
+});
 
 /** An ordinary call. Within `transact` it carries a ticket, with which the other team's service joins. */
 async function post<Answer>(team: keyof typeof urls, path: string, body: object) {
@@ -65,6 +71,8 @@ function signUp({ name, email }: SignUp, key: string) {
 }
 
 async function answerTo(request: IncomingMessage): Promise<[status: number, body: object]> {
+  // Outside a transaction, a statement runs on the service's own connection, also while nemcon is down.
+  if (request.method === "GET") return [200, await orders.query("SELECT * FROM orders ORDER BY id DESC LIMIT 10")];
   const key = request.headers["idempotency-key"];
   if (typeof key !== "string") return [400, { error: "A request needs an Idempotency-Key." }];
   try {

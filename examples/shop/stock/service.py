@@ -3,10 +3,11 @@
 import json
 import os
 import sqlite3
-from contextlib import closing
+from contextlib import closing, nullcontext
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import nemcon
+from turns import write_turn
 
 SHOW = "SELECT item, price, delivered - sold AS left FROM stock"
 DELIVER = "UPDATE stock SET delivered = delivered + :quantity WHERE item = :item RETURNING item, delivered - sold AS left"
@@ -21,9 +22,9 @@ def reserve(ticket, item, quantity):
     return (200, {"price": rows[0][0]}) if rows else (409, {"error": "There is not enough in stock."})
 
 
-def run(sql, parameters=()):
-    """Uses the database as if there were no nemcon."""
-    with closing(sqlite3.connect("stock.db")) as database, database:
+def run(sql, parameters=(), transaction=nullcontext):
+    """Uses the service's own connection."""
+    with closing(sqlite3.connect("stock.db")) as database, transaction(database):
         database.row_factory = sqlite3.Row
         return [dict(row) for row in database.execute(sql, parameters)]
 
@@ -36,13 +37,13 @@ class Stock(BaseHTTPRequestHandler):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         try:
             if self.path != "/reservations":
-                self.answer(200, run(DELIVER, body))
+                self.answer(200, run(DELIVER, body, write_turn))
             elif "Nemcon-Ticket" in self.headers:
                 self.answer(*reserve(self.headers["Nemcon-Ticket"], body.get("item"), body.get("quantity")))
             else:
                 self.answer(400, {"error": "A reservation needs a Nemcon-Ticket."})
         except (sqlite3.IntegrityError, sqlite3.OperationalError, nemcon.NemconError) as error:
-            # Another order holds the item for a moment, or the caller's transaction is over: nothing was changed.
+            # An order is in doubt, or the caller's transaction is over: nothing was changed.
             self.answer(503, {"error": str(error)})
 
     def answer(self, status, body):

@@ -6,7 +6,10 @@ import { markCallbacks } from "../effects/local-context.ts";
 import type { Lending } from "./lending.ts";
 import { sizeOf, type FoundPool } from "./ports.ts";
 
-export function ofKnex(client: KnexClient): FoundPool {
+type Adopt = (connection: object) => object;
+
+/** @param adopt gets each real connection before its borrower does */
+export function ofKnex(client: KnexClient, adopt?: Adopt): FoundPool {
   const acquire = client.acquireConnection.bind(client);
   const release = client.releaseConnection.bind(client);
   return {
@@ -20,10 +23,11 @@ export function ofKnex(client: KnexClient): FoundPool {
     intercept: (lending) => {
       let intercepted: KnexPool | undefined;
       client.acquireConnection = (...given) => {
-        if (client.pool !== undefined && client.pool !== intercepted) intercepted = interceptPool(client.pool, lending);
+        if (client.pool !== undefined && client.pool !== intercepted)
+          intercepted = interceptPool(client.pool, lending, adopt);
         return lending.throughWrappers(() => acquire(...given), release);
       };
-      intercepted = client.pool && interceptPool(client.pool, lending);
+      intercepted = client.pool && interceptPool(client.pool, lending, adopt);
       markCallbacks(client);
       refuseCancelling(client, lending);
       client.destroy = lending.afterDrain(client.destroy.bind(client));
@@ -31,12 +35,12 @@ export function ofKnex(client: KnexClient): FoundPool {
   };
 }
 
-function interceptPool(pool: KnexPool, lending: Lending): KnexPool {
+function interceptPool(pool: KnexPool, lending: Lending, adopt: Adopt | undefined): KnexPool {
   const acquire = pool.acquire.bind(pool);
   const release = pool.release.bind(pool);
   const announce = (standIn: object): void => pool._executeEventHandlers?.("acquireSuccess", 0, standIn);
   pool.acquire = () => {
-    const promise = lending.lend(() => acquire().promise, announce);
+    const promise = lending.lend(() => (adopt ? acquire().promise.then(adopt) : acquire().promise), announce);
     return promise === null ? acquire() : { promise };
   };
   pool.release = (connection) => lending.release(connection, false) || release(connection);

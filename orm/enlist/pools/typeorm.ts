@@ -21,7 +21,9 @@ export function ofTypeOrm(dataSource: object, driver: TypeOrmDriver, findPool: (
   const { poolCluster } = driver;
   const primary = poolCluster ? poolOfNode(poolCluster, PRIMARY_NODE) : (driver.master ?? driver.pool);
   if (!primary)
-    throw invalid("This DataSource has no pool. Await its initialize() before enlist, and use PostgreSQL or MySQL.");
+    throw invalid(
+      "This DataSource has no pool. Await its initialize() before enlist, and use PostgreSQL, MySQL or the type better-sqlite3.",
+    );
   const found = findPool(primary);
   return {
     ...found,
@@ -33,7 +35,7 @@ export function ofTypeOrm(dataSource: object, driver: TypeOrmDriver, findPool: (
       const createRunner = driver.createQueryRunner.bind(driver);
       driver.createQueryRunner = (mode) => {
         const runner = createRunner(mode);
-        if (hasCommitSubscriber(dataSource)) deferCommitEvents(runner, lending);
+        deferCommitEvents(dataSource, runner, lending);
         return runner;
       };
       if (poolCluster) bypassCluster(poolCluster as MysqlCluster);
@@ -43,7 +45,8 @@ export function ofTypeOrm(dataSource: object, driver: TypeOrmDriver, findPool: (
 }
 
 /** Subscribers recognise a transaction by its query runner, and query through it, so they get the same one later. */
-function deferCommitEvents(runner: TypeOrmRunner, lending: Lending): void {
+export function deferCommitEvents(dataSource: object, runner: TypeOrmRunner, lending: Lending): void {
+  if (!hasCommitSubscriber(dataSource)) return;
   checkRunner(runner);
   const broadcast = runner.broadcaster.broadcast.bind(runner.broadcaster);
   runner.broadcaster.broadcast = async (event, ...more) => {

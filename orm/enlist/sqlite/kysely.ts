@@ -1,31 +1,32 @@
 /** Kysely's driver for a service from `enlistSqlite`. */
 
-import {
-  noStream,
-  type KyselyConnection,
-  type KyselyDriver,
-  type KyselyQuery,
-  type KyselyResult,
-} from "../../branch.ts";
+import { type KyselyConnection, type KyselyDriver, type KyselyQuery, type KyselyResult } from "../../branch.ts";
 import type { SqliteConnection, SqliteLender } from "./service.ts";
+import type { SqliteResult } from "./statement.ts";
 import { rowsOf, withIntegers } from "./values.ts";
 
-class LentConnection implements KyselyConnection {
+class LentConnection implements Pick<KyselyConnection, "executeQuery"> {
   readonly lent: SqliteConnection;
-  readonly streamQuery = noStream;
 
   constructor(lent: SqliteConnection) {
     this.lent = lent;
   }
 
   async executeQuery<Row>({ sql, parameters }: KyselyQuery): Promise<KyselyResult<Row>> {
-    const result = await this.lent.run(sql, withIntegers(parameters));
-    const { columns, changes, lastInsertRowid } = result;
-    if (columns.length === 0) return { rows: [], numAffectedRows: BigInt(changes), insertId: BigInt(lastInsertRowid) };
-    return {
-      rows: rowsOf(result).map((row) => Object.fromEntries(columns.map(({ name }, at) => [name, row[at]])) as Row),
-    };
+    return kyselyResultOf(await this.lent.run(sql, withIntegers(parameters)));
   }
+
+  async *streamQuery<Row>({ sql, parameters }: KyselyQuery): AsyncIterableIterator<KyselyResult<Row>> {
+    for await (const result of this.lent.stream(sql, withIntegers(parameters))) yield kyselyResultOf(result);
+  }
+}
+
+function kyselyResultOf<Row>(result: SqliteResult): KyselyResult<Row> {
+  const { columns, changes, lastInsertRowid } = result;
+  if (columns.length === 0) return { rows: [], numAffectedRows: BigInt(changes), insertId: BigInt(lastInsertRowid) };
+  return {
+    rows: rowsOf(result).map((row) => Object.fromEntries(columns.map(({ name }, at) => [name, row[at]])) as Row),
+  };
 }
 
 export function kyselyDriverOf(lender: SqliteLender): KyselyDriver {
@@ -33,7 +34,8 @@ export function kyselyDriverOf(lender: SqliteLender): KyselyDriver {
     send(connection, `${verb} "${name.replaceAll('"', '""')}"`);
   return {
     init: () => Promise.resolve(),
-    acquireConnection: async () => new LentConnection(await lender()),
+    // The released type says that no connection streams, and Kysely accepts that type.
+    acquireConnection: async () => new LentConnection(await lender()) as LentConnection & KyselyConnection,
     beginTransaction: (connection) => send(connection, "BEGIN"),
     commitTransaction: (connection) => send(connection, "COMMIT"),
     rollbackTransaction: (connection) => send(connection, "ROLLBACK"),

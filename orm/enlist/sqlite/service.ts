@@ -1,22 +1,30 @@
 /** A service whose database is a SQLite participant. It has no pool, so nemcon's drivers borrow their loans here. */
 
+import { checkFunction } from "../../../runtime/errors/index.ts";
 import type { Parameter, Value } from "../../../runtime/values/index.ts";
+import { noStream } from "../../branch.ts";
 import { propertyOf } from "../../endings.ts";
-import { BranchRoute } from "../branch/route.ts";
-import { branchOptions, BranchSession, type BranchOptions, type BranchPool } from "../branch/session.ts";
+import { branchOptions, type BranchOptions } from "../branch/session.ts";
 import { carryOnTo } from "../calls/services.ts";
 import { currentContext } from "../context.ts";
 import { checkOptions, invalid } from "../options.ts";
 import { noteStatement } from "../plain-transactions.ts";
-import type { PartRoute } from "../ports.ts";
-import type { TransactionScope } from "../scope-ports.ts";
-import { Gate } from "../gate/gate.ts";
 import { serviceOf, type EnlistedService, type GrpcService } from "../service.ts";
 import { refusesWrites } from "../strict.ts";
 import { holdShutdown } from "../waiting-work.ts";
+import { OwnWork } from "./own-work.ts";
+import { sqlitePool } from "./pool.ts";
 import { sqliteStatement, type SqliteResult } from "./statement.ts";
 import { UnjoinedWork } from "./unjoined.ts";
 import { rowsOf, withIntegers } from "./values.ts";
+
+export interface SqliteOptions extends BranchOptions {
+  /**
+   * Opens a new connection of better-sqlite3 to the participant's file, for requests without a ticket. Absent: their
+   * statements go through nemcon too.
+   */
+  readonly open?: (() => object) | undefined;
+}
 
 export interface SqliteService extends GrpcService {
   /** For a service without an ORM: runs one statement in the transaction of the running request. @returns its rows */
@@ -26,6 +34,8 @@ export interface SqliteService extends GrpcService {
 export interface SqliteConnection {
   /** @param values a number is REAL, and a bigint INTEGER */
   run(text: string, values?: readonly Parameter[]): Promise<SqliteResult>;
+  /** @throws NemconError INVALID_REQUEST unless it is the service's own connection */
+  stream(text: string, values: readonly Parameter[]): AsyncIterable<SqliteResult>;
   release(): void;
 }
 
@@ -39,17 +49,21 @@ const LENDER = Symbol.for("nemcon.sqlite");
  *
  * @throws NemconError INVALID_REQUEST
  */
-export function enlistSqlite(given: BranchOptions): SqliteService {
-  checkOptions({ ...given });
-  const options = branchOptions({ ...given });
-  const pool: BranchPool = { options, gate: new Gate(options), openRoute: (scope) => openRoute(scope, pool) };
+export function enlistSqlite(given: SqliteOptions): SqliteService {
+  const { open: openOwn, ...others } = { ...given };
+  checkOptions(others);
+  if (openOwn !== undefined) checkFunction(openOwn, "The option open");
+  const options = branchOptions(others);
+  const own = openOwn && new OwnWork(openOwn);
+  const pool = sqlitePool(options, () => own?.checkServed(options.participant));
   carryOnTo(options);
   const unjoined = new UnjoinedWork(options);
   const lender: SqliteLender = async () => {
     const context = currentContext();
     const isRefused = refusesWrites(options, context);
     const joined = context?.kind === "scope" && !isRefused ? await context.borrow(pool) : null;
-    const loan = joined ?? unjoined.borrow(isRefused);
+    const ownLoan = joined === null ? own?.borrow(isRefused) : undefined;
+    const loan = joined ?? ownLoan ?? unjoined.borrow(isRefused);
     const endHold = context?.kind === "scope" && joined === null ? holdShutdown(pool) : null;
     const open = context?.kind === "unjoined" ? context.openTransactions : undefined;
     return {
@@ -57,6 +71,7 @@ export function enlistSqlite(given: BranchOptions): SqliteService {
         noteStatement(open, loan, text);
         return (await loan.run(sqliteStatement(text, values))) as SqliteResult;
       },
+      stream: (text, values) => ownLoan?.stream(text, values) ?? noStream(),
       release: () => {
         open?.delete(loan);
         loan.release(false);
@@ -71,18 +86,6 @@ export function enlistSqlite(given: BranchOptions): SqliteService {
     );
   };
   return Object.assign(serviceOf(pool), { query, [LENDER]: lender });
-}
-
-async function openRoute(scope: TransactionScope, pool: BranchPool): Promise<PartRoute> {
-  const session = await BranchSession.open(scope, pool.options, await scope.ticketFor(pool));
-  // Another database, or an earlier release, would run the service's first write before its answer showed that.
-  try {
-    await sqliteStatement("SELECT 1", []).runOn(session);
-  } catch (thrown) {
-    await session.leave().catch(() => undefined);
-    throw thrown;
-  }
-  return new BranchRoute({ session, isolation: "serializable", connection: null, target: session });
 }
 
 export function isService(value: unknown): value is EnlistedService {

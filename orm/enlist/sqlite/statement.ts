@@ -16,7 +16,7 @@ export interface SqliteTarget {
   send(text: string, values: readonly Parameter[]): Promise<Result>;
 }
 
-const NO_ROWS: SqliteResult = { columns: [], rows: [], changes: 0, lastInsertRowid: "0" };
+export const NO_ROWS: SqliteResult = { columns: [], rows: [], changes: 0, lastInsertRowid: "0" };
 
 /** @param values a number is REAL, and a bigint INTEGER */
 export function sqliteStatement(text: string, values: readonly Parameter[]): DriverStatement {

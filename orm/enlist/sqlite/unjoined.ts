@@ -2,6 +2,7 @@
 
 import type { Outcome, Transaction } from "../../../client/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
+import { RUNS_ONCE } from "../../../runtime/values/index.ts";
 import { sqliteErrorOf, type BranchOptions } from "../branch/session.ts";
 import { outside } from "../context.ts";
 import { invalid } from "../options.ts";
@@ -50,7 +51,7 @@ export class UnjoinedWork {
       if (kind === "savepoint" && own === null) throw invalid("A savepoint outside a transaction is refused.");
       if (kind === "begin") own ??= await this.begin();
       else if (kind === "commit" || kind === "rollback") await end(kind === "commit" ? kind : "abort");
-      else return own === null ? this.alone(statement) : statement.runOn(this.targetIn(own.transaction));
+      else return own === null ? this.alone(statement) : statement.runOn(this.targetIn(own.transaction, RUNS_ONCE));
       return statement.resultOf("BEGIN");
     };
     return {
@@ -102,8 +103,8 @@ export class UnjoinedWork {
     return Promise.race([this.transactions, late]).finally(() => clearTimeout(timer));
   }
 
-  private targetIn(transaction: Transaction): SqliteTarget {
-    return { send: (text, values) => transaction.on(this.options.participant).sql(text, values, NATIVE) };
+  private targetIn(transaction: Transaction, prefix = ""): SqliteTarget {
+    return { send: (text, values) => transaction.on(this.options.participant).sql(prefix + text, values, NATIVE) };
   }
 }
 

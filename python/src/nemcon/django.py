@@ -291,7 +291,8 @@ class _AliasSource(Source):
     def borrow(self) -> Borrowed:
         own = connections[self.alias]
         if own.vendor != "postgresql":
-            raise NemconError("TICKET_REFUSED", f"nemcon.django needs PostgreSQL, and the database is {own.vendor}.")
+            why = f"nemcon.django needs PostgreSQL, and the database is {own.vendor}."
+            raise NemconError("TICKET_REFUSED", f"{why} Use nemcon.join there (docs/reference/python-tickets.md).")
         if private.is_in_atomic_block(own):
             raise NemconError("TICKET_REFUSED", "A ticket can't join within atomic(). Put nemcon's middleware first.")
         is_from_pool = bool(self._pool_option()) and own.connection is None

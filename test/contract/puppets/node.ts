@@ -14,7 +14,8 @@ interface Connection {
   release(): void;
 }
 
-const texts = (rows: (string | number | null)[][]) => rows.map((row) => row.map((value) => value?.toString() ?? null));
+export const texts = (rows: (string | number | null)[][]) =>
+  rows.map((row) => row.map((value) => value?.toString() ?? null));
 
 export function pgPuppet(url: string, options: EnlistOptions): Promise<Puppet> {
   const pool = new Pool({ connectionString: url });
@@ -46,7 +47,7 @@ export function mysqlPuppet(mysql: Untyped, url: string, options: EnlistOptions,
   });
 }
 
-async function serve(
+export async function serve(
   service: MessagingService,
   pool: Pick<Pool, "end">,
   borrow: () => Promise<Connection>,

@@ -26,6 +26,22 @@ const stockService = (example: string): string => `${poolOf("stock")}
       response.sendStatus((await taking.catch(() => null))?.rowCount === 1 ? 200 : 409);
     }).listen(3000, "127.0.0.1");`;
 
+async function followOnSqlite(page: (words: string) => string): Promise<void> {
+  const terminal = new Terminal();
+  const [port] = await freePorts(1);
+  terminal.replaced.set("127.0.0.1:3000", `127.0.0.1:${port}`).set("listen(3000", `listen(${port}`);
+  await terminal.run(`ln -sfn ${join(pg, "..", "better-sqlite3")} node_modules/better-sqlite3`);
+  await terminal.run(`export NEMCON_LISTEN=127.0.0.1:7410\n${page("CREATE TABLE")}`);
+  const linked = () => terminal.until("curl http://127.0.0.1:7410/metrics | grep -c '^nemcon_peer_up.* 1$'", "6");
+  await linked();
+  for (const file of ["// stock.mts", "// order.mts"]) await terminal.save(page(file));
+  await terminal.run("node stock.mts &");
+  await terminal.until("curl http://127.0.0.1:3000/reserve/nothing/1", "error: 409");
+  expect(await terminal.run(page("order-2"))).toMatch(/^committed\naborted: .* answered 409/);
+  await linked();
+  expect(await terminal.run(page("SELECT"))).toBe("committed\norder-1|lamp|2\nlamp|2\n");
+}
+
 test("the tutorial and README's services, from a PostgreSQL as it is installed", async () => {
   const postgres = await startServer("postgres", asInstalled);
   onTestFinished(() => postgres.close());
@@ -52,6 +68,7 @@ test("the tutorial and README's services, from a PostgreSQL as it is installed",
   await terminal.run(page("kill -9"));
   await linked();
   expect(await terminal.run(page("SELECT"))).toBe("committed\norder-1|lamp|2\nlamp|3\n");
+  await followOnSqlite(page);
 
   const readme = (words: string): string => examplesOf("README.md").find((each) => each.includes(words)) ?? "";
   await terminal.run("kill %?nemcon.log; wait %?nemcon.log");

@@ -68,6 +68,7 @@ test.skipIf(missing.length > 0 && !inCi)(
     expect(answer).toMatchObject({ status: 201 });
     expect(await post(orders, order)).toEqual(answer);
     expect(placed()).toHaveLength(before.length + 1);
+    expect(await (await fetch(orders)).json()).toHaveProperty([0], expect.objectContaining(order));
     await eventually("it has an invoice", () => Promise.resolve(invoiced().length > before.length));
     expect(invoiced()).toEqual(placed());
 

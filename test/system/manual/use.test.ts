@@ -31,9 +31,13 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
   expect(await terminal.run(http("/messages"))).toMatch(/"committed".*"body":\{"customer":1\}.*"operation":\{"take":/s);
 
   const sidecar = pageOf("docs/use/sidecar.md");
-  await terminal.save(sidecar("# app.py"));
+  const app = sidecar("# app.py");
+  await terminal.save(app);
   const twice = sidecar("nemcon sidecar").repeat(2);
   expect((await terminal.run(twice)).match(/^committed\n\[\(1, 'lamp'\)\]$/gm)).toHaveLength(2);
+  await terminal.save(sidecar("# turns.py"));
+  await terminal.save(app + sidecar("from turns"));
+  expect(await terminal.run(twice)).toContain("[(1, 'lamp'), (2, 'desk')]");
   const inReadme = readmeCommand("sidecar").replace("sidecar", "$& --coordinators 127.0.0.1:7410");
   expect(await terminal.run(inReadme)).toContain('"outcome":"committed"');
 

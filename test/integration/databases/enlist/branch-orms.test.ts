@@ -1,6 +1,6 @@
 /** The route `branch` under each driver and ORM, with the examples of its page. The programs have the rules. */
 
-import { writeFileSync } from "node:fs";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, onTestFinished, test } from "vitest";
@@ -34,7 +34,9 @@ const MODELS = `model item {\n  id String @id\n}\nmodel kinds {\n${KINDS.join("\
 
 /** @param provider Prisma's name for the database; absent: no program uses Prisma */
 async function project(provider?: string) {
-  const [folder, take] = [ownFolder(), pageOf("docs/use/branch-route.md")];
+  const [folder, take] = [ownFolder(), pageOf("docs/use/branch-route.md", "docs/use/sqlite-services.md")];
+  // test/system/sqlite/own-connection.test.ts runs this one.
+  take("enlist(knex");
   for (const file of PROGRAMS) writeFileSync(join(folder, file), programOf(file, take));
   const node = await nodeOrms(folder, provider && MODELS, provider);
   const cluster = await ExternalCluster.start();
@@ -102,6 +104,9 @@ test("Kysely, Drizzle and Prisma run through SQLite participants, and differ onl
     await cluster.serve(name, { database });
   }
   await expectPassed("sqlite.mts", cluster.coordinator.address);
-  await expectPassed("branch-sqlite.mts");
+  symlinkSync(join(cluster.directory, "shop.db"), join(folder, "shop.db"));
+  const withOwnConnection = readFileSync(join(folder, "branch-sqlite.mts"), "utf8");
+  writeFileSync(join(folder, "remote-sqlite.mts"), withOwnConnection.replace(/, open: .*?"\)/, ""));
+  for (const program of ["branch-sqlite.mts", "remote-sqlite.mts"]) await expectPassed(program);
   await expectTypes(folder, ...PROGRAMS);
 });
