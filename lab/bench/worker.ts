@@ -4,6 +4,7 @@ import { answerCalls, type Methods, type WorkerRole } from "./processes/calls.ts
 
 const roles = {
   sqlite: () => import("./sqlite/load.ts"),
+  "sqlite-service": () => import("./sqlite/application/service.ts"),
   postgres: () => import("./postgres/load.ts"),
   replicas: () => import("./replicas/load.ts"),
   service: () => import("./postgres/service.ts"),

@@ -15,6 +15,7 @@ type Return =
 /** What a process of the benchmark does. */
 export type WorkerRole =
   | "sqlite"
+  | "sqlite-service"
   | "postgres"
   | "replicas"
   | "service"

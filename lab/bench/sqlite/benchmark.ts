@@ -8,6 +8,7 @@ import { beginIn, inTurns, runRounds, SHORT_TURN_MS, type RoundStep, type TurnPl
 import type { Benchmark } from "../harness/run.ts";
 import { withStage, type Stage } from "../harness/stage.ts";
 import { isInMemory } from "../report/machine.ts";
+import { startApplication } from "./application/measure.ts";
 import { recordWrites, startLimits, startWriters } from "./baselines/measure.ts";
 import { figuresOf } from "./figures.ts";
 import type { LoadRequest } from "./load.ts";
@@ -20,7 +21,7 @@ import {
   type StorageMeasurement,
   type Subject,
 } from "./measurement.ts";
-import { groupsOf, parts, subjects } from "./parts.ts";
+import { applicationParts, groupsOf, parts, subjects } from "./parts.ts";
 import { sqliteOutline } from "./tables.ts";
 import { makeBanks, startTarget, type Target } from "./targets.ts";
 
@@ -37,7 +38,7 @@ export function sqliteBenchmark(plant: Plant | null = null): Benchmark<SqliteRes
     parts,
     profiledPart: () => "streamed",
     measure: (run) => withStage(run, "sqlite", (stage) => measure(stage, plant)),
-    checks: ({ measurements }) => measurements,
+    checks: ({ measurements, application = [] }) => [...measurements, ...application],
     figures: (results, { machine }) => figuresOf({ ...results, inMemory: isInMemory(machine) }),
     outline: sqliteOutline,
   };
@@ -59,6 +60,7 @@ async function measure(stage: Stage, plant: Plant | null): Promise<SqliteResults
       .flatMap(({ measurements = [] }) => measurements)
       .toSorted((a, b) => a.round - b.round || order.indexOf(a.name) - order.indexOf(b.name)),
     storage: results.flatMap(({ storage = [] }) => storage),
+    application: results.flatMap(({ application = [] }) => application),
     limits: results.flatMap(({ limits = [] }) => limits),
   };
 }
@@ -74,10 +76,16 @@ async function setUp(stage: Stage, plant: Plant | null) {
     if (system !== "2pc-fresh") targets.set(system, await startTarget(stage, system, template));
   const writers = only.has("storage") || only.has("limits") ? await startWriters(stage, template) : null;
   const measureLimits = writers !== null && only.has("limits") ? await startLimits(stage, writers) : null;
+  const measureApplication = applicationParts.keys().some((part) => only.has(part))
+    ? await startApplication(stage)
+    : null;
   let replayStreamed: (() => Promise<StorageMeasurement>) | null = null;
 
   return async (group: readonly string[], round: number): Promise<Partial<SqliteResults>> => {
     const seconds = round === 0 ? stage.warmUpSeconds : stage.seconds;
+    const [first = ""] = group;
+    if (applicationParts.has(first) && measureApplication !== null)
+      return { application: await measureApplication(first, round, seconds) };
     const chosen = group.flatMap((part) => subjects[part] ?? []);
     const transact = (load = stage.load): Promise<Measurement[]> => {
       const requests = chosen.map((subject): LoadRequest => ({

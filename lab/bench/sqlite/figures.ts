@@ -2,6 +2,7 @@
 
 import { spreadOf } from "../../index.ts";
 import { atLeast, atMost, byRound, judged, ratios, type Figure, type FigureDraft } from "../report/figures.ts";
+import { JOINED_PER_SECOND, PLAIN_PER_SECOND, USERS, WRITE_EVERY } from "./application/users.ts";
 import { STREAMED, UNARY, type Measurement, type SqliteResults } from "./measurement.ts";
 
 /** What a reader learns from each figure. */
@@ -21,6 +22,9 @@ export const lessons = {
   overload: "How much is still committed when far more is asked for: 1 would mean that refusing costs nothing.",
   unary: "What the library's one stream is worth against a call for each transaction.",
   console: "What is left of the rate while ten people look at the console: 1 would mean that looking is free.",
+  "sqlite-plain": "What a service keeps of its own speed when it is enlisted: 1 would mean that enlisting is free.",
+  "sqlite-mixed":
+    "Whether an application's own writes and its joined transactions starve each other: 1 means neither does.",
 };
 
 export type FigureName = keyof typeof lessons;
@@ -38,13 +42,14 @@ const UNARY_PART = 0.5;
 
 type Wanted = Partial<Pick<Measurement, "system" | "way" | "keys" | "concurrency">>;
 
-export function figuresOf({ measurements, storage, limits, inMemory }: Measured): Figure[] {
+export function figuresOf({ measurements, storage, limits, application = [], inMemory }: Measured): Figure[] {
   const cpu = (wanted: Wanted) => byRound(measurements, wanted, ({ cpuMicros }) => cpuMicros?.total);
   const rate = (wanted: Wanted) => byRound(measurements, wanted, ({ perSecond }) => perSecond);
   const p50 = (wanted: Wanted) => byRound(measurements, wanted, ({ latencyMs }) => latencyMs.p50);
   const streamed = { system: "2pc", way: "library", keys: "ascending", concurrency: STREAMED } as const;
   const alone = { ...streamed, concurrency: 1 };
 
+  const mixed = application.filter(({ name }) => name.startsWith("mixed"));
   const writesAlone = byRound(storage, {}, ({ perSecond }) => perSecond);
   const unsynced = p50({ system: "2pc-unsynced" });
   const leastMs = byRound(limits, {}, (each) => (unsynced.get(each.round) ?? Number.NaN) + 2 * each.commitOfThreeMs);
@@ -146,6 +151,23 @@ export function figuresOf({ measurements, storage, limits, inMemory }: Measured)
       goal: atLeast(0.98),
       rounds: ratios(rate({ system: "2pc-watched" }), rate(streamed)),
     },
+    {
+      name: "sqlite-plain",
+      meaning: `requests/s without a ticket of an enlisted service / without nemcon; ${USERS} users, one request of ${WRITE_EVERY} writes`,
+      goal: atLeast(0.9),
+      rounds: ratios(
+        byRound(application, { name: "enlisted" }, ({ perSecond }) => perSecond),
+        byRound(application, { name: "direct" }, ({ perSecond }) => perSecond),
+      ),
+    },
+    {
+      name: "sqlite-mixed",
+      meaning: `the lower share that succeeds, of ${PLAIN_PER_SECOND} plain writes/s and of ${JOINED_PER_SECOND} joined transactions/s on one table`,
+      goal: atLeast(0.99),
+      rounds: Array.from(Map.groupBy(mixed, ({ round }) => round).values(), (kinds) =>
+        Math.min(...kinds.map(({ succeededShare }) => succeededShare)),
+      ),
+    },
   ];
-  return judged(drafts, measurements);
+  return judged(drafts, [...measurements, ...application]);
 }

@@ -105,7 +105,17 @@ export interface MachineLimits {
   readonly codecNs: number;
 }
 
+/** One kind of request to a service on SQLite (application/). */
+export interface ApplicationMeasurement extends AnswerCheck {
+  readonly name: "direct" | "enlisted" | "mixed-plain" | "mixed-joined";
+  readonly round: number;
+  readonly perSecond: number;
+  readonly succeededShare: number;
+}
+
 export interface SqliteResults {
+  /** Absent: none of its parts was measured. */
+  readonly application?: readonly ApplicationMeasurement[];
   readonly measurements: readonly Measurement[];
   readonly storage: readonly StorageMeasurement[];
   readonly limits: readonly MachineLimits[];

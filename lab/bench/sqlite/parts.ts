@@ -53,13 +53,21 @@ const groups: readonly (readonly string[])[] = [
   ["limits"],
   ["alone", "unsynced"],
   ["fresh"],
+  ["sqlite-plain"],
+  ["sqlite-mixed"],
 ];
+
+export const applicationParts: ReadonlyMap<string, string> = new Map([
+  ["sqlite-plain", "requests without a ticket, with and without nemcon"],
+  ["sqlite-mixed", "plain writes beside joined transactions"],
+]);
 
 /** What each part measures, by the name that `--only` takes. */
 export const parts: ReadonlyMap<string, string> = new Map([
   ...Object.entries(subjects).map(([part, { name }]) => [part, name] as const),
   ["storage", "the same writes without messages"],
   ["limits", "the machine's limits"],
+  ...applicationParts,
 ]);
 
 /** The groups of a round that measures only these parts. */
