@@ -39,19 +39,6 @@ export function noteRelease(connection: object): void {
   borrowers.set(connection, null);
 }
 
-/** For a borrower that lends its connection on for a moment. @returns what it calls when it has the connection again */
-export function suspendWatch(connection: object): () => void {
-  const open = borrowers.get(connection);
-  const hasBegun = open?.has(connection) === true;
-  const mark = marks.get(connection);
-  marks.delete(connection);
-  return () => {
-    borrowers.set(connection, open);
-    if (hasBegun) open.add(connection);
-    if (mark !== undefined) marks.set(connection, mark);
-  };
-}
-
 /** @param open undefined: the work is in no request; null: the connection is not lent to plain work */
 export function noteStatement(open: OpenTransactions | null | undefined, connection: object, text: unknown): void {
   if (open === null || typeof text !== "string") return;

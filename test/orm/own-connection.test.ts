@@ -21,7 +21,7 @@ function open() {
     vi.useRealTimers();
     for (const each of [other, database]) each.close();
   });
-  const own = new OwnConnection(database);
+  const own = new OwnConnection(database, () => undefined);
   const attempt = (text: string) => own.attempt(ownCall(own, text, [], false), 0);
   const hold = () => other.exec("INSERT INTO nemcon_held VALUES ('rows t')");
   return { file, other, database, own, attempt, hold, release: () => other.exec("DELETE FROM nemcon_held") };

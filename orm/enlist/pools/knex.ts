@@ -6,10 +6,8 @@ import { markCallbacks } from "../effects/local-context.ts";
 import type { Lending } from "./lending.ts";
 import { sizeOf, type FoundPool } from "./ports.ts";
 
-type Adopt = (connection: object) => object;
-
-/** @param adopt gets each real connection before its borrower does */
-export function ofKnex(client: KnexClient, adopt?: Adopt): FoundPool {
+/** @param adapt changes how a pool lends its real connections */
+export function ofKnex(client: KnexClient, adapt?: (pool: KnexPool, lending: Lending) => void): FoundPool {
   const acquire = client.acquireConnection.bind(client);
   const release = client.releaseConnection.bind(client);
   return {
@@ -21,13 +19,16 @@ export function ofKnex(client: KnexClient, adopt?: Adopt): FoundPool {
     isEnded: () => client.pool === undefined,
     ...(hasOwnPool(client) && { connectExtra: () => client.acquireRawConnection() }),
     intercept: (lending) => {
+      const intercept = (pool: KnexPool): KnexPool => {
+        adapt?.(pool, lending);
+        return interceptPool(pool, lending);
+      };
       let intercepted: KnexPool | undefined;
       client.acquireConnection = (...given) => {
-        if (client.pool !== undefined && client.pool !== intercepted)
-          intercepted = interceptPool(client.pool, lending, adopt);
+        if (client.pool !== undefined && client.pool !== intercepted) intercepted = intercept(client.pool);
         return lending.throughWrappers(() => acquire(...given), release);
       };
-      intercepted = client.pool && interceptPool(client.pool, lending, adopt);
+      intercepted = client.pool && intercept(client.pool);
       markCallbacks(client);
       refuseCancelling(client, lending);
       client.destroy = lending.afterDrain(client.destroy.bind(client));
@@ -35,12 +36,12 @@ export function ofKnex(client: KnexClient, adopt?: Adopt): FoundPool {
   };
 }
 
-function interceptPool(pool: KnexPool, lending: Lending, adopt: Adopt | undefined): KnexPool {
+function interceptPool(pool: KnexPool, lending: Lending): KnexPool {
   const acquire = pool.acquire.bind(pool);
   const release = pool.release.bind(pool);
   const announce = (standIn: object): void => pool._executeEventHandlers?.("acquireSuccess", 0, standIn);
   pool.acquire = () => {
-    const promise = lending.lend(() => (adopt ? acquire().promise.then(adopt) : acquire().promise), announce);
+    const promise = lending.lend(() => acquire().promise, announce);
     return promise === null ? acquire() : { promise };
   };
   pool.release = (connection) => lending.release(connection, false) || release(connection);

@@ -82,6 +82,9 @@ export class Lending {
     return checked().finally(scope.hold());
   }
 
+  /** Keeps the pool open until the work has ended. */
+  readonly delayShutdown = (work: Promise<unknown>): void => void delayShutdown(this.pool, work);
+
   /** @returns the pool's method for closing, which first waits for work that waits for a decision */
   afterDrain(close: (...given: unknown[]) => unknown): (...given: unknown[]) => unknown {
     return (...given) => (hasWaitingWork(this.pool) ? drain(this.pool).then(() => close(...given)) : close(...given));

@@ -33,20 +33,25 @@ export class OwnConnection {
   /** Whether the service has made the connection return each integer as a bigint. */
   readonly hasSafeIntegers: boolean;
   private readonly file: string;
+  private readonly onWait: (statement: Promise<unknown>) => void;
   private readonly turn: WriteTurn;
   private readonly statements = new Map<string, KnownStatement>();
   /** The borrower that has a transaction open; null: none has. */
   private owner: object | null = null;
   /** Whether the last statement was BEGIN DEFERRED. Without a snapshot, that transaction can still wait for its turn. */
   private isDeferred = false;
+  private hasTurn = false;
+  /** When the last turn ended. A wait behind the service's own writes does not count towards the busy timeout. */
   private lastTurnMs = 0;
   /** Ends when the last statement that waits has run; null: none waits. */
   private queue: Promise<unknown> | null = null;
   private endPause: (() => void) | null = null;
 
-  constructor(database: SqliteDatabase) {
+  /** @param onWait gets each statement that has to wait, for which a shutdown has to wait too */
+  constructor(database: SqliteDatabase, onWait: OwnConnection["onWait"]) {
     const main = database.prepare("PRAGMA database_list").get() as { readonly seq: unknown; readonly file: string };
     this.database = database;
+    this.onWait = onWait;
     this.hasSafeIntegers = typeof main.seq === "bigint";
     this.file = main.file;
     this.turn = new WriteTurn(database, main.file);
@@ -60,21 +65,27 @@ export class OwnConnection {
       );
   }
 
+  /** Whether a write waits for its turn, while the connection is free for reads. */
+  get isWaiting(): boolean {
+    return this.queue !== null && !this.database.inTransaction;
+  }
+
   isOwnedBy(borrower: object): boolean {
     return this.owner === borrower && this.database.inTransaction;
   }
 
   isRead(text: string): boolean {
-    return this.statementOf(text).kind === "read";
+    // Some pragmas take effect when they are prepared.
+    return factsOf(text, sqlite).isQuery && this.statementOf(text).kind === "read";
   }
 
   /** Writes run in the order of their calls, and reads pass those that wait. @throws as `attempt` */
-  async run<Result extends object>(call: OwnCall<Result>): Promise<Result> {
-    const startMs = performance.now();
+  async run<Result extends object>(call: OwnCall<Result>, startMs = performance.now()): Promise<Result> {
     const isOwner = this.isOwnedBy(call.borrower);
     const result = this.queue === null || isOwner || this.isRead(call.text) ? this.attempt(call, startMs) : null;
     if (result !== null) return result;
     const waiting = this.repeat(call, startMs, isOwner ? null : this.queue);
+    this.onWait(waiting);
     if (isOwner) return waiting;
     const queue = Promise.allSettled([waiting]);
     this.queue = queue;
@@ -97,11 +108,13 @@ export class OwnConnection {
     } finally {
       if (this.endPause !== null && this.owner !== null && !database.inTransaction) setImmediate(this.endPause);
       this.owner = database.inTransaction ? call.borrower : null;
+      if (this.hasTurn) this.lastTurnMs = performance.now();
+      this.hasTurn &&= this.owner !== null;
     }
   }
 
   /** It ends early when another borrower's transaction ends. */
-  async pause(startMs: number): Promise<void> {
+  private async pause(startMs: number): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = setTimeout(resolve, Math.min(1 + (performance.now() - startMs) / 20, LONGEST_PAUSE_MS));
     this.endPause = resolve;
@@ -149,9 +162,8 @@ export class OwnConnection {
   }
 
   private tryBegin(waitedMs: number): boolean {
-    const hasBegun = this.turn.tryBegin(waitedMs);
-    if (hasBegun) this.lastTurnMs = performance.now();
-    return hasBegun;
+    this.hasTurn = this.turn.tryBegin(waitedMs);
+    return this.hasTurn;
   }
 
   private tryUpgrade(waitedMs: number): boolean {

@@ -19,12 +19,13 @@ export class OwnWork {
   private readonly opened = new WeakSet<object>();
   /** Reads committed data while a transaction is open on the main connection, which may be waiting for that read. */
   private readonly reader: OwnConnection;
+  private lastWriter: Loan | null = null;
 
   /** @throws NemconError INVALID_REQUEST; what `open` throws */
-  constructor(open: () => object) {
+  constructor(open: () => object, onWait: (statement: Promise<unknown>) => void) {
     this.open = open;
-    this.main = new OwnConnection(this.connect());
-    this.reader = new OwnConnection(this.connect());
+    this.main = new OwnConnection(this.connect(), onWait);
+    this.reader = new OwnConnection(this.connect(), onWait);
   }
 
   checkServed(participant: string): void {
@@ -33,6 +34,7 @@ export class OwnWork {
 
   /** @param isStray the option `strict` refuses its writes */
   borrow(isStray: boolean): OwnLoan {
+    let hasWritten = false;
     const loan: OwnLoan = {
       connection: null,
       run: async (statement) => {
@@ -40,6 +42,9 @@ export class OwnWork {
         if (kind === "write" && isStray) throw invalid(STRAY_WRITE);
         if (kind === "savepoint" && !this.main.isOwnedBy(loan))
           throw invalid("A savepoint outside a transaction is refused.");
+        if (hasWritten && this.lastWriter !== loan && statement.facts.names.has("last_insert_rowid"))
+          throw invalid("last_insert_rowid() would answer for another request. Use RETURNING, or a transaction.");
+        hasWritten ||= kind === "write";
         // The BEGIN has failed, or SQLite has rolled back by itself. An error here would hide the cause.
         return kind === "rollback" && !this.main.isOwnedBy(loan) ? NO_ROWS : this.run(loan, statement);
       },
@@ -54,7 +59,10 @@ export class OwnWork {
   private run(borrower: Loan, { text, values }: DriverStatement): Promise<SqliteResult> {
     const { main, reader } = this;
     const isBeside = main.database.inTransaction && !main.isOwnedBy(borrower) && main.isRead(text);
-    const execute = (prepared: PreparedStatement): SqliteResult => resultOf(prepared, boundValues(text, values));
+    const execute = (prepared: PreparedStatement): SqliteResult => {
+      if (!prepared.readonly) this.lastWriter = borrower;
+      return resultOf(prepared, boundValues(text, values));
+    };
     return (isBeside ? reader : main).run({ borrower, text, execute, begun: NO_ROWS });
   }
 

@@ -11,7 +11,7 @@ import { checkOptions, invalid } from "../options.ts";
 import { noteStatement } from "../plain-transactions.ts";
 import { serviceOf, type EnlistedService, type GrpcService } from "../service.ts";
 import { refusesWrites } from "../strict.ts";
-import { holdShutdown } from "../waiting-work.ts";
+import { delayShutdown, holdShutdown } from "../waiting-work.ts";
 import { OwnWork } from "./own-work.ts";
 import { sqlitePool } from "./pool.ts";
 import { sqliteStatement, type SqliteResult } from "./statement.ts";
@@ -54,7 +54,7 @@ export function enlistSqlite(given: SqliteOptions): SqliteService {
   checkOptions(others);
   if (openOwn !== undefined) checkFunction(openOwn, "The option open");
   const options = branchOptions(others);
-  const own = openOwn && new OwnWork(openOwn);
+  const own: OwnWork | undefined = openOwn && new OwnWork(openOwn, (statement) => void delayShutdown(pool, statement));
   const pool = sqlitePool(options, () => own?.checkServed(options.participant));
   carryOnTo(options);
   const unjoined = new UnjoinedWork(options);

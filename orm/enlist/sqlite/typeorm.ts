@@ -26,10 +26,11 @@ const SHARED_RUNNER =
 const SETS_LEVEL = /^PRAGMA read_uncommitted = /;
 
 export function ofTypeOrmSqlite(dataSource: object, driver: TypeOrmSqliteDriver): FoundPool {
-  let latest = new OwnConnection(driver.databaseConnection);
+  let latest: OwnConnection | undefined;
+  let onWait: Lending["delayShutdown"] = () => undefined;
   const take = async (): Promise<QueryConnection> => {
     // The DataSource may have been destroyed and initialized again.
-    if (latest.database !== driver.databaseConnection) latest = new OwnConnection(driver.databaseConnection);
+    if (latest?.database !== driver.databaseConnection) latest = new OwnConnection(driver.databaseConnection, onWait);
     const own = latest;
     const connection: QueryConnection = {
       [OWN_CONNECTION]: own,
@@ -45,6 +46,7 @@ export function ofTypeOrmSqlite(dataSource: object, driver: TypeOrmSqliteDriver)
     give: () => undefined,
     isEnded: () => propertyOf(dataSource, "isInitialized") === false,
     intercept: (lending) => {
+      onWait = lending.delayShutdown;
       markCallbacks(propertyOf(dataSource, "manager"));
       interceptRunners(
         dataSource,
@@ -131,6 +133,8 @@ function redirect(
     check?.();
     if (runner.isTransactionActive) return start(level);
     const connection = await borrow();
+    // Statements that were called before are still on their way through TypeORM. No other request gets in during a tick.
+    await new Promise((resolve) => process.nextTick(resolve));
     await sendOn(connection, "BEGIN", []);
     hasBegun = true;
     try {

@@ -115,6 +115,16 @@ describe.each(Object.entries(orms))("%s", (_name, make) => {
     expect(items()).toBe("0,1,2,3");
   });
 
+  test("writes that wait keep their order, and a shutdown waits for them", async () => {
+    const { service, query } = await open();
+    const commit = await site().inDoubt("INSERT INTO item (n) VALUES (0)");
+    for (const n of [1, 2, 3, 4, 5]) {
+      void query(`INSERT INTO item (n) VALUES (${n})`);
+      await delay(7);
+    }
+    expect(await Promise.all([service.drain().then(items), commit()])).toEqual(["0,1,2,3,4,5", "committed"]);
+  });
+
   test("after the busy timeout a write fails as SQLITE_BUSY, and a transaction can still read", async () => {
     const { query, transaction } = await open(50);
     const commit = await site().inDoubt("INSERT INTO item (n) VALUES (0)");
@@ -230,6 +240,32 @@ test("TypeORM's subscribers hear of a commit after the decision, and a runner fr
     "aborted",
     expect.stringContaining("made outside"),
   ]);
+});
+
+test("TypeORM's transaction does not overtake a statement that was called before", async () => {
+  const source = await dataSource();
+  enlist(source, caller());
+  const deleting = source.manager.delete("item", { n: 1 });
+  await source.transaction((db: Untyped) => db.insert("item", { n: 1 }).then(() => deleting));
+  expect(items()).toBe("1");
+});
+
+test("Kysely refuses what needs a connection for itself, and its read-only transaction takes no turn", async () => {
+  const { db, service } = withKysely();
+  const { sql } = need("kysely");
+  await expect(sql`BEGIN`.execute(db)).rejects.toThrow("Use db.transaction()");
+  const overtaken = async (own: Untyped) => {
+    for (const each of [own, db]) await each.insertInto("item").values({ n: 1 }).execute();
+    return sql`SELECT last_insert_rowid()`.execute(own);
+  };
+  await expect(db.connection().execute(overtaken)).rejects.toThrow("another request");
+  await service.query(`PRAGMA busy_timeout = ${NEVER_MS}`);
+  const commit = await site().inDoubt("DELETE FROM item");
+  const reading = db
+    .transaction()
+    .setAccessMode("read only")
+    .execute((own: Untyped) => sql.raw(COUNT).execute(own));
+  expect([(await reading).rows, await commit()]).toEqual([[{ n: 2 }], "committed"]);
 });
 
 test("Kysely streams beside writes, and reads committed rows beside its open transaction", async () => {

@@ -14,6 +14,10 @@ const CLAIM_MS = 250;
 /** How long one rerun may keep the application's writers waiting. */
 export const LONGEST_RERUN_MS = 2_000;
 export const LONGEST_POSTPONEMENT_MS = 1_000;
+/** A loser whose rerun has not come within this time may come back as a new transaction, as with an Idempotency-Key. */
+export const RERUN_DUE_MS = 250;
+/** For so long after such a loss, every open transaction counts as a rerun. */
+export const CONTENDED_MS = 5_000;
 const POLL_MS = 2;
 const REMEMBERED_LOSERS = 1_024;
 const SLEEPER = new Int32Array(new SharedArrayBuffer(4));
@@ -26,6 +30,9 @@ export class WriteTurns {
   private readonly oldestPrepared: () => TransactionId | undefined;
   /** The start times of transactions that have lost to an outside write. A rerun has the same one. */
   private readonly losers = new Set<number>();
+  /** Those whose rerun has not come yet, each with the time of its loss. */
+  private readonly awaited = new Map<number, number>();
+  private contendedUntilMs = 0;
   /** The reruns that claim the turn, each with the time at which it stops claiming. */
   private readonly reruns = new Map<TransactionId, number>();
   /** The branches that claim no turn any more: their time is over, or they have lost their work. */
@@ -66,9 +73,14 @@ export class WriteTurns {
   /** @returns the calls that may run now. The host hears when the others are to be repeated */
   admit(calls: readonly ResourceCall[]): readonly ResourceCall[] {
     let isClaimed: boolean | undefined;
+    const isContended = this.losers.size > 0 && this.isContended();
     return calls.filter((call) => {
       const { transaction, began, request } = call;
-      const isNewRerun = this.losers.has(began) && !this.isRerun(transaction) && !this.spent.has(transaction);
+      const isNewRerun =
+        (this.losers.has(began) || (isContended && request.act === "work")) &&
+        !this.isRerun(transaction) &&
+        !this.spent.has(transaction);
+      if (isNewRerun) this.awaited.delete(began);
       if (this.mayPostpone(call, isNewRerun) && (isClaimed ??= this.application.isActive)) {
         if (this.postponed.size === 0) this.postponedSinceMs = performance.now();
         this.postponed.add(transaction);
@@ -87,7 +99,9 @@ export class WriteTurns {
 
   /** The transaction has lost to an outside write. */
   noteLoser(began: number): void {
-    if (began !== 0) this.losers.add(began);
+    if (began === 0) return;
+    this.losers.add(began);
+    this.awaited.set(began, performance.now());
     for (const oldest of this.losers) {
       if (this.losers.size <= REMEMBERED_LOSERS) break;
       this.losers.delete(oldest);
@@ -119,6 +133,16 @@ export class WriteTurns {
     const isNewVote = request.act === "prepare" && began > this.youngestVoter && this.reruns.size === 0;
     if (this.host === null || this.inDoubt !== undefined || !(isNewRerun || isNewVote)) return false;
     return this.resumed.size === 0 || !this.resumed.delete(transaction);
+  }
+
+  private isContended(): boolean {
+    const nowMs = performance.now();
+    for (const [began, lostMs] of this.awaited) {
+      if (nowMs - lostMs < RERUN_DUE_MS) break;
+      this.awaited.delete(began);
+      this.contendedUntilMs = lostMs + CONTENDED_MS;
+    }
+    return nowMs < this.contendedUntilMs;
   }
 
   private claimFor(transaction: TransactionId): void {

@@ -5,6 +5,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import {
   LONGEST_POSTPONEMENT_MS,
   LONGEST_RERUN_MS,
+  CONTENDED_MS,
+  RERUN_DUE_MS,
 } from "../../../../participant/resources/sqlite/branches/write-turns.ts";
 import type { ResourceHost } from "../../../../runtime/engine/index.ts";
 import { packWork } from "../../../../runtime/values/index.ts";
@@ -79,6 +81,21 @@ test("a rerun that takes too long stops claiming", () => {
   expect(participant.isActive).toBe(true);
   vi.advanceTimersByTime(20);
   expect([scan(2, 1), participant.isActive]).toEqual(["ok", false]);
+});
+
+test("after a loser that has not run again, new transactions claim the turn for a while", () => {
+  const { bench, participant, scan, lose } = open();
+  const claims = (number: number, afterMs: number, began = number) => {
+    vi.advanceTimersByTime(afterMs);
+    scan(number, began);
+    const { isActive } = participant;
+    bench.abort(id(number));
+    return isActive;
+  };
+  lose(1);
+  expect([claims(2, 0, 1), claims(3, RERUN_DUE_MS)]).toEqual([true, false]);
+  lose(4);
+  expect([claims(5, RERUN_DUE_MS), claims(6, CONTENDED_MS)]).toEqual([true, false]);
 });
 
 test("a claim lapses unless it is renewed, and when the clock is set back", () => {
