@@ -5,7 +5,7 @@ import { type KyselyConnection, type KyselyDriver, type KyselyQuery, type Kysely
 import { invalid } from "../options.ts";
 import type { SqliteConnection, SqliteLender } from "./service.ts";
 import type { SqliteResult } from "./statement.ts";
-import { rowsOf, withIntegers } from "./values.ts";
+import { objectsOf, withIntegers } from "./values.ts";
 
 class LentConnection implements Pick<KyselyConnection, "executeQuery"> {
   readonly lent: SqliteConnection;
@@ -37,9 +37,7 @@ class LentConnection implements Pick<KyselyConnection, "executeQuery"> {
 function kyselyResultOf<Row>(result: SqliteResult): KyselyResult<Row> {
   const { columns, changes, lastInsertRowid } = result;
   if (columns.length === 0) return { rows: [], numAffectedRows: BigInt(changes), insertId: BigInt(lastInsertRowid) };
-  return {
-    rows: rowsOf(result).map((row) => Object.fromEntries(columns.map(({ name }, at) => [name, row[at]])) as Row),
-  };
+  return { rows: objectsOf(result) as Row[] };
 }
 
 export function kyselyDriverOf(lender: SqliteLender): KyselyDriver {

@@ -16,7 +16,7 @@ import { OwnWork } from "./own-work.ts";
 import { sqlitePool } from "./pool.ts";
 import { sqliteStatement, type SqliteResult } from "./statement.ts";
 import { UnjoinedWork } from "./unjoined.ts";
-import { rowsOf, withIntegers } from "./values.ts";
+import { objectsOf, withIntegers } from "./values.ts";
 
 export interface SqliteOptions extends BranchOptions {
   /**
@@ -79,12 +79,8 @@ export function enlistSqlite(given: SqliteOptions): SqliteService {
       },
     };
   };
-  const query: SqliteService["query"] = async (sql, parameters = []) => {
-    const result = await runAlone(lender, sql, withIntegers(parameters));
-    return rowsOf(result).map((row) =>
-      Object.fromEntries(result.columns.map(({ name }, at) => [name, row[at] ?? null])),
-    );
-  };
+  const query: SqliteService["query"] = async (sql, parameters = []) =>
+    objectsOf(await runAlone(lender, sql, withIntegers(parameters)));
   return Object.assign(serviceOf(pool), { query, [LENDER]: lender });
 }
 
