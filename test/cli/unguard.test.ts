@@ -20,7 +20,7 @@ test("is refused while a participant serves it; then the file needs nothing of n
   participant.child.kill("SIGTERM");
   await participant.finished;
   const { code, stdout } = await unguard();
-  expect({ code, ...(JSON.parse(stdout) as object) }).toMatchObject({ code: 0, triggers: 3 });
+  expect({ code, ...(JSON.parse(stdout) as object) }).toMatchObject({ code: 0, triggers: 6 });
   const tables = "SELECT name FROM sqlite_schema WHERE name LIKE 'nemcon%' AND type = 'table'";
   for (const name of database.prepare<[], string>(tables).pluck().all()) database.exec(`DROP TABLE ${name}`);
   database.exec("UPDATE t SET n = 2");

@@ -61,6 +61,12 @@ const nearestToOrm = {
   "orm/enlist/postgres/refused-ticket": served("frameworks"),
   "orm/enlist/postgres/": served("statements"),
   "orm/enlist/sqlite/prisma-values": unit("prisma-values"),
+  ...Object.fromEntries(
+    ["own-", "write-turn", "driver", "knex", "typeorm"].map((name) => [
+      `orm/enlist/sqlite/${name}`,
+      [...unit("own-connection"), "test/system/sqlite/own-connection.test.ts"],
+    ]),
+  ),
   "orm/enlist/sqlite/": [...unit("texts"), ...served("sqlite")],
   "orm/enlist/effects/local-effects": unit("local-effects"),
   "orm/enlist/effects/survivors": unit("survivors"),
@@ -181,6 +187,20 @@ export const areas: Readonly<Record<string, Area>> = {
   reach: {
     sources: ["participant/reach.ts", "participant/database-probes.ts"],
     tests: onServer("reach"),
+  },
+  "outside-writers": {
+    sources: [
+      "runtime/write-turns",
+      ...["rows/read-set", "branches/file-watch", "branches/write-turns"].map(
+        (file) => `${resources}/sqlite/${file}.ts`,
+      ),
+    ],
+    tests: [
+      ...["outside-reads", "write-turns", "schemas/outside", "schemas/migrations", "damaged"].flatMap((name) =>
+        pure(name, "sqlite"),
+      ),
+      "test/orm/own-connection.test.ts",
+    ],
   },
   external: {
     sources: ["participant/resources/external"],

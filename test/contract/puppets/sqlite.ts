@@ -37,7 +37,10 @@ export const sqlitePuppets: Record<
     // A puppet keeps its connections for the whole request.
     const pool = {
       max: 10,
-      afterCreate: (db: Database.Database, done: () => void) => void (db.pragma(`busy_timeout = ${timeout}`), done()),
+      afterCreate: (db: Database.Database, done: () => void) => {
+        db.pragma(`busy_timeout = ${timeout}`);
+        done();
+      },
     };
     const knex = need("knex")({ client: knexSqlite(need), connection: { filename }, pool, useNullAsDefault: true });
     return serve(enlist(knex, options), { end: () => knex.destroy() }, async () => {

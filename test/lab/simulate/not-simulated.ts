@@ -40,7 +40,13 @@ export const notSimulated = [
     ],
   },
   {
-    files: ["participant/resources/sqlite/", "participant/tables/sqlite/", "participant/sql/"],
+    files: [
+      "participant/resources/sqlite/",
+      "participant/tables/sqlite/",
+      "participant/sql/",
+      "runtime/write-turns/",
+      "runtime/values/sqlite-value.ts",
+    ],
     tests: ["test/participant/", "test/lab/simulate/databases-operations.test.ts"],
   },
   {

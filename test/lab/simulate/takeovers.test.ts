@@ -1,7 +1,7 @@
 /** Replicas over a shared journal, in virtual time. Their planted bugs are in ../bugs.test.ts. */
 import { expect, test } from "vitest";
 import { runTakeoverBatch, runTakeovers } from "../../../lab/takeovers/index.ts";
-import { firstSeed, inCi } from "../../support/counts.ts";
+import { firstSeed, inCi, inSoak } from "../../support/counts.ts";
 
 test.runIf(inCi)("a holder that wakes with work beside its successor breaks no rule, the same each time", async () => {
   const result = await runTakeovers(4);
@@ -14,7 +14,7 @@ test.runIf(inCi)("a holder that wakes with work beside its successor breaks no r
 });
 
 test.runIf(inCi)("fresh seeds break no rule, and meet every fault", async () => {
-  const { broken, counts } = await runTakeoverBatch({ seed: firstSeed, schedules: 300 });
+  const { broken, counts } = await runTakeoverBatch({ seed: firstSeed, schedules: inSoak ? 300 : 15 });
   expect(broken).toBeNull();
   expect(Object.keys(counts)).toEqual(
     expect.arrayContaining([

@@ -11,7 +11,7 @@ test("a command's first word names the paused node, also without a terminal", as
     "operator in-doubt --at c@",
     "tx list --coordinator ",
     "operator forget c.0001.00000001 --reason checked --yes --at ",
-    "operator acceptors --at ",
+    "operator reconfigure --at ",
     "members --coordinator ",
     "tx watch --coordinator ",
   ];

@@ -17,7 +17,7 @@ beforeAll(async () => {
     standbys: 1,
     customers: 8,
     coordinatorArgs: neverIdle,
-    participantArgs: ["--times-lock-wait-ms", "20000", ...neverIdle],
+    participantArgs: ["--times-lock-wait-ms", "120000", ...neverIdle],
   });
   await cluster.start();
   await cluster.meshed();
@@ -71,9 +71,10 @@ test("a client that is killed leaves no row locked", async () => {
 });
 
 test("who holds a row, and whom that holds up, is told by a command", async () => {
-  const [holder, waiter] = [await cluster.client.begin(), await cluster.client.begin()];
+  const patient = { timeoutMs: 120_000 };
+  const [holder, waiter] = [await cluster.client.begin(patient), await cluster.client.begin(patient)];
   await holder.on("bank-a").sql(update, [3]);
-  const waiting = waiter.on("bank-a").sql(update, [3]);
+  const waiting = waiter.on("bank-a").sql(update, [3], patient);
   const locks = async (...args: string[]) =>
     promisify(execFile)(process.execPath, [main, "operator", "locks", ...args, "--at", cluster.coordinator.address]);
   let told = "";

@@ -12,7 +12,7 @@ import { postgresPrograms } from "../../../lab/bench/postgres/server.ts";
 import { joinPg } from "../../../orm/index.ts";
 import { ExternalCluster } from "../../integration/databases/cluster.ts";
 import { condaPrograms } from "../../support/conda.ts";
-import { coveredWith, inSoak } from "../../support/counts.ts";
+import { coveredWith, covering, inSoak } from "../../support/counts.ts";
 import {
   allServerKinds,
   isMissing,
@@ -45,17 +45,26 @@ const SCHEMA = ["CREATE TABLE item (id INTEGER PRIMARY KEY, note INT)", "CREATE 
 const WAL_BYTES = 1024 * 1024;
 let databases = 0;
 
-/** @param alike the kinds of server that share these chores */
-function choresOf(kind: Kind, all: readonly Chore[], alike: readonly Kind[] = [kind]): (readonly [string, Chore])[] {
+const STATES = ["down", "prepared", "idle"] as const;
+type Steps = readonly (readonly [Chore, (typeof STATES)[number]])[];
+
+/**
+ * In the soak each chore has a database of its own, and meets each state. In CI they share one, and take the states in turn.
+ *
+ * @param alike the kinds of server that share these chores
+ */
+function choresOf(kind: Kind, all: readonly Chore[], alike: readonly Kind[] = [kind]): (readonly [string, Steps])[] {
   const common = all.filter(({ only }) => only === undefined);
   const chosen = [...coveredWith(kind, alike, common), ...all.filter(({ only }) => only === kind)];
-  return chosen.map((chore) => [chore.name, chore]);
+  return inSoak
+    ? chosen.map((chore) => [chore.name, covering([chore], STATES)])
+    : [["each chore", covering(chosen, STATES)]];
 }
 
 describe("beside a participant of sqlite", () => {
-  test.each(choresOf("sqlite", sqliteChores))("%s", async (_, chore) => {
+  test.each(choresOf("sqlite", sqliteChores))("%s", async (_, steps) => {
     const cluster = await ExternalCluster.start();
-    expect(await inEachState("sqlite", cluster, fileSite(join(cluster.directory, "shop.db")), chore)).toEqual([]);
+    expect(await inEachState("sqlite", cluster, fileSite(join(cluster.directory, "shop.db")), steps)).toEqual([]);
   });
 });
 
@@ -67,9 +76,9 @@ for (const kind of allServerKinds)
     afterAll(() => server.close());
 
     const alike = allServerKinds.filter((each) => isPostgres(each) === isPostgres(kind));
-    test.each(choresOf(kind, isPostgres(kind) ? postgresChores : mariadbChores, alike))("%s", async (_, chore) => {
+    test.each(choresOf(kind, isPostgres(kind) ? postgresChores : mariadbChores, alike))("%s", async (_, steps) => {
       const cluster = await ExternalCluster.start();
-      expect(await inEachState(kind, cluster, await serverSite(kind, server), chore)).toEqual([]);
+      expect(await inEachState(kind, cluster, await serverSite(kind, server), steps)).toEqual([]);
     });
   });
 
@@ -87,9 +96,9 @@ for (const kind of serverKinds)
     afterAll(() => Promise.all([primary.close(), replica.close()]));
 
     const chores = replicatedChores(isPostgres(kind) ? postgresChores : mariadbChores);
-    test.each(choresOf(kind, inSoak ? chores : chores.slice(-1)))("%s", async (_, chore) => {
+    test.each(choresOf(kind, chores))("%s", async (_, steps) => {
       const site = await serverSite(kind, primary);
-      expect(await inEachState(kind, await ExternalCluster.start(), site, chore)).toEqual([]);
+      expect(await inEachState(kind, await ExternalCluster.start(), site, steps)).toEqual([]);
       const stateOf = async (server: DatabaseServer): Promise<string> =>
         JSON.stringify([await server.sql(site.database, "SELECT id FROM item ORDER BY id"), await server.prepared()]);
       const wanted = await stateOf(primary);
@@ -101,8 +110,8 @@ for (const kind of serverKinds)
     });
   });
 
-/** @returns the participant's alarms @throws unless the chore succeeds, and exactly the committed rows are there */
-async function inEachState(kind: Kind, cluster: ExternalCluster, site: ServedSite, chore: Chore): Promise<string[]> {
+/** @returns the participant's alarms @throws unless each chore succeeds, and exactly the committed rows are there */
+async function inEachState(kind: Kind, cluster: ExternalCluster, site: ServedSite, steps: Steps): Promise<string[]> {
   const { client, coordinator, directory } = cluster;
   const hasTickets = kind !== "sqlite" && isPostgres(kind);
   await site.sql(...SCHEMA);
@@ -119,7 +128,11 @@ async function inEachState(kind: Kind, cluster: ExternalCluster, site: ServedSit
         return holds();
       },
     );
-  const [voter, committed] = [await cluster.application("voter"), [] as number[]];
+  // The second participant votes only when it gets a lock, however long a chore takes.
+  const voter = fileSite(join(directory, "voter.db"));
+  await voter.sql("CREATE TABLE vote (id)");
+  await cluster.serve("voter", { database: voter.address, "times.lockWaitMs": "120000" });
+  const committed: number[] = [];
   let lastId = 0;
   const submit = async (): Promise<string> => {
     const id = (lastId += 1);
@@ -127,7 +140,7 @@ async function inEachState(kind: Kind, cluster: ExternalCluster, site: ServedSit
     const texts = [`INSERT INTO item (id) VALUES (${id})`, ...(hasTickets ? ["SELECT count(*) FROM pg_trigger"] : [])];
     const branches = [
       { participant: "shop", operations: texts.map((sql) => ({ sql })) },
-      { participant: "voter", operations: [{ call: "vote" }] },
+      { participant: "voter", operations: [{ sql: "INSERT INTO vote VALUES (1)" }] },
     ];
     const outcome = await client.submit({ branches, answerWhen: "decided", timeoutMs: 120_000 });
     if (outcome.kind === "committed") committed.push(id);
@@ -144,13 +157,19 @@ async function inEachState(kind: Kind, cluster: ExternalCluster, site: ServedSit
           .invite((ticket) => joinPg(pool, ticket, (db) => db.query("INSERT INTO item (id) VALUES ($1)", [id])));
       await pool.end();
     }
-    const [asked, vote] = [Promise.withResolvers<string>(), Promise.withResolvers<{ vote: string }>()];
-    voter.vote = ({ transaction }) => (asked.resolve(transaction), vote.promise);
+    const blocker = await client.begin({ timeoutMs: 120_000 });
+    await blocker.on("voter").sql("SELECT * FROM vote");
     const outcome = submit();
-    const page = `http://${coordinator.address}/v1/cluster/transactions/${await asked.promise}`;
+    const waiting = () =>
+      cluster.running
+        .get("voter")
+        ?.participant.branches()
+        .find(({ transaction }) => transaction !== blocker.id);
+    await until("the second participant waits", () => waiting() !== undefined);
+    const page = `http://${coordinator.address}/v1/cluster/transactions/${waiting()?.transaction}`;
     await until("the vote has arrived", async () => (await (await fetch(page)).text()).includes('"vote":"yes"'));
     return async () => {
-      vote.resolve({ vote: "yes" });
+      await blocker.abort();
       expect(await outcome).toBe("committed");
       await joined?.abort();
     };
@@ -161,22 +180,28 @@ async function inEachState(kind: Kind, cluster: ExternalCluster, site: ServedSit
   await shop.start();
   shop.command = main;
   await until("a first transaction commits", async () => (await submit()) === "committed");
-  for (const state of ["down", "prepared", "idle"]) {
+  for (const [chore, state] of steps) {
     const decide = state === "idle" ? null : await prepare();
     if (state === "down") await shop.kill();
     let isDone = false;
     const done = Promise.resolve(chore.run(site, mkdtempSync(join(directory, "chore-"))));
     void Promise.allSettled([done]).then(() => (isDone = true));
-    await eventually(`${state}: the chore ends or waits`, async () => isDone || site.isWaiting().catch(() => false));
+    await eventually(
+      `${chore.name}, ${state}: the chore ends or waits`,
+      async () => isDone || site.isWaiting().catch(() => false),
+    );
     if (state === "down") await shop.start();
     if (kind === "sqlite") await until("the log is extended", () => statSync(`${site.address}-wal`).size >= WAL_BYTES);
     await decide?.();
-    await until(`${state}: the chore ends`, () => isDone);
+    await until(`${chore.name}, ${state}: the chore ends`, () => isDone);
     await done;
-    await until(`${state}: a further transaction commits`, async () => (await submit()) === "committed");
-    await until(`${state}: nothing stays prepared`, async () => (await site.prepared()).length === 0);
+    await until(`${chore.name}, ${state}: a further transaction commits`, async () => (await submit()) === "committed");
+    await until(`${chore.name}, ${state}: nothing stays prepared`, async () => (await site.prepared()).length === 0);
     const rows = async (): Promise<string> => (await site.sql("SELECT id FROM item ORDER BY id")).join();
-    await until(`${state}: the rows are ${committed.join()}`, async () => (await rows()) === committed.join());
+    await until(
+      `${chore.name}, ${state}: the rows are ${committed.join()}`,
+      async () => (await rows()) === committed.join(),
+    );
   }
   return shop.stderr.split("\n").filter((line) => line.includes('"alarm"'));
 }

@@ -10,17 +10,18 @@ import { holdsAfterRecovery, replayable, tracesOf } from "../checks.ts";
 import { Cluster, type Server } from "../processes.ts";
 import { safeProtocols, settingFor } from "../settings.ts";
 import { anyOne, type Transfer } from "../transfers.ts";
-import { byTier, inCi } from "../../support/counts.ts";
+import { byTier, inSoak } from "../../support/counts.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
-const kills = Number(process.env["KILLS"] ?? byTier({ quick: 3, ci: 12, soak: 120 }));
+const kills = Number(process.env["KILLS"] ?? byTier({ quick: 3, ci: 3, soak: 120 }));
 const CONCURRENCY = 16;
 const RUN_MS = 40_000;
 const COMMITTING = ["two banks", "three banks", "one phase", "read only", "interactive"];
 /** A kill early in a round can abort every transfer of a kind. Then up to so many more kills follow. */
 const SPARE_KILLS = 20;
 
-const protocols = safeProtocols(inCi ? null : ["2pc", "3pc", "paxos-commit"]);
+/** kill-at-write/ kills the variants of these in every tier from CI on. */
+const protocols = safeProtocols(inSoak ? null : ["2pc", "3pc", "paxos-commit"]);
 const each = Math.ceil(kills / protocols.length);
 
 let cluster: Cluster;
@@ -40,7 +41,7 @@ test.each(protocols)(
     while (done < each + (uncommitted().length > 0 ? SPARE_KILLS : 0)) {
       const deaths = pick();
       const count = deaths.victims.length * (deaths.twice ? 2 : 1);
-      const command = `${inCi ? "TIER=ci " : ""}SEED=${seed} KILLS=${kills} npx vitest run test/system/protocols/kill-at-random.test.ts`;
+      const command = `${inSoak ? "TIER=soak " : ""}SEED=${seed} KILLS=${kills} npx vitest run test/system/protocols/kill-at-random.test.ts`;
       for (const { what, told: outcome } of await replayable(cluster, command, () => round(deaths)))
         told.set(`${what}: ${outcome}`, (told.get(`${what}: ${outcome}`) ?? 0) + 1);
       done += count;

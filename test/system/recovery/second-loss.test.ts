@@ -175,15 +175,15 @@ test("a branch was ended by hand against the decision, and only the copy knows: 
   await cluster.linked();
   void transfer().catch(() => undefined);
   await b.ended;
+  await cluster.coordinator.kill();
   let id = "";
   await eventually("bank-a is in doubt", async () => {
     id = (await inDoubt(a)).find(({ state }) => state === "in-doubt")?.transaction ?? "";
     return id !== "";
   });
-  await cluster.coordinator.kill();
   const words = ["--reason", "c burned", "--yes"];
   const act = ["operator", "resolve", id, "--at", a.address, "--decision", "commit", ...words];
-  expect((await nemcon(act)).code).toBe(0);
+  expect(await nemcon(act)).toEqual(expect.objectContaining({ code: 0 }));
   const copy = await backUp(file);
   await a.kill();
   await cluster.coordinator.start();

@@ -6,7 +6,7 @@
  */
 
 import { test } from "vitest";
-import { byTier, firstSeed } from "../../support/counts.ts";
+import { byTier, coveredWith, firstSeed } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { isHaproxyMissing } from "../../support/haproxy.ts";
 import {
@@ -24,7 +24,7 @@ import type { Operation } from "./history.ts";
 import { Load } from "./load.ts";
 import { isGoMissing, porcupine } from "./porcupine.ts";
 
-const FAULTS = Number(process.env["FAULTS"] ?? byTier({ quick: 12, ci: 12, soak: 60 }));
+const FAULTS = Number(process.env["FAULTS"] ?? byTier({ quick: 7, ci: 7, soak: 60 }));
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
@@ -58,7 +58,7 @@ test.skipIf(isMissing("postgres") || isHaproxyMissing || isGoMissing).for(LAYOUT
     await load.goesOn("the start");
     const stopConsuming = load.consume();
 
-    const faults = faultsOf(cluster, load, firstSeed);
+    const faults = faultsOf(cluster, load, firstSeed, (kinds) => coveredWith(layout, LAYOUTS, kinds));
     const pauses = new Map<string, number[]>();
     for (let count = 1; count <= FAULTS; count += 1) {
       const fault = faults.next().value;

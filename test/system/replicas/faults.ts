@@ -15,8 +15,13 @@ export interface Fault {
 
 type Step = (victim: ReplicaProcess) => unknown;
 
-/** All kinds in a random order, and then again. */
-export function* faultsOf(cluster: Cluster, load: Load, seed: number): Generator<Fault, never> {
+/** The chosen kinds and the layout's own cuts in a random order, and then all kinds again and again. */
+export function* faultsOf(
+  cluster: Cluster,
+  load: Load,
+  seed: number,
+  chosenOf: (kinds: Fault[]) => Fault[],
+): Generator<Fault, never> {
   const { group, postgres, ways, coordinators, services } = cluster;
   const random = randomFor(seed);
   const any = <Each>(some: readonly Each[]): Each => some[Math.floor(random.next() * some.length)]!;
@@ -75,7 +80,7 @@ export function* faultsOf(cluster: Cluster, load: Load, seed: number): Generator
   const cuts = cluster.isTogether
     ? [{ name: "cut between the processes", run: () => cutApart(cluster, load) }]
     : partialCuts;
-  for (let left = [...faults, ...cuts]; ; left = [...faults, ...cuts])
+  for (let left = [...chosenOf(faults), ...cuts]; ; left = [...faults, ...cuts])
     while (left.length > 0) yield left.splice(Math.floor(random.next() * left.length), 1)[0]!;
 }
 

@@ -40,7 +40,7 @@ export async function openSite(schema: string, command = main) {
   };
   await start();
   const file = join(directory, "shop.db");
-  const judge = new Database(file, { timeout: 60_000 });
+  const judge: Database.Database = new Database(file, { timeout: 60_000 });
   const rows = (sql: string) => judge.prepare<[], unknown[]>(sql).raw().all();
   const isPrepared = () => rows("SELECT 1 FROM nemcon_held").length > 0;
   const settled = () => eventually("nothing is prepared", async () => !isPrepared());

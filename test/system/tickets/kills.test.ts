@@ -11,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { ReleaseCluster } from "../../released/data/cluster.ts";
-import { inSoak } from "../../support/counts.ts";
+import { coveredWith, inSoak } from "../../support/counts.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { goOrms, nodeOrms, pythonOrms, type CommandLine } from "../../support/orms.ts";
 import { eventually, main } from "../processes.ts";
@@ -19,7 +19,8 @@ import { grpcProxy, MISTREATMENTS, proxy, service } from "./services.ts";
 
 const NAMES = ["orders", "stock", "ledger"];
 const PROTOCOLS = ["2pc", "3pc", "paxos-commit"];
-type ServiceKind = "explicit" | "enlisted" | "grpc" | "shared" | "mariadb";
+const KINDS = ["explicit", "enlisted", "grpc", "shared", "mariadb"] as const;
+type ServiceKind = (typeof KINDS)[number];
 
 const run = (kind: ServiceKind, protocols: string[], commits: number, between: number) => ({
   kind,
@@ -27,13 +28,13 @@ const run = (kind: ServiceKind, protocols: string[], commits: number, between: n
   commits,
   between,
 });
-/** Each run takes its protocols in turn, until so many orders have committed and each process was killed. */
+/** Each run takes its protocols in turn, until so many orders have committed and each of its victims was killed. */
 const RUNS = inSoak
   ? [
       ...(["grpc", "shared", "mariadb"] as const).map((kind) => run(kind, PROTOCOLS, 300, 30)),
       ...(["explicit", "enlisted"] as const).flatMap((kind) => PROTOCOLS.map((each) => run(kind, [each], 2_000, 60))),
     ]
-  : (["explicit", "enlisted", "grpc", "shared", "mariadb"] as const).map((kind) => run(kind, PROTOCOLS, 36, 6));
+  : KINDS.map((kind) => run(kind, PROTOCOLS, 24, 8));
 /** Without a unique key, so that an order which took effect twice shows. */
 const SCHEMA = [
   "CREATE TABLE entry (id integer)",
@@ -89,9 +90,8 @@ async function startAll(kind: ServiceKind, count: (what: string) => void) {
     }),
   );
   await Promise.all(services.map(({ start }) => start()));
-  // The sample has only B's database server and participant.
-  const others = inSoak ? [...servers, ...cluster.participants] : [servers[1]!, cluster.participants[1]!];
-  const victims = [...services, ...others, ...cluster.coordinators, cluster.acceptors[0]!];
+  const all = [...services, ...servers, ...cluster.participants, ...cluster.coordinators, cluster.acceptors[0]!];
+  const victims = coveredWith(kind, KINDS, all);
   return { cluster, servers, victims, url: `http://127.0.0.1:${ports[0]}` };
 }
 

@@ -10,7 +10,25 @@ function figure(name: FigureName, of: ReturnType<typeof measured>): Figure {
 }
 
 test("each figure is what its name says", () => {
-  const values = figuresOf(measured()).map(({ name, spread, reached }) => [name, spread?.median, reached]);
+  const kinds = [
+    ["direct", 1_000, 1],
+    ["enlisted", 950, 1],
+    ["mixed-plain", 50, 1],
+    ["mixed-joined", 19, 0.95],
+  ] as const;
+  const application = kinds.map(([name, perSecond, succeededShare]) => ({
+    name,
+    perSecond,
+    succeededShare,
+    round: 1,
+    compared: 1,
+    violations: [],
+  }));
+  const values = figuresOf({ ...measured(), application }).map(({ name, spread, reached }) => [
+    name,
+    spread?.median,
+    reached,
+  ]);
   expect(values).toEqual([
     ["atomicity", 0.8, true],
     ["storage", 0.625, true],
@@ -25,6 +43,8 @@ test("each figure is what its name says", () => {
     ["overload", 0.9, true],
     ["unary", 7.5, true],
     ["console", 0.99, true],
+    ["sqlite-plain", 0.95, true],
+    ["sqlite-mixed", 0.95, false],
   ]);
 });
 
