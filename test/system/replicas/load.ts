@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 import type { Client } from "../../../client/index.ts";
 import { joinPg } from "../../../orm/index.ts";
+import { progresses } from "../processes.ts";
 import { Callers, PATIENT } from "./callers.ts";
 import type { Cluster } from "./cluster.ts";
 import { enlistedServices } from "./enlisted.ts";
@@ -71,8 +72,10 @@ export class Load {
     const goals = [...this.commits]
       .filter(([way]) => !exceptWays.includes(way))
       .map(([way, count]) => [way, count + 3] as const);
-    const isReached = () => goals.every(([way, goal]) => this.commits.get(way)! >= goal);
-    await this.cluster.group.until(`each way commits after ${after}`, isReached).catch((error: Error) => {
+    const missing = () => goals.reduce((sum, [way, goal]) => sum + Math.max(0, goal - this.commits.get(way)!), 0);
+    const wanted = missing();
+    const what = () => `each way commits after ${after}\n${this.cluster.group.said()}`;
+    await progresses(what, () => wanted - missing(), wanted).catch((error: Error) => {
       throw new Error(`${JSON.stringify([goals, [...this.commits], [...this.refusals]])} ${error.message}`);
     });
   }

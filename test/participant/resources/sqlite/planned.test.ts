@@ -268,7 +268,11 @@ test("a program that holds the file's write lock does not hold up what is planne
     { transaction: id(2), operations: sql("UPDATE checked SET n = 5 WHERE id = 1") },
     { transaction: id(3), operations: sql("UPDATE t SET a = 5") },
   ]);
-  expect([planned, tried, alone].map((answer) => voteOf(answer!))).toEqual(["yes", "CONFLICT", "CONFLICT"]);
+  expect([planned, tried, alone].map((answer) => voteOf(answer!))).toEqual([
+    "yes",
+    "RESOURCE_FAILED",
+    "RESOURCE_FAILED",
+  ]);
   expect(at.commit(id(1))).toEqual([{ kind: "applied", outcome: "ok" }]);
 });
 
