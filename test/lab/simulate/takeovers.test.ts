@@ -14,7 +14,7 @@ test.runIf(inCi)("a holder that wakes with work beside its successor breaks no r
 });
 
 test.runIf(inCi)("fresh seeds break no rule, and meet every fault", async () => {
-  const { broken, counts } = await runTakeoverBatch({ seed: firstSeed, schedules: inSoak ? 300 : 15 });
+  const { broken, counts } = await runTakeoverBatch({ seed: firstSeed, schedules: inSoak ? 300 : 16 });
   expect(broken).toBeNull();
   expect(Object.keys(counts)).toEqual(
     expect.arrayContaining([
