@@ -8,6 +8,9 @@ import { connect } from "../../../client/index.ts";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { eventually, main, Server } from "../processes.ts";
 
+/** The driver's own name for this type can't stand in a declaration. */
+export interface JudgeConnection extends Database.Database {}
+
 export type Site = Awaited<ReturnType<typeof openSite>>;
 
 /** @param command runs the participant `shop` */
@@ -40,7 +43,7 @@ export async function openSite(schema: string, command = main) {
   };
   await start();
   const file = join(directory, "shop.db");
-  const judge: Database.Database = new Database(file, { timeout: 60_000 });
+  const judge: JudgeConnection = new Database(file, { timeout: 60_000 });
   const rows = (sql: string) => judge.prepare<[], unknown[]>(sql).raw().all();
   const isPrepared = () => rows("SELECT 1 FROM nemcon_held").length > 0;
   const settled = () => eventually("nothing is prepared", async () => !isPrepared());
