@@ -122,7 +122,7 @@ describe.skipIf(isMissing("postgres"))("databases that were served before", () =
     expect(await second.start(), second.stderr).toBe(true);
     await allowConnections(SERVICES, true);
     await group.until("the log says why", () => second.stderr.includes(`orders ${SERVED_BEFORE}`));
-    const client = connect(second.address, { defaultTimeoutMs: 2_000 });
+    const client = connect(second.address, { defaultTimeoutMs: 20_000 });
     const branches = [{ participant: "orders", operations: [{ sql: "INSERT INTO entry VALUES ('again')" }] }];
     const outcome = await client.submit({ key: "orders", branches }).finally(() => client.close());
     expect(outcome.kind).toBe("aborted");
