@@ -1,11 +1,9 @@
 /** Starts one of nemcon's servers as a child process, which ends with this one. */
 
 import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
-import { getCompileCacheDir } from "node:module";
-import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { commandFile, serverNode } from "../../runtime/process/index.ts";
+import { commandFile, serverNode, sharedCompileCache } from "../../runtime/process/index.ts";
 
 export interface Launch {
   readonly name: string;
@@ -32,7 +30,7 @@ const LAST_WORDS = 20;
 export function launch({ name, args, nodeFlags = [], environment, onLine, logFile }: Launch): Launched {
   const [node, ...flags] = serverNode;
   const child = spawn(node, [...nodeFlags, ...flags, commandFile, ...args, "--json", "--stop-with-stdin"], {
-    env: { ...environment, ...compileCache() },
+    env: { ...environment, ...sharedCompileCache() },
     // In a process group of its own, so that Ctrl-C on the terminal reaches only this process, which then stops all
     // servers in order.
     detached: true,
@@ -58,12 +56,6 @@ export function launch({ name, args, nodeFlags = [], environment, onLine, logFil
 /** How a process has ended. */
 export function describeExit(code: number | null, signal: NodeJS.Signals | null): string {
   return signal ?? `exit ${code}`;
-}
-
-/** Servers read this process's compile cache from their first module on, and never load the TypeScript parser. */
-function compileCache(): { readonly NODE_COMPILE_CACHE?: string } {
-  const directory = getCompileCacheDir();
-  return directory === undefined ? {} : { NODE_COMPILE_CACHE: dirname(directory) };
 }
 
 /** The error with which a server has ended by itself, from its output; null: there is none. */

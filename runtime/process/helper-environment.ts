@@ -2,6 +2,7 @@
 
 // By its default, since an older Node has no such name to import, and is to be told so (runtime/journal/connect.ts).
 import nodeModule from "node:module";
+import { dirname } from "node:path";
 
 /** One option of NODE_OPTIONS, with its value after `=` or a space. Double quotes keep spaces in a value. */
 const OPTION = /(?:"(?:\\.|[^"\\])*"|[^\s"]|\s+(?=\S)(?!"?-))+/g;
@@ -16,6 +17,11 @@ const RESOLVER = /\.pnp\.(?:c?js|loader\.mjs)/;
 export function helperEnvironment(given: NodeJS.ProcessEnv = process.env): NodeJS.ProcessEnv {
   const options: readonly string[] = given["NODE_OPTIONS"]?.match(OPTION) ?? [];
   const kept = options.filter((option) => !APPLICATIONS_OWN.test(option) || RESOLVER.test(option));
-  const cache = nodeModule.getCompileCacheDir();
-  return { ...given, NODE_OPTIONS: kept.join(" "), ...(cache !== undefined && { NODE_COMPILE_CACHE: cache }) };
+  return { ...given, NODE_OPTIONS: kept.join(" "), ...sharedCompileCache() };
+}
+
+/** Lets a child read this process's compile cache from its first module on. Node adds the innermost folder itself. */
+export function sharedCompileCache(): { readonly NODE_COMPILE_CACHE?: string } {
+  const directory = nodeModule.getCompileCacheDir();
+  return directory === undefined ? {} : { NODE_COMPILE_CACHE: dirname(directory) };
 }

@@ -2,7 +2,7 @@
 
 export { Child, codeOf, signalAtTheEnd } from "./child.ts";
 export { commandFile, serverNode } from "./command-line.ts";
-export { helperEnvironment } from "./helper-environment.ts";
+export { helperEnvironment, sharedCompileCache } from "./helper-environment.ts";
 export { claimProcess, isOwnProcess } from "./own-process.ts";
 export { freePorts, whyTaken } from "./ports.ts";
 export { version } from "./version.ts";

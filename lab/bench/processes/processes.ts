@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { commandFile, serverNode } from "../../../runtime/process/index.ts";
+import { commandFile, serverNode, sharedCompileCache } from "../../../runtime/process/index.ts";
 import { describeExit, launch } from "../../cluster/index.ts";
 import { BenchCaller, type WorkerRole } from "./calls.ts";
 import { profiling } from "./profile.ts";
@@ -114,7 +114,7 @@ export class Processes {
     const child = spawn(program, [...this.profiling(name), ...flags, worker, role], {
       stdio: ["ignore", "ignore", descriptor, "ipc"],
       serialization: "advanced",
-      env: { ...environment, ...more },
+      env: { ...environment, ...sharedCompileCache(), ...more },
       // As for servers: Ctrl-C reaches only the benchmark.
       detached: true,
     });
