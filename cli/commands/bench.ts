@@ -122,7 +122,7 @@ export function define(command: Command, shell: Shell): void {
       new Option(
         "--quick",
         "one short round without a warm-up, to see that it works; the figures are not reliable",
-      ).conflicts(["rounds", "seconds"]),
+      ).conflicts("rounds"),
     )
     .addOption(new Option("--plant <what>").choices(["slow-baseline", "lost-write"]).hideHelp())
     .action(() => run(optionsOf(command), shell));
@@ -148,8 +148,8 @@ export function define(command: Command, shell: Shell): void {
 
 function optionsOf(command: Command): Options {
   const options = command.opts<Options>();
-  if (options.shop !== true) return options;
-  const defaults = Object.entries(SHOP_DEFAULTS).filter(([name]) => command.getOptionValueSource(name) === "default");
+  const replaced = { ...(options.shop && SHOP_DEFAULTS), ...(options.quick && { seconds: QUICK_SECONDS }) };
+  const defaults = Object.entries(replaced).filter(([name]) => command.getOptionValueSource(name) === "default");
   return { ...options, ...Object.fromEntries(defaults) };
 }
 
@@ -174,7 +174,7 @@ async function run(options: Options, shell: Shell): Promise<void> {
     const only = partsOf(options, benchmark.parts);
     const lengths = {
       rounds: quick ? 1 : rounds,
-      seconds: quick ? QUICK_SECONDS : options.seconds,
+      seconds: options.seconds,
       warmUpSeconds: quick ? 0 : options.seconds * WARM_UP_PART,
     };
     const expected = lab.roughTime(expectedMs({ kind, only, profile, overloadSeconds, transactions, ...lengths }));
@@ -301,7 +301,8 @@ function commandLine({
     ...(openSnapshot === true ? ["--open-snapshot"] : []),
     ...(keys === undefined ? [] : [`--keys ${keys}`]),
     ...(transactions === undefined ? [] : [`--transactions ${transactions}`]),
-    quick === true ? "--quick" : `--rounds ${rounds} --seconds ${seconds}`,
+    quick === true ? "--quick" : `--rounds ${rounds}`,
+    ...(quick === true && seconds === QUICK_SECONDS ? [] : [`--seconds ${seconds}`]),
     `--rows ${rows} --seed ${seed}`,
     ...(only === undefined ? [] : [`--only ${only}`]),
     ...(profile === true ? ["--profile"] : []),
