@@ -20,6 +20,11 @@ const isolated = [
   "test/runtime/net/tls.test.ts",
   "test/system/deployment/telemetry.test.ts",
 ];
+/**
+ * Benchmarks keep dozens of processes busy, each in a session of its own. Linux shares the processors among sessions, so a
+ * test beside them would starve. They run before all other files.
+ */
+const benchmarks = "test/system/lab/bench*.test.ts";
 /** Long files that mostly wait for timeouts of the product. */
 const waiting = /system\/\w+\/(compare|dev-page|flood)\.test/;
 
@@ -50,6 +55,7 @@ const common = {
   expect: { poll: { timeout: 40_000 } },
   testTimeout: tier === "soak" ? 3_600_000 : 300_000,
   hookTimeout: 300_000,
+  sequence: { groupOrder: 2 },
 };
 
 /**
@@ -85,7 +91,27 @@ export default defineConfig({
           exclude: [...isolated, ...excluded],
         },
       },
-      { test: { ...common, ...native, name: "system", include: system, exclude: [...isolated, ...excluded] } },
+      {
+        test: {
+          ...common,
+          ...native,
+          name: "system",
+          include: system,
+          exclude: [benchmarks, ...isolated, ...excluded],
+        },
+      },
+      {
+        test: {
+          ...common,
+          ...native,
+          name: "benchmarks",
+          include: [benchmarks],
+          exclude: excluded,
+          sequence: { groupOrder: 1 },
+          maxWorkers: availableParallelism() + 1,
+          testTimeout: 3 * common.testTimeout,
+        },
+      },
     ],
   },
 });

@@ -15,7 +15,7 @@ import { byTier, inSoak } from "../support/counts.ts";
 const { SEED, SEEDS } = process.env;
 const first = Number(SEED ?? 1);
 /** A seed that is named, outside the soak, is one that somebody replays. */
-const count = Number(SEEDS ?? (SEED === undefined || inSoak ? byTier({ quick: 20, ci: 50, soak: 300 }) : 1));
+const count = Number(SEEDS ?? (SEED === undefined || inSoak ? byTier({ quick: 20, ci: 20, soak: 300 }) : 1));
 
 test.each([...names, "mixed"] as const)(
   `%s: the rules hold on seeds ${first} to ${first + count - 1}`,

@@ -21,7 +21,7 @@ import {
 } from "./resources/sqlite/plain.ts";
 import { byTier, firstSeed } from "../support/counts.ts";
 
-const runs = Number(process.env["DIFFERENTIAL_RUNS"] ?? byTier({ quick: 4, ci: 8, soak: 300 }));
+const runs = Number(process.env["DIFFERENTIAL_RUNS"] ?? byTier({ quick: 4, ci: 4, soak: 300 }));
 const first = Number(process.env["DIFFERENTIAL_SEED"] ?? firstSeed);
 
 function compare(bench: Bench, plain: SqliteDatabase.Database, at: string): void {

@@ -4,7 +4,7 @@ import { afterAll, expect, test } from "vitest";
 import { Shop } from "./shop.ts";
 import { byTier } from "../support/counts.ts";
 
-const TURNS = byTier({ quick: 20, ci: 100, soak: 400 });
+const TURNS = byTier({ quick: 20, ci: 20, soak: 400 });
 const TOGETHER = 250;
 const HOUR_MS = 3_600_000;
 

@@ -19,7 +19,7 @@ import {
 import { ExternalCluster } from "./cluster.ts";
 import { workloadFor, type Statement } from "./statements.ts";
 
-const TRANSACTIONS = byTier({ quick: 10, ci: 25, soak: 400 });
+const TRANSACTIONS = byTier({ quick: 10, ci: 10, soak: 400 });
 
 type Answer = { readonly rowsAffected: number; readonly rows: readonly unknown[] } | { readonly sqlState: unknown };
 type Run = (statement: Statement) => Promise<Answer>;

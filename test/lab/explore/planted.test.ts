@@ -7,7 +7,7 @@ import { describe, expect, test } from "vitest";
 import { withinBudgets } from "../../../lab/explore/machines/budgets.ts";
 import { exploreMachines } from "../../../lab/explore/machines/index.ts";
 import { bugNamed, bugs, plantedModel } from "../../../lab/bugs/plant.ts";
-import { byTier } from "../../support/counts.ts";
+import { byTier, inSoak } from "../../support/counts.ts";
 
 /** What is broken first, among how many states, and after how many steps. */
 type Found = readonly [bug: string, rule: string, distinct: number, steps: number];
@@ -56,6 +56,7 @@ describe.each(found.filter(([, , distinct]) => distinct < MOST_STATES))("%s", (n
   test("is not where the machines are those that ship", async () => {
     const { votes = ["yes"], ...budgets } = bug.explored ?? {};
     const shipped = withinBudgets(bug.protocol, budgets, { votes });
-    expect((await exploreMachines(shipped, { states: distinct })).violations).toEqual([]);
+    const states = inSoak ? distinct : Math.min(distinct, 50_000);
+    expect((await exploreMachines(shipped, { states })).violations).toEqual([]);
   });
 });

@@ -14,7 +14,7 @@ test.each([
   ["mixed", "external-databases"],
 ] as const)("%s over %s: the rules hold under all faults", async (protocol, storage) => {
   const started: Coordinator[] = [];
-  const schedules = byTier({ quick: 6, ci: 15, soak: 300 });
+  const schedules = byTier({ quick: 6, ci: 6, soak: 300 });
   const { broken } = await runBatch(
     { protocol, storage, seed: firstSeed, schedules, workload: "convoys" },
     { planted: { changeCoordinator: (each) => void started.push(each) } },

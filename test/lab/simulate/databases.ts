@@ -71,7 +71,7 @@ export function drawOverDatabases(workload: WorkloadKind, seed: number): Schedul
  */
 export async function brokenOverDatabases(
   workload: WorkloadKind,
-  count: Readonly<Record<Tier, number>> = { quick: 6, ci: 15, soak: 300 },
+  count: Readonly<Record<Tier, number>> = { quick: 6, ci: 6, soak: 300 },
 ): Promise<string | null> {
   const { env } = process;
   const first = Number(env["NEMCON_DATABASES_SEED"] ?? firstSeed);

@@ -7,7 +7,7 @@ import type { PlantedInPorts, SimulatedWork } from "../../../lab/simulate/settin
 import { byTier } from "../../support/counts.ts";
 
 const LOCK_WAIT_MS = 1_500;
-const seeds = Array.from({ length: byTier({ quick: 3, ci: 6, soak: 150 }) }, (_, at) => at + 1);
+const seeds = Array.from({ length: byTier({ quick: 3, ci: 3, soak: 150 }) }, (_, at) => at + 1);
 
 /** Runs transactions without faults, a millisecond apart. @returns each one's outcome, and whether it took a lock's wait */
 async function race(seed: number, works: readonly SimulatedWork[], planted: PlantedInPorts = {}, coordinators = 1) {

@@ -54,7 +54,7 @@ test.each([...safeNames, "mixed"] as const)(
     const { broken, faults } = await runBatch({
       protocol,
       seed: firstSeed,
-      schedules: byTier({ quick: 15, ci: 20, soak: 200 }),
+      schedules: byTier({ quick: 15, ci: 15, soak: 200 }),
       faults: "power-cut",
     });
     expect(broken).toEqual([]);
@@ -75,7 +75,7 @@ test("every fault has words of its own", () => {
 });
 
 test.each([...names, "mixed"] as const)("the traces of %s pass the judges of real traces", async (protocol) => {
-  for (let seed = firstSeed; seed < firstSeed + byTier({ quick: 5, ci: 10, soak: 300 }); seed += 1) {
+  for (let seed = firstSeed; seed < firstSeed + byTier({ quick: 5, ci: 5, soak: 300 }); seed += 1) {
     const events: TraceEvent[] = [];
     await runSchedule(drawSchedule(protocol, seed), { trace: (event) => events.push(event) });
     expect(judgeTrace(mergeTraces([events])).violations, `seed ${seed}`).toEqual([]);

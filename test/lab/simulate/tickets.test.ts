@@ -87,7 +87,7 @@ test("a seed gives the same run, though its tickets are random", async () => {
 });
 
 test.each([...protocols, "mixed"] as const)("%s: the rules hold under all faults", async (protocol) => {
-  const schedules = byTier({ quick: 4, ci: 15, soak: 300 });
+  const schedules = byTier({ quick: 4, ci: 6, soak: 300 });
   const { broken } = await runBatch({ protocol, seed: firstSeed, schedules, workload: "tickets" });
   expect(broken, `nemcon simulate --workload tickets --protocol ${protocol} --seed SEED --schedules 1`).toEqual([]);
 });

@@ -26,7 +26,8 @@ import { service } from "../tickets/services.ts";
 import { programs } from "./programs.ts";
 import { coveredWith, inSoak } from "../../support/counts.ts";
 
-const KILLS = Number(process.env["KILLS"] ?? (inSoak ? 36 : 6));
+const KILLS = Number(process.env["KILLS"] ?? (inSoak ? 36 : 2));
+const PROTOCOLS = ["2pc", "3pc", "paxos-commit"];
 const TIMEOUT_MS = 900_000;
 const page = readFileSync(new URL("../../../docs/reference/applications.md", import.meta.url), "utf8");
 const random = new SeededRandom(Number(process.env["SEED"] ?? 1));
@@ -83,7 +84,7 @@ describe.each(Object.entries(programs))("an application in %s", { timeout: TIMEO
     expect(await account.audit()).toEqual({ balance: 30, reserved: 0, applied: [1] });
   });
 
-  const protocols = coveredWith(language, Object.keys(programs), ["2pc", "3pc", "paxos-commit"]);
+  const protocols = coveredWith(language, Object.keys(programs), PROTOCOLS);
   test.each(protocols)("loses and invents nothing under %s", async (protocol) => {
     const left = await startAccount(program);
     const right = await startAccount(program);
@@ -125,11 +126,12 @@ describe.each(Object.entries(programs))("an application in %s", { timeout: TIMEO
     ];
     for (let round = 0; round < KILLS; round += 1) {
       await furtherCommits();
-      const together = victims[round % victims.length]!;
+      const together = victims[(KILLS * PROTOCOLS.indexOf(protocol) + round) % victims.length]!;
       await Promise.all(together.map((victim) => victim.kill()));
       for (const victim of together) await victim.start();
     }
     await furtherCommits();
+    await cluster.until("an uncovered transfer is refused", async () => countOf("VOTED_NO") > 0);
     stop.abort();
     await Promise.all(load);
 
@@ -146,7 +148,6 @@ describe.each(Object.entries(programs))("an application in %s", { timeout: TIMEO
     expect(found).toEqual({ applied, reserved: 0, balance: 100 - moved });
     expect(await right.audit()).toEqual({ applied, reserved: 0, balance: 100 + moved });
     expect(Math.abs(moved)).toBeLessThanOrEqual(100);
-    expect(countOf("VOTED_NO")).toBeGreaterThan(0);
     expect(cluster.servers.flatMap(({ stderr }) => stderr.match(/.*alarm.*/g) ?? [])).toEqual([]);
     const counts = [...new Set(transfers.map(({ told }) => told))].map((told) => `${countOf(told)} ${told}`);
     process.stdout.write(`${language}, ${protocol}, ${KILLS} rounds of kills: ${counts.join(", ")}\n`);

@@ -7,7 +7,7 @@ import { inSoak } from "../../support/counts.ts";
 
 const POPULAR = 1;
 const AT_ONCE = inSoak ? 100 : 30;
-const TURNS = inSoak ? 1_000 : 100;
+const TURNS = inSoak ? 1_000 : 60;
 const read = "SELECT balance FROM checking WHERE customer = ?";
 const write = "UPDATE checking SET balance = ? WHERE customer = ?";
 

@@ -16,7 +16,7 @@ test.skipIf(isMissing("postgres"))(
     const directory = mkdtempSync(join(tmpdir(), "nemcon-bench-test-"));
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
     const page = join(directory, "page.md");
-    const sizes = ["--keys", "300", "--transactions", "700", "--quick", "--rows", "1000"];
+    const sizes = ["--keys", "300", "--transactions", "700", "--quick", "--seconds", "0.1", "--rows", "1000"];
     const more = ["--profile", "--json", "--write", page];
     const { code, stdout, stderr } = await nemconAlone(["bench", "--replicas", ...sizes, ...more]);
     expect({ code, stderr: withoutProgress(stderr) }, stdout).toEqual({ code: 0, stderr: "" });

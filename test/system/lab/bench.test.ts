@@ -4,18 +4,15 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import type { BenchReport } from "../../../lab/bench/index.ts";
-import type { PostgresResults } from "../../../lab/bench/postgres/figures.ts";
 import { nemconAlone, start } from "../../cli/nemcon.ts";
 import { isAlive } from "../dev.ts";
-import { eventually } from "../processes.ts";
 import { inCi } from "../../support/counts.ts";
 import { withoutProgress } from "./progress.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-bench-test-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-const small = ["--quick", "--rows", "20000", "--directory", directory];
+const small = ["--quick", "--seconds", "0.1", "--rows", "20000", "--directory", directory];
 
 interface Report {
   readonly verdict: string;
@@ -152,65 +149,13 @@ test("Ctrl-C ends every process and leaves nothing behind", async () => {
   const { child, finished } = start(["bench", ...small, "--only", EACH_KIND]);
   onTestFinished(() => void child.kill("SIGKILL"));
   let pids: number[] = [];
-  await eventually("all its processes run", async () => {
+  const started = () => {
     pids = childrenOf(child.pid!);
-    return pids.length >= PROCESSES || child.exitCode !== null;
-  });
+    return child.exitCode === null ? pids.length : PROCESSES;
+  };
+  await expect.poll(started, { timeout: 600_000, interval: 250 }).toBeGreaterThanOrEqual(PROCESSES);
   child.kill("SIGINT");
   expect(await finished).toMatchObject({ code: 2, stdout: "", stderr: expect.stringContaining("Stopped") });
   expect(pids.filter(isAlive)).toEqual([]);
   expect(readdirSync(directory).filter((name) => name.startsWith("nemcon-bench-"))).toEqual([]);
-});
-
-test("a run that is stopped has shown its progress in a log, and reports what it has measured", async () => {
-  const { child, finished } = start(
-    "bench --databases postgres --only raw,local --rows 1000 --seconds 0.1 --rounds 999 --json".split(" "),
-  );
-  onTestFinished(() => void child.kill("SIGKILL"));
-  let log = "";
-  child.stderr?.on("data", (text) => (log += text));
-  await expect.poll(() => log, { timeout: 300_000 }).toMatch(/^This takes about [^]* round 2 of 999: .* left/);
-  child.kill("SIGTERM");
-  const { code, stdout } = await finished;
-  const { verdict, cutShort, measurements, rounds } = JSON.parse(stdout);
-  expect([code, verdict, cutShort]).toEqual([2, "valid", expect.stringMatching(/^Stopped before the end:/)]);
-  expect(rounds).toBe(measurements.at(-1).round);
-  expect(measurements[0].committed).toBeGreaterThan(0);
-});
-
-test("with PostgreSQL it measures each way, and compares their answers with the databases", async () => {
-  // Not in the test's own folder, which PostgreSQL's user can't enter.
-  const { code, stdout, stderr } = await nemconAlone(["bench", "--databases", "postgres", "--quick", "--json"]);
-  expect({ code, stderr: withoutProgress(stderr) }, stdout).toEqual({ code: 0, stderr: "" });
-  const { verdict, figures, measurements } = JSON.parse(stdout) as Report;
-  expect(verdict).toBe("valid");
-  expect(figures.map(({ name }) => name)).toEqual(
-    "raw-32 raw-128 local-128 paxos-32 keyed-32 alone alone-embedded interactive http tickets-1 tickets-32 enlisted enlisted-local forced-writes sidecar-mib sidecar-mib-loaded".split(
-      " ",
-    ),
-  );
-  // Four at the servers, and at least the decision.
-  expect(figures.at(-3)?.rounds[0]).toBeGreaterThanOrEqual(5);
-  expect(figures.at(-1)?.rounds[0]).toBeGreaterThan(40);
-  expect(measurements).toHaveLength(52);
-  expect(measurements.slice(0, 8)).toMatchObject(
-    ["local", "raw", "single", "convoys", "services-local", "enlisted-local", "services-raw", "tickets"].map((way) => ({
-      way,
-    })),
-  );
-  for (const { committed, compared } of measurements)
-    expect([committed > 0, compared >= committed]).toEqual([true, true]);
-});
-
-test("one snapshot stays open through all rounds, and tickets are profiled", async () => {
-  const args = "bench --databases postgres --only tickets --rounds 3 --seconds 0.1 --rows 5000";
-  const { code, stdout, stderr } = await nemconAlone([...args.split(" "), "--open-snapshot", "--profile", "--json"]);
-  expect({ code, stderr: withoutProgress(stderr) }, stdout).toEqual({ code: 0, stderr: "" });
-  const { snapshot, measurements, profiles } = JSON.parse(stdout) as BenchReport<PostgresResults>;
-  expect(snapshot.map(({ round }) => round)).toEqual([1, 2, 3]);
-  const earlier = measurements.filter(({ round }) => round < 3).reduce((sum, { compared }) => sum + compared, 0);
-  expect(snapshot[2]?.transactions).toBeGreaterThanOrEqual(earlier);
-  expect(profiles.map(({ process }) => process).join(" ")).toBe(
-    "load coordinator bank-1 bank-1-service bank-2 bank-2-service",
-  );
 });

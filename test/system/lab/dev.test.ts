@@ -21,7 +21,6 @@ interface Money {
   readonly moneyMoved: number;
 }
 
-// CI sees a demonstration end VALID in dev-orders.test.ts.
 test("the demonstration ends VALID over one directory, with seed 1, then 2", async () => {
   for (const seed of ["1", "2"]) {
     const { ended, line, stderr } = dev([

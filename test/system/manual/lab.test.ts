@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { pageOf, readmeCommand } from "./page.ts";
 import { Terminal } from "./terminal.ts";
+import { inSoak } from "../../support/counts.ts";
 
 test("simulating, drawing, exploring and comparing", async () => {
   const terminal = new Terminal();
@@ -18,6 +19,8 @@ test("simulating, drawing, exploring and comparing", async () => {
   expect(await terminal.run(comparing("--simulated"))).toContain("paxos-commit");
   const compare = comparing("--quick");
   expect(readmeCommand("compare").replace(/ +#.*/, "")).toBe(compare);
-  // It takes a minute. Its verdict is unknown, with exit code 2, on a machine that is too busy for its rate.
-  expect(await terminal.run(`${compare.trim()} || test $? = 2`)).toContain("paxos-commit");
+  // lab/compare.test.ts runs all its protocols and faults.
+  const fewer = inSoak ? "" : "--protocols paxos-commit --faults none";
+  // Its verdict is unknown, with exit code 2, on a machine that is too busy for its rate.
+  expect(await terminal.run(`${compare.trim()} ${fewer} || test $? = 2`)).toContain("paxos-commit");
 });

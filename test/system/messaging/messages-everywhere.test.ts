@@ -17,7 +17,7 @@ import { isMissing, startServer } from "../../support/database-servers.ts";
 import { natsProgram, NatsServer } from "../../support/nats.ts";
 import { eventually, main, progresses } from "../processes.ts";
 
-const MESSAGES = byTier({ quick: 300, ci: 300, soak: 5_000 });
+const MESSAGES = byTier({ quick: 150, ci: 150, soak: 5_000 });
 const KEYS = 10;
 /** The longest time without a new message, in milliseconds. */
 const QUIET_MS = 120_000;

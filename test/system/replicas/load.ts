@@ -10,6 +10,7 @@ import type { Cluster } from "./cluster.ts";
 import { enlistedServices } from "./enlisted.ts";
 import { compete, lead, watchHolder } from "./lockers.ts";
 import { Readers } from "./readers.ts";
+import { inSoak } from "../../support/counts.ts";
 
 export interface Told {
   readonly kind: string;
@@ -18,6 +19,8 @@ export interface Told {
 
 /** Every so many submits and HTTP transactions, one is made to abort. */
 const ABORTS_EACH = 8;
+/** After each transaction. A load that takes all processors slows the restarts, and so the whole run. */
+const PAUSE_MS = inSoak ? 20 : 150;
 /** Longer than any rolling restart, so that no keyed submit fails only because the machine is slow. */
 const OUTLASTING_MS = 120_000;
 
@@ -122,7 +125,7 @@ export class Load {
         this.longestPauseMs = Math.max(this.longestPauseMs, performance.now() - this.lastCommitMs);
         this.lastCommitMs = performance.now();
       }
-      await sleep(outcome.kind === "committed" ? 20 : 50);
+      await sleep(outcome.kind === "committed" ? PAUSE_MS : 2.5 * PAUSE_MS);
     });
   }
 

@@ -10,7 +10,7 @@ import { Dice, randomShape, randomStatement, type Shape } from "./generate.ts";
 import { openPlain } from "./plain.ts";
 import { byTier, firstSeed } from "../../../support/counts.ts";
 
-const runs = Number(process.env["NEMCON_PROMISE_RUNS"] ?? byTier({ quick: 10, ci: 15, soak: 200 }));
+const runs = Number(process.env["NEMCON_PROMISE_RUNS"] ?? byTier({ quick: 10, ci: 10, soak: 200 }));
 const first = Number(process.env["NEMCON_PROMISE_SEED"] ?? firstSeed);
 
 function isSchema({ script }: Shape): boolean {

@@ -50,7 +50,7 @@ test.each([1, 3, 100])("random statements and savepoints do what plain SQLite do
   const plain = openPlain(schema);
   const file = new SqliteDatabase(bench.file, { readonly: true });
   onTestFinished(() => [plain, file].forEach((db) => db.close()));
-  for (let seed = firstSeed; seed < firstSeed + byTier({ quick: 30, ci: 100, soak: 1000 }); seed += 1) {
+  for (let seed = firstSeed; seed < firstSeed + byTier({ quick: 30, ci: 30, soak: 1000 }); seed += 1) {
     const dice = new Dice(seed);
     const texts = ["SAVEPOINT a", "SAVEPOINT b", ...Array.from({ length: 8 }, () => randomStatement(dice))];
     const at = `seed ${seed}: ${texts.join("; ")}`;

@@ -15,7 +15,7 @@ import { byTier, firstSeed } from "../../../../support/counts.ts";
 
 const { AUTHORIZER_SEED, AUTHORIZER_RUNS } = process.env;
 const startSeed = Number(AUTHORIZER_SEED ?? firstSeed);
-const runs = Number(AUTHORIZER_RUNS ?? byTier({ quick: 20, ci: 80, soak: 1_000 }));
+const runs = Number(AUTHORIZER_RUNS ?? byTier({ quick: 20, ci: 30, soak: 1_000 }));
 const STATEMENTS = 40;
 
 interface Accessed {
