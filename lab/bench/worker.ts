@@ -1,6 +1,5 @@
 /** A process of the benchmark, started as `worker.ts ROLE`. Its parent calls it over the IPC channel. */
 
-import { flushCompileCache } from "node:module";
 import { answerCalls, type Methods, type WorkerRole } from "./processes/calls.ts";
 
 const roles = {
@@ -21,5 +20,3 @@ const roles = {
 
 const role = process.argv[2] as WorkerRole;
 answerCalls((await roles[role]()).methods);
-// Node writes the cache only at a clean exit, and a worker is killed.
-flushCompileCache();
