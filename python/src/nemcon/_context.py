@@ -6,8 +6,8 @@ import inspect
 import weakref
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
-from contextvars import ContextVar
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextvars import ContextVar, copy_context
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
@@ -41,6 +41,22 @@ class JoinedRequest(ABC):
                 "Use a local transaction for work that may fail alone.",
             )
             self.rollback_cause.__cause__ = error
+
+    def keeping_context(self, work: Callable[P, object]) -> Callable[P, object]:
+        """Work that follows the decision runs in another thread, and still needs its tenant, user and language."""
+        state = self.carried_state()
+        with without_context():
+            context = copy_context()
+
+        def run(*args: P.args, **kwargs: P.kwargs) -> object:
+            with state:
+                return work(*args, **kwargs)
+
+        return lambda *args, **kwargs: context.run(run, *args, **kwargs)
+
+    @abstractmethod
+    def carried_state(self) -> AbstractContextManager[None]:
+        """Notes what the ORM keeps for the running thread. The returned block, outside the request, has that too."""
 
     @abstractmethod
     def fail(self, failure: NemconError) -> NemconError: ...
@@ -87,8 +103,17 @@ def within(here: Place) -> Iterator[None]:
         place.reset(token)
 
 
-def outside() -> AbstractContextManager[None]:
+@contextmanager
+def outside() -> Iterator[None]:
     """Connections that are opened in this block commit by themselves, whatever the caller decides."""
+    request = current_request()
+    state = nullcontext() if request is None else request.carried_state()
+    with without_context(), state:
+        yield
+
+
+def without_context() -> AbstractContextManager[None]:
+    """For the package's own work."""
     return within("plain")
 
 

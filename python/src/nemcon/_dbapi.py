@@ -105,9 +105,14 @@ class Cursor:
         self._loan.execute(Statement(facts, send, fetch))
         return self
 
+    def _text_of(self, query: Any) -> str:
+        if not isinstance(query, str | bytes) and not hasattr(query, "as_string"):
+            raise self._loan.scope.refuse("Under a ticket a query must be a str or composed, and no template string.")
+        return text_of(query, self._loan.connection())
+
     def execute(self, query: Any, *args: Any, **kwargs: Any) -> Cursor:
         parameters = args[0] if args else kwargs.get("params", kwargs.get("vars"))
-        text = text_of(query, self._loan.connection())
+        text = self._text_of(query)
         facts = facts_of(text, parameters)
         if facts.notifies:
             query = recording_of(text, bool(parameters)) or query
@@ -116,7 +121,7 @@ class Cursor:
     def executemany(self, query: Any, rows: Any, **kwargs: Any) -> Cursor:
         # A generator may run queries of its own.
         rows = list(rows)
-        facts = facts_of(text_of(query, self._loan.connection()))
+        facts = facts_of(self._text_of(query))
         is_psycopg2 = hasattr(self._loan.connection(), "set_session")
         if not (is_psycopg2 and self._loan.autocommit):
             return self._call("executemany", facts, query, rows, **kwargs)

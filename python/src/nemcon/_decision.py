@@ -4,7 +4,7 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 
-from ._context import Outcome, outside, run_after_decision
+from ._context import Outcome, run_after_decision, without_context
 from ._extra_connection import extra_connection_of
 from ._source import Source
 from ._warnings import log, warn
@@ -45,7 +45,7 @@ class Decision:
             works, self._works = self._works, []
             hooks, self._hooks = self._hooks, []
         if works or hooks:
-            with outside():
+            with without_context():
                 self._source.run_later(self.wait, lambda outcome: _run(outcome, works, hooks))
 
     def wait(self) -> Outcome:
@@ -54,7 +54,7 @@ class Decision:
             return "aborted"
         attempts = self._source.attempts(first_pause_s=0.005, longest_pause_s=0.25)
         connection = extra_connection_of(self._source)
-        with outside(), connection.kept_open():
+        with without_context(), connection.kept_open():
             while self._outcome is None:
                 if next(attempts) > DELAYED_S:
                     warn("NEMCON_DECISION_DELAYED", DELAYED)

@@ -3,9 +3,12 @@
 import functools
 from collections.abc import Callable
 from contextlib import suppress
+from contextvars import copy_context
 from typing import Any
 
 import django
+from asgiref import sync
+from django.core.exceptions import SynchronousOnlyOperation
 from django.core.handlers.asgi import ASGIHandler
 from django.db.backends.dummy.base import DatabaseWrapper
 from django.http import StreamingHttpResponse
@@ -21,6 +24,7 @@ def check() -> None:
     members = dict.fromkeys([f"DatabaseWrapper.{name}" for name in METHODS + STATE], DatabaseWrapper({}))
     members["HttpResponse._resource_closers"] = StreamingHttpResponse()
     members["ASGIHandler.handle"] = ASGIHandler
+    members["asgiref._restore_context"] = sync
     require_members(f"Django {django.__version__}", TESTED, members)
 
 
@@ -53,6 +57,31 @@ def connect_without_pool(connection: Any, change: Callable[[dict[str, Any]], dic
     options = {name: value for name, value in connection.settings_dict["OPTIONS"].items() if name != "pool"}
     unpooled = connection.__class__({**connection.settings_dict, "OPTIONS": options}, connection.alias)
     return unpooled.get_new_connection(change(unpooled.get_connection_params()))
+
+
+def adopt_locals() -> None:
+    """Django keeps language and time zone in Locals of asgiref, which a copied context hides from another thread."""
+    sync._restore_context(copy_context())
+
+
+@functools.cache
+def _usual_members(backend: type) -> set[str]:
+    of_django = [name for each in backend.__mro__ if each.__module__.startswith("django.") for name in vars(each)]
+    return {*of_django, *vars(DatabaseWrapper({})), "isolation_level", "nemcon_scope"}
+
+
+def added_state(connection: Any) -> dict[str, Any]:
+    """What a backend or the application keeps on a connection, as it would be when the session had ended."""
+    backend: Any = type(connection)
+    added = [name for name in vars(connection).keys() - _usual_members(backend) if not callable(vars(connection)[name])]
+    if not added:
+        return {}
+    # In `close` a backend forgets what it has sent to the session, such as the tenant's search_path.
+    closed = object.__new__(backend)
+    vars(closed).update(vars(connection), connection=None)
+    with suppress(SynchronousOnlyOperation):
+        backend.close(closed)
+    return {name: value for name, value in vars(closed).items() if name in added}
 
 
 def is_in_atomic_block(connection: Any) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from ._context import outside
+from ._context import without_context
 from ._effects import Claimant, Ending
 from ._errors import NemconError, database_failure, is_cancellation, sql_state
 from ._guard import send_guarded
@@ -54,6 +54,11 @@ class Loan:
     def connection(self) -> Any:
         """The real connection, for cursors and attributes."""
         return (self._late or self._database).connection
+
+    @property
+    def settings(self) -> dict[str, str]:
+        """What this connection has set for its session."""
+        return self.share.settings | self._local.new_settings
 
     def note_use(self) -> None:
         """From its begin, a local transaction claims the request's messages and hooks."""
@@ -353,7 +358,7 @@ class Loan:
         if self._has_turn():
             self._part.holder = None
         if self._late is None:
-            with outside():
+            with without_context():
                 self._late = self.scope.source.borrow()
             level = self._local.isolation or self.isolation or self._route.isolation
             self._late.run(
@@ -368,7 +373,7 @@ class Loan:
             if commits:
                 late.connection.commit()
         finally:
-            with outside():
+            with without_context():
                 late.release()
 
 

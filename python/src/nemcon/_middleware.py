@@ -7,7 +7,7 @@ from functools import partial
 from http.client import responses
 from typing import Any, TypeVar
 
-from ._context import outside, sharing_transactions, without_ticket
+from ._context import sharing_transactions, without_context, without_ticket
 from ._errors import NemconError, failure_response
 from ._keyed_middleware import answer_asgi, answer_wsgi, asgi_header
 from ._keyed_request import Answer, is_keyed
@@ -65,7 +65,7 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
         ticket = asgi_header(request, b"nemcon-ticket")
         answer = None
         if is_keyed(source, request.get("method", "GET"), asgi_header(request, b"idempotency-key"), ticket):
-            with outside():
+            with without_context():
                 answer = await answer_asgi(source, request, receive, partial(handle, request))
         if answer is not None:
             await _send_asgi(answer, send)
@@ -91,7 +91,7 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
 
         async def listen() -> Any:
             # The server may keep this context for the next requests on its socket.
-            with outside():
+            with without_context():
                 message = await receive()
             if message["type"] == "http.disconnect":
                 scope.fail(NemconError("NOT_ACTIVE", "The caller has closed its connection."))
@@ -141,7 +141,7 @@ def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
         ticket = environ.get("HTTP_NEMCON_TICKET")
         answer = None
         if is_keyed(source, environ.get("REQUEST_METHOD", "GET"), environ.get("HTTP_IDEMPOTENCY_KEY"), ticket):
-            with outside():
+            with without_context():
                 answer = answer_wsgi(source, environ, partial(handle, environ))
         if answer is None and is_plain(source, ticket):
             with without_ticket():

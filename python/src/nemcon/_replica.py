@@ -3,7 +3,7 @@
 from contextlib import closing
 from typing import Any
 
-from ._context import outside
+from ._context import without_context
 from ._sql import literal
 
 # A database has this text in common only with its physical replicas.
@@ -24,7 +24,7 @@ def stale_table(other: Any, identity: str, written: set[str], read: set[str]) ->
     if not written or not read:
         return None
     query = AFFECTED.format(written=_listed(written), read=_listed(read))
-    with outside(), closing(other.cursor()) as cursor:
+    with without_context(), closing(other.cursor()) as cursor:
         cursor.execute(f"{query} AND ({IDENTITY}) = {literal(identity)}")
         table: str | None = cursor.fetchone()[0]
         return table

@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 
 from ._calls.scope_calls import ScopeCalls
 from ._client import Branch
-from ._context import JoinedRequest, Outcome, outside, place, within
+from ._context import JoinedRequest, Outcome, place, within, without_context
 from ._decision import Decision
 from ._effects import Effect, Effects
 from ._errors import NemconError, checked_ticket, database_failure, is_cancellation, is_shared
@@ -163,7 +163,7 @@ class Scope(JoinedRequest):
             own_place = self._place or self._new_place(ticket)
             if not self._joins_before_gate:
                 own_place.enter()
-            with outside():
+            with without_context():
                 self.part = Part(self._join(checked_ticket(ticket)), self.source.options)
             self.is_open = True
         except Exception as error:
@@ -193,7 +193,7 @@ class Scope(JoinedRequest):
         """Prepares or rolls back, and returns the connection. `failure` then says whether it went wrong."""
         if not self.is_open:
             return
-        with outside():
+        with without_context():
             try:
                 for waited_s in self.source.attempts():
                     with self.exclusive():
@@ -284,8 +284,12 @@ class Scope(JoinedRequest):
             self.failure = route.others.unseen_in_failure(self.may_have_invited) or failure
         return f"UNSHARED {self.failure.detail}" if isinstance(self.failure, Unseen) else None
 
+    def carried_state(self) -> AbstractContextManager[None]:
+        return self.source.carried_state(self.part.route.database)
+
     def add_hook(self, outcome: Outcome, hook: Callable[[], object], follows_rollbacks: bool = True) -> None:
         effect = self.effects.add() if follows_rollbacks and self.is_open else Effect([])
+        hook = self.keeping_context(hook)
 
         def run(decided: Outcome) -> None:
             if outcome == ("aborted" if effect.is_rolled_back else decided):
@@ -295,7 +299,7 @@ class Scope(JoinedRequest):
 
     def after_decision(self, work: Callable[[Outcome], object]) -> None:
         self.part.may_hold_outside_lock = True
-        self._decision.after_decision(work)
+        self._decision.after_decision(self.keeping_context(work))
 
     def await_commit(self) -> None:
         """Work that outlives its request runs by itself, and only if the caller commits."""

@@ -7,7 +7,7 @@ import threading
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import AbstractContextManager, closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any, Literal, TypeVar
 
@@ -161,6 +161,9 @@ class Source(ABC):
 
     def end_thread(self) -> None:  # noqa: B027 (only Django keeps connections by thread)
         """Closes what the ORM keeps for a thread that the package has started."""
+
+    def carried_state(self, database: Borrowed) -> AbstractContextManager[None]:
+        return nullcontext()
 
     def run_blocking(self, work: Callable[[], T]) -> T:
         """Runs work that waits for the coordinator, which an async source must keep off its event loop."""

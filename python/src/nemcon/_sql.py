@@ -144,6 +144,11 @@ def begins_with_write(text: str) -> bool:
     return first is not None and first[0].lower() in WRITES
 
 
+def may_set(text: str) -> bool:
+    """Cheap enough for every statement outside a scope."""
+    return first_words(text)[0] == "set" or "set_config" in text.lower()
+
+
 def first_words(text: str) -> list[str]:
     """Up to three, in lower case. A text without a statement has one empty word."""
     return list(islice((token[0].lower() for token in _tokens(text) if token[0] != ";"), 3)) or [""]

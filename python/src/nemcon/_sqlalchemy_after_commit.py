@@ -5,14 +5,12 @@ import functools
 import inspect
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from contextvars import copy_context
 from types import SimpleNamespace
 from typing import Any
 
 from sqlalchemy.orm import Session, SessionTransaction
 
 from . import _sqlalchemy_private as private
-from ._context import outside
 from ._gate.waiting import is_on_event_loop
 from ._listeners import function_of, passes_effects_on, popped_keys, reaches_session
 from ._scope import Scope, current_scope
@@ -105,13 +103,11 @@ def _entries_for(listener: Listener, session: Session) -> dict[str, object] | No
 
 
 def _as_here(call: Callable[[], object]) -> Callable[[], object]:
-    """Hooks run in a thread, and a listener may need the context variables and the event loop of its commit."""
-    with outside():
-        context = copy_context()
+    """Hooks run in a thread, and a listener may need the event loop of its commit."""
     if not is_on_event_loop():
-        return functools.partial(context.run, call)
+        return call
     loop = asyncio.get_running_loop()
-    return lambda: context.run(asyncio.run_coroutine_threadsafe, private.in_greenlet(call), loop).result()
+    return lambda: asyncio.run_coroutine_threadsafe(private.in_greenlet(call), loop).result()
 
 
 def _report(name: str) -> None:

@@ -23,8 +23,9 @@ from django.http import HttpResponse, RawPostDataException
 from . import _django_private as private
 from . import _middleware
 from ._calls.option import name_services
-from ._context import Outcome, outside, without_ticket
+from ._context import Outcome, without_context, without_ticket
 from ._dbapi import StandIn
+from ._django_state import carried_state, note_plain_settings, plain_settings
 from ._errors import NemconError, database_failure, failure_response
 from ._hooks import Follower, Hook, follower_finders
 from ._keyed_middleware import incomplete, user_of
@@ -155,7 +156,7 @@ class Middleware:
             return Answer(response.status_code, list(response.items()), body, response)
 
         try:
-            with outside():
+            with without_context():
                 user = user_of(self._source, request)
                 if inspect.isawaitable(user):
                     user = async_to_sync(asyncio.wait_for)(user, None)
@@ -285,7 +286,7 @@ class _AliasSource(Source):
         return PoolSettings(size, given.get("timeout", PoolSettings.timeout_s))
 
     def is_held_by_thread(self) -> bool:
-        with outside():
+        with without_context():
             return bool(self._pool_option()) and connections[self.alias].connection is not None
 
     def borrow(self) -> Borrowed:
@@ -298,6 +299,10 @@ class _AliasSource(Source):
         is_from_pool = bool(self._pool_option()) and own.connection is None
         try:
             was_autocommit = own.get_autocommit()
+            info = {
+                "wrappers": private.execute_wrappers(own),
+                "settings": plain_settings(own) if was_autocommit else {},
+            }
             own.set_autocommit(False)
         except Exception as error:
             if type(error.__cause__).__name__ != "PoolTimeout":
@@ -307,6 +312,7 @@ class _AliasSource(Source):
             raise NemconError("OVERLOADED", "The pool had no free connection. Raise its max_size.") from None
         # Code in `outside()` gets another connection meanwhile.
         del connections[self.alias]
+        vars(connections[self.alias]).update(private.added_state(own))
 
         def release() -> bool:
             with suppress(Exception):
@@ -325,9 +331,7 @@ class _AliasSource(Source):
             return True
 
         takes_several = getattr(own.connection, "prepare_threshold", None) != 0
-        return Borrowed(
-            own.connection, was_autocommit, release, takes_several, {"wrappers": private.execute_wrappers(own)}
-        )
+        return Borrowed(own.connection, was_autocommit, release, takes_several, info)
 
     def scalar(self, query: str) -> Any:
         own = connections[self.alias]
@@ -350,11 +354,14 @@ class _AliasSource(Source):
         connection = private.connect_without_pool(connections[self.alias], lambda given: redirect(given, "psycopg"))
         return connection, connection.close
 
+    def carried_state(self, database: Borrowed) -> AbstractContextManager[None]:
+        return carried_state(self.alias, database.info["settings"])
+
     def end_thread(self) -> None:
         connections.close_all()
 
     def is_in_plain_transaction(self) -> bool:
-        with outside():
+        with without_context():
             return private.is_in_atomic_block(connections[self.alias])
 
 
@@ -363,22 +370,27 @@ def _joined_class(backend: Any) -> Any:
     class Joined(private.OverStandIn, backend):  # type: ignore[misc]
         """Django's own logic for atomic blocks runs unchanged, over a stand-in."""
 
-        scope: Scope
+        nemcon_scope: Scope
 
         def connect(self) -> None:
-            self.attach(StandIn(Loan(self.scope)))
+            self.attach(StandIn(Loan(self.nemcon_scope)))
             # Applications set the request's tenant here, which was not yet known at the join.
             connection_created.send(sender=backend, connection=self)
 
+        def copy(self, alias: str | None = None) -> Any:
+            other = super().copy(alias)
+            other.nemcon_scope = self.nemcon_scope
+            return other
+
         def after_close(self) -> None:
-            if not self.scope.is_open:
+            if not self.nemcon_scope.is_open:
                 # Late work has used the thread's ordinary connection.
-                with outside():
+                with without_context():
                     connections[self.alias].close()
 
         def on_commit(self, func: Any, robust: bool = False) -> None:
             # Django itself drops the hooks of a block that rolls back.
-            defer = functools.partial(self.scope.add_hook, "committed", func, follows_rollbacks=False)
+            defer = functools.partial(self.nemcon_scope.add_hook, "committed", func, follows_rollbacks=False)
             super().on_commit(defer if callable(func) else func, robust)
 
     return Joined
@@ -400,7 +412,8 @@ def _enlisted() -> _AliasSource:
         joined = getattr(scope.per_thread, "connection", None)
         if joined is None:
             joined = scope.per_thread.connection = _joined_class(own.__class__)(own.settings_dict, alias)
-            joined.scope = scope
+            joined.nemcon_scope = scope
+            vars(joined).update(private.added_state(own))
             private.execute_wrappers(joined).extend(scope.part.route.database.info["wrappers"])
         return joined
 
@@ -440,5 +453,7 @@ def _check(execute: Any, sql: Any, parameters: Any, many: bool, context: Any) ->
     source, connection = _enlisted(), context["connection"]
     if not isinstance(connection.connection, StandIn):
         enlisted = source if connection.alias == source.alias else None
+        if enlisted is not None:
+            note_plain_settings(sql, parameters)
         check_unjoined(enlisted, sql, connection.connection, connection if connection.vendor == "postgresql" else None)
     return execute(sql, parameters, many, context)

@@ -7,7 +7,7 @@ from typing import Any
 from tornado.httpclient import AsyncHTTPClient, HTTPRequest
 from tornado.simple_httpclient import SimpleAsyncHTTPClient
 
-from .._context import outside
+from .._context import without_context
 from .services import call_to, is_in_transaction
 
 
@@ -22,7 +22,7 @@ def intercept() -> None:
 
         def send() -> Any:
             # The client for curl starts the queued requests of others too, which must not count as this scope's.
-            with nullcontext() if isinstance(client, SimpleAsyncHTTPClient) else outside():
+            with nullcontext() if isinstance(client, SimpleAsyncHTTPClient) else without_context():
                 return plain(client, request, raise_error, **options)
 
         given = request if isinstance(request, HTTPRequest) else HTTPRequest(request, **options)

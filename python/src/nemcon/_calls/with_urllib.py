@@ -7,7 +7,7 @@ from typing import Any
 from urllib.request import AbstractHTTPHandler
 
 from .._client import _opener
-from .._context import outside
+from .._context import without_context
 from .._errors import FAILURE_HEADER
 from .addresses import url_of
 from .answer import Answer
@@ -26,7 +26,7 @@ def _carry_tickets(handlers: Any) -> None:
     def do_open(handler: Any, http_class: Any, req: Any, **options: Any) -> Any:
         if getattr(handler, "parent", None) is _opener and not req.has_header("Nemcon-call"):
             # A gateway may serve the coordinator at the address of a named service.
-            with outside():
+            with without_context():
                 return plain(handler, http_class, req, **options)
         call = call_to(req.get_method(), req.full_url, req.header_items(), req.data)
         if call is None:

@@ -15,7 +15,7 @@ from typing import Any, Protocol
 from urllib.parse import quote, urlencode
 
 from .._client import ABORT_S, Result, Transaction, _Api, transact
-from .._context import outside
+from .._context import without_context
 from .._errors import NemconError
 from .._messages import check_name
 from .._own_transaction import participant_of
@@ -91,7 +91,7 @@ class Consumer:
         try:
             while not self._is_stopped():
                 if len(threads) < min(self._options.at_once, self._lanes):
-                    with outside():
+                    with without_context():
                         thread = threading.Thread(target=copy_context().run, args=[self._work], daemon=True)
                         thread.start()
                     threads.append(thread)
