@@ -43,6 +43,7 @@ export class PoolPart {
   /** Whether a local transaction has raised the level, and the part has not tried to return from that. */
   private isRaised = false;
   private loans = 0;
+  private readonly notes = {};
   /** The loans that are not released, each with whether it was borrowed beside another. */
   private readonly lent = new Map<Loan, boolean>();
   /** One for each loan that has rolled something back. */
@@ -76,6 +77,7 @@ export class PoolPart {
     const watch = new SurvivorWatch();
     const loan: Loan = {
       period,
+      notes: this.notes,
       connection: this.route.connection,
       run: (statement) => {
         if (this.local?.loan === loan && CONTROLS.has(statement.meaning.kind)) this.local.effects.noteController();

@@ -41,6 +41,8 @@ export interface Loan {
   readonly connection: object | null;
   /** Absent: it shares its session with no other loan. */
   readonly period?: LoanPeriod;
+  /** The properties that the service has left on the part's earlier connections, such as their tenant. */
+  readonly notes?: Record<PropertyKey, unknown>;
   /** Statements run in the order of the calls. @returns the driver's result @throws the driver's error; NemconError */
   run(statement: DriverStatement): Promise<unknown>;
   /** @param isDestroyed the service closes the connection, which rolls back its open transaction */
@@ -50,6 +52,8 @@ export interface Loan {
 export interface PoolDriver {
   /** What the ORM takes for a connection. */
   standIn(loan: Loan): object;
+  /** To be called when an ORM returns a stand-in to its own pool. */
+  noteReturn?(standIn: object, loan: Loan): void;
   /** Makes the later transactions of a real connection read-only, or lets them write again. */
   setReadOnly(connection: object, isReadOnly: boolean): Promise<unknown>;
   /** Whether the database has refused a write because the transaction is read-only. */

@@ -63,8 +63,10 @@ export class Lending {
   release(connection: object, isDestroyed: boolean): boolean {
     noteRelease(connection);
     this.late.get(connection)?.();
-    this.loans.get(connection)?.release(isDestroyed);
-    return this.isStandIn(connection);
+    const loan = this.loans.get(connection);
+    if (loan !== undefined && !isDestroyed) this.driver.noteReturn?.(connection, loan);
+    loan?.release(isDestroyed);
+    return loan !== undefined;
   }
 
   /** Calls an ORM's method for borrowing, which a framework may have wrapped, and checks that it has reached `lend`. */

@@ -9,6 +9,8 @@ export interface EndOfTransaction {
   readonly deferAgain: readonly string[] | null;
   /** The settings that functions set for the rest of the transaction. */
   readonly localSettings: readonly string[];
+  /** Those that functions may set for the session. */
+  readonly sessionSettings: readonly string[];
   /** The identity of the database, which its physical replicas share. */
   readonly database: string;
   /** null: no participant has created the functions that record notifications. */
@@ -26,7 +28,7 @@ SELECT CASE WHEN condeferred THEN 'deferred' ELSE 'immediate' END, format('%I.%I
   WHERE ${OF_USERS} AND condeferrable AND has_schema_privilege(n.oid, 'USAGE')
 UNION ALL
 SELECT 'function', prosrc FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace
-  WHERE ${OF_USERS} AND prosrc ~* 'set_config|set[[:space:]]+local'
+  WHERE ${OF_USERS} AND prosrc ~* 'set_config|set[[:space:]]+(local|session|search_path|role)'
 UNION ALL
 (SELECT 'notifier', '' FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace WHERE ${OF_USERS} AND ${NOTIFIES} LIMIT 1)
 UNION ALL
@@ -62,7 +64,11 @@ function fromRows(rows: readonly string[][]): EndOfTransaction {
     deferred.length === 0 ? [] : [`SET CONSTRAINTS ${immediate.length === 0 ? "ALL" : deferred.join()} DEFERRED`];
   const changes = of("function").flatMap((body) => settingChanges(factsOf(body, postgres).settings));
   const local = changes.flatMap(({ name, isLocal }) => (name !== null && isLocal === true ? [name] : []));
+  const lasting = changes.flatMap(({ name, isLocal }) => (isLocal === true ? [] : (name ?? [])));
+  // Functions often set these two by EXECUTE.
+  const named = ["search_path", "role"].filter((name) => of("function").join().toLowerCase().includes(name));
   return {
+    sessionSettings: [...new Set([...lasting, ...named])],
     database: of("database").join(),
     notifications: of("recording").length === 0 ? null : new NotificationRecording(),
     deferAgain: deferred.length + immediate.length === 0 ? null : deferAgain,

@@ -33,6 +33,7 @@ const STREAMS: StatementMeaning = {
 
 export const pgDriver: PoolDriver = {
   standIn,
+  noteReturn: keepNotes,
   setReadOnly: (connection, isReadOnly) =>
     (connection as PgConnection).query(`SET default_transaction_read_only = ${isReadOnly ? "on" : "DEFAULT"}`),
   isRefusedWrite: (error) => propertyOf(error, "code") === "25006",
@@ -53,8 +54,25 @@ export async function textRows(
 
 const AS_TEXT = { getTypeParser: () => String };
 
+/** The properties that every stand-in has. */
+const BUILT_IN = new Set([...Reflect.ownKeys(new EventEmitter()), "query", "release", "end"]);
+
+/** What the service has noted on a connection describes the session, so it lasts as long as the session's settings. */
+function keepNotes(client: object, { notes, connection }: Loan): void {
+  for (const name of Reflect.ownKeys(client)) {
+    const value: unknown = Reflect.get(client, name);
+    // A note that the real connection lacks hides nothing, and may say that the stand-in's methods are wrapped.
+    const isNote = connection !== null && name in connection && !BUILT_IN.has(name) && typeof value !== "function";
+    // The loans of the option `strict` leave their settings on the real connection.
+    if (isNote) Reflect.set(notes ?? connection, name, value);
+  }
+}
+
 function standIn(loan: Loan): object {
-  const client = Object.create(loan.connection ?? EventEmitter.prototype) as EventEmitter;
+  const { connection, notes = {} } = loan;
+  const real = connection ?? EventEmitter.prototype;
+  const noted = Reflect.ownKeys(notes).length === 0 ? real : Object.assign(Object.create(real) as object, notes);
+  const client = Object.create(noted) as EventEmitter;
   // This gives it listeners of its own.
   Reflect.apply(EventEmitter, client, []);
   const scope = currentScope();
@@ -72,7 +90,9 @@ function standIn(loan: Loan): object {
   };
   let isReleased = false;
   const release = (error?: unknown): void => {
-    if (!isReleased) loan.release(Boolean(error));
+    if (isReleased) return;
+    if (!error) keepNotes(client, loan);
+    loan.release(Boolean(error));
     isReleased = true;
   };
   const end = async (callback?: () => void): Promise<void> => (release(true), callback?.());

@@ -12,6 +12,7 @@ import { TRACE, unlessNotifying } from "./notifications.ts";
 import { sendAhead } from "./pipeline.ts";
 import { holdThroughRollback, KEEP_LOCKS } from "./session-locks.ts";
 import { SessionState } from "./session-state.ts";
+import { TakenSettings } from "./taken-settings.ts";
 import { UsedTables } from "./used-tables.ts";
 
 export interface OwnRouteOptions extends Pick<PartRoute, "isolation" | "hasCommitted"> {
@@ -40,6 +41,7 @@ export class OwnRoute implements PartRoute {
   readonly hasCommitted: PartRoute["hasCommitted"];
   private readonly options: OwnRouteOptions;
   private readonly session: SessionState;
+  private readonly taken: TakenSettings;
   private readonly tables: UsedTables;
   /** Statements of nemcon's own that are sent together, before the next statement of the service. */
   private readonly owed: string[] = [];
@@ -63,6 +65,7 @@ export class OwnRoute implements PartRoute {
       return (await textRows(this.connection, SETTINGS, [names])).flat();
     };
     this.session = new SessionState(read, options.schema.localSettings);
+    this.taken = new TakenSettings(this.session, options.schema.sessionSettings);
   }
 
   async alone(statement: DriverStatement, loan: Loan): Promise<unknown> {
@@ -164,15 +167,16 @@ export class OwnRoute implements PartRoute {
     // The service can no longer release them.
     if (this.options.scope.failure !== null && (this.session.hasLocks || this.hasUnlocked))
       await this.connection.query("ROLLBACK; SELECT pg_advisory_unlock_all(); BEGIN").catch(() => undefined);
-    const { isDiscarded, hasLocks } = this.session;
-    if (isDiscarded && hasLocks) this.owed.push(KEEP_LOCKS, "SELECT pg_advisory_unlock_all()");
-    return this.options.end(this.owed, isDiscarded);
+    const isDiscarded = this.session.isDiscarded || !this.taken.isRestorable;
+    if (isDiscarded && this.session.hasLocks) this.owed.push(KEEP_LOCKS, "SELECT pg_advisory_unlock_all()");
+    return this.options.end([...this.owed, ...this.taken.restoring], isDiscarded);
   }
 
   /** @returns the table for which the statement needs the guard; null: none */
   private async note(statement: DriverStatement, loan: Loan): Promise<string | null> {
     const { scope, schema, hasGuard } = this.options;
     const { facts } = statement;
+    await this.orFail(this.taken.note(statement));
     await this.orFail(this.session.note(statement, loan));
     if (this.hasCommitted === null) {
       const missed = await this.orFail(this.tables.missedBy(this.connection, schema.database, facts));

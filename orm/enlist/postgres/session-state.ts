@@ -23,10 +23,7 @@ export class SessionState {
   private readonly changed = new Set<string>();
   /** The statement that has last set each setting for the session: of each loan, and of all. */
   private readonly wanted = new Map<Loan, Map<string, string>>();
-  private readonly inForce = new Map<
-    string,
-    { readonly how: string; readonly isReset: boolean; readonly loan: Loan }
-  >();
+  private readonly inForce = new Map<string, { readonly how: string; readonly isReset: boolean }>();
   private readonly lockHolders = new Map<string, Loan>();
   private readonly writers = new WeakSet<Loan>();
   private lastWriter: Loan | null = null;
@@ -56,9 +53,15 @@ export class SessionState {
     }
     if (changes.every(({ isLocal }) => isLocal)) this.checkSettings(loan);
     this.checkSharing(statement, loan);
-    const unknown = [...this.changed].filter((name) => !this.bases.has(name));
-    if (unknown.length === 0) return;
-    for (const [index, value] of (await this.read(unknown)).entries()) this.bases.set(unknown[index] as string, value);
+    if (this.changed.size > 0) await this.readBases([...this.changed]);
+  }
+
+  /** @returns the values that these settings, among others, have between local transactions */
+  async readBases(names: readonly string[]): Promise<ReadonlyMap<string, string>> {
+    const unknown = names.filter((name) => !this.bases.has(name));
+    const values = unknown.length === 0 ? [] : await this.read(unknown);
+    for (const [index, value] of values.entries()) this.bases.set(unknown[index] as string, value);
+    return this.bases;
   }
 
   /** Whether the service has destroyed a connection that had settings or locks, which no later request may inherit. */
@@ -68,12 +71,7 @@ export class SessionState {
 
   /** The statements that take the local settings back. */
   get undoing(): string[] {
-    // The role comes first, since it may lack the right to set the others.
-    const names = new Set([...(this.changed.has("role") ? ["role"] : []), ...this.changed]);
-    return [...names].map((name) => {
-      const base = `E'${this.bases.get(name)?.replaceAll(/['\\]/g, "$&$&")}'`;
-      return `SELECT set_config('${name}', ${base}, true) WHERE current_setting('${name}', true) <> ${base}`;
-    });
+    return restoringSettings([...this.changed], this.bases, true);
   }
 
   /** To be called when a local transaction, or a statement outside one, has ended. */
@@ -94,17 +92,20 @@ export class SessionState {
       this.bases.delete(each);
       this.kept.add(each);
       wanted.set(each, how);
-      this.inForce.set(each, { how, isReset, loan });
+      this.inForce.set(each, { how, isReset });
     }
   }
 
   /** A pool would pass a setting on only from a connection that it has got back. */
   private checkSettings(loan: Loan): void {
-    for (const [name, { how, isReset, loan: setter }] of this.inForce) {
-      const { to = 0, isDestroyed = false } = setter.period ?? {};
-      const mayInherit = isReset || (!isDestroyed && to < (loan.period?.from ?? 0));
+    for (const [name, { how, isReset }] of this.inForce) {
+      const passesOn = ([{ period }, wanted]: [Loan, Map<string, string>]): boolean =>
+        wanted.get(name) === how && period?.isDestroyed === false && period.to < (loan.period?.from ?? 0);
       const own = this.wanted.get(loan)?.get(name);
-      if (!isHarmlessSetting(name) && (own === undefined ? !mayInherit : own !== how))
+      if (
+        !isHarmlessSetting(name) &&
+        (own === undefined ? !isReset && !this.wanted.entries().some(passesOn) : own !== how)
+      )
         throw shared(`Two connections have set ${name} differently`, "use SET LOCAL in a transaction");
     }
   }
@@ -125,6 +126,15 @@ export class SessionState {
     else if ((this.lockHolders.get(key) ?? loan) === loan) this.lockHolders.set(key, loan);
     else throw shared("Two connections take the same advisory lock", "use pg_advisory_xact_lock in a transaction");
   }
+}
+
+/** The role comes first, since it may lack the right to set the others. */
+export function restoringSettings(names: string[], values: ReadonlyMap<string, string>, isLocal: boolean): string[] {
+  const literal = (text = ""): string => `E'${text.replaceAll(/['\\]/g, "$&$&")}'`;
+  return [...new Set([...(names.includes("role") ? ["role"] : []), ...names])].map((name) => {
+    const value = literal(values.get(name));
+    return `SELECT set_config('${name}', ${value}, ${isLocal}) WHERE current_setting('${name}', true) <> ${value}`;
+  });
 }
 
 function shared(what: string, remedy: string): Error {

@@ -306,6 +306,7 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
           notifications: expect.anything(),
           deferAgain: null,
           localSettings: [],
+          sessionSettings: [],
         };
         expect(await at(0)).toEqual(none);
         await db.query("BEGIN; CREATE TABLE a (id int UNIQUE DEFERRABLE)");
@@ -320,6 +321,7 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
           ...none,
           deferAgain: ["SET CONSTRAINTS ALL DEFERRED"],
           localSettings: ["a.local"],
+          sessionSettings: ["a.kept"],
         });
         await db.query("CREATE TABLE c (id int UNIQUE DEFERRABLE)");
         for (const { deferAgain } of await Promise.all([at(11_500), at(11_500)]))
