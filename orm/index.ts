@@ -3,7 +3,7 @@
 export { NemconError } from "../runtime/errors/index.ts";
 export { drizzleDriver, joinDrizzle } from "./drizzle.ts";
 export { enlist } from "./enlist/enlist.ts";
-export type { EnlistOptions, IdempotencyOptions } from "./enlist/options.ts";
+export type { AtomicRequestsOptions, EnlistOptions, IdempotencyOptions } from "./enlist/options.ts";
 export { prismaExtension } from "./enlist/prisma.ts";
 export { hasGraphqlErrors } from "./enlist/rollback-if.ts";
 export type { EnlistedService, FullService, GrpcService, MessagingService, MeteredService } from "./enlist/service.ts";

@@ -14,8 +14,9 @@ import { bindEvents, replaceResponse, scopes, wholeResponse, type FetchContext }
 import { BAD_TICKET, callerGone, failureResponse, handlerFailed } from "./failure-response.ts";
 import { HeldResponse, TOO_LONG } from "./held-response.ts";
 import { KeyedRequests } from "./keys/answer-once.ts";
+import { answerAtomically, responseForError } from "./keys/handler-run.ts";
 import { KEY_HEADER, takesKey } from "./keys/request.ts";
-import { serveKeyedFetch, serveKeyedNode, type NodeExchange } from "./keys/serve.ts";
+import { serveOwnFetch, serveOwnNode, type AnswerRequest, type NodeExchange } from "./keys/serve.ts";
 import { bindStream } from "./lazy-results.ts";
 import { invalid } from "./options.ts";
 import { plainContext } from "./plain-transactions.ts";
@@ -101,21 +102,42 @@ function serveKoa(served: Served, context: KoaContext, next: () => Promise<void>
   });
 }
 
-/** Says whether a request with an Idempotency-Key runs under that key. */
-function runsUnderKey(pool: EnlistedPool, method: string, hasTicket: boolean): boolean {
-  if (!takesKey(method)) return false;
-  if (hasTicket) warnOnce("NEMCON_KEY_IGNORED", KEY_IGNORED);
-  return !hasTicket && pool.options.required !== true;
+/** @returns what runs the request in a transaction that the middleware begins; null: it needs none */
+function ownTransactionOf(
+  { pool, keyed }: Served,
+  subject: object,
+  { hasKey, hasTicket }: Readonly<Record<"hasKey" | "hasTicket", boolean>>,
+): AnswerRequest | null {
+  if (keyed !== null && hasKey && hasTicket) warnOnce("NEMCON_KEY_IGNORED", KEY_IGNORED);
+  if (hasTicket || pool.options.required === true) return null;
+  if (keyed === null || !hasKey) return atomicRequestOf(pool, subject);
+  return async (exchange) => {
+    const answer = await keyed.answer(exchange);
+    return answer === "exempt" ? (atomicRequestOf(pool, subject)?.(exchange) ?? answer) : answer;
+  };
 }
 
-function serveNode({ pool, keyed }: Served, exchange: NodeExchange, next: () => unknown): void {
+function atomicRequestOf(pool: EnlistedPool, subject: object): AnswerRequest | null {
+  try {
+    const isChosen: unknown = pool.options.atomicRequests?.when(subject);
+    if (isChosen instanceof Promise) throw invalid("The function atomicRequests.when must not be async.");
+    return isChosen ? ({ handle }) => answerAtomically(pool, handle) : null;
+  } catch (thrown) {
+    return async () => responseForError(thrown);
+  }
+}
+
+function serveNode(served: Served, exchange: NodeExchange, next: () => unknown): void {
+  const { pool } = served;
   const { request, response } = exchange;
   const header = request.headers[HEADER];
   const { required = false } = pool.options;
   const servePlain = (): void => void within(followsPlain(pool) ? plainRequest(pool, exchange) : undefined, next);
   if (scopes.has(request) && (header !== undefined || !required)) return void within(scopes.get(request), next);
-  if (keyed !== null && KEY_HEADER in request.headers && runsUnderKey(pool, request.method ?? "", header !== undefined))
-    return void serveKeyedNode(keyed, exchange, next, servePlain).catch((thrown: unknown) =>
+  const hasKey = KEY_HEADER in request.headers && takesKey(request.method ?? "");
+  const own = ownTransactionOf(served, exchange.subject, { hasKey, hasTicket: header !== undefined });
+  if (own !== null)
+    return void serveOwnNode(own, exchange, next, servePlain).catch((thrown: unknown) =>
       response.destroy(thrown as Error),
     );
   if (header === undefined && !required) return servePlain();
@@ -173,7 +195,8 @@ function plainRequest(pool: EnlistedPool, { request, response }: NodeExchange): 
   return context;
 }
 
-async function serveFetch({ pool, keyed }: Served, context: FetchContext, next: () => Promise<void>): Promise<void> {
+async function serveFetch(served: Served, context: FetchContext, next: () => Promise<void>): Promise<void> {
+  const { pool } = served;
   const request = context.req.raw;
   const header = request.headers.get(HEADER);
   const servePlain = (): Promise<void> => {
@@ -181,8 +204,9 @@ async function serveFetch({ pool, keyed }: Served, context: FetchContext, next: 
     return awaitedWithin(followsPlain(pool) ? plain : undefined, next).finally(() => (plain.isOver = true));
   };
   if (scopes.has(context) && pool.options.required !== true) return awaitedWithin(scopes.get(context), next);
-  if (keyed !== null && request.headers.has(KEY_HEADER) && runsUnderKey(pool, request.method, header !== null))
-    return serveKeyedFetch(keyed, context, next, servePlain);
+  const hasKey = request.headers.has(KEY_HEADER) && takesKey(request.method);
+  const own = ownTransactionOf(served, context, { hasKey, hasTicket: header !== null });
+  if (own !== null) return serveOwnFetch(own, context, next, servePlain);
   if (header === null && pool.options.required !== true) return servePlain();
   const outer = currentScope();
   if (header !== null && outer?.ticket === header && !outer.isClosed) return next();

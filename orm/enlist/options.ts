@@ -13,7 +13,21 @@ export interface JoinedResponse {
   readonly body: string;
 }
 
-export interface IdempotencyOptions {
+/** For a transaction that the middleware begins. */
+export interface RequestTransactionOptions {
+  /** The participants at which the request's calls share one session (docs/use/flows.md). */
+  readonly shared?: readonly string[] | undefined;
+  /** How long the request's transaction may take, in milliseconds. Default: the client's. */
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface AtomicRequestsOptions extends RequestTransactionOptions {
+  /** Says whether a request without a ticket or a key runs as a transaction. It gets what `idempotency.user` gets. */
+  // oxlint-disable-next-line typescript/no-explicit-any -- Each framework has its own type.
+  readonly when: (request: any) => boolean;
+}
+
+export interface IdempotencyOptions extends RequestTransactionOptions {
   /**
    * Says whose request this is: a verified identity, or the credential itself. A replay passes no later authentication.
    * Without a user the request gets a 401. false: this request ignores its header.
@@ -22,10 +36,6 @@ export interface IdempotencyOptions {
    */
   // oxlint-disable-next-line typescript/no-explicit-any -- Each framework has its own type.
   readonly user: (request: any) => string | false | null | undefined | PromiseLike<string | false | null | undefined>;
-  /** The participants at which the request's calls share one session (docs/use/flows.md). */
-  readonly shared?: readonly string[] | undefined;
-  /** How long the request's transaction may take, in milliseconds. Default: the client's. */
-  readonly timeoutMs?: number | undefined;
   /** The longest body of a request, which is held in memory. Default: 1 MiB. */
   readonly maxBodyBytes?: number | undefined;
 }
@@ -49,6 +59,8 @@ export interface EnlistOptions {
   readonly rollbackIf?: ((response: JoinedResponse) => boolean) | undefined;
   /** Makes the middleware honour the header Idempotency-Key (docs/use/keys.md). */
   readonly idempotency?: IdempotencyOptions | undefined;
+  /** Makes the middleware run chosen requests as transactions, so that their hooks can send (docs/use/messaging.md). */
+  readonly atomicRequests?: AtomicRequestsOptions | undefined;
   /** true: a request without a ticket is refused. */
   readonly required?: boolean | undefined;
   /** For tests. true: a write that belongs to no request under way is refused. */
@@ -77,8 +89,12 @@ const CHECKS: Readonly<Record<keyof EnlistOptions, Check>> = {
   guard: oneOf(true, false),
   rollbackIf: ["a function", (value) => typeof value === "function"],
   idempotency: [
-    "an object with a function that tells users apart, such as { user: (request) => request.headers.authorization }",
+    "an object with a function that tells users apart, such as { user: (request) => request.user?.id }",
     (value) => typeof (value as IdempotencyOptions | null)?.user === "function",
+  ],
+  atomicRequests: [
+    'an object with a function that chooses requests, such as { when: (request) => request.method !== "GET" }',
+    (value) => typeof (value as AtomicRequestsOptions | null)?.when === "function",
   ],
   required: oneOf(true, false),
   strict: oneOf(true, false),
@@ -118,6 +134,10 @@ export function checkOptions(options: EnlistOptions): void {
     throw invalid(
       "The option idempotency needs the options client and participant, since the participant stores the keys.",
     );
+  const { user: when, shared, timeoutMs } = IDEMPOTENCY_CHECKS;
+  checkEach("atomicRequests", options.atomicRequests ?? {}, { when, shared, timeoutMs });
+  if (options.atomicRequests !== undefined && (options.client === undefined || options.participant === undefined))
+    throw invalid("The option atomicRequests needs the options client and participant.");
   if (options.participant !== undefined) checkName(options.participant, "The option participant");
   if (options.services !== undefined && options.client === undefined)
     throw invalid("The option services needs the option client, which gets the tickets for the calls.");

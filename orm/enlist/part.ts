@@ -12,6 +12,7 @@ import { AMBIGUOUS_EFFECT, LocalEffects } from "./effects/local-effects.ts";
 import { currentBranch } from "./effects/promise-branch.ts";
 import { SurvivorWatch } from "./effects/survivors.ts";
 import { hasSnapshot, oldSnapshot, SnapshotWatch, tooWeak, type StaleRead } from "./isolation.ts";
+import { mayHaveChanged } from "./meaning.ts";
 import { invalid, type EnlistOptions } from "./options.ts";
 import type { Characteristics, Loan, DriverStatement, PartRoute } from "./ports.ts";
 import type { TransactionScope } from "./scope-ports.ts";
@@ -29,6 +30,7 @@ interface LocalTransaction {
   readonly effects: LocalEffects;
   /** The tables that its statements name as their targets, in lower case. */
   readonly written: Set<string>;
+  hasChanged: boolean;
   /** One of them that another loan has read since; null: none. */
   seen: string | null;
   /** The level that it names; null: none. */
@@ -37,6 +39,8 @@ interface LocalTransaction {
 
 export class PoolPart {
   readonly route: PartRoute;
+  /** Whether a statement may have changed data, and no local transaction has rolled that back. */
+  hasChanged = false;
   private readonly scope: TransactionScope;
   private readonly stuckMs: number;
   private readonly snapshot: SnapshotWatch;
@@ -166,9 +170,10 @@ export class PoolPart {
       hasOutsideLock: scope.isAwaited,
     });
     if (staleRead !== "none") await this.avoidStaleRead(staleRead);
-    if (own === null) return this.autocommit(statement, loan);
-    for (const table of facts.writes) own.written.add(table);
-    return this.step(() => route.within(statement, loan));
+    for (const table of facts.writes) own?.written.add(table);
+    const result = await (own ? this.step(() => route.within(statement, loan)) : this.autocommit(statement, loan));
+    (own ?? this).hasChanged ||= mayHaveChanged(facts, result);
+    return result;
   }
 
   private async savepoint(statement: DriverStatement, local: LocalTransaction): Promise<unknown> {
@@ -210,7 +215,14 @@ export class PoolPart {
   private async begin(loan: Loan, asked: Characteristics): Promise<void> {
     const mark = this.marks.get(loan);
     if (mark !== undefined) mark.state = "open";
-    this.local = { loan, effects: new LocalEffects(mark), written: new Set(), seen: null, isolation: asked.isolation };
+    this.local = {
+      loan,
+      effects: new LocalEffects(mark),
+      written: new Set(),
+      hasChanged: false,
+      seen: null,
+      isolation: asked.isolation,
+    };
     if (asked.isolation !== null) await this.reachIsolation(asked);
     return this.step(() => this.route.begin());
   }
@@ -224,6 +236,7 @@ export class PoolPart {
     const hasCommitted = await ending.catch(() => false);
     const mark = this.marks.get(local.loan);
     if (mark !== undefined) mark.state = hasCommitted || !mark.hasCallback ? "ended" : "undone";
+    this.hasChanged ||= hasCommitted && local.hasChanged;
     if (hasCommitted) return true;
     this.hasUndoneUnmarked ||= mark?.state !== "undone";
     this.refuseIfWritesWereRead(local);

@@ -43,6 +43,8 @@ export interface TransactionScope {
   readonly mayHaveInvited: boolean;
   /** How many of its statements and calls have finished. */
   readonly finished: number;
+  /** Whether it has called another service. */
+  hasCalled: boolean;
   /** The operations under way that have passed `prismaExtension`. */
   prismaOperations: number;
   /** @returns the first failure, to be thrown */
@@ -78,6 +80,8 @@ export interface TransactionScope {
   transaction(client?: Client): Promise<ScopeTransaction>;
   /** The request's own ticket for its first pool, and a new one for any other. @returns null: the pool can't get one */
   ticketFor(pool: EnlistedPool): Promise<string | null>;
+  /** Closes the scope. @returns what would commit with it; `outgoing`: a call or a message @throws the failure */
+  closeWithEffects(): Promise<"none" | "writes" | "outgoing">;
   /** Waits until the scope has closed, and its parts have applied the decision. @throws if that can never be learned */
   hasCommitted(): Promise<boolean>;
   /** For work that begins after the scope has closed. Waits for the decision. @throws unless it is a commit */

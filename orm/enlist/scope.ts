@@ -52,6 +52,7 @@ export class RunningScope implements TransactionScope {
   rollbackMark: Error | null = null;
   isClosed = false;
   isAwaited = false;
+  hasCalled = false;
   prismaOperations = 0;
   finished = 0;
   private readonly origin: ScopeOrigin;
@@ -223,6 +224,12 @@ export class RunningScope implements TransactionScope {
   /** Waits for work that nobody has awaited, and prepares the parts. @throws the failure, after the rollback */
   close(): Promise<void> {
     return (this.closing ??= outside(() => this.end()));
+  }
+
+  async closeWithEffects(): ReturnType<TransactionScope["closeWithEffects"]> {
+    await this.close();
+    if (this.hasCalled || this.outbox.hasSent) return "outgoing";
+    return this.openParts.some((part) => part.hasChanged) ? "writes" : "none";
   }
 
   hasCommitted(): Promise<boolean> {

@@ -11,18 +11,23 @@ from functools import partial
 from hashlib import sha256
 from http.client import HTTPConnection
 from typing import Any, NamedTuple
+from unittest import mock
 from urllib.error import HTTPError
 from urllib.request import Request
 
 import fastapi
 import flask
 import pytest
+import yaml
 from conftest import each
 from django import http, urls
 from stacks import NEVER_S, Alchemy, Handler, Stack, sell, serve_wsgi, sold, urlopen, urlpatterns
+from test_sql import ROOT
 from topics import Topic
 
 import nemcon
+from nemcon._calls.option import name_services
+from nemcon._calls.services import named_services
 
 interface = pytest.fixture(each, name="interface", params=["psycopg2", "asyncpg", "asgi", "wsgi"])
 
@@ -90,10 +95,10 @@ def test_a_repeat_gets_the_first_response_of_its_user(interface: Stack, topic: T
 def test_a_failure_frees_the_key_and_a_refusal_keeps_its_writes(any_stack: Stack) -> None:
     conflict = partial(any_stack.auto, "DO $$ BEGIN RAISE serialization_failure; END $$")
     lasting = partial(any_stack.auto, "RESET ALL")
-    handler = selling(any_stack, 502, lambda: 1 / 0, nemcon.set_rollback_only, conflict, lasting, 429, 201)
+    handler = selling(any_stack, 502, lambda: 1 / 0, nemcon.set_rollback_only, conflict, lasting, 403, 201)
     caller = Caller(any_stack)
     replies = [caller.post(handler) for _ in range(8)]
-    assert ([each.status for each in replies], sold()) == ([502, 500, 200, 503, 500, 429, 201, 201], ["5", "6"])
+    assert ([each.status for each in replies], sold()) == ([502, 500, 200, 503, 500, 403, 201, 201], ["5", "6"])
     assert (replies[3].headers["Retry-After"], json.loads(replies[3].body)["reason"]) == ("1", "CONFLICT")
     assert b"RESET" not in replies[4].body
 
@@ -234,3 +239,38 @@ def test_a_request_is_keyed_only_with_both_header_and_option(sync_api: Alchemy) 
     assert sync_api.call(nemcon.transaction_id) == (200, "null")
     sync_api.configure()
     assert caller.post(nemcon.transaction_id)[:3] == (200, False, b"null")
+
+
+@pytest.mark.parametrize("case", yaml.safe_load((ROOT / "test/contract/refusals.yaml").read_text()), ids=str)
+def test_a_refusal_with_an_effect_is_stored(sync_api: Alchemy, topic: Topic, case: Any) -> None:
+    def handler() -> Any:
+        with sync_api.engine.execution_options(isolation_level="AUTOCOMMIT").connect() as connection:
+            for step in case["steps"]:
+                if step == "SEND":
+                    topic.send(1)
+                elif step == "CALL":
+                    sync_api.call(lambda: None)
+                else:
+                    with suppress(Exception):
+                        connection.exec_driver_sql(step.replace("ROWS", "sale").replace("WRITE", "sell"))
+        return case["status"]
+
+    caller = Caller(sync_api)
+    with mock.patch.dict(named_services):
+        name_services({sync_api.url: "stock"}, strict=False)
+        replies = [caller.post(handler)[:2] for _ in range(2)]
+    assert replies == [(case["status"], False), (case["status"], case["stored"])]
+
+
+def test_a_chosen_request_without_a_key_runs_once_as_a_whole(interface: Stack, topic: Topic) -> None:
+    def sending(status: int) -> int:
+        with interface.transaction():
+            topic.send(status)
+        return status
+
+    conflict = partial(interface.auto, "DO $$ BEGIN RAISE serialization_failure; END $$")
+    handler = selling(interface, partial(sending, 502), conflict, partial(sending, 201))
+    interface.configure(atomic_requests=nemcon.AtomicRequests(lambda _: True, NEVER_S))
+    assert ([interface.call(handler)[0] for _ in range(3)], sold(), topic.news()) == ([502, 503, 201], ["2"], [201])
+    interface.configure(atomic_requests=nemcon.AtomicRequests(lambda _: False))
+    assert interface.call(nemcon.transaction_id) == (200, "null")

@@ -107,6 +107,7 @@ function calleeOf(scope: TransactionScope, { participant, client }: NamedService
       if (refusedTicket !== undefined) await branch[RETURN_TICKET]?.(refusedTicket);
       const sendWith = async (ticket: string): Promise<void> => {
         if (doubt !== null) throw doubt;
+        scope.hasCalled = true;
         const status = await send(ticket, callHeader(scope.nextCall()));
         refused.noteAnswer({ name, content, ticket, status });
       };

@@ -17,6 +17,7 @@ interface UnsentMessage {
 const CALL_LIMIT = { messages: 100, characters: 16_384 };
 
 export class ScopeOutbox {
+  hasSent = false;
   private readonly messages: UnsentMessage[] = [];
 
   get isEmpty(): boolean {
@@ -29,6 +30,7 @@ export class ScopeOutbox {
 
   async flush(branchOf: (at: string, client: Client | undefined) => Promise<object>): Promise<void> {
     const kept = this.messages.splice(0).filter(({ effect }) => !effect.isUndone);
+    this.hasSent = kept.length > 0;
     for (const [at, all] of Map.groupBy(kept, (each) => each.at)) {
       const { [SEND_ALL]: sendAll }: Partial<MessageSender> = await branchOf(at, all[0]?.client);
       if (sendAll === undefined) throw invalid("send needs a client of nemcon 0.16.0 or later.");

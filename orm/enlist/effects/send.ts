@@ -14,7 +14,7 @@ export interface ServiceSendOptions extends MessageOptions {
 }
 
 const NO_TRANSACTION =
-  "send needs a running transaction, since a message can't commit with a local one. Put service.atomic around the work, and around its local transactions. An after-commit hook is too late: send before the commit.";
+  "send needs a running transaction, since a message can't commit with a local one. Put service.atomic around the work, and around its local transactions, or choose its request by the option atomicRequests. An after-commit hook is too late: send before the commit.";
 
 export async function send(
   pool: EnlistedPool,

@@ -1,23 +1,15 @@
 /**
  * Runs a request with an Idempotency-Key as a keyed transaction, whose value is the response (docs/use/keys.md).
  *
- * A refusal such as 401 or 429 must not be replayed. Its writes must commit all the same, or the header would undo the
- * counting of failed logins. A commit uses up its key, so the next request goes on to the key of the next round.
+ * A refusal that has had no effect is not replayed. It commits all the same, so that a 401 or 403 still counts a failed
+ * login. A commit uses up its key, so the next request goes on to the key of the next round.
  */
 
-import assert from "node:assert/strict";
-
-import type { Aborted } from "../../../client/index.ts";
-import { aborts, NemconError } from "../../../runtime/errors/index.ts";
-import { warnOnce } from "../../warnings.ts";
-import { currentScope, outside, unjoined } from "../context.ts";
-import { causeOf, handlerFailed } from "../failure-response.ts";
-import type { HandlerResponse, HeaderList } from "../held-response.ts";
+import { outside, unjoined } from "../context.ts";
 import { invalid, type IdempotencyOptions } from "../options.ts";
-import { examineResponse } from "../rollback-if.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
-import { transact } from "../transact.ts";
 import type { PeekedBody } from "./body.ts";
+import { HandlerRun, IN_PROGRESS, responseForError, type RequestHandler } from "./handler-run.ts";
 import { fingerprintOf, keyIn, storedKeyOf, type RequestContent } from "./request.ts";
 import { refusal, replayOf, toStored, type StoredResponse, type WholeResponse } from "./stored-response.ts";
 
@@ -27,8 +19,7 @@ export interface KeyedExchange extends RequestContent {
   /** What the framework has passed to the middleware, for the option `user`. */
   readonly subject: object;
   peekBody(maxBytes: number): Promise<PeekedBody>;
-  /** Runs the application, at most once, and holds its response. */
-  handle(scope: TransactionScope): Promise<HandlerResponse>;
+  readonly handle: RequestHandler;
 }
 
 /** `held`: the application's own response is sent. `exempt`: the request runs as if it had no key. */
@@ -39,13 +30,6 @@ const MAX_BODY_BYTES = 2 ** 20;
 const REFUSALS: ReadonlySet<number> = new Set([401, 403, 408, 409, 425, 429]);
 /** A request asks for each earlier round's key, so the last round stores any response. */
 const LAST_ROUND = 15;
-const RETRY: HeaderList = [["retry-after", "1"]];
-const IN_PROGRESS = refusal(
-  409,
-  "KEY_IN_PROGRESS",
-  "A request with this Idempotency-Key is in progress. Retry with the same key.",
-  RETRY,
-);
 const CONSUMED =
   "The body was read before nemcon's middleware could compare it. Put the middleware before the body parsers.";
 
@@ -62,13 +46,7 @@ export class KeyedRequests {
 
   /** Never rejects. */
   answer(exchange: KeyedExchange): Promise<KeyedAnswer> {
-    return outside(() => this.checkAndRun(exchange)).catch((thrown: unknown) => {
-      const [reason] = causeOf(thrown);
-      const mayPass = NemconError.is(thrown)
-        ? thrown.retryable || reason === "DEADLINE_EXCEEDED"
-        : reason !== "OPERATION_FAILED";
-      return failed(reason, String(thrown), mayPass);
-    });
+    return outside(() => this.checkAndRun(exchange)).catch(responseForError);
   }
 
   private async checkAndRun(exchange: KeyedExchange): Promise<KeyedAnswer> {
@@ -96,28 +74,13 @@ export class KeyedRequests {
   }
 
   private async run(exchange: KeyedExchange, key: string, fingerprint: string, round: number): Promise<KeyedAnswer> {
-    const { timeoutMs, shared } = this.options;
-    const keyAt = this.pool.options.participant ?? "";
-    const run = new HandlerRun(exchange, fingerprint, round === LAST_ROUND);
-    const options = {
-      key: `${key}:${round}`,
-      keyAt,
-      attempts: 1,
-      ...(timeoutMs !== undefined && { timeoutMs }),
-      ...(shared !== undefined && { shared }),
-    };
-    const outcome = await transact(this.pool, () => run.work(), options).catch((thrown: unknown) => {
-      if (run.hasRolledItselfBack) return null;
-      throw thrown;
-    });
-    if (outcome === null) return "held";
-    if (outcome.kind === "aborted") {
-      const { reason, detail } = outcome;
-      if (run.hasRolledItselfBack) return "held";
-      return reason === "KEY_IN_PROGRESS" ? IN_PROGRESS : failed(reason, detail, isPassing(outcome));
-    }
-    if (outcome.kind !== "committed") return failed("DEADLINE_EXCEEDED", "its outcome is not known", true);
-    if (outcome.transaction === run.scope?.transactionId) return "held";
+    const run = new HandlerRun(this.pool, exchange.handle, this.options);
+    const outcome = await run.commit(`${key}:${round}`, async (scope, response): Promise<StoredResponse> =>
+      round < LAST_ROUND && (await mayRunAgain(scope, response.status))
+        ? { version: 1, kind: "refused" }
+        : toStored(fingerprint, response),
+    );
+    if (outcome === "held" || "status" in outcome) return outcome;
     const replay = replayOf(outcome.value, fingerprint);
     if (replay !== null) return replay;
     // A run that has lost its key to another request has read the body already, so only its client can repeat it.
@@ -125,56 +88,8 @@ export class KeyedRequests {
   }
 }
 
-/** The work of one round's transaction. */
-class HandlerRun {
-  /** null: the handler has not begun. */
-  scope: TransactionScope | null = null;
-  private readonly exchange: KeyedExchange;
-  private readonly fingerprint: string;
-  private readonly isLastRound: boolean;
-  private serverError: Error | null = null;
-
-  constructor(exchange: KeyedExchange, fingerprint: string, isLastRound: boolean) {
-    this.exchange = exchange;
-    this.fingerprint = fingerprint;
-    this.isLastRound = isLastRound;
-  }
-
-  /** Whether the rollback is the handler's own wish, so that its response is true. */
-  get hasRolledItselfBack(): boolean {
-    const failure = this.scope?.failure ?? null;
-    return failure !== null && (failure === this.serverError || failure === this.scope?.rollbackMark);
-  }
-
-  async work(): Promise<StoredResponse> {
-    const scope = currentScope();
-    assert(scope !== undefined, "transact runs its work in a scope");
-    this.scope = scope;
-    const response = await this.exchange.handle(scope);
-    if (response.status >= 500) {
-      this.serverError = handlerFailed();
-      throw this.serverError;
-    }
-    examineResponse(scope, response);
-    // Unlike a caller with a ticket, this client would not learn of the rollback.
-    if (response.status < 400 && scope.rollbackMark?.cause !== undefined) throw invalid(scope.rollbackMark.message);
-    if (REFUSALS.has(response.status) && !this.isLastRound) return { version: 1, kind: "refused" };
-    return toStored(this.fingerprint, response);
-  }
-}
-
-/** The client cancels a transaction whose coordinator it has lost. */
-function isPassing({ reason, isOverloaded, isUnavailable }: Aborted): boolean {
-  return (
-    aborts[reason]?.retryable === true || reason === "CANCELLED" || isOverloaded === true || isUnavailable === true
-  );
-}
-
-/** The caller may be a stranger, so only the service's log gets the detail. */
-function failed(reason: string, detail: string, mayPass: boolean): WholeResponse {
-  if (reason !== "CONFLICT")
-    warnOnce("NEMCON_ROLLED_BACK", `A request with an Idempotency-Key has failed: ${detail}`, reason);
-  return mayPass
-    ? refusal(503, reason, "The request could not be completed now. Retry with the same Idempotency-Key.", RETRY)
-    : refusal(500, reason, "The request has failed. The service's log has the error.");
+async function mayRunAgain(scope: TransactionScope, status: number): Promise<boolean> {
+  if (!REFUSALS.has(status)) return false;
+  const effects = await scope.closeWithEffects();
+  return effects === "none" || (effects === "writes" && (status === 401 || status === 403));
 }

@@ -1,12 +1,14 @@
-/** Connects the requests of `node:http` and of Hono with answer-once.ts. */
+/** Connects the requests of `node:http` and of Hono with the transactions that the middleware begins. */
 
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
+import { Socket } from "node:net";
 
+import { propertyOf } from "../../endings.ts";
 import { bindEvents, replaceResponse, scopes, wholeResponse, type FetchContext } from "../exchange.ts";
 import { callerGone } from "../failure-response.ts";
 import { HeldResponse, TOO_LONG, type HandlerResponse, type HeaderList } from "../held-response.ts";
 import type { TransactionScope } from "../scope-ports.ts";
-import type { KeyedRequests } from "./answer-once.ts";
+import type { KeyedAnswer, KeyedExchange } from "./answer-once.ts";
 import { peekFetchBody, peekNodeBody } from "./body.ts";
 import { KEY_HEADER } from "./request.ts";
 
@@ -18,8 +20,11 @@ export interface NodeExchange {
   readonly subject: object;
 }
 
-export async function serveKeyedNode(
-  requests: KeyedRequests,
+/** Never rejects. */
+export type AnswerRequest = (exchange: KeyedExchange) => Promise<KeyedAnswer>;
+
+export async function serveOwnNode(
+  answerOf: AnswerRequest,
   exchange: NodeExchange,
   next: () => unknown,
   servePlain: () => void,
@@ -27,7 +32,7 @@ export async function serveKeyedNode(
   const { request, response, subject } = exchange;
   const earlierHeaders = response.getHeaders();
   const run: { held?: HeldResponse } = {};
-  const answer = await requests.answer({
+  const answer = await answerOf({
     subject,
     header: String(request.headers[KEY_HEADER]),
     method: request.method ?? "",
@@ -37,7 +42,8 @@ export async function serveKeyedNode(
     handle: (scope) =>
       new Promise((resolve, reject) => {
         if (isGone(exchange)) throw callerGone();
-        run.held = hold(scope, exchange, resolve, reject);
+        hideDisconnect(request, response);
+        run.held = hold(scope, exchange, (ended) => resolve(withoutHeaders(ended, earlierHeaders)), reject);
         void runHandler(scope, next);
       }),
   });
@@ -50,7 +56,23 @@ export async function serveKeyedNode(
   response.end(answer.body);
 }
 
-/** After a disconnect, parsers skip the body and streams stop early. What the handler answers then must not be stored. */
+/**
+ * A handler that has begun has to finish, so that its client's retry finds the response. After a disconnect, parsers skip
+ * the body, streams stop early and Koa does not answer. Node notices none while it does not read from the socket.
+ */
+function hideDisconnect(request: unknown, response: unknown): void {
+  const socket = propertyOf(request, "httpVersionMajor") === 1 ? propertyOf(request, "socket") : null;
+  if (!(socket instanceof Socket) || propertyOf(request, "complete") !== true) return;
+  socket.pause();
+  (response as ServerResponse).once("finish", () => socket.resume());
+}
+
+/** Earlier middleware also runs for a replay, and its headers, such as those for CORS, have to be fresh. */
+function withoutHeaders(response: HandlerResponse, earlier: OutgoingHttpHeaders): HandlerResponse {
+  const isOwn = (name: string): boolean => !(name in earlier) || String(earlier[name]) !== response.header(name);
+  return { ...response, headers: () => response.headers().filter(([name]) => isOwn(name)) };
+}
+
 function isGone({ request, response }: NodeExchange): boolean {
   // The sockets of test tools have no such member.
   const { readable = true } = request.socket as { readonly readable?: boolean };
@@ -67,9 +89,12 @@ function hold(
   scopes.set(request, scope);
   scope.onFailure(reject);
   bindEvents(scope, request, response);
-  response.once("close", () => reject(callerGone()));
+  response.once("close", () => {
+    // The handler would answer for a body that it has not got.
+    if (!request.complete || request.readableLength > 0) reject(callerGone());
+  });
   return new HeldResponse(response, {
-    onEnd: (ended) => (isGone(exchange) ? reject(callerGone()) : resolve(ended)),
+    onEnd: resolve,
     onTooLong: () => void scope.refuse(TOO_LONG),
   });
 }
@@ -93,15 +118,15 @@ function byName(headers: HeaderList): Record<string, string | string[]> {
   return Object.fromEntries(all);
 }
 
-export async function serveKeyedFetch(
-  requests: KeyedRequests,
+export async function serveOwnFetch(
+  answerOf: AnswerRequest,
   context: FetchContext,
   next: () => Promise<void>,
   servePlain: () => Promise<void>,
 ): Promise<void> {
   const request = context.req.raw;
   const { pathname, search } = new URL(request.url);
-  const answer = await requests.answer({
+  const answer = await answerOf({
     subject: context,
     header: request.headers.get(KEY_HEADER) ?? "",
     method: request.method,
@@ -109,12 +134,13 @@ export async function serveKeyedFetch(
     contentType: request.headers.get("content-type") ?? "",
     peekBody: (maxBytes) => peekFetchBody(request, maxBytes),
     handle: async (scope) => {
+      if (request.signal.aborted) throw callerGone();
+      const bindings = propertyOf(context, "env");
+      hideDisconnect(propertyOf(bindings, "incoming"), propertyOf(bindings, "outgoing"));
       scopes.set(context, scope);
       // A later response would replace the middleware's, so the handler is awaited even after a failure.
       await next();
-      const response = await wholeResponse(context);
-      if (request.signal.aborted) throw callerGone();
-      return response;
+      return wholeResponse(context);
     },
   });
   if (answer === "exempt") return servePlain();

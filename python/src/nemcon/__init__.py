@@ -6,7 +6,7 @@ from ._client import Branch, Result, Transaction, join, transact
 from ._context import Outcome, after_decision, bind, outside, set_rollback_only, transaction_id
 from ._errors import NemconError, OutcomeUnknown, TransactionAborted
 from ._hooks import after_commit, on_abort
-from ._idempotency import Idempotency
+from ._idempotency import AtomicRequests, Idempotency
 from ._messages import Message, send
 from ._response import Response, has_graphql_errors
 
@@ -14,6 +14,7 @@ from ._response import Response, has_graphql_errors
 __path__ = _extend_path(__path__, __name__)
 
 __all__ = [
+    "AtomicRequests",
     "Branch",
     "Idempotency",
     "Message",

@@ -92,6 +92,7 @@ class Cursor:
         def send(connection: Any) -> int:
             cursor = self._on(connection)
             getattr(cursor, method)(*args, **kwargs)
+            self._loan.note_result(facts, cursor.rowcount)
             return int(cursor.rowcount)
 
         def fetch(connection: Any) -> Any:

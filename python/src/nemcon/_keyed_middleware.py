@@ -8,7 +8,7 @@ from typing import Any
 from urllib.parse import quote
 
 from ._bridge import Bridge
-from ._keyed_request import Answer, KeyedRequest, Refusal, fingerprint_of
+from ._keyed_request import Answer, KeyedRequest, Refusal, answer_atomically, fingerprint_of
 from ._scope import Scope
 from ._source import Source
 
@@ -90,6 +90,17 @@ async def answer_asgi(
         return await bridge.run(lambda: keyed.answer(fingerprint, handle_on_loop))
     except Refusal as refusal:
         return refusal.answer
+
+
+async def answer_atomic_asgi(source: Source, handle: Callable[[Scope, str], Awaitable[Answer]]) -> Answer:
+    bridge = Bridge()
+
+    def handle_on_loop(scope: Scope, ticket: str) -> Answer:
+        assert source.options.atomic_requests is not None
+        timeout_s = source.options.atomic_requests.timeout_s
+        return bridge.on_loop(lambda: asyncio.wait_for(handle(scope, ticket), timeout_s))
+
+    return await bridge.run(lambda: answer_atomically(source, handle_on_loop))
 
 
 async def _asgi_body(keyed: KeyedRequest, receive: Any) -> bytes:

@@ -8,12 +8,14 @@ import json
 import re
 import zlib
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from hashlib import sha256
 from typing import Any
 
 from ._client import Transaction
-from ._errors import NemconError, is_passing
+from ._context import without_context
+from ._errors import NemconError, OutcomeUnknown, is_passing
 from ._own_transaction import transact_own
 from ._scope import Scope
 from ._source import Source
@@ -21,7 +23,7 @@ from ._warnings import warn
 
 SAFE_METHODS = ("GET", "HEAD", "OPTIONS", "TRACE")
 UNSTORED_HEADERS = ("set-cookie", "date", "connection", "keep-alive", "transfer-encoding", "content-length")
-# A repeat may succeed after these. Their writes commit, such as a count of failed logins, so each uses up a round.
+# A repeat may succeed after these. Each commits, so that failed logins still count, and so uses up a round.
 UNREPLAYED_STATUSES = (401, 403, 408, 409, 425, 429)
 LAST_ROUND = 15
 VALUE_LENGTH = 65_536
@@ -99,7 +101,27 @@ class KeyedRequest:
         return _replayed(stored, fingerprint)
 
 
+def is_atomic(source: Source, request: Any, ticket: str | None) -> bool:
+    options = source.options.atomic_requests
+    return options is not None and ticket is None and not source.options.required and options.when(request)
+
+
+def answer_atomically(source: Source, handle: Callable[[Scope, str], Answer]) -> Answer:
+    """Runs a request without a key, for the option atomic_requests."""
+    options = source.options.atomic_requests
+    assert options is not None
+    run = _Run("", handle)
+    try:
+        with suppress(_RolledBack), without_context():
+            transact_own(source, run.work, options.timeout_s, None, run.refuse_rerun, options.shared)
+    except NemconError as error:
+        return run.refusal_for(error).answer
+    return run.answer
+
+
 class _Run:
+    """A request without a key has an empty fingerprint."""
+
     answer: Answer
 
     def __init__(self, fingerprint: str, handle: Callable[[Scope, str], Answer]) -> None:
@@ -129,11 +151,13 @@ class _Run:
                 # Unlike a caller with a ticket, this client would not learn of the rollback.
                 raise scope.rollback_cause
             raise _RolledBack
-        self.value = self._to_store(self.answer)
+        self.value = self._to_store(scope, self.answer) if self._fingerprint else {}
         return self.value
 
-    def _to_store(self, answer: Answer) -> dict[str, Any]:
-        if answer.status in UNREPLAYED_STATUSES and not self.is_last_round:
+    def _to_store(self, scope: Scope, answer: Answer) -> dict[str, Any]:
+        has_written = scope.part.has_changed and answer.status not in (401, 403)
+        has_effect = has_written or scope.calls.has_called or scope.outbox.has_sent
+        if answer.status in UNREPLAYED_STATUSES and not has_effect and not self.is_last_round:
             return {"version": 1, "kind": "refused"}
         head = {"version": 1, "request": self._fingerprint, "status": answer.status}
         headers = [[name, value] for name, value in answer.headers if name.lower() not in UNSTORED_HEADERS]
@@ -146,12 +170,16 @@ class _Run:
 
     def refusal_for(self, error: NemconError) -> Refusal:
         """The callers are strangers, so the detail goes only to the log."""
-        warn("NEMCON_ROLLED_BACK", f"A request with an Idempotency-Key has failed: {error}", cause=error.reason)
+        warn("NEMCON_ROLLED_BACK", f"A request's own transaction has failed: {error}", cause=error.reason)
+        if isinstance(error, OutcomeUnknown) and not self._fingerprint:
+            return Refusal(504, error.reason, "It is not known whether the request was carried out.")
         has_no_database = error.reason == "OPERATION_FAILED" and not hasattr(self._scope, "part")
         if not (is_passing(error) or has_no_database):
             return Refusal(500, error.reason, "The request has failed.")
         status = 409 if error.reason == "KEY_IN_PROGRESS" else 503
-        return Refusal(status, error.reason, "The request has no result yet. Retry with the same key.", RETRY)
+        return Refusal(
+            status, error.reason, "The request has no result yet. Retry it, with the same key if any.", RETRY
+        )
 
 
 def too_large() -> Refusal:

@@ -69,6 +69,9 @@ class Loan:
         elif not self._has_turn():
             self._end_claims("closed")
 
+    def note_result(self, facts: Facts, rowcount: int) -> None:
+        self._local.has_changed |= facts.may_have_changed(rowcount)
+
     def note_closing(self) -> None:
         self._local.is_closing = True
 
@@ -336,6 +339,7 @@ class Loan:
         restores = assignments(self._local.restores, is_local=True)
         with self._vital():
             self._route.end_turn(*restores, *(self._route.constraint_modes if checks else []))
+        self._part.has_changed |= self._local.has_changed
         self.share.settings |= self._local.new_settings
         self._session.in_force |= self._local.new_settings
 

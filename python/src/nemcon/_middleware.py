@@ -9,8 +9,8 @@ from typing import Any, TypeVar
 
 from ._context import sharing_transactions, without_context, without_ticket
 from ._errors import NemconError, failure_response
-from ._keyed_middleware import answer_asgi, answer_wsgi, asgi_header
-from ._keyed_request import Answer, is_keyed
+from ._keyed_middleware import answer_asgi, answer_atomic_asgi, answer_wsgi, asgi_header
+from ._keyed_request import Answer, answer_atomically, is_atomic, is_keyed
 from ._lazy import evaluated, finished
 from ._scope import Scope
 from ._source import Source
@@ -67,6 +67,9 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
         if is_keyed(source, request.get("method", "GET"), asgi_header(request, b"idempotency-key"), ticket):
             with without_context():
                 answer = await answer_asgi(source, request, receive, partial(handle, request))
+        if answer is None and request["type"] == "http" and is_atomic(source, request, ticket):
+            with without_context():
+                answer = await answer_atomic_asgi(source, partial(handle, request, receive=receive))
         if answer is not None:
             await _send_asgi(answer, send)
         elif is_plain(source, ticket):
@@ -143,6 +146,8 @@ def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
         if is_keyed(source, environ.get("REQUEST_METHOD", "GET"), environ.get("HTTP_IDEMPOTENCY_KEY"), ticket):
             with without_context():
                 answer = answer_wsgi(source, environ, partial(handle, environ))
+        if answer is None and is_atomic(source, environ, ticket):
+            answer = answer_atomically(source, partial(handle, environ))
         if answer is None and is_plain(source, ticket):
             with without_ticket():
                 body = app(environ, start_response)

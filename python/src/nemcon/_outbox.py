@@ -30,6 +30,7 @@ class Outbox:
     def __init__(self, effects: Effects, url: str | None, own: Branch | None) -> None:
         """`own` is the service's branch, if the service has begun the transaction."""
         self.ticket = ""
+        self.has_sent = False
         self._effects = effects
         self._url = url
         self._own = own
@@ -88,6 +89,7 @@ class Outbox:
         if self._open_blocks:
             raise NemconError("INVALID_REQUEST", "The request has ended within a block of nemcon.join. Wait for it.")
         kept = [each for each in self._unsent if not each.effect.is_rolled_back]
+        self.has_sent = bool(kept)
         for (participant, sender), messages in groupby(kept, lambda each: (each.participant, each.sender)):
             if sender is None or participant is None:
                 own = self._own or self.branch(None, TIMEOUT_S)

@@ -33,6 +33,7 @@ class LocalTransaction:
     # Whether its rollback comes from closing its session or connection.
     is_closing: bool = False
     may_have_written: bool = False
+    has_changed: bool = False
     changes_settings: bool = False
     # The values from before SET LOCAL, and the uncommitted ones of SET.
     restores: dict[str, str] = field(default_factory=dict)
@@ -49,6 +50,8 @@ class Part:
         # When the holder last ended a statement.
         self.progress_at = time.monotonic()
         self.written: set[str] = set()
+        # Whether a local transaction has committed a statement that may have changed data.
+        self.has_changed = False
         self.read_unlocked: set[str] = set()
         # Work for after the decision is how code releases a lock outside the database.
         self.may_hold_outside_lock = False

@@ -15,7 +15,7 @@ from ._context import Outcome
 from ._errors import NemconError
 from ._gate.admission import enlisted_pools
 from ._gate.gate import Gate, Limits
-from ._idempotency import Idempotency
+from ._idempotency import AtomicRequests, Idempotency
 from ._response import Response
 from ._sql import LEVELS, Facts
 
@@ -47,6 +47,7 @@ class Options:
     url: str | None = None
     idempotency: Idempotency | None = None
     services: Mapping[str, str] | None = None
+    atomic_requests: AtomicRequests | None = None
 
     def __post_init__(self) -> None:
         for name in ("connections", "waiting_threads"):
@@ -57,6 +58,8 @@ class Options:
             raise NemconError("INVALID_REQUEST", f"isolation must be one of {LEVELS[1:]}, not {self.isolation!r}.")
         if not isinstance(self.idempotency, Idempotency | None):
             raise NemconError("INVALID_REQUEST", "idempotency must be a nemcon.Idempotency.")
+        if not isinstance(self.atomic_requests, AtomicRequests | None):
+            raise NemconError("INVALID_REQUEST", "atomic_requests must be a nemcon.AtomicRequests.")
         if self.rollback_if is not None and not callable(self.rollback_if):
             raise NemconError("INVALID_REQUEST", "rollback_if must be a function, such as nemcon.has_graphql_errors.")
 

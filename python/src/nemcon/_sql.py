@@ -24,6 +24,15 @@ ADVISORY_LOCK = re.compile(r'"?pg_(?:try_)?advisory_(xact_)?lock(?:_shared)?"?')
 LEVELS = ("read uncommitted", "read committed", "repeatable read", "serializable")
 READS = {"select", "show", "values", "table", "with", "explain", "("}
 WRITES = {"insert", "update", "delete", "merge", "into"}
+# What may stand before a parenthesis in a query that changes no data.
+UNCHANGING = re.compile(
+    r"""select|from|join|lateral|on|using|where|having|by|and|or|not|in|exists|any|all|as|distinct|union|
+    over|filter|when|then|else|values|count|sum|min|max|avg|coalesce|cast|lower|upper|now|current_setting|
+    current_database|format|unnest|nullif|least|greatest|length|round|extract|date_trunc|to_char|array_agg|
+    string_agg|concat|row_number|set_config|jsonb?_(agg|array|arrayagg|object|build_array|build_object)|
+    pg_(try_)?advisory_\w+|\W+""",
+    re.VERBOSE,
+)
 OWN_SPELLINGS = {
     "time": "timezone",
     "schema": "search_path",
@@ -39,6 +48,7 @@ Control = Literal["begin", "commit", "rollback", "modes"]
 class Facts:
     # The loan carries out such a statement itself. "modes" is SET TRANSACTION.
     control: Control | None = None
+    verbs: set[str] = field(default_factory=set)
     isolation: str | None = None
     read_only: bool | None = None
     # These two are judged by the words alone: a function that a query calls may write too.
@@ -75,6 +85,14 @@ class Facts:
     # Why it can't run under a ticket.
     refusal: NemconError | None = None
 
+    def may_have_changed(self, rowcount: int | None) -> bool:
+        if not self.verbs:
+            return not self.is_query
+        if not self.tables.writes and self.verbs <= READS:
+            return not all(map(UNCHANGING.fullmatch, self.calls))
+        is_idle = self.counts_changes and rowcount == 0 and self.verbs <= {"update", "delete"}
+        return not (is_idle or self.verbs <= {"set", "reset", "lock", "savepoint", "release", "rollback"})
+
     def refuse(self, what: str) -> None:
         self.refusal = NemconError("INVALID_REQUEST", f"{what} can't run in a request with a ticket.")
 
@@ -95,6 +113,7 @@ def facts_of(text: str, parameters: Any = None) -> Facts:
     found = Facts(counts_changes=len(statements) == 1 and statements[0][0] in WRITES)
     for words in statements:
         verb = words[0]
+        found.verbs.add(verb)
         is_query = verb in READS and WRITES.isdisjoint(words)
         found.is_query &= is_query
         found.pins |= verb not in READS | WRITES or any("advisory_" in word for word in words if word[:3] == "pg_")

@@ -29,7 +29,16 @@ from ._django_state import carried_state, note_plain_settings, plain_settings
 from ._errors import NemconError, database_failure, failure_response
 from ._hooks import Follower, Hook, follower_finders
 from ._keyed_middleware import incomplete, user_of
-from ._keyed_request import Answer, KeyedRequest, Refusal, fingerprint_of, is_keyed, too_large
+from ._keyed_request import (
+    Answer,
+    KeyedRequest,
+    Refusal,
+    answer_atomically,
+    fingerprint_of,
+    is_atomic,
+    is_keyed,
+    too_large,
+)
 from ._lazy import replayed
 from ._loan import Loan
 from ._patch import method_of
@@ -83,10 +92,11 @@ class Middleware:
 
     def __call__(self, request: Any) -> Any:
         ticket = request.META.get("HTTP_NEMCON_TICKET")
-        if is_keyed(self._source, request.method, request.META.get("HTTP_IDEMPOTENCY_KEY"), ticket):
+        has_key = is_keyed(self._source, request.method, request.META.get("HTTP_IDEMPOTENCY_KEY"), ticket)
+        if has_key or is_atomic(self._source, request, ticket):
             if self._is_async:
-                return self._keyed_async(request)
-            if (response := self._keyed(request)) is not None:
+                return self._own_async(request, has_key)
+            if (response := self._own(request, has_key)) is not None:
                 return response
         if not _middleware.is_plain(self._source, ticket):
             scope = Scope(self._source, request.META.get("HTTP_NEMCON_CALL", ""))
@@ -136,17 +146,17 @@ class Middleware:
         response = (async_to_sync(self._get_response) if self._is_async else self._get_response)(request)
         return response, _read_stream(scope, response) if response.streaming else response.content
 
-    async def _keyed_async(self, request: Any) -> Any:
+    async def _own_async(self, request: Any, has_key: bool) -> Any:
         """Django cancels a request whose caller has gone. This one goes on, so that a retry finds its response."""
-        running = asyncio.ensure_future(sync_to_async(self._keyed)(request))
+        running = asyncio.ensure_future(sync_to_async(self._own)(request, has_key))
         try:
             response = await asyncio.shield(running)
         finally:
             await asyncio.wait([running])
         return await self._plain_async(request) if response is None else response
 
-    def _keyed(self, request: Any) -> Any:
-        """Returns None if the request ignores its header."""
+    def _own(self, request: Any, has_key: bool) -> Any:
+        """Runs the request in a transaction that begins here. Returns None if it needs none after all."""
 
         def handle(scope: Scope, ticket: str) -> Answer:
             response: Any = None
@@ -157,13 +167,16 @@ class Middleware:
 
         try:
             with without_context():
-                user = user_of(self._source, request)
+                user = has_key and user_of(self._source, request)
                 if inspect.isawaitable(user):
                     user = async_to_sync(asyncio.wait_for)(user, None)
-                if user is False:
+                if user is not False:
+                    keyed = KeyedRequest(self._source, request.META["HTTP_IDEMPOTENCY_KEY"], user)
+                    answer = keyed.answer(_fingerprint_of(keyed, request), handle)
+                elif not has_key or is_atomic(self._source, request, None):
+                    answer = answer_atomically(self._source, handle)
+                else:
                     return None
-                keyed = KeyedRequest(self._source, request.META["HTTP_IDEMPOTENCY_KEY"], user)
-                answer = keyed.answer(_fingerprint_of(keyed, request), handle)
         except Refusal as refusal:
             answer = refusal.answer
         if answer.original is not None:

@@ -22,7 +22,7 @@ from ._consume.consumer import ConsumeOptions, Consumer, Stop
 from ._context import Outcome, within, without_ticket
 from ._dbapi import Cursor, StandIn
 from ._errors import NemconError
-from ._idempotency import Idempotency
+from ._idempotency import AtomicRequests, Idempotency
 from ._lazy import evaluated_async
 from ._loan import Loan
 from ._messages import Message
@@ -73,6 +73,7 @@ def enlist(
     url: str | None = None,
     idempotency: Idempotency | None = None,
     services: Mapping[str, str] | None = None,
+    atomic_requests: AtomicRequests | None = None,
 ) -> Service:
     """Lets requests with a ticket run all their statements on this engine in their caller's transaction."""
     options = Options(
@@ -89,6 +90,7 @@ def enlist(
         url,
         idempotency,
         services,
+        atomic_requests,
     )
     engine = engine if isinstance(engine, Engine) else engine.sync_engine
     private.check(engine)

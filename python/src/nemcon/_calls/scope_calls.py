@@ -25,7 +25,7 @@ class ScopeCalls:
         # By the name of a call: the abort that its callee's outage has caused.
         self.outages: dict[str, NemconError] = {}
         self._is_sealed = False
-        self._has_called = False
+        self.has_called = False
         self._lock = threading.Lock()
 
     def add(self, call: object) -> bool:
@@ -33,7 +33,7 @@ class ScopeCalls:
         with self._lock:
             if not self._is_sealed:
                 self.under_way.add(call)
-                self._has_called = True
+                self.has_called = True
             return not self._is_sealed
 
     def take_refused(self, name: str, content: Content, sameness: str) -> RefusedCall | None:
@@ -56,6 +56,6 @@ class ScopeCalls:
         What the coordinator has to hear if the request rolls back. A retry with the same ticket could otherwise join
         again, and commit together with the calls of this try.
         """
-        if self.own is not None or not self._has_called:
+        if self.own is not None or not self.has_called:
             return None
         return "Its request has rolled back." if failure is None else f"{failure.reason} {failure.detail}"

@@ -1,6 +1,7 @@
 /** The keys of enlisted services, and the header Idempotency-Key (docs/use/keys.md). */
 
 import { randomBytes, randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
@@ -8,7 +9,8 @@ import { buffer } from "node:stream/consumers";
 import { compileFunction } from "node:vm";
 import { Hono } from "hono";
 import { Pool } from "pg";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { parse } from "yaml";
 import { embed } from "../../../../embedded/index.ts";
 import { storedKeyOf } from "../../../../orm/enlist/keys/request.ts";
 import { enlist, enlistSqlite, type EnlistedService, type EnlistOptions } from "../../../../orm/index.ts";
@@ -19,12 +21,15 @@ import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 import { examplesOf } from "../../../system/manual/page.ts";
 import { until } from "../cluster.ts";
-import { sharedOrms, sharedServer, type Untyped } from "./servers.ts";
+import { sharedOrms, sharedServer, takeMessages, type Untyped } from "./servers.ts";
 import { sharedShops } from "./shop.ts";
 
 const idempotency = {
   user: (request: Untyped) => request.headers?.authorization ?? request.req?.header("authorization"),
 };
+const refusals: { status: number; stored: boolean; steps: string[] }[] = parse(
+  readFileSync(new URL("../../../contract/refusals.yaml", import.meta.url), "utf8"),
+);
 type Sent = Omit<RequestInit, "headers"> & { readonly headers?: Record<string, string>; readonly path?: string };
 type Handler = (request: IncomingMessage, response: ServerResponse) => unknown;
 
@@ -319,13 +324,29 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     onTestFinished(() => pool.end());
     const app = need("express")().use("/late", need("express").json());
     const example = examplesOf("docs/use/keys.md").find((each) => each.includes("idempotency:")) ?? "";
-    compileFunction(example, ["enlist", "pool", "client", "app"])(enlist, pool, client, app);
-    const { post } = caller(await serveHttp(app.use((_: unknown, response: Untyped) => response.sendStatus(204))));
+    const cors = () => (request: Untyped, response: Untyped, next: () => void) => {
+      response.set("access-control-allow-origin", request.headers.origin ?? "*");
+      next();
+    };
+    const authenticate = (request: Untyped, _: unknown, next: () => void) => {
+      request.user = { id: 7 };
+      next();
+    };
+    const names = { enlist, pool, client, app, cors, authenticate };
+    compileFunction(example, Object.keys(names))(...Object.values(names));
+    const { post, send } = caller(
+      await serveHttp(app.use((_: unknown, response: Untyped) => response.sendStatus(204))),
+    );
     expect([await post(), await post(), await post({ path: "/late" })]).toEqual([
       "204 ",
       "204  again",
       "500 INVALID_REQUEST",
     ]);
+    const { headers } = await send({ headers: { origin: "http://other", authorization: "refreshed" } });
+    expect(Object.fromEntries(headers)).toMatchObject({
+      "idempotent-replayed": "true",
+      "access-control-allow-origin": "http://other",
+    });
     expect(warnings()).toEqual([expect.stringContaining("before the body parsers")]);
   });
 
@@ -334,13 +355,13 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     async (route) => {
       const { post, items } = await counting({ route, rollbackIf: ({ status }) => status === 202 });
       const answers = [];
-      for (const status of ["500", "202", "401", "429", "404", "200"])
+      for (const status of ["500", "202", "401", "403", "404", "200"])
         answers.push(await post({ headers: { status } }));
       expect([...answers, await items()]).toEqual([
         "500 1",
         "202 2",
         "401 3",
-        "429 4",
+        "403 4",
         "404 5",
         "404 5 again",
         "3,4,5",
@@ -424,16 +445,80 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     expect(await Promise.all([post(), post()])).toEqual(["200 1 again", "200 1 again"]);
   });
 
-  test("a request whose caller has left is rolled back", async () => {
-    const leaving = new AbortController();
-    const { post, items } = await counting({}, (_, response) => {
-      if (leaving.signal.aborted) return null;
-      leaving.abort();
-      return new Promise((resolve) => void response.prependListener("close", () => resolve(response.end("cut"))));
+  test.each(Object.entries(frameworks))(
+    "%s finishes a request whose caller has left, and stores it",
+    async (_, start) => {
+      const { service, put, items } = open();
+      const leaving = new AbortController();
+      const released = Promise.withResolvers<void>();
+      let runs = 0;
+      const url = await start(service, async () => {
+        runs += 1;
+        leaving.abort();
+        if (runs === 1) await released.promise;
+        await put("a");
+        return String(runs);
+      });
+      const { post } = caller(url);
+      await expect(post({ signal: leaving.signal })).rejects.toThrow("aborted");
+      expect([await post(), await post()]).toEqual(["409 KEY_IN_PROGRESS", "409 KEY_IN_PROGRESS"]);
+      released.resolve();
+      await expect.poll(post).toBe("201 1 again");
+      expect(await items()).toBe("a");
+    },
+  );
+
+  describe.each(["own", "branch"] as const)("on the route %s", (route) => {
+    test.each(refusals)("a $status after $steps is stored: $stored", async ({ status, stored, steps }) => {
+      const callee = await serve(open({}, stock).service, (_, response) => response.end());
+      const { service, borrowing, client } = open({ route, services: { [callee]: "stock" } });
+      const url = await serve(service, async (_, response) => {
+        await borrowing(async (db) => {
+          for (const step of steps)
+            if (step === "SEND") await service.send("events", 1);
+            else if (step === "CALL") await fetch(callee);
+            else await db.query(step.replace("ROWS", "item").replace("WRITE", "add_item")).catch(String);
+        });
+        response.writeHead(status).end("no");
+      });
+      const { post } = caller(url);
+      expect([await post(), await post()]).toEqual([`${status} no`, `${status} no${stored ? " again" : ""}`]);
+      expect(await takeMessages(client, "shop")).toEqual(stored && steps.includes("SEND") ? [1] : []);
     });
-    await expect(post({ signal: leaving.signal })).rejects.toThrow("aborted");
-    await until("the retry runs", async () => (await post()) === "200 2");
-    expect(await items()).toBe("2");
+  });
+
+  test.each(Object.entries(frameworks))("%s runs a chosen request without a key once, as a whole", async (_, start) => {
+    const example = examplesOf("docs/use/messaging.md").find((each) => each.includes("atomicRequests")) ?? "";
+    const withOptions = compileFunction(`${example}; return service.atomicRequests`, ["enlist", "pool", "client"]);
+    const { when } = withOptions((_pool: unknown, options: unknown) => options);
+    const { service, put, local, items, client } = open({
+      atomicRequests: { when: (given) => when(given.req ?? given) },
+    });
+    const url = await start(service, async ({ id }) => {
+      await local((db) => put(id, db).then(() => service.send("events", id)));
+      if (id === "failed") throw new Error(id);
+      if (id === "lost") await local((db) => db.query("DO $$ BEGIN RAISE serialization_failure; END $$"));
+      return id;
+    });
+    const post = async (id: string) =>
+      (
+        await fetch(url, {
+          method: "POST",
+          body: JSON.stringify({ id }),
+          headers: { "content-type": "application/json" },
+        })
+      ).status;
+    expect([await post("failed"), await post("lost"), await post("a")]).toEqual([500, 503, 201]);
+    expect([await items(), await takeMessages(client, "shop")]).toEqual(["a", ["a"]]);
+  });
+
+  test("a request without a key is not invited to retry after an unknown outcome", async () => {
+    const { url, client } = await counting({ atomicRequests: { when: ({ method }) => method === "POST" } });
+    const transact = client.transact.bind(client);
+    vi.spyOn(client, "transact").mockImplementationOnce(
+      async (...given) => ({ ...(await transact(...given)), kind: "unknown" }) as Untyped,
+    );
+    expect([(await fetch(url)).status, (await fetch(url, { method: "POST" })).status]).toEqual([200, 504]);
   });
 
   test("a handler that hangs gets a 503, and its writes are undone", async () => {
@@ -494,6 +579,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   test.each([
     [{ idempotency: true }, "tells users apart"],
     [{ idempotency: { ...idempotency, timeout: 1 } }, "timeoutMs"],
+    [{ atomicRequests: true }, "chooses requests"],
     [{ client: undefined }, "needs the options client and participant"],
   ])("the options %j are refused", (options, why) => {
     expect(() => open(options as EnlistOptions)).toThrow(why);
