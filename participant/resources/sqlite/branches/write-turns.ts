@@ -19,7 +19,7 @@ export const RERUN_DUE_MS = 250;
 /** For so long after such a loss, every open transaction counts as a rerun. */
 export const CONTENDED_MS = 5_000;
 const POLL_MS = 2;
-const REMEMBERED_LOSERS = 1_024;
+export const REMEMBERED_LOSERS = 1_024;
 const SLEEPER = new Int32Array(new SharedArrayBuffer(4));
 
 export class WriteTurns {
@@ -73,7 +73,7 @@ export class WriteTurns {
   /** @returns the calls that may run now. The host hears when the others are to be repeated */
   admit(calls: readonly ResourceCall[]): readonly ResourceCall[] {
     let isClaimed: boolean | undefined;
-    const isContended = this.losers.size > 0 && this.isContended();
+    const isContended = this.isContended();
     return calls.filter((call) => {
       const { transaction, began, request } = call;
       const isNewRerun =
@@ -94,7 +94,7 @@ export class WriteTurns {
   }
 
   isRerun(transaction: TransactionId): boolean {
-    return this.reruns.size > 0 && this.reruns.has(transaction);
+    return this.reruns.has(transaction);
   }
 
   /** The transaction has lost to an outside write. */
@@ -116,7 +116,7 @@ export class WriteTurns {
   /** The branch holds nothing any more. */
   noteEnd(transaction: TransactionId): void {
     if (transaction === this.inDoubt) this.inDoubt = undefined;
-    if (this.spent.size > 0) this.spent.delete(transaction);
+    this.spent.delete(transaction);
     if (this.isRerun(transaction)) this.endClaim(transaction);
   }
 
@@ -132,7 +132,7 @@ export class WriteTurns {
   private mayPostpone({ transaction, began, request }: ResourceCall, isNewRerun: boolean): boolean {
     const isNewVote = request.act === "prepare" && began > this.youngestVoter && this.reruns.size === 0;
     if (this.host === null || this.inDoubt !== undefined || !(isNewRerun || isNewVote)) return false;
-    return this.resumed.size === 0 || !this.resumed.delete(transaction);
+    return !this.resumed.delete(transaction);
   }
 
   private isContended(): boolean {

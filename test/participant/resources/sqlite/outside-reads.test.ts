@@ -162,3 +162,18 @@ test("a transaction that runs once gives way to an older one only in a deadlock"
   ]);
   expect([older(OTHER_ROW), once(FIRST_ROW)]).toEqual(["ok", "CONFLICT"]);
 });
+
+test("a migration keeps no writer waiting for a branch that has not voted", () => {
+  const bench = open();
+  bench.work(id(1), 1, sql(FIRST_ROW));
+  bench.outside("CREATE TABLE late (n)");
+  bench.prepare(id(2), sql(WRITE));
+  bench.commit(id(2));
+  expect(bench.rows("SELECT * FROM nemcon_held")).toEqual([]);
+});
+
+test("children count as read only when their parent's key goes away", () => {
+  const child = "INSERT INTO child VALUES (2)";
+  expect(voteAfter(open(), child, "UPDATE t SET u = 'Eve' WHERE id = 1")).toBe("yes");
+  expect(voteAfter(open(), child, "INSERT INTO t (id) VALUES (3)")).toBe("yes");
+});
