@@ -64,7 +64,7 @@ const ANY_WAIT = `SELECT FROM pg_stat_get_backend_idset() backend WHERE CASE pg_
 const LOCK_WAITS = `
   WITH locks AS (SELECT *, (locktype, database, relation, page, tuple, transactionid, classid, objid, objsubid)::text AS object
     FROM pg_locks WHERE EXISTS (${ANY_WAIT}))
-  SELECT waiting.pid, holder, prepared.gid FROM locks waiting CROSS JOIN unnest(pg_blocking_pids(waiting.pid)) holder
+  SELECT waiting.pid, holder, prepared.gid, waiting.locktype FROM locks waiting CROSS JOIN unnest(pg_blocking_pids(waiting.pid)) holder
   LEFT JOIN (SELECT held.object, gid FROM locks held JOIN locks own USING (virtualtransaction)
     JOIN pg_prepared_xacts ON transaction = own.transactionid WHERE held.pid IS NULL) prepared
   ON holder = 0 AND prepared.object = waiting.object WHERE NOT waiting.granted`;
@@ -174,9 +174,10 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
     },
     lockWaits: async (run) => {
       const { rows } = await run(reused(LOCK_WAITS));
-      return rows.map(([waiter, holder, gid]) => ({
+      return rows.map(([waiter, holder, gid, lockType]) => ({
         waiter: Number(waiter),
         holder: typeof gid === "string" ? gid : Number(holder),
+        ...(lockType === "tuple" && { isQueued: true }),
       }));
     },
     cancel: (session) => [AS_LOGIN, statement(`SELECT pg_cancel_backend(${session})`)],

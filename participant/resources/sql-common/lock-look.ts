@@ -51,7 +51,8 @@ export class LockLook<User extends LookedUser> {
   judge(waiter: User, wait: SeenWait): void {
     const { graph, isDeferred, stop } = this.options;
     const direct = this.usersAmong(graph.holdersOf(waiter.name));
-    if (direct.some(({ transaction }) => transaction === waiter.transaction)) return stop(waiter, OWN_LOCK);
+    const holders = this.usersAmong(graph.holdersBehindQueue(waiter.name)).filter((each) => each !== waiter);
+    if (holders.some(({ transaction }) => transaction === waiter.transaction)) return stop(waiter, OWN_LOCK);
     const reached = this.usersAmong(graph.reachedFrom(waiter.name));
     const heads = this.usersAmong(graph.headsOf(waiter.name));
     const meetsService = reached.some(isDeferred);

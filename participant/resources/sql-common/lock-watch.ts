@@ -99,7 +99,7 @@ export class LockWatch {
     const names = new Map<Locker | undefined, Locker>(all.map(({ user, session }) => [session, user.name]));
     const nameOf = (locker: Locker): Locker => names.get(locker) ?? locker;
     const graph = new WaitGraph(
-      waits.map(({ waiter, holder }) => ({ waiter: nameOf(waiter), holder: nameOf(holder) })),
+      waits.map((wait) => ({ ...wait, waiter: nameOf(wait.waiter), holder: nameOf(wait.holder) })),
     );
     const look = new LockLook<LockUser>({
       graph,

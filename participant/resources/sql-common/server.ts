@@ -130,6 +130,8 @@ export interface SqlServerOptions {
 export interface ServerLockWait {
   readonly waiter: number | string;
   readonly holder: number | string;
+  /** Whether the holder is only ahead in the queue for a row, and waits for that row too. */
+  readonly isQueued?: boolean;
 }
 
 /** What a look at the server has shown. A participant does not start after one that has `failed`. */

@@ -121,7 +121,7 @@ export class SqlTickets implements TicketStore {
       const id = typeof session === "number" ? ids.get(session) : undefined;
       return id === undefined ? session : prefix + id;
     };
-    return waits.map(({ waiter, holder }) => ({ waiter: nameOf(waiter), holder: nameOf(holder) }));
+    return waits.map((wait) => ({ ...wait, waiter: nameOf(wait.waiter), holder: nameOf(wait.holder) }));
   }
 }
 

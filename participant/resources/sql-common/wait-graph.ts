@@ -16,6 +16,12 @@ export class WaitGraph {
     return this.waits.get(waiter)?.map(({ holder }) => holder) ?? [];
   }
 
+  /** As `holdersOf`, and also the holders of a row for which it queues behind others. */
+  holdersBehindQueue(waiter: Locker): Locker[] {
+    const ahead = this.waits.get(waiter)?.filter(({ isQueued }) => isQueued === true) ?? [];
+    return [waiter, ...ahead.map(({ holder }) => holder)].flatMap((each) => this.holdersOf(each));
+  }
+
   /** All that it waits for, directly or through others. In a cycle that includes itself. */
   reachedFrom(waiter: Locker): Locker[] {
     const reached = new Set(this.holdersOf(waiter));

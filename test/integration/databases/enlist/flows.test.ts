@@ -70,6 +70,24 @@ describe.skipIf(isMissing("postgres"))("flows", () => {
     }
   });
 
+  test("a second call that queues behind another transaction for its first call's row gets a shared session", async () => {
+    const { flow, a, b, sql } = open();
+    let rival: Promise<unknown> | undefined;
+    const own = await flow(async (call) => {
+      await call(a, () => a.value(RAISE));
+      if (rival === undefined) {
+        rival = flow((its) => its(b, () => b.value(RAISE)));
+        await expect.poll(() => sql("SELECT 1 FROM pg_locks WHERE NOT granted")).toHaveLength(1);
+      }
+      await call(a, () => a.value(RAISE));
+    });
+    expect([own, await rival]).toMatchObject([
+      { kind: "committed", runs: 2 },
+      { kind: "committed", runs: 1 },
+    ]);
+    await sql("UPDATE account SET balance = balance - 3 WHERE id = 1");
+  });
+
   test("the page's example commits", async () => {
     const { url, client, items, sql } = open();
     const [callee, caller] = examplesOf("docs/use/flows.md");
