@@ -15,19 +15,22 @@ export const WITHOUT_WAITING = {
 
 export class UnlockedReads {
   private readonly tables = new Set<string>();
+  private hasReadData = false;
 
   has(table: string): boolean {
     return this.tables.has(table);
   }
 
-  /** Takes each statement before it runs. @returns a table that it overwrites after an unlocked read; null: none */
+  /** Takes each statement before it runs. @returns a table that it overwrites after any unlocked read; null: none */
   note({ reads, overwrites }: StatementFacts): string | null {
-    const table = overwrites.find((each) => this.tables.has(each)) ?? null;
+    const table = this.hasReadData ? (overwrites[0] ?? null) : null;
+    // Drivers and nemcon itself read the catalog.
+    this.hasReadData ||= reads.length > 0 && !reads.some((name) => name.startsWith("pg_"));
     for (const each of reads) this.tables.add(each);
     return table;
   }
 }
 
 export function lostUpdateIn(table: string): string {
-  return `The request read ${table} without a lock, and would overwrite a row that an undecided transaction held.`;
+  return `The request has read without a lock, and would overwrite a row of ${table} that an undecided transaction held.`;
 }

@@ -33,7 +33,7 @@ def send_guarded(route: Route, statement: Statement, vital: Callable[[], Abstrac
     with vital():
         raise NemconError(
             "CONFLICT",
-            f"The request has read {min(statement.facts.tables.overwrites)} without a lock, and overwrites a row "
+            f"The request has read without a lock, and overwrites a row of {min(statement.facts.tables.overwrites)} "
             "that another transaction was changing.",
         )
 

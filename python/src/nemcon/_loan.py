@@ -251,7 +251,7 @@ class Loan:
                 statement.send(self._database.connection)
             elif self._route.is_shared:
                 # The participant guards the statements of its branch.
-                self._route.note_reads(self._part.read_unlocked & facts.tables.overwrites)
+                self._route.note_reads(self._part.read_unlocked)
                 statement.send(self._database.connection)
             else:
                 send_guarded(self._route, statement, self._vital)

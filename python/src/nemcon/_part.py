@@ -144,12 +144,14 @@ class Part:
 
     def needs_guard(self, facts: Facts) -> bool:
         """On one snapshot the database itself refuses to overwrite a newer row."""
-        is_write_back = not self.read_unlocked.isdisjoint(facts.tables.overwrites)
+        is_write_back = bool(self.read_unlocked and facts.tables.overwrites)
         return is_write_back and self._options.guard and not self._has_one_snapshot
 
     def note(self, facts: Facts) -> None:
         """Follows each statement that has succeeded."""
-        self.read_unlocked |= facts.tables.reads
+        # Drivers read the catalog.
+        if not any(name.startswith("pg_") for name in facts.tables.reads):
+            self.read_unlocked |= facts.tables.reads
         self.written |= facts.tables.writes
         self._locked |= facts.tables.locks
         self._has_locked |= facts.takes_lock

@@ -87,7 +87,7 @@ class Route(ABC):
     def prepare(self) -> None: ...
 
     def note_reads(self, tables: set[str]) -> None:  # noqa: B027 (only a shared session has its guard elsewhere)
-        """Precedes a write to tables that the request has read, maybe through a replica."""
+        """Precedes a guarded write. The request has read these tables, maybe through a replica."""
 
     def before_messages(self) -> None:  # noqa: B027 (only a shared session has other users)
         """Precedes the delivery of the part's messages, which `prepare` follows."""

@@ -56,8 +56,18 @@ cases:
       ]
     joined: [1, 2]
     holds: (SELECT sum(free) FROM stock) = 27
-  - case: a write that follows no read of its table waits its turn
+  - case: the value is read from another table, such as a document's versions
     steps:
-      [1a UPDATE stock SET free = 9 WHERE id = 1, 2a SELECT id FROM room, 2a UPDATE stock SET free = 5 WHERE id = 1]
+      [
+        1a UPDATE stock SET free = 9 WHERE id = 1,
+        1a INSERT INTO seen VALUES (9),
+        "2a SELECT coalesce(min(n), 10) FROM seen",
+        "2a UPDATE stock SET free = {read} - 1 WHERE id = 1",
+      ]
+    joined: [1, 2]
+    holds: (SELECT free FROM stock WHERE id = 1) = 8
+    retried: true
+  - case: a write that follows no read waits its turn
+    steps: [1a UPDATE stock SET free = 9 WHERE id = 1, 2a SELECT 1, 2a UPDATE stock SET free = 5 WHERE id = 1]
     joined: [1, 2]
     holds: (SELECT free FROM stock WHERE id = 1) = 5
