@@ -2,7 +2,7 @@
 
 import type { CallOptions, Client, JoinedTransaction } from "../../client/index.ts";
 import type { CallProgress } from "../../runtime/values/index.ts";
-import type { PendingEffect } from "./effects/ports.ts";
+import type { PendingEffect, SavedObject } from "./effects/ports.ts";
 import type { ScopeOutbox } from "./effects/outbox.ts";
 import type { Gate } from "./gate/gate.ts";
 import type { EnlistOptions } from "./options.ts";
@@ -34,6 +34,7 @@ export interface TransactionScope {
   /** Whether `afterDecision` was called, as for the release of a lock outside the database. */
   isAwaited: boolean;
   readonly outbox: ScopeOutbox;
+  readonly savedObjects: SavedObject[];
   readonly waits: WaitClock;
   /** Whether the running code may belong to a local transaction that was rolled back (effects/survivors.ts). */
   readonly mayHaveSurvivors: boolean;

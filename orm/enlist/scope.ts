@@ -9,7 +9,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { checkTicket, FailedCall, isSharedTicket, progressIn, type CallProgress } from "../../runtime/values/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { awaitedWithin, outside } from "./context.ts";
-import type { PendingEffect } from "./effects/ports.ts";
+import type { PendingEffect, SavedObject } from "./effects/ports.ts";
 import { ScopeOutbox } from "./effects/outbox.ts";
 import type { TransactAdmission } from "./gate/admission.ts";
 import { ScopePlaces } from "./gate/scope-places.ts";
@@ -47,6 +47,7 @@ export class RunningScope implements TransactionScope {
   readonly home: EnlistedPool;
   readonly ticket: string | null;
   readonly outbox = new ScopeOutbox();
+  readonly savedObjects: SavedObject[] = [];
   readonly waits = new WaitClock();
   failure: Error | null = null;
   rollbackMark: Error | null = null;

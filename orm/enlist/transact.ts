@@ -6,6 +6,8 @@ import { WANTS_RERUN, withAdmission } from "../../runtime/values/index.ts";
 import { CallRepeats } from "./calls/repeats.ts";
 import { currentScope, enclosingScope, outside } from "./context.ts";
 import { decisionAtCoordinator } from "./decision.ts";
+import type { SavedObject } from "./effects/ports.ts";
+import { checkSavedAgain } from "./effects/saved-objects.ts";
 import { TransactAdmission } from "./gate/admission.ts";
 import { keyedOptions, noteKeyedRun } from "./keys/transact-options.ts";
 import { invalid } from "./options.ts";
@@ -36,6 +38,7 @@ export async function transact<T>(
   // An attempt must learn of its abort when the next one begins, which may need a lock that the former still holds.
   let latest = Promise.withResolvers<"retried" | Transacted<T> | null>();
   let repeats: CallRepeats | null = null;
+  const savedByRuns: SavedObject[][] = [];
   const attempt = (transaction: Transaction): Promise<T> => {
     admission.noteRun();
     latest.resolve("retried");
@@ -49,7 +52,13 @@ export async function transact<T>(
     };
     const scope = new RunningScope(pool, { transaction, timeoutMs: options?.timeoutMs, hasCommitted, admission });
     repeats = CallRepeats.of(scope);
-    const running = scope.run(() => work(transaction));
+    const savedEarlier = savedByRuns.flat();
+    savedByRuns.push(scope.savedObjects);
+    const running = scope.run(async () => {
+      const value = await work(transaction);
+      checkSavedAgain(savedEarlier, scope);
+      return value;
+    });
     return options?.key === undefined ? running : running.finally(() => noteKeyedRun(pool, scope));
   };
   let outcome: Transacted<T> | null = null;

@@ -7,3 +7,11 @@ export interface PendingEffect {
   readonly isAmbiguous: boolean;
   isUndone: boolean;
 }
+
+/** An ORM's object that is older than the scope which has saved it. */
+export interface SavedObject {
+  readonly object: object;
+  readonly model: string;
+  readonly fields: readonly string[];
+  readonly isReloaded: () => boolean;
+}

@@ -40,6 +40,7 @@ def transact_own(
     shared: Sequence[str] = (),
 ) -> T:
     participant = participant_of(source)
+    saved: dict[object, set[str]] = {}
 
     def run(transaction: Transaction) -> T:
         if before_join is not None:
@@ -47,6 +48,8 @@ def transact_own(
         branch = transaction.on(participant)
         ticket = branch._new_ticket()
         scope = Scope(source, own=branch)
+        scope.saved = saved
+        scope.unsaved = {each: set(names) for each, names in saved.items()}
         try:
             return work(scope, ticket, transaction)
         except Exception as error:

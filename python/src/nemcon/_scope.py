@@ -6,6 +6,7 @@ import os
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
+from typing import Any
 
 from ._calls.scope_calls import ScopeCalls
 from ._client import Branch
@@ -34,6 +35,10 @@ LEFT_OPEN = (
     "The request left a local transaction open. Commit it, or close its session. "
     "The work of atomic, transact or consume must do so before it returns."
 )
+NOT_SAVED_AGAIN = (
+    "The work has run again, and has not saved the {} of a {} again. That object is older than the transaction, and "
+    "still has the state of the aborted run. Load or make it within the work."
+)
 RESPONSE_BYTES = 1 << 20
 
 
@@ -50,6 +55,9 @@ class Scope(JoinedRequest):
         self.outbox = Outbox(self.effects, source.options.url, own)
         self.calls = ScopeCalls(own)
         self.atomic_blocks: set[object] = set()
+        # The attributes of older objects that any run has saved, and those that this run has not saved or read again.
+        self.saved: dict[Any, set[str]] = {}
+        self.unsaved: dict[Any, set[str]] = {}
         self.has_lost_connection = False
         # Whether a statement has failed in its wait for a lock.
         self.has_met_lock = False
@@ -250,6 +258,9 @@ class Scope(JoinedRequest):
                 self.failure = NemconError("NOT_MINE", f"This call can't ask for a shared session. {OTHER_COORDINATOR}")
 
     def _prepare(self, route: Route) -> None:
+        for state, names in self.unsaved.items():
+            if names:
+                raise self.refuse(NOT_SAVED_AGAIN.format(min(names), state.class_.__name__))
         self.calls.seal()
         if route.others is not None:
             route.others.check_earlier()

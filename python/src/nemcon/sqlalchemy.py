@@ -34,6 +34,7 @@ from ._scope import Scope, current_scope
 from ._service import BlockingService, all_or_nothing, await_ended_request, scope_to_join
 from ._source import Borrowed, Isolation, Options, PoolSettings, Redirect, Source
 from ._sqlalchemy_after_commit import defer_after_commit
+from ._sqlalchemy_objects import watch_objects
 from ._sqlalchemy_plain import (
     follow_plain_transactions,
     holds_plain_connection,
@@ -102,6 +103,7 @@ def enlist(
     follow_transactions()
     follow_plain_transactions()
     defer_after_commit()
+    watch_objects()
     _watch_all_engines()
     return Service(source)
 

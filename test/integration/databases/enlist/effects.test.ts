@@ -352,6 +352,32 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
     ]);
   });
 
+  test.for(["before", "within", "reloaded", "changed anew"])(
+    "a rerun loses no update of an instance: %s",
+    async (way) => {
+      const { url, asCaller, items } = shop();
+      const { Sequelize, TEXT, INTEGER } = need("sequelize");
+      const sequelize = new Sequelize(url, { logging: false, define: { timestamps: false, freezeTableName: true } });
+      onTestFinished(() => sequelize.close());
+      const Item = sequelize.define("item", { id: { type: TEXT, primaryKey: true }, n: INTEGER });
+      const service = enlist(sequelize, asCaller);
+      await Item.create({ id: "a", n: 0 });
+      const older = await Item.findByPk("a");
+      let runs = 0;
+      const ended = await service
+        .atomic(async () => {
+          runs += 1;
+          const item = await (way === "within" ? Item.findByPk("a") : way === "reloaded" ? older.reload() : older);
+          await item.update({ n: way === "changed anew" ? runs : 2 });
+          if (runs === 1) await sequelize.query("DO 'BEGIN RAISE serialization_failure; END'");
+        })
+        .catch(String);
+      expect([ended, await items()]).toEqual(
+        way === "before" ? [expect.stringContaining("not saved item.n again"), "a"] : [undefined, "a=2"],
+      );
+    },
+  );
+
   test("TypeORM's subscribers hear the decision, and can query through their event", async () => {
     const { url, calling } = shop();
     const source = await new (need("typeorm").DataSource)({ type: "postgres", url }).initialize();
