@@ -5,6 +5,7 @@ import queue
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -85,14 +86,21 @@ def test_a_listener_that_needs_its_session_runs_at_once(sync_api: Alchemy, caplo
         def passing(_: Session) -> None:
             nemcon.after_commit(partial(heard.put, sale.id))
 
+        def namesake(_: Session) -> None:
+            SimpleNamespace(after_commit=heard.put).after_commit("early")
+
+        def waiting(_: Session) -> None:
+            heard.put("late")
+
         with Session(sync_api.engine, info={KEY: [sale]}) as session, session.begin():
             session.add(sale)
-            for listener in (bookkeeping, reading, popping, passing):
+            for listener in (bookkeeping, reading, popping, passing, namesake, waiting):
                 event.listen(session, "after_commit", listener)
 
-    assert hearing(sync_api, handler) == [1, "a", "a", "undecided", "a"]
+    assert hearing(sync_api, handler) == [1, "a", "a", "early", "undecided", "a", "late"]
     named = [text.split()[3].split(".")[-1] for text in caplog.messages if "NEMCON_EARLY_LISTENER" in text]
-    assert named == ["bookkeeping", "reading", "popping"]
+    assert named == ["bookkeeping", "reading", "popping", "namesake"]
+    assert ["waiting" in text for text in caplog.messages if "NEMCON_LATE_LISTENER" in text] == [True]
 
 
 @pytest.mark.parametrize(

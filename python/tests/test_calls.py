@@ -13,6 +13,7 @@ from urllib.request import Request
 
 import aiohttp
 import httpx
+import httpx2
 import pycurl
 import pytest
 import requests
@@ -92,6 +93,11 @@ async def get_async(url: str, headers: Any = None) -> int:
         return (await client.get(url, headers=headers)).status_code
 
 
+def by_httpx2(url: str, headers: Any = None) -> int:
+    with httpx2.Client(**HTTPX) as client:
+        return client.post(url, headers=headers, content=b"body").status_code
+
+
 def by_async_httpx(url: str, headers: Any = None) -> int:
     return asyncio.run(get_async(url, headers))
 
@@ -146,7 +152,7 @@ def by_async_pycurl(url: str, headers: Any = None) -> int:
     return by_pycurl(url.removeprefix("http://"), headers, lambda curl: asyncio.run(perform(curl)))
 
 
-CLIENTS = [by_requests, by_httpx, by_async_httpx, by_urllib]
+CLIENTS = [by_requests, by_httpx, by_httpx2, by_async_httpx, by_urllib]
 each_client = pytest.mark.parametrize("get", CLIENTS)
 any_client = pytest.mark.parametrize("get", CLIENTS if IN_SOAK else [by_requests])
 

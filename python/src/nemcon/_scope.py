@@ -58,6 +58,7 @@ class Scope(JoinedRequest):
         # The attributes of older objects that any run has saved, and those that this run has not saved or read again.
         self.saved: dict[Any, set[str]] = {}
         self.unsaved: dict[Any, set[str]] = {}
+        self.hook_count = 0
         self.has_lost_connection = False
         # Whether a statement has failed in its wait for a lock.
         self.has_met_lock = False
@@ -300,6 +301,7 @@ class Scope(JoinedRequest):
 
     def add_hook(self, outcome: Outcome, hook: Callable[[], object], follows_rollbacks: bool = True) -> None:
         effect = self.effects.add() if follows_rollbacks and self.is_open else Effect([])
+        self.hook_count += 1
         hook = self.keeping_context(hook)
 
         def run(decided: Outcome) -> None:
@@ -310,6 +312,7 @@ class Scope(JoinedRequest):
 
     def after_decision(self, work: Callable[[Outcome], object]) -> None:
         self.part.may_hold_outside_lock = True
+        self.hook_count += 1
         self._decision.after_decision(self.keeping_context(work))
 
     def await_commit(self) -> None:

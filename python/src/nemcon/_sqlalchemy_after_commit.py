@@ -64,23 +64,26 @@ class _Deferring:
     def __call__(self, session: Session) -> None:
         for registered in list(self):
             listener = _take(registered)
-            if listener is not None and not self._defers(listener, session):
-                listener(session)
+            if listener is not None:
+                self._call_or_defer(listener, session)
 
-    def _defers(self, listener: Listener, session: Session) -> bool:
+    def _call_or_defer(self, listener: Listener, session: Session) -> None:
+        """The choice is a guess, so a warning names it, unless the listener has passed an effect on."""
         function, _ = function_of(listener)
         name = f"{getattr(function, '__module__', '')}.{getattr(function, '__qualname__', type(function).__name__)}"
-        if name.startswith("nemcon.") or passes_effects_on(listener):
-            return False
-        entries = _entries_for(listener, session)
+        is_own = name.startswith("nemcon.")
+        entries = None if is_own or passes_effects_on(listener) else _entries_for(listener, session)
         if entries is None:
-            _report(name)
-            return False
+            hooks_before = self._scope.hook_count
+            listener(session)
+            if not is_own and self._scope.hook_count == hooks_before:
+                _report("NEMCON_EARLY_LISTENER", name, "runs before the decision, also if that is an abort")
+            return
+        _report("NEMCON_LATE_LISTENER", name, "runs after the decision, in another thread and without its session")
         for key in entries:
             del session.info[key]
         hook = _as_here(functools.partial(listener, SimpleNamespace(info=entries)))
         self._scope.add_hook("committed", hook, follows_rollbacks=session.in_nested_transaction())
-        return True
 
 
 def _take(listener: Listener) -> Listener | None:
@@ -110,11 +113,8 @@ def _as_here(call: Callable[[], object]) -> Callable[[], object]:
     return lambda: asyncio.run_coroutine_threadsafe(private.in_greenlet(call), loop).result()
 
 
-def _report(name: str) -> None:
-    if name not in _reported:
-        _reported.add(name)
-        text = (
-            f"The listener {name} of after_commit uses its session or the session's objects, so it runs before the "
-            "decision. If it has effects outside the session, let it pass them to nemcon.after_commit."
-        )
-        warn("NEMCON_EARLY_LISTENER", text, cause=name)
+def _report(code: str, name: str, how: str) -> None:
+    if code + name not in _reported:
+        _reported.add(code + name)
+        text = f"The listener {name} of after_commit {how}. Let it pass its effects to nemcon.after_commit."
+        warn(code, text, cause=name)
