@@ -7,7 +7,7 @@
 import { isStronger, type IsolationName } from "../../runtime/sql/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { outside } from "./context.ts";
-import { enclosingMarks, startingMark, type LocalMark } from "./effects/local-context.ts";
+import { enclosingMarks, markSender, startingMark, type LocalMark } from "./effects/local-context.ts";
 import { AMBIGUOUS_EFFECT, LocalEffects } from "./effects/local-effects.ts";
 import { currentBranch } from "./effects/promise-branch.ts";
 import { SurvivorWatch } from "./effects/survivors.ts";
@@ -52,7 +52,7 @@ export class PoolPart {
   private readonly lent = new Map<Loan, boolean>();
   /** One for each loan that has rolled something back. */
   private readonly watches = new Set<SurvivorWatch>();
-  /** The loans that an ORM has borrowed for a transaction's callback. */
+  /** The mark of each loan's latest local transaction. */
   private readonly marks = new WeakMap<Loan, LocalMark>();
   /** Whether work was rolled back whose code has no mark. */
   private hasUndoneUnmarked = false;
@@ -85,11 +85,14 @@ export class PoolPart {
       connection: this.route.connection,
       run: (statement) => {
         if (this.local?.loan === loan && CONTROLS.has(statement.meaning.kind)) this.local.effects.noteController();
+        if (statement.meaning.kind === "begin" && this.marks.get(loan)?.state !== "unused" && this.local?.loan !== loan)
+          this.marks.set(loan, markSender());
         const result = inOrder(() => this.run(statement, loan));
         watch.note(statement, result);
         if (watch.mayHaveSurvivors) this.watches.add(watch);
         return result;
       },
+      announceRelease: () => void this.lent.delete(loan),
       release: (isDestroyed) => {
         this.lent.delete(loan);
         Object.assign(period, { to: this.loans, isDestroyed });

@@ -3,6 +3,7 @@
  * rollback, though the same code is right with a ticket.
  */
 
+import { factsOf, type Dialect } from "../../runtime/sql/index.ts";
 import { propertyOf, type OrmMethod } from "../endings.ts";
 import { currentContext, type Unjoined } from "./context.ts";
 import { enclosingMarks, markSender, startingMark, type LocalMark } from "./effects/local-context.ts";
@@ -11,9 +12,8 @@ import { invalid, type EnlistOptions } from "./options.ts";
 /** The connections on which one request has a transaction open. */
 type OpenTransactions = Set<object>;
 
-/** Every statement of a plain request passes here, so only its first words are read. */
-const BEGIN = /^\s*(BEGIN(?!\s+NOT\b)|START\s+TRANSACTION)\b[^;]*;?\s*$/i;
-const END = /^\s*(COMMIT|END|ABORT|ROLLBACK(?!(\s+\w+)?\s+TO\b))\b/i;
+/** Every statement of a plain request passes here, so only those are read that may control a transaction. */
+const MAY_CONTROL = /(?:^|[;/\n\r])[ \t]*(?:BEGIN|START|COMMIT|END|ABORT|ROLLBACK|PREPARE)\b/i;
 
 /** null: the connection is watched, and no such work has it now. */
 const borrowers = new WeakMap<object, OpenTransactions | null | undefined>();
@@ -26,8 +26,8 @@ export function plainContext({ client }: EnlistOptions): Unjoined {
 }
 
 /** @returns the same connection */
-export function watchTransactions(connection: object, open: OpenTransactions | undefined): object {
-  if (!borrowers.has(connection)) wrapQuery(connection as { query: OrmMethod });
+export function watchTransactions(connection: object, open: OpenTransactions | undefined, dialect: Dialect): object {
+  if (!borrowers.has(connection)) wrapQuery(connection as { query: OrmMethod }, dialect);
   borrowers.set(connection, open);
   return connection;
 }
@@ -40,14 +40,22 @@ export function noteRelease(connection: object): void {
 }
 
 /** @param open undefined: the work is in no request; null: the connection is not lent to plain work */
-export function noteStatement(open: OpenTransactions | null | undefined, connection: object, text: unknown): void {
-  if (open === null || typeof text !== "string") return;
-  if (BEGIN.test(text)) {
-    if (open === undefined) beginMark(connection);
-    else open.add(connection);
-  } else if (END.test(text)) {
-    open?.delete(connection);
-    endMark(connection);
+export function noteStatement(
+  open: OpenTransactions | null | undefined,
+  connection: object,
+  text: unknown,
+  dialect: Dialect,
+): void {
+  if (open === null || typeof text !== "string" || !MAY_CONTROL.test(text)) return;
+  for (const control of factsOf(text, dialect).controls) {
+    const isPrepare = control.kind === "other" && control.ending === "PREPARE TRANSACTION";
+    if (control.kind === "begin") {
+      if (open === undefined) beginMark(connection);
+      else open.add(connection);
+    } else if (control.kind === "commit" || control.kind === "rollback" || isPrepare) {
+      open?.delete(connection);
+      endMark(connection);
+    }
   }
 }
 
@@ -74,12 +82,12 @@ export function refuseWithinPlainTransaction(call: string, remedy: string): void
     );
 }
 
-function wrapQuery(connection: { query: OrmMethod }): void {
+function wrapQuery(connection: { query: OrmMethod }, dialect: Dialect): void {
   const own = Object.hasOwn(connection, "query") ? connection.query : null;
   connection.query = function (...given) {
     const [first] = given;
     const text = typeof first === "string" ? first : (propertyOf(first, "text") ?? propertyOf(first, "sql"));
-    noteStatement(borrowers.get(connection), connection, text);
+    noteStatement(borrowers.get(connection), connection, text, dialect);
     // Instrumentation may patch the driver's class later.
     return (own ?? (Reflect.getPrototypeOf(connection) as typeof connection).query).apply(this, given);
   };

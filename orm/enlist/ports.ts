@@ -1,6 +1,6 @@
 /** What differs between drivers, pools and routes. The rules that they share are in scope.ts and part.ts. */
 
-import type { IsolationName, StatementFacts } from "../../runtime/sql/index.ts";
+import type { Dialect, IsolationName, StatementFacts } from "../../runtime/sql/index.ts";
 
 export interface Characteristics {
   /** null: the statement names none. */
@@ -45,11 +45,14 @@ export interface Loan {
   readonly notes?: Record<PropertyKey, unknown>;
   /** Statements run in the order of the calls. @returns the driver's result @throws the driver's error; NemconError */
   run(statement: DriverStatement): Promise<unknown>;
+  /** The service has given it back. `release` follows when the driver has sent what nobody has awaited. */
+  readonly announceRelease?: () => void;
   /** @param isDestroyed the service closes the connection, which rolls back its open transaction */
   release(isDestroyed: boolean): void;
 }
 
 export interface PoolDriver {
+  readonly dialect: Dialect;
   /** What the ORM takes for a connection. */
   standIn(loan: Loan): object;
   /** To be called when an ORM returns a stand-in to its own pool. */

@@ -31,6 +31,11 @@ export function enclosingMarks(): readonly LocalMark[] {
   return current()?.enclosing ?? [];
 }
 
+/** A timer that each transaction sets for the next one would otherwise collect marks for ever. */
+function lastingMarks(): LocalMark[] {
+  return enclosingMarks().filter(({ state }) => state === "open" || state === "undone");
+}
+
 export function startingMark(): LocalMark | null {
   return current()?.starting ?? null;
 }
@@ -38,8 +43,7 @@ export function startingMark(): LocalMark | null {
 /** For a BEGIN without a callback. The mark reaches the function that sends it, and its synchronous callers. */
 export function markSender(): LocalMark {
   const mark: LocalMark = { state: "unused", hasCallback: false };
-  const open = enclosingMarks().filter(({ state }) => state === "open");
-  storage.enterWith({ context: currentContext(), enclosing: [...open, mark] });
+  storage.enterWith({ context: currentContext(), enclosing: [...lastingMarks(), mark] });
   return mark;
 }
 
@@ -54,8 +58,7 @@ export function callMarking(method: OrmMethod, receiver: unknown, given: unknown
   const at = given.findIndex((each) => typeof each === "function");
   if (at < 0) return Reflect.apply(method, receiver, given);
   const context = currentContext();
-  // A timer that each transaction sets for the next one would otherwise collect marks for ever.
-  const enclosing = enclosingMarks().filter(({ state }) => state === "open" || state === "undone");
+  const enclosing = lastingMarks();
   const mark: LocalMark = { state: "unused", hasCallback: false };
   const callback = (...values: unknown[]): unknown => {
     mark.hasCallback = true;

@@ -4,12 +4,16 @@
  */
 
 import type { StatementFacts } from "../../../runtime/sql/index.ts";
+import { warnOnce } from "../../warnings.ts";
 import { enclosingMarks, type LocalMark } from "./local-context.ts";
 import type { PendingEffect } from "./ports.ts";
 import { currentBranch } from "./promise-branch.ts";
 
 export const AMBIGUOUS_EFFECT =
   "A local transaction rolls back, and a message or after-commit work may belong to it or to other work that ran beside it. Around send, afterCommit and onAbort, run statements one at a time: use a loop in place of Promise.all.";
+
+const UNPROVEN =
+  "A local transaction has rolled back, which drops a message or after-commit work that began while it was open. nemcon can't tell whether that was its own: await all other work that sends before such a transaction begins.";
 
 export class LocalEffects {
   private readonly effects: PendingEffect[] = [];
@@ -18,6 +22,9 @@ export class LocalEffects {
   /** The paths of the effects that began in a branch of a Promise.all, which may have run beside the transaction. */
   private readonly branches = new Map<PendingEffect, string>();
   private controllingBranch = "";
+  /** The effects whose code lacks the mark. They are other work's if the mark has reached the code that rolls back. */
+  private readonly unmarked = new Set<PendingEffect>();
+  private isControllerMarked = false;
 
   constructor(mark: LocalMark | null = null) {
     this.mark = mark;
@@ -26,18 +33,24 @@ export class LocalEffects {
   /** Where the running code is, as seen from the innermost savepoint, or else from the transaction. */
   get place(): "inside" | "beside" | "unknown" {
     if (this.mark?.hasCallback !== true) return "unknown";
-    if (!enclosingMarks().includes(this.mark)) return "beside";
+    if (!this.isMarked) return "beside";
     return this.savepoints.length === 0 ? "inside" : "unknown";
+  }
+
+  private get isMarked(): boolean {
+    return this.mark !== null && enclosingMarks().includes(this.mark);
   }
 
   add(effect: PendingEffect): void {
     this.effects.push(effect);
+    if (!this.isMarked) this.unmarked.add(effect);
     const path = this.place === "unknown" ? currentBranch().path : "";
     if (path !== "") this.branches.set(effect, path);
   }
 
   /** To be called by the code that sends a statement of transaction control. */
   noteController(): void {
+    this.isControllerMarked = this.isMarked;
     if (this.branches.size > 0) this.controllingBranch = currentBranch().path;
   }
 
@@ -60,7 +73,10 @@ export class LocalEffects {
   undo(from = 0): boolean {
     const undone = this.effects.splice(from);
     for (const effect of undone) effect.isUndone = true;
-    return !undone.some((effect) => effect.isAmbiguous || this.isOfOtherBranch(effect));
+    if (undone.some((effect) => effect.isAmbiguous || this.isOfOtherBranch(effect))) return false;
+    if (!undone.some((effect) => this.unmarked.has(effect))) return true;
+    if (!this.isControllerMarked) warnOnce("NEMCON_DROPPED_EFFECT", UNPROVEN);
+    return !this.isControllerMarked;
   }
 
   private isOfOtherBranch(effect: PendingEffect): boolean {

@@ -1,5 +1,6 @@
 /** mysql2: the stand-in is a new connection of the service's own driver, whose socket leads to a loan. */
 
+import { mysql } from "../../../runtime/sql/index.ts";
 import { propertyOf } from "../../endings.ts";
 import { connectionLike, type MysqlCommand, type PrivateMysqlConnection } from "../../packages/mysql2.ts";
 import { invalid } from "../options.ts";
@@ -15,6 +16,7 @@ const WRITE_IN_READ_ONLY = 1792;
 const IN_PROCESS = { ssl: false, compress: false, connectTimeout: 0, password: undefined, pipelining: 0 };
 
 export const mysqlDriver: PoolDriver = {
+  dialect: mysql(),
   standIn: (loan) => (loan.connection instanceof ConnectionMaker ? loan.connection.over(loan) : guarded(loan)),
   setReadOnly: (connection, isReadOnly) =>
     mysqlTextRows(connection as MysqlConnection, `SET SESSION TRANSACTION READ ${isReadOnly ? "ONLY" : "WRITE"}`),
@@ -62,7 +64,10 @@ export class ConnectionMaker {
       // The driver escapes values by this, also before its handshake has ended.
       serverStatus: status,
       // The ping waits for the commands that nobody has awaited.
-      release: () => connection.ping(() => loan.release(false)),
+      release: () => {
+        loan.announceRelease?.();
+        connection.ping(() => loan.release(false));
+      },
       addCommand: (command: MysqlCommand) => {
         const options = command._queryOptions ?? command._executeOptions;
         if (options?.attributes) void socket.refuse("The option attributes is");

@@ -40,7 +40,7 @@ export class Lending {
     if (context?.kind !== "scope") {
       const open = context?.openTransactions;
       if (open === undefined && this.pool.options.client === undefined) return null;
-      return take().then((connection) => watchTransactions(connection, open));
+      return take().then((connection) => watchTransactions(connection, open, this.driver.dialect));
     }
     const lent = context
       .borrow(this.pool)

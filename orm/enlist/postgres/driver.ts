@@ -32,6 +32,7 @@ const STREAMS: StatementMeaning = {
 };
 
 export const pgDriver: PoolDriver = {
+  dialect: postgres,
   standIn,
   noteReturn: keepNotes,
   setReadOnly: (connection, isReadOnly) =>

@@ -3,6 +3,7 @@
  * connection gets an asynchronous `query` instead, which knex.ts and typeorm.ts call in place of those methods.
  */
 
+import { sqlite } from "../../../runtime/sql/index.ts";
 import type { Parameter, SqlValue } from "../../../runtime/values/index.ts";
 import type { PreparedStatement, SqliteHeader } from "../../packages/better-sqlite3.ts";
 import type { BranchOptions } from "../branch/session.ts";
@@ -46,6 +47,7 @@ export function sqliteRoutes(lender: Lender, options: BranchOptions): [PoolDrive
     }
   };
   const driver: PoolDriver = {
+    dialect: sqlite,
     standIn: (loan) => standIn(loan, hasSafeIntegers),
     // Under PRAGMA query_only no transaction could take its turn, so the stand-in refuses writes itself.
     setReadOnly: () => Promise.resolve(),

@@ -1,6 +1,7 @@
 /** A service whose database is a SQLite participant. It has no pool, so nemcon's drivers borrow their loans here. */
 
 import { checkFunction } from "../../../runtime/errors/index.ts";
+import { sqlite } from "../../../runtime/sql/index.ts";
 import type { Parameter, Value } from "../../../runtime/values/index.ts";
 import { noStream } from "../../branch.ts";
 import { propertyOf } from "../../endings.ts";
@@ -68,7 +69,7 @@ export function enlistSqlite(given: SqliteOptions): SqliteService {
     const open = context?.kind === "unjoined" ? context.openTransactions : undefined;
     return {
       run: async (text, values = []) => {
-        noteStatement(open, loan, text);
+        noteStatement(open, loan, text, sqlite);
         return (await loan.run(sqliteStatement(text, values))) as SqliteResult;
       },
       stream: (text, values) => ownLoan?.stream(text, values) ?? noStream(),

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { enlist, prismaExtension, type MessagingService } from "../../../../orm/index.ts";
+import { watchWarnings } from "../../../orm/globals.ts";
 import { refuse } from "../../../orm/recording.ts";
 import { shared } from "../../../orm/shared.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -86,6 +87,22 @@ describe.skipIf(isMissing("postgres"))("the code of a local transaction", () => 
       await expect(both).rejects.toThrow("use a loop");
     });
 
+    test("its rollback does not silently drop the message of work that has begun before it", async () => {
+      const { service, local } = await connect(orm);
+      const warnings = watchWarnings();
+      const begun = Promise.withResolvers<void>();
+      const work = async () => {
+        const earlier = begun.promise.then(() => service.send("events", 1));
+        await local(async () => {
+          begun.resolve();
+          await earlier.then(refuse);
+        }).catch(String);
+        return warnings().join();
+      };
+      const isUnseen = orm === "drizzle" || orm === "manual knex";
+      expect(await service.atomic(work).catch(String)).toContain(isUnseen ? "NEMCON_DROPPED_EFFECT" : "ran beside it");
+    });
+
     test.for(["service", "tx"])("a branch that outlives its rollback commits no message of %s.send", async (way) => {
       const { service, local } = await connect(orm);
       const outcome = service.transact(async (tx) => {
@@ -122,6 +139,20 @@ describe.skipIf(isMissing("postgres"))("the code of a local transaction", () => 
     const failing = () => local(() => service.send("events", 1).then(refuse)).catch(String);
     await service.atomic(() => Promise.all([nextTurn(), failing()]));
     expect(await sent()).toEqual([]);
+  });
+
+  test.for([
+    ["BEGIN; SET LOCAL lock_timeout = 5", true],
+    ["/* job */ BEGIN", true],
+    ["BEGIN; COMMIT AND CHAIN", true],
+    ["BEGIN; SELECT 1; COMMIT", false],
+    ["DO $$\nBEGIN END $$; SELECT '; BEGIN'", false],
+  ] as const)("without a ticket, %j leaves a transaction open: %s", async ([text, isOpen]) => {
+    const { service, local } = shop().enlisted(shop().asCaller);
+    const ended = await service
+      .join(undefined, () => local(async () => service.afterCommit(String), text))
+      .catch(String);
+    expect(ended.includes("has a local transaction open")).toBe(isOpen);
   });
 
   test.for(WITH_CALLBACK)("parallel callbacks of %s keep their own messages, also in bound jobs", async (orm) => {
