@@ -64,6 +64,9 @@ export function onWork<S extends Phased>(
       sends: [workFailed(from, state.token, item, "the work belongs to another branch of this transaction")],
     };
   if (state.pendingItem !== null) return { state, ignored: "late-work" };
+  // A copy without its work says that the transaction is busy elsewhere.
+  if (item === state.items && body.token !== null && body.work.length === 0)
+    return { state, timers: [{ set: "idle", minMs: env.times.idleMs, maxMs: env.times.idleMs }] };
   if (item === state.items && state.lastAnswer !== null)
     return { state, sends: [{ to: from, body: state.lastAnswer }] };
   if (item <= state.items) return { state, ignored: "late-work" };

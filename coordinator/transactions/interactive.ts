@@ -25,7 +25,18 @@ export interface InteractiveOptions {
   readonly engine: Pick<Engine, "operate" | "services" | "startClock">;
   readonly sessions: Pick<
     Sessions,
-    "begin" | "end" | "execute" | "get" | "isBusy" | "plans" | "shares" | "size" | "touch" | "withHeadings" | "work"
+    | "begin"
+    | "end"
+    | "execute"
+    | "get"
+    | "isBusy"
+    | "keepAlive"
+    | "plans"
+    | "shares"
+    | "size"
+    | "touch"
+    | "withHeadings"
+    | "work"
   >;
   readonly ids: Pick<Ids, "next">;
   readonly protocolSelector: Pick<ProtocolSelector, "checkInitiator" | "forLookup" | "groupNameFor" | "named">;

@@ -78,6 +78,8 @@ export interface Session {
   /** Changes the cause with which a participant ends the transaction (sharing.ts). */
   recast?: (cause: Cause) => Cause;
   idle: { cancel(): void };
+  /** Set once a service may work on a connection of its own, where no server sees its statements. */
+  heartbeat?: { cancel(): void };
   /** The timer that aborts a transaction that stays open for too long. */
   readonly expiry: { cancel(): void };
   /** The time until `expiry` fires, in whole milliseconds; absent: it never does. */
@@ -113,6 +115,8 @@ export interface SessionTimes {
 
 /** The most calls of a transaction that wait at one participant. They run one by one: more would only use memory. */
 const MOST_WAITING = 64;
+
+const BEATS_PER_IDLE_TIME = 4;
 
 const NO_PAYLOAD = new Uint8Array(0);
 /** In place of a request's hash at a key's home: a key with a payload is stored even if its branch changes nothing. */
@@ -202,6 +206,7 @@ export class Sessions {
   end(session: Session, { reason, detail, participant }: Cause): void {
     if (this.open.delete(session.id)) this.shares.add(session.caller, -1);
     session.idle.cancel();
+    session.heartbeat?.cancel();
     session.expiry.cancel();
     const isNamed = participant === null || detail.includes(participant);
     const why = isNamed ? detail : `${participant}: ${detail}`;
@@ -215,8 +220,9 @@ export class Sessions {
 
   /** Cancels all timers when the process stops. Nothing is sent any more. */
   close(): void {
-    for (const { idle, expiry, branches } of this.open.values()) {
+    for (const { idle, heartbeat, expiry, branches } of this.open.values()) {
       idle.cancel();
+      heartbeat?.cancel();
       expiry.cancel();
       for (const { waiting } of branches.values()) for (const { timer } of waiting) timer.cancel();
     }
@@ -354,6 +360,23 @@ export class Sessions {
         this.ports.abandon(session, { reason: "IDLE_TIMEOUT", detail, participant: null });
       }
     });
+  }
+
+  /** Leaves it to the transaction's own deadline to end it, if it has one. Its branches get copies without work. */
+  keepAlive(session: Session): void {
+    if (session.heartbeat !== undefined || !this.open.has(session.id) || (session.leftMs?.() ?? 0) <= this.times.idleMs)
+      return;
+    const { id: transaction, protocol, began } = session;
+    const beat = (): void => {
+      this.touch(session);
+      for (const [to, { token, answered: item, waiting }] of session.branches) {
+        const body = { kind: "work", token, item, work: NO_PAYLOAD } as const;
+        if (token !== null && waiting.length === 0)
+          this.ports.send(to, [{ transaction, protocol, timeoutMs: this.times.resendMs, began, body }]);
+      }
+      session.heartbeat = this.ports.scheduler.after(this.times.idleMs / BEATS_PER_IDLE_TIME, beat);
+    };
+    session.heartbeat = this.ports.scheduler.after(this.times.idleMs / BEATS_PER_IDLE_TIME, beat);
   }
 
   private sendFirst(session: Session, to: NodeId): void {

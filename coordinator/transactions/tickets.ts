@@ -44,7 +44,7 @@ export interface GivenTicket {
 }
 
 export interface TicketsOptions {
-  readonly sessions: Pick<Sessions, "get" | "touch">;
+  readonly sessions: Pick<Sessions, "get" | "keepAlive" | "touch">;
   readonly serviceOf: (node: NodeId) => string;
   readonly execute: (
     session: Session,
@@ -106,6 +106,7 @@ export class Tickets {
     });
     if (told.kind !== "done") return told;
     ticket.joinsInSql = unpackResults(told.result)[0]?.rows[0]?.[0] === 1n;
+    if (ticket.joinsInSql) this.options.sessions.keepAlive(session);
     return given;
   }
 

@@ -28,6 +28,13 @@ describe("an item of work", () => {
     expect(onWork(known, afterTwo, "C", item(1))).toEqual({ state: afterTwo, ignored: "late-work" });
   });
 
+  test("without its work only starts the idle time anew, and only if it is the last one", () => {
+    const copy = (number: number) => onWork(known, afterTwo, "C", { ...item(number), work: new Uint8Array(0) });
+    const { idleMs } = known.times;
+    expect(copy(2)).toEqual({ state: afterTwo, timers: [{ set: "idle", minMs: idleMs, maxMs: idleMs }] });
+    expect(copy(1)).toEqual({ state: afterTwo, ignored: "late-work" });
+  });
+
   test("with the number 0 is neither run nor answered", () => {
     expect(onWork(known, opened, "C", item(0))).toEqual({ state: opened, ignored: "late-work" });
   });

@@ -104,7 +104,7 @@ export class ScriptedPeer {
     const { vote, acknowledgement } = this;
     switch (body.kind) {
       case "work":
-        return this.replyToWork(body);
+        return body.work.length === 0 ? null : this.replyToWork(body);
       case "prepare":
       case "last-work":
         if (vote instanceof Uint8Array) return { kind: "vote", vote: "yes", result: vote };

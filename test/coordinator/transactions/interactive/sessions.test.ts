@@ -99,6 +99,23 @@ test("answered work leaves no timer but the idle timeout, which starts with the 
   expect(stage.aborts).toMatchObject([{ reason: "IDLE_TIMEOUT" }]);
 });
 
+test.for([
+  [3 * IDLE_MS, "TIMEOUT"],
+  [0, "IDLE_TIMEOUT"],
+] as const)("work that no server sees is ended by its deadline, if it has one: %i ms", async ([openMs, reason]) => {
+  const stage = new Stage();
+  const session = stage.begin({ openMs });
+  stage.a.neverWorks();
+  void stage.sessions.execute(session, "a@1", WORK, 1_200);
+  stage.deliver("a@1", session.id, { kind: "worked", token: TOKEN, item: 1, result: RESULT });
+  stage.sessions.keepAlive(session);
+  await stage.pass(4 * IDLE_MS);
+  const sentByEnd = stage.sent.length;
+  await stage.pass(IDLE_MS);
+  expect([stage.aborts, stage.sent.length]).toMatchObject([[{ reason }], sentByEnd]);
+  expect(sentByEnd > 10).toBe(openMs > 0);
+});
+
 test("a transaction aborts when it has been open for as long as its client allows", async () => {
   const stage = new Stage();
   stage.begin({ openMs: 300 });
