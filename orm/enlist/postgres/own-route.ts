@@ -47,6 +47,7 @@ export class OwnRoute implements PartRoute {
   private readonly owed: string[] = [];
   /** Statements that have to follow the end of the local transaction, however it ends. */
   private readonly afterLocal: string[] = [];
+  private readonly keptLocks = new Set<string>();
   /** Whether an error has aborted the local transaction. */
   private isBroken = false;
   private isReadOnly = false;
@@ -104,7 +105,7 @@ export class OwnRoute implements PartRoute {
     if (unlocks) this.owed.push(KEEP_LOCKS);
     try {
       const result = await (guarded === null ? this.sendInTurn(statement) : this.sendGuarded(statement, guarded));
-      if (unlocks) this.afterLocal.push(...(await this.orFail(holdThroughRollback(this.connection))));
+      if (unlocks) this.afterLocal.push(...(await this.orFail(holdThroughRollback(this.connection, this.keptLocks))));
       if (statement.meaning.kind === "savepoint") this.isBroken = false;
       return result;
     } catch (thrown) {

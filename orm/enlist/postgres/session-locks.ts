@@ -15,10 +15,12 @@ const CALLS = `SELECT concat(CASE mode WHEN 'ShareLock' THEN '_shared' END,
 /**
  * A rollback to a savepoint would release what `KEEP_LOCKS` has taken, so the session takes those locks again.
  *
+ * @param kept the locks that earlier calls have dealt with; the new ones are added
  * @returns the statements that hand them to the transaction, once the savepoint has ended
  */
-export async function holdThroughRollback(connection: PgConnection): Promise<string[]> {
-  const calls = (await textRows(connection, CALLS)).flat();
+export async function holdThroughRollback(connection: PgConnection, kept: Set<string>): Promise<string[]> {
+  const calls = (await textRows(connection, CALLS)).flat().filter((call) => !kept.has(call));
+  for (const call of calls) kept.add(call);
   await connection.query(`SELECT ${calls.map((call) => `pg_advisory_lock${call}`).join()}`);
   return calls.map((call) => `SELECT pg_advisory_xact_lock${call}, pg_advisory_unlock${call}`);
 }

@@ -4,7 +4,7 @@
  */
 
 /** A participant replaces functions of a lower version. Each version must serve earlier participants and libraries. */
-const VERSION = 1;
+const VERSION = 2;
 
 /** Each participant that sends recorded notifications holds this advisory lock, shared. It is "nemn" in ASCII. */
 export const SENDER_KEY = 0x6e_65_6d_6e;
@@ -80,7 +80,8 @@ const PASSED_WRITES = `SELECT confrelid, conrelid FROM pg_constraint WHERE confd
 /**
  * Tells libraries when to append nemcon_notify and pg_catalog to the search_path. A notifier is a function or a table
  * whose use may lead to a notification. A namesake would hide a built-in object once pg_catalog comes last, so a path
- * with its schema, an obstacle, has to stay as it is.
+ * with its schema, an obstacle, has to stay as it is. There is a link for each partition, and IS TRUE makes the planner look
+ * them up by a hash, whatever it estimates.
  */
 const SURVEY = `
 CREATE OR REPLACE FUNCTION nemcon_notify.notification_survey() RETURNS TABLE (kind text, value text) LANGUAGE sql STABLE
@@ -89,14 +90,17 @@ CREATE OR REPLACE FUNCTION nemcon_notify.notification_survey() RETURNS TABLE (ki
 WITH RECURSIVE spaces AS (SELECT oid, nspname FROM pg_namespace WHERE nspname NOT IN ('nemcon', 'nemcon_notify', 'pg_catalog')),
   uses (name, code) AS (
     SELECT proname, lower(coalesce(nullif(prosrc, ''), pg_get_functiondef(pg_proc.oid)))
-      FROM pg_proc JOIN spaces ON spaces.oid = pronamespace WHERE pg_proc.oid >= 16384
-    UNION ALL SELECT relname, lower(proname) FROM pg_trigger JOIN pg_class ON pg_class.oid = tgrelid
+      FROM pg_proc JOIN spaces ON spaces.oid = pronamespace WHERE pg_proc.oid >= 16384),
+  links (name, target) AS MATERIALIZED (
+    SELECT relname, lower(proname) FROM pg_trigger JOIN pg_class ON pg_class.oid = tgrelid
       JOIN pg_proc ON pg_proc.oid = tgfoid WHERE NOT tgisinternal
     UNION ALL SELECT written.relname, lower(reached.relname) FROM (${PASSED_WRITES}) passed (source, target)
       JOIN pg_class written ON written.oid = source JOIN pg_class reached ON reached.oid = target),
   notifiers (name) AS (
     SELECT name FROM uses WHERE strpos(code, 'notify') > 0
-    UNION SELECT uses.name FROM notifiers JOIN uses ON strpos(code, lower(notifiers.name)) > 0),
+    UNION (WITH found AS (SELECT lower(name) AS used FROM notifiers)
+      SELECT name FROM links WHERE (target IN (SELECT used FROM found)) IS TRUE
+      UNION ALL SELECT name FROM uses JOIN found ON strpos(code, used) > 0)),
   namesakes AS (SELECT nspname, name FROM (${NAMESAKES}) found (space, name) JOIN spaces ON spaces.oid = space)
 SELECT 'notifier', lower(name) FROM notifiers
 UNION SELECT 'notifier', 'pg_notify'

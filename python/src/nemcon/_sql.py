@@ -1,5 +1,6 @@
 """The one reader of the application's SQL. Other modules decide by `facts_of`, and never match the text itself."""
 
+import functools
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -191,6 +192,7 @@ def as_local_setting(text: str) -> str:
     return f"SET LOCAL {OWN_SPELLINGS.get(first, assignment)} TO DEFAULT"
 
 
+@functools.lru_cache(maxsize=16)
 def facts_of_functions(code: str) -> Facts:
     """What procedural code may do to its session. Its strings count too, since EXECUTE runs them."""
     return Facts(may_lock="advisory_lock" in code.lower(), possible_settings=_settings_in_code(code))
