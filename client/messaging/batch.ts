@@ -27,7 +27,8 @@ export type Handled =
   | { readonly kind: "taken" }
   /** Another worker has taken messages of the lane. */
   | { readonly kind: "moved" }
-  | { readonly kind: "failed"; readonly reason: string }
+  /** isTooLarge: the transaction has exceeded a limit, such as that of its tickets. */
+  | { readonly kind: "failed"; readonly reason: string; readonly isTooLarge?: boolean }
   /** Nothing is wrong with the messages: a node was down, or rows were locked. isLate: it took much of its time. */
   | { readonly kind: "again"; readonly why: string; readonly isLate: boolean; readonly retryAfterMs: number | null };
 
@@ -91,7 +92,11 @@ export async function runBatch(
     if (thrown === tooLate) return timedOut("A node is down, or rows are locked.");
     if (NemconError.is(thrown, "DEADLINE_EXCEEDED")) return timedOut(thrown.message);
     if (NemconError.is(thrown) && isPassingError(thrown)) return again(thrown.message, thrown.retryAfterMs);
-    return { kind: "failed", reason: shorten(textOf(thrown)) };
+    return {
+      kind: "failed",
+      reason: shorten(textOf(thrown)),
+      ...(NemconError.is(thrown, "TOO_MANY_OPERATIONS") && { isTooLarge: true }),
+    };
   } finally {
     timer.cancel();
     // Work that is late must not run beside the next try. But it may never end.

@@ -134,6 +134,8 @@ export class Consumer<Body> {
   private readonly worker = randomUUID();
   /** How many messages are handled in one transaction: fewer after one that took too long. */
   private size = Number.POSITIVE_INFINITY;
+  /** The size that it never exceeds again, after a batch that did not fit into a transaction. */
+  private largestSize = Number.POSITIVE_INFINITY;
   /** By lane: the work on its last batch. */
   private readonly underway = new Map<number, Promise<void>>();
   /** The one that is open, or is being opened. */
@@ -211,7 +213,7 @@ export class Consumer<Body> {
     let hasFailed = isOneByOne;
     const progress: Progress = { lane, lanes, wasParked: false, delivered: 0 };
     for (let pauses = 0; messages.length > 0 && !this.stop.aborted;) {
-      const some = messages.slice(0, isOneByOne ? 1 : this.size);
+      const some = messages.slice(0, isOneByOne ? 1 : Math.min(this.size, this.largestSize));
       const last = some.at(-1)?.position ?? after;
       const through = some.length === messages.length ? batch.through : last;
       const handled = await this.attempt(some, { take: { topic, consumer, lane, lanes, after, through } }, progress);
@@ -299,6 +301,10 @@ export class Consumer<Body> {
       const all = left().map((message) => messageFrom(message, this.ports.bodyOf(message.body) as Body, wasParked));
       if (all.length > 0) await this.handler(all, transaction, signal, { lane, lanes, delivered });
     }, this.handlerPorts);
+    if (handled.kind === "failed" && handled.isTooLarge === true && messages.length > 1) {
+      this.largestSize = Math.floor(messages.length / 2);
+      return { kind: "again", why: handled.reason, isLate: false, retryAfterMs: null };
+    }
     const through = messages.at(-1)?.position ?? 0;
     const from = left()[0]?.position ?? through;
     if (handled.kind === "failed") called(onFailure, { topic, consumer, from, through, reason: handled.reason });

@@ -227,3 +227,14 @@ def test_a_cancelled_consumer_with_asyncpg_leaves_its_batch_to_the_next(topic: T
     assert sold() == []
     asyncio.run(main(is_cancelled=False))
     assert sold() == ["a"]
+
+
+def test_a_batch_that_needs_too_many_tickets_is_halved(sync_api: Alchemy, topic: Topic, caplog: Any) -> None:
+    def check(messages: list[Message], tx: nemcon.Transaction) -> None:
+        for _ in range(64 if len(messages) > 2 else 0):
+            tx.on("stock").invite(str)
+
+    sync_api.atomic(lambda: list(map(topic.send, "abcde")))
+    with selling(sync_api, topic, check, timeout_s=NEVER_S) as next_batch:
+        assert [next_batch() for _ in range(3)] == [["a", "b"], ["c", "d"], ["e"]]
+    assert "NEMCON_CONSUMER_FAILURE" not in caplog.text

@@ -46,7 +46,6 @@ def test_the_guard_refuses_only_a_stale_overwrite(stack: Stack) -> None:
     def answer(read: str, write: str) -> str:
         def handler() -> None:
             stack.auto(read)
-            stack.auto("TABLE sale_line")
             with suppress(Exception):
                 stack.auto(write)
 
@@ -60,7 +59,8 @@ def test_the_guard_refuses_only_a_stale_overwrite(stack: Stack) -> None:
     assert answer(COUNT, f"WITH done AS ({overwrite}) SELECT 1 WHERE false") == "CONFLICT"
     assert answer(COUNT, f"{overwrite} WHERE level = 'old'") == "null"
     assert answer(COUNT, "UPDATE sale SET level = level || '+'") == "null"
-    assert answer("SELECT 1", overwrite) == "null"
+    assert answer("SELECT 1", overwrite) == answer("SELECT count(*) FROM pg_type", overwrite) == "null"
+    assert answer("TABLE sale_line", overwrite) == "CONFLICT"
     stack.configure(guard=False)
     assert answer(COUNT, overwrite) == "null"
 

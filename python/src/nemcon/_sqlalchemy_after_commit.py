@@ -77,9 +77,9 @@ class _Deferring:
             hooks_before = self._scope.hook_count
             listener(session)
             if not is_own and self._scope.hook_count == hooks_before:
-                _report("NEMCON_EARLY_LISTENER", name, "runs before the decision, also if that is an abort")
+                _warn_once("NEMCON_EARLY_LISTENER", name, "runs before the decision, also if that is an abort")
             return
-        _report("NEMCON_LATE_LISTENER", name, "runs after the decision, in another thread and without its session")
+        _warn_once("NEMCON_LATE_LISTENER", name, "runs after the decision, in another thread and without its session")
         for key in entries:
             del session.info[key]
         hook = _as_here(functools.partial(listener, SimpleNamespace(info=entries)))
@@ -113,7 +113,7 @@ def _as_here(call: Callable[[], object]) -> Callable[[], object]:
     return lambda: asyncio.run_coroutine_threadsafe(private.in_greenlet(call), loop).result()
 
 
-def _report(code: str, name: str, how: str) -> None:
+def _warn_once(code: str, name: str, how: str) -> None:
     if code + name not in _reported:
         _reported.add(code + name)
         text = f"The listener {name} of after_commit {how}. Let it pass its effects to nemcon.after_commit."

@@ -83,6 +83,8 @@ class Consumer:
         self._reading: set[str] = set()
         # How many messages one transaction takes: fewer after one that took too long.
         self._size = options.most
+        # It shrinks for good after a batch that did not fit into a transaction.
+        self._largest_size = options.most
         self._was_served = False
         self._waiting_since: float | None = None
 
@@ -192,7 +194,7 @@ class Consumer:
                 self._wait_out(handled.reason, waits)
                 continue
             waits = 0
-            self._size = min(2 * self._size, self._options.most)
+            self._size = min(2 * self._size, self._largest_size)
             if handled.kind == "taken":
                 cursor["after"] = through
                 messages = messages[len(some) :]
@@ -230,6 +232,9 @@ class Consumer:
 
     def _attempt(self, take: dict[str, Any], messages: list[dict[str, Any]]) -> Handled:
         handled = Attempt(self._source, self._handling, self._options.timeout_s).run(self._options.at, take, messages)
+        if getattr(handled.error, "reason", None) == "TOO_MANY_OPERATIONS" and len(messages) > 1:
+            self._size = self._largest_size = len(messages) // 2
+            return Handled("again", handled.reason)
         if handled.kind != "again":
             self._waiting_since = None
         if handled.kind == "failed":

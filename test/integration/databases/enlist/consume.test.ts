@@ -45,6 +45,19 @@ describe.skipIf(isMissing("postgres"))("service.consume", () => {
     expect(await own.items()).toBe("a,b,copy of a,copy of b");
   });
 
+  test("a backlog that needs too many tickets is handled in smaller batches, without a failure", async () => {
+    const { service, client, asCaller } = open("sqlite");
+    const { topic, stop, options } = await topicWith(service, "a", "b", "c", "d", "e");
+    const sizes: number[] = [];
+    await service.consume(topic, { ...options, timeoutMs: 200_000 }, async (messages, tx) => {
+      sizes.push(messages.length);
+      for (let call = 0; call < 22 * messages.length; call += 1)
+        await tx.on(asCaller.participant).invite((ticket) => client.join(ticket, async () => null));
+      if (messages.at(-1)?.body === "e") stop.abort();
+    });
+    expect([sizes, options.onFailure.mock.calls]).toEqual([[5, 2, 2, 1], []]);
+  });
+
   test.for(["own", "branch", "sqlite"] as const)(
     "on the route %s a failed batch leaves no row or message",
     async (route) => {

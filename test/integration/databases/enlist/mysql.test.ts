@@ -9,7 +9,15 @@ import { saying } from "../../../orm/recording.ts";
 import { shared } from "../../../orm/shared.ts";
 import { byTier } from "../../../support/counts.ts";
 import { isMissing, type ServerKind } from "../../../support/database-servers.ts";
-import { lent, sharedCoordinator, sharedOrms, sharedServer, type Ending, type Untyped } from "./servers.ts";
+import {
+  lent,
+  sharedCoordinator,
+  sharedOrms,
+  sharedServer,
+  takeMessages,
+  type Ending,
+  type Untyped,
+} from "./servers.ts";
 
 type Work = (pool: Untyped) => Promise<unknown>;
 
@@ -219,6 +227,20 @@ for (const kind of byTier({ quick: BOTH.slice(0, 1), ci: BOTH, soak: BOTH }))
       const onConnection = (setUp: (db: Untyped) => unknown) => void pool.pool.on("connection", setUp);
       return { ...own, uri, pool, service, joined, expectKept, onConnection };
     }
+
+    test("a loop of local transactions is not taken for parallel work", async () => {
+      const { service, pool, client, asCaller } = enlisted();
+      await service.atomic(async () => {
+        for (const end of ["commit", "rollback"]) {
+          const db = await pool.getConnection();
+          await db.beginTransaction();
+          await service.send("events", end);
+          await db[end]();
+          db.release();
+        }
+      });
+      expect(await takeMessages(client, asCaller.participant)).toEqual(["commit"]);
+    });
 
     test.for(KEPT)("%s: the answers and rows are those of a plain connection", ([, rows, work]) => {
       const { expectKept } = enlisted();
