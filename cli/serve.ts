@@ -40,7 +40,7 @@ export interface Server {
 }
 
 /** What the command needs in order to run a server of one role. */
-export interface Service<R extends Role> {
+export interface ServedRole<R extends Role> {
   readonly role: R;
   serve(config: Configs[R], context: ServeContext): Promise<Server>;
   /** Fields of the ready line in addition to the node's name and address. */
@@ -193,7 +193,7 @@ export async function runServer(
 }
 
 /** Runs the server of one role. */
-export async function serve<R extends Role>(service: Service<R>, command: Command, shell: Shell): Promise<void> {
+export async function serve<R extends Role>(service: ServedRole<R>, command: Command, shell: Shell): Promise<void> {
   const { role } = service;
   const { stopWithStdin = false } = command.opts<OwnOptions>();
   const config = configFrom(command, role);

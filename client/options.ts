@@ -1,6 +1,7 @@
 /** The options of a client and of its calls. */
 
 import { NemconError } from "../runtime/errors/index.ts";
+import { DEFAULT_HOME } from "../runtime/values/index.ts";
 import type { TlsFiles } from "../runtime/net/index.ts";
 import type { AnswerWhen, BeginRequest } from "../service/index.ts";
 import type { BudgetOptions } from "./connection/budget.ts";
@@ -84,8 +85,6 @@ export interface TransactOptions extends BeginOptions {
   readonly retryConflicts?: boolean;
 }
 
-/** An enlisted service sets it (orm/enlist/keys/transact-options.ts). */
-const DEFAULT_HOME = Symbol.for("nemcon.defaultKeyHome");
 type DefaultHome = Pick<BeginRequest, "defaultKeyAt" | "formerKeyAt">;
 
 export function defaultHomeIn(

@@ -6,7 +6,14 @@ export { enlist } from "./enlist/enlist.ts";
 export type { AtomicRequestsOptions, EnlistOptions, IdempotencyOptions } from "./enlist/options.ts";
 export { prismaExtension } from "./enlist/prisma.ts";
 export { hasGraphqlErrors } from "./enlist/rollback-if.ts";
-export type { EnlistedService, FullService, GrpcService, MessagingService, MeteredService } from "./enlist/service.ts";
+export type {
+  EnlistedService,
+  FullService,
+  GrpcService,
+  MessagingService,
+  MeteredService,
+} from "./enlist/earlier-types.ts";
+export type { Service } from "./enlist/service.ts";
 export { drizzleDatabase } from "./enlist/sqlite/drizzle.ts";
 export { prismaAdapter } from "./enlist/sqlite/prisma.ts";
 export { enlistSqlite } from "./enlist/sqlite/service.ts";

@@ -14,7 +14,7 @@ import {
   type OrmBranch,
 } from "./branch.ts";
 import { type EndingGuard } from "./endings.ts";
-import type { EnlistedService } from "./enlist/service.ts";
+import type { EnlistedService } from "./enlist/earlier-types.ts";
 import { kyselyDriverOf } from "./enlist/sqlite/kysely.ts";
 import { isService, lenderOf } from "./enlist/sqlite/service.ts";
 import {

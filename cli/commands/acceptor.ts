@@ -1,10 +1,10 @@
 /** `nemcon acceptor`: runs one acceptor in this process. */
 
 import type { Command } from "commander";
-import { serve, withConfigOptions, type Service } from "../serve.ts";
+import { serve, withConfigOptions, type ServedRole } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
-const service: Service<"acceptor"> = {
+const service: ServedRole<"acceptor"> = {
   role: "acceptor",
   // Loaded after the configuration was checked, so that a mistake in it is reported at once.
   serve: async (config, context) => (await import("../../acceptor/index.ts")).serveAcceptor(config, context),

@@ -1,10 +1,10 @@
 /** `nemcon coordinator`: runs one coordinator in this process. */
 
 import type { Command } from "commander";
-import { serve, withConfigOptions, type Service } from "../serve.ts";
+import { serve, withConfigOptions, type ServedRole } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
-const service: Service<"coordinator"> = {
+const service: ServedRole<"coordinator"> = {
   role: "coordinator",
   // Loaded after the configuration was checked, so that a mistake in it is reported at once.
   serve: async (config, context) => (await import("../../coordinator/index.ts")).serveCoordinator(config, context),

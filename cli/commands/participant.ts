@@ -2,10 +2,10 @@
 
 import type { Command } from "commander";
 import { withoutPassword } from "../../runtime/values/index.ts";
-import { serve, withConfigOptions, type Service } from "../serve.ts";
+import { serve, withConfigOptions, type ServedRole } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
-const service: Service<"participant"> = {
+const service: ServedRole<"participant"> = {
   role: "participant",
   // Loaded after the configuration was checked, so that a mistake in it is reported at once.
   serve: async (config, context) => (await import("../../participant/index.ts")).serveParticipant(config, context),

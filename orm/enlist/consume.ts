@@ -3,7 +3,7 @@
 import type { ConsumeOptions, MessageHandler, Transacted, Transaction, TransactOptions } from "../../client/index.ts";
 import { checkFunction, NemconError } from "../../runtime/errors/index.ts";
 import { BATCH_TRANSACT, type WorkWaits } from "../../runtime/values/index.ts";
-import { currentScope, outside } from "./context.ts";
+import { currentScope, withoutContext } from "./context.ts";
 import { invalid } from "./options.ts";
 import { isOutage } from "./outage.ts";
 import type { EnlistedPool, TransactionScope } from "./scope-ports.ts";
@@ -34,7 +34,7 @@ export async function consume<Body>(
   const inScope = (work: ScopedBatch, given: TransactOptions): Promise<Transacted<void>> =>
     runBatch(pool, work, { ...given, tickets: [participant] });
   const all = { ...options, at: options.at ?? participant, [BATCH_TRANSACT]: inScope };
-  return outside(() => client.consume(topic, all, withPart));
+  return withoutContext(() => client.consume(topic, all, withPart));
 }
 
 type ScopedBatch = (transaction: Transaction, waits: WorkWaits) => Promise<void>;

@@ -41,7 +41,7 @@ export function within<T>(context: WorkContext, work: () => T): T {
 }
 
 /** For nemcon's own work. Sockets and timers keep the context in which they were made, and outlive the request. */
-export function outside<T>(work: () => T): T {
+export function withoutContext<T>(work: () => T): T {
   return storage.run(undefined, work);
 }
 

@@ -15,7 +15,7 @@ import type { PoolDriver } from "./ports.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
 import { pgDriver } from "./postgres/driver.ts";
 import { PgRoutes } from "./postgres/routes.ts";
-import { serviceOf, type GrpcService } from "./service.ts";
+import { serviceOf, type Service } from "./service.ts";
 import { sqliteRoutes } from "./sqlite/driver.ts";
 
 const ENLISTED = Symbol.for("nemcon.enlisted");
@@ -26,7 +26,7 @@ const ENLISTED = Symbol.for("nemcon.enlisted");
  * @param target a pool, Knex, Sequelize, or TypeORM's DataSource. Prisma, Drizzle and Kysely are given the pool
  * @throws NemconError INVALID_REQUEST
  */
-export function enlist(target: object, options: EnlistOptions = {}): GrpcService {
+export function enlist(target: object, options: EnlistOptions = {}): Service {
   checkOptions(options);
   const found = findPool(target);
   if (ENLISTED in found.owner)

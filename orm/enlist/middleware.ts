@@ -22,6 +22,7 @@ import { invalid } from "./options.ts";
 import { plainContext } from "./plain-transactions.ts";
 import { examineResponse } from "./rollback-if.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
+import { ticketOrigin } from "./origins.ts";
 import { RunningScope } from "./scope.ts";
 
 /** What is used of Koa's context. */
@@ -78,7 +79,7 @@ function rawOf(wrapper: object): unknown {
 /** @returns null: the header is missing or malformed */
 export function scopeFor(pool: EnlistedPool, header: TicketHeader, call: unknown): RunningScope | null {
   try {
-    return new RunningScope(pool, { ticket: ticketIn(header, true) as string, call });
+    return new RunningScope(pool, ticketOrigin(ticketIn(header, true) as string, call));
   } catch {
     return null;
   }

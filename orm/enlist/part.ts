@@ -6,7 +6,7 @@
 
 import { isStronger, type IsolationName } from "../../runtime/sql/index.ts";
 import { warnOnce } from "../warnings.ts";
-import { outside } from "./context.ts";
+import { withoutContext } from "./context.ts";
 import { enclosingMarks, markSender, startingMark, type LocalMark } from "./effects/local-context.ts";
 import { AMBIGUOUS_EFFECT, LocalEffects } from "./effects/local-effects.ts";
 import { currentBranch } from "./effects/promise-branch.ts";
@@ -170,7 +170,7 @@ export class PoolPart {
       asked,
       transaction: own ?? statement,
       isBeside: own !== this.local,
-      hasOutsideLock: scope.isAwaited,
+      hasOutsideLock: scope.mayHoldOutsideLock,
     });
     if (staleRead !== "none") await this.avoidStaleRead(staleRead);
     for (const table of facts.writes) own?.written.add(table);
@@ -232,7 +232,11 @@ export class PoolPart {
 
   /** @returns whether it has committed */
   private async finish(local: LocalTransaction, isCommit: boolean): Promise<boolean> {
-    const ending = this.step(async () => (isCommit ? this.route.commit() : (await this.route.rollback(), false)));
+    const ending = this.step(async () => {
+      if (isCommit) return this.route.commit();
+      await this.route.rollback();
+      return false;
+    });
     this.local = null;
     this.localEnded.resolve();
     this.localEnded = Promise.withResolvers();
@@ -283,7 +287,7 @@ export class PoolPart {
     const { route } = this;
     if (this.expectsLatest) await this.lowerIsolation();
     if (!hasSnapshot(route.isolation)) return;
-    const why = oldSnapshot(route.isolation, this.scope.isAwaited);
+    const why = oldSnapshot(route.isolation, this.scope.mayHoldOutsideLock);
     if (staleRead === "certain") throw this.refuse(why);
     warnOnce("NEMCON_OLD_SNAPSHOT", why);
   }
@@ -300,7 +304,7 @@ export class PoolPart {
     const result = this.tail.then(() => {
       if (scope.failure !== null) throw scope.fail(scope.failure);
       if (isLate) throw invalid("This connection was borrowed by a joined request that has ended. Borrow a new one.");
-      return outside(work);
+      return withoutContext(work);
     });
     const finish = (): void => void (this.unfinishedSteps -= 1);
     this.unfinishedSteps += 1;

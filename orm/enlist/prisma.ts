@@ -16,9 +16,6 @@ interface PrismaOperation {
   readonly query: (args: never) => PromiseLike<unknown>;
 }
 
-export const WITHOUT_EXTENSION =
-  "Prisma is used without prismaExtension, so it could mix the statements of several requests. Use only the client that prisma.$extends(prismaExtension) returns.";
-
 const OTHER_POOL =
   "Prisma has written through a pool that is not enlisted, and that write has committed. Pass the enlisted pool to PrismaPg, which takes it only if both use one copy of the package pg.";
 /** Another extension may answer a read from its cache, and an empty batch sends nothing. */

@@ -5,7 +5,7 @@
 
 import { propertyOf, type OrmMethod } from "../endings.ts";
 import { warnOnce } from "../warnings.ts";
-import { currentScope, outside } from "./context.ts";
+import { currentScope, withoutContext } from "./context.ts";
 
 /** Long enough for an error to pass through an ORM. */
 const EXPECTING_MS = 1_000;
@@ -23,7 +23,7 @@ export function expectUnhandled(failure: unknown): void {
   };
   expected.set(
     text,
-    outside(() => setTimeout(forget, EXPECTING_MS).unref()),
+    withoutContext(() => setTimeout(forget, EXPECTING_MS).unref()),
   );
   unwrap ??= wrapEmit();
 }

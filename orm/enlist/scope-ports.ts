@@ -32,7 +32,7 @@ export interface TransactionScope {
   /** The `timeoutMs` that `transact` was given, if any. */
   readonly timeout: Pick<CallOptions, "timeoutMs">;
   /** Whether `afterDecision` was called, as for the release of a lock outside the database. */
-  isAwaited: boolean;
+  mayHoldOutsideLock: boolean;
   readonly outbox: ScopeOutbox;
   readonly savedObjects: SavedObject[];
   readonly waits: WaitClock;
@@ -86,5 +86,5 @@ export interface TransactionScope {
   /** Waits until the scope has closed, and its parts have applied the decision. @throws if that can never be learned */
   hasCommitted(): Promise<boolean>;
   /** For work that begins after the scope has closed. Waits for the decision. @throws unless it is a commit */
-  afterCommit(): Promise<void>;
+  waitForCommit(): Promise<void>;
 }

@@ -6,15 +6,15 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { NemconError } from "../../runtime/errors/index.ts";
-import { checkTicket, FailedCall, isSharedTicket, progressIn, type CallProgress } from "../../runtime/values/index.ts";
+import { FailedCall, isSharedTicket, type CallProgress } from "../../runtime/values/index.ts";
 import { warnOnce } from "../warnings.ts";
-import { awaitedWithin, outside } from "./context.ts";
+import { awaitedWithin, withoutContext } from "./context.ts";
 import type { PendingEffect, SavedObject } from "./effects/ports.ts";
 import { ScopeOutbox } from "./effects/outbox.ts";
-import type { TransactAdmission } from "./gate/admission.ts";
 import { ScopePlaces } from "./gate/scope-places.ts";
 import { checkResult } from "./lazy-results.ts";
 import { invalid } from "./options.ts";
+import type { ScopeOrigin } from "./origins.ts";
 import { markOutage } from "./outage.ts";
 import { PoolPart } from "./part.ts";
 import type { Loan, PartRoute } from "./ports.ts";
@@ -22,17 +22,6 @@ import type { EnlistedPool, ScopeTransaction, TransactionScope } from "./scope-p
 import { expectUnhandled } from "./rejections.ts";
 import { WaitClock } from "./wait-clock.ts";
 import { delayShutdown } from "./waiting-work.ts";
-
-/** One attempt of `transact`. */
-interface Attempt {
-  readonly transaction: ScopeTransaction;
-  readonly timeoutMs: number | undefined;
-  readonly hasCommitted: () => Promise<boolean>;
-  readonly admission: TransactAdmission;
-}
-
-/** `call` is the request's header Nemcon-Call. */
-export type ScopeOrigin = { readonly ticket: string; readonly call?: unknown } | Attempt;
 
 /** How long a borrowed connection may stay unused after the response, in milliseconds. */
 const DRAIN_MS = 5_000;
@@ -46,13 +35,15 @@ export class RunningScope implements TransactionScope {
   readonly kind = "scope";
   readonly home: EnlistedPool;
   readonly ticket: string | null;
+  readonly transactionId: string;
+  readonly timeout: TransactionScope["timeout"];
   readonly outbox = new ScopeOutbox();
   readonly savedObjects: SavedObject[] = [];
   readonly waits = new WaitClock();
   failure: Error | null = null;
   rollbackMark: Error | null = null;
   isClosed = false;
-  isAwaited = false;
+  mayHoldOutsideLock = false;
   hasCalled = false;
   prismaOperations = 0;
   finished = 0;
@@ -69,24 +60,18 @@ export class RunningScope implements TransactionScope {
   /** Whether the first failure is the work's own error, which `transact` owes to its caller. */
   private hasWorkThrown = false;
   private running = 0;
-  private joined: Promise<ScopeTransaction> | null = null;
+  private joined: Promise<ScopeTransaction> | null;
   private closing: Promise<void> | null = null;
   private decision: Promise<boolean> | null = null;
 
   constructor(home: EnlistedPool, origin: ScopeOrigin) {
     this.home = home;
     this.origin = origin;
-    this.ticket = "ticket" in origin ? origin.ticket : null;
-    this.places = new ScopePlaces(this, "ticket" in origin ? progressIn(origin.call) : origin.admission);
-  }
-
-  get transactionId(): string {
-    return "ticket" in this.origin ? checkTicket(this.origin.ticket) : this.origin.transaction.id;
-  }
-
-  get timeout(): TransactionScope["timeout"] {
-    const { origin } = this;
-    return "ticket" in origin || origin.timeoutMs === undefined ? {} : { timeoutMs: origin.timeoutMs };
+    this.ticket = origin.ticket;
+    this.transactionId = origin.transactionId;
+    this.timeout = origin.timeout;
+    this.joined = origin.transaction && Promise.resolve(origin.transaction);
+    this.places = new ScopePlaces(this, origin.progress);
   }
 
   get mayHaveSurvivors(): boolean {
@@ -94,7 +79,7 @@ export class RunningScope implements TransactionScope {
   }
 
   get mayHaveInvited(): boolean {
-    return this.ticket === null || this.joined !== null;
+    return this.joined !== null;
   }
 
   /** Joins with the ticket, which a request without statements has to do too. @throws the failure */
@@ -190,7 +175,7 @@ export class RunningScope implements TransactionScope {
   }
 
   async borrow(pool: EnlistedPool): Promise<Loan | null> {
-    if (this.isClosed || this.failure !== null) return this.afterCommit().then(() => null);
+    if (this.isClosed || this.failure !== null) return this.waitForCommit().then(() => null);
     return (await this.track(this.partOf(pool))).borrow();
   }
 
@@ -207,11 +192,10 @@ export class RunningScope implements TransactionScope {
   }
 
   async transaction(client = this.home.options.client): Promise<ScopeTransaction> {
-    const { origin } = this;
-    if ("transaction" in origin) return origin.transaction;
+    if (this.joined !== null) return this.joined;
     if (client === undefined)
       throw this.refuse("This call needs a connection to the coordinator: give enlist the option client.");
-    return (this.joined ??= this.untilClosed(this.home, (body) => client.join(origin.ticket, body)));
+    return (this.joined = this.untilClosed(this.home, (body) => client.join(this.ticket, body)));
   }
 
   async ticketFor(pool: EnlistedPool): Promise<string | null> {
@@ -224,7 +208,7 @@ export class RunningScope implements TransactionScope {
 
   /** Waits for work that nobody has awaited, and prepares the parts. @throws the failure, after the rollback */
   close(): Promise<void> {
-    return (this.closing ??= outside(() => this.end()));
+    return (this.closing ??= withoutContext(() => this.end()));
   }
 
   async closeWithEffects(): ReturnType<TransactionScope["closeWithEffects"]> {
@@ -236,12 +220,12 @@ export class RunningScope implements TransactionScope {
   hasCommitted(): Promise<boolean> {
     this.decision ??= delayShutdown(
       this.home,
-      outside(() => this.decide()),
+      withoutContext(() => this.decide()),
     );
     return this.decision;
   }
 
-  async afterCommit(): Promise<void> {
+  async waitForCommit(): Promise<void> {
     try {
       if (this.failure === null && (await this.hasCommitted())) return;
     } catch (thrown) {
@@ -258,7 +242,7 @@ export class RunningScope implements TransactionScope {
   private partOf(pool: EnlistedPool): Promise<PoolPart> {
     let part = this.parts.get(pool);
     if (part === undefined) {
-      part = outside(() => this.admittedRoute(pool)).then(
+      part = withoutContext(() => this.admittedRoute(pool)).then(
         (route) => {
           const opened = new PoolPart(this, route, pool.options);
           this.openParts.push(opened);
@@ -287,7 +271,7 @@ export class RunningScope implements TransactionScope {
     wrap: (body: (given: Given) => Promise<void>) => Promise<unknown>,
   ): Promise<Given> {
     const [entered, closed] = [Promise.withResolvers<Given>(), Promise.withResolvers<string | undefined>()];
-    const whole = outside(() =>
+    const whole = withoutContext(() =>
       wrap(async (given) => {
         entered.resolve(given);
         const account = await closed.promise;
@@ -334,12 +318,11 @@ export class RunningScope implements TransactionScope {
 
   private async decide(): Promise<boolean> {
     if (!(await this.prepared.promise)) return false;
-    const { origin } = this;
     const appliedAt = async (pool: EnlistedPool): Promise<boolean> =>
-      (await (await this.partOf(pool)).route.hasCommitted?.()) === true;
-    const hasCommitted = await ("ticket" in origin ? appliedAt(this.home) : origin.hasCommitted());
+      (await (await this.parts.get(pool))?.route.hasCommitted?.()) === true;
+    const hasCommitted = await this.origin.hasCommitted(() => appliedAt(this.home));
     // Each database applies the decision in its own time.
-    const others = [...this.parts.keys()].filter((pool) => this.ticket === null || pool !== this.home);
+    const others = [...this.parts.keys()].filter((pool) => pool !== this.home);
     await Promise.allSettled(others.map(appliedAt));
     return hasCommitted;
   }

@@ -16,11 +16,13 @@ import { grpcInterceptorOf, type GrpcInterceptor } from "./grpc/server.ts";
 import { middlewareOf, type ServiceMiddleware } from "./middleware.ts";
 import { plainContext } from "./plain-transactions.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
+import { ticketOrigin } from "./origins.ts";
 import { RunningScope } from "./scope.ts";
 import { transact } from "./transact.ts";
 import { drain } from "./waiting-work.ts";
 
-export interface EnlistedService {
+/** What `enlist` returns. Later releases may add members, so a stub implements a `Pick` of it. */
+export interface Service {
   /** Joins each request that has a ticket. It comes first, in `node:http`, Express, NestJS, Fastify, Koa or Hono. */
   readonly middleware: ServiceMiddleware;
   /**
@@ -45,9 +47,6 @@ export interface EnlistedService {
   ) => (...given: Given) => Promise<T>;
   /** Runs `work`, and the timers that it starts, outside any transaction: its statements commit by themselves. */
   readonly outside: <T>(work: () => T | PromiseLike<T>) => Promise<T>;
-}
-
-export interface FullService extends EnlistedService {
   /**
    * Runs `work` once, outside the running transaction, when this service's database has applied the decision. It also
    * runs after an abort, and at once if there is no transaction. Its error becomes a warning.
@@ -59,14 +58,8 @@ export interface FullService extends EnlistedService {
   readonly setRollbackOnly: () => void;
   /** For a graceful shutdown: resolves when no work waits for a decision or for its turn. Closing the pool waits for that too. */
   readonly drain: () => Promise<void>;
-}
-
-export interface MeteredService extends FullService {
   /** The service's queue, waits and reruns, in Prometheus's text format (docs/use/load.md#metrics). */
   readonly metrics: () => string;
-}
-
-export interface MessagingService extends MeteredService {
   /**
    * Runs `work` in the running transaction, or else in a new one, to which the options apply. If `work` throws, that
    * transaction does not commit.
@@ -90,15 +83,11 @@ export interface MessagingService extends MeteredService {
   readonly afterCommit: (work: () => unknown) => void;
   /** Runs `work` after the decision, if the surrounding work was rolled back. Without a transaction it never runs. */
   readonly onAbort: (work: () => unknown) => void;
-}
-
-/** What `enlist` returns. Programs may implement the types above, so those gain no members. */
-export interface GrpcService extends MessagingService {
   /** Joins each gRPC call that has a ticket. It comes first in the option `interceptors` of a server of grpc-js. */
   readonly grpcInterceptor: GrpcInterceptor;
 }
 
-export function serviceOf(pool: EnlistedPool): GrpcService {
+export function serviceOf(pool: EnlistedPool): Service {
   answerClientCalls();
   watchClientTransact();
   return {
@@ -132,6 +121,6 @@ async function join<T>(pool: EnlistedPool, header: TicketHeader, work: () => T |
     return awaitedWithin(context, work).finally(() => (context.isOver = true));
   }
   const outer = currentScope();
-  if (outer?.ticket !== ticket || outer.isClosed) return new RunningScope(pool, { ticket }).run(work);
+  if (outer?.ticket !== ticket || outer.isClosed) return new RunningScope(pool, ticketOrigin(ticket)).run(work);
   return awaitedWithin(outer, work).catch((thrown: unknown) => Promise.reject(outer.fail(thrown)));
 }

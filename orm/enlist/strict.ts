@@ -1,7 +1,7 @@
 /** The option `strict`: work that belongs to no request gets a connection on which the database refuses writes. */
 
 import { isInClientTransact, warnOfClientTransact } from "./client-transact.ts";
-import { outside, type WorkContext } from "./context.ts";
+import { withoutContext, type WorkContext } from "./context.ts";
 import { invalid, type EnlistOptions } from "./options.ts";
 import type { Loan, Lender, PoolDriver } from "./ports.ts";
 
@@ -23,8 +23,8 @@ export function refusesWrites({ strict = false }: EnlistOptions, context: WorkCo
 }
 
 export async function readOnlyLoan(lender: Lender, driver: PoolDriver): Promise<Loan> {
-  const connection = await outside(() => lender.take());
-  const give = (isBroken: boolean): void => outside(() => lender.give(connection, isBroken));
+  const connection = await withoutContext(() => lender.take());
+  const give = (isBroken: boolean): void => withoutContext(() => lender.give(connection, isBroken));
   await driver.setReadOnly(connection, true).catch((thrown: unknown) => {
     give(true);
     throw thrown;

@@ -4,7 +4,7 @@ import type { Transacted, Transaction, TransactOptions } from "../../client/inde
 import { checkFunction, NemconError } from "../../runtime/errors/index.ts";
 import { WANTS_RERUN, withAdmission } from "../../runtime/values/index.ts";
 import { CallRepeats } from "./calls/repeats.ts";
-import { currentScope, enclosingScope, outside } from "./context.ts";
+import { currentScope, enclosingScope, withoutContext } from "./context.ts";
 import { decisionAtCoordinator } from "./decision.ts";
 import type { SavedObject } from "./effects/ports.ts";
 import { checkSavedAgain } from "./effects/saved-objects.ts";
@@ -12,6 +12,7 @@ import { TransactAdmission } from "./gate/admission.ts";
 import { keyedOptions, noteKeyedRun } from "./keys/transact-options.ts";
 import { invalid } from "./options.ts";
 import type { EnlistedPool } from "./scope-ports.ts";
+import { attemptOrigin } from "./origins.ts";
 import { RunningScope } from "./scope.ts";
 
 export async function transact<T>(
@@ -28,7 +29,7 @@ export async function transact<T>(
     throw outer.refuse(
       "transact is refused within a transaction, since it would commit alone. Call service.atomic instead. If the header Idempotency-Key has begun this one, let idempotency.user return false for this request.",
     );
-  await outer?.afterCommit();
+  await outer?.waitForCommit();
   const parent = enclosingScope();
   const admission = new TransactAdmission(
     pool,
@@ -50,7 +51,10 @@ export async function transact<T>(
       if (ended === null || ended.kind === "unknown") return decisionAtCoordinator(client, transaction.id);
       return ended.kind === "committed" && ended.transaction === transaction.id;
     };
-    const scope = new RunningScope(pool, { transaction, timeoutMs: options?.timeoutMs, hasCommitted, admission });
+    const scope = new RunningScope(
+      pool,
+      attemptOrigin({ transaction, timeoutMs: options?.timeoutMs, hasCommitted, admission }),
+    );
     repeats = CallRepeats.of(scope);
     const savedEarlier = savedByRuns.flat();
     savedByRuns.push(scope.savedObjects);
@@ -64,7 +68,7 @@ export async function transact<T>(
   let outcome: Transacted<T> | null = null;
   try {
     const rerun = { [WANTS_RERUN]: () => repeats?.wantsRerun === true };
-    outcome = await outside(() =>
+    outcome = await withoutContext(() =>
       client.transact(attempt, withAdmission(keyedOptions(pool, options), admission, rerun)),
     );
     admission.noteEnd(outcome.kind, "isOverloaded" in outcome);

@@ -5,6 +5,9 @@
 
 import { memberAt, warnOfUntested } from "./members.ts";
 
+export const WITHOUT_EXTENSION =
+  "Prisma is used without prismaExtension, so it could mix the statements of several requests. Use only the client that prisma.$extends(prismaExtension) returns.";
+
 /** For each request, whether any query that it sent during an operation of Prisma had that shape. */
 const recognised = new WeakMap<object, boolean>();
 

@@ -42,7 +42,5 @@ export {
 } from "./packed.ts";
 export { isOfPool, POOL } from "./pool.ts";
 export * from "./program-json.ts";
-export * from "./request-channel.ts";
-export * from "./transact-channel.ts";
+export * from "./enlisted-client.ts";
 export * from "./call-header.ts";
-export { RETURN_TICKET, WANTS_RERUN, type RerunOption, type TicketReturner } from "./repeated-call.ts";

@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { Hono, type Handler as HonoHandler } from "hono";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { currentContext, currentScope, outside, type WorkContext } from "../../orm/enlist/context.ts";
+import { currentContext, currentScope, withoutContext, type WorkContext } from "../../orm/enlist/context.ts";
 import { failureResponse } from "../../orm/enlist/failure-response.ts";
 import { middlewareOf } from "../../orm/enlist/middleware.ts";
 import { isStray } from "../../orm/enlist/strict.ts";
@@ -30,7 +30,7 @@ async function served(...given: Parameters<typeof recordingPool>) {
   const url = await serveHttp((request, response) => {
     const second = () => middleware({ raw: request }, { raw: response }, () => handlers.handler(response, request));
     void Promise.resolve(handlers.before?.(response, request)).then(() =>
-      middleware(request, response, () => outside(second)),
+      middleware(request, response, () => withoutContext(second)),
     );
   });
   const send = async (handler: Handler, ticket: string | null = TICKET, before?: Handler) => {
@@ -213,7 +213,7 @@ test.for([
     let context: WorkContext;
     const { body } = await send((response, request) => {
       request.on("own", () => (context = currentContext()));
-      outside(() => request.emit("own"));
+      withoutContext(() => request.emit("own"));
       response.end(String(isStray(context)));
     }, ticket);
     expect([context?.kind, body, isStray(context)]).toEqual([kind, String(kind === undefined), true]);

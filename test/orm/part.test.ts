@@ -3,13 +3,14 @@
 import { expect, test } from "vitest";
 import { PoolPart } from "../../orm/enlist/part.ts";
 import type { PartRoute } from "../../orm/enlist/ports.ts";
+import { ticketOrigin } from "../../orm/enlist/origins.ts";
 import { RunningScope } from "../../orm/enlist/scope.ts";
 import { stateOf, turns, virtualIntervals, watchWarnings } from "./globals.ts";
 import { recordingPool, refuse, saying, statementOf, TICKET } from "./recording.ts";
 
 async function twoLoans(route: Partial<PartRoute> = {}) {
   const { pool, steps } = recordingPool({}, route);
-  const scope = new RunningScope(pool, { ticket: TICKET });
+  const scope = new RunningScope(pool, ticketOrigin(TICKET));
   const part = new PoolPart(scope, await pool.openRoute(scope), {});
   const borrow = () => {
     const loan = part.borrow();

@@ -1,8 +1,9 @@
 /** When a request is prepared or rolled back, and what becomes of its late work, on any route. */
 
 import { expect, test, vi } from "vitest";
-import { currentContext, currentScope, outside, within } from "../../orm/enlist/context.ts";
+import { currentContext, currentScope, withoutContext, within } from "../../orm/enlist/context.ts";
 import { prismaExtension } from "../../orm/enlist/prisma.ts";
+import { ticketOrigin } from "../../orm/enlist/origins.ts";
 import { RunningScope } from "../../orm/enlist/scope.ts";
 import { serviceOf } from "../../orm/enlist/service.ts";
 import { isStray } from "../../orm/enlist/strict.ts";
@@ -14,7 +15,7 @@ function request(...given: Parameters<typeof recordingPool>) {
   return {
     pool,
     steps,
-    scope: new RunningScope(pool, { ticket: TICKET }),
+    scope: new RunningScope(pool, ticketOrigin(TICKET)),
     service: serviceOf(pool),
     warnings: watchWarnings(),
   };
@@ -146,7 +147,7 @@ test("work is stray outside a request and after it, but not in service.outside",
   for (const ticket of [TICKET, null]) {
     const [during, unbound, after] = await service.join(
       ticket,
-      () => [now(), outside(now), service.bind(now)] as const,
+      () => [now(), withoutContext(now), service.bind(now)] as const,
     );
     expect([during, unbound, await after()]).toEqual([false, true, true]);
   }

@@ -2,7 +2,7 @@
 
 import { subscribe } from "node:diagnostics_channel";
 import { CALL_HEADER, describeCall, FailedCall, FAILURE_HEADER, TICKET_HEADER } from "../../../runtime/values/index.ts";
-import { outside } from "../context.ts";
+import { withoutContext } from "../context.ts";
 import { warnOfBatch } from "./batches.ts";
 import { digestOf } from "./content.ts";
 import { isFailedCall, type Callee, type Callees, type CurrentCallees } from "./ports.ts";
@@ -54,7 +54,7 @@ async function follow(
   const body = bodyForRedirect(request, init);
   // Connections outlive the scope, so they are opened outside it.
   const send = (): Promise<Response> =>
-    outside(() =>
+    withoutContext(() =>
       plain(request, {
         ...options,
         ...(text !== null && { method: request.method, body: text }),

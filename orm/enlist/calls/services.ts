@@ -5,7 +5,7 @@ import { checkName } from "../../../runtime/errors/index.ts";
 import { callHeader, RETURN_TICKET, type TicketReturner } from "../../../runtime/values/index.ts";
 import { warnOnce } from "../../warnings.ts";
 import { CLIENT_TRANSACT, isInClientTransact, warnOfClientTransact } from "../client-transact.ts";
-import { currentContext, currentScope, outside } from "../context.ts";
+import { currentContext, currentScope, withoutContext } from "../context.ts";
 import { interceptChannels, interceptGrpc } from "../grpc/channels.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
 import type { TransactionScope } from "../scope-ports.ts";
@@ -123,9 +123,9 @@ function calleeOf(scope: TransactionScope, { participant, client }: NamedService
       if (scope.isClosed || scope.failure !== null)
         return delayShutdown(
           scope.home,
-          scope.afterCommit().then(async () => void (await send(null))),
+          scope.waitForCommit().then(async () => void (await send(null))),
         );
-      return scope.track(outside(() => invite(send, name, content)));
+      return scope.track(withoutContext(() => invite(send, name, content)));
     },
     refuse: (why) => (scope.isClosed ? invalid(why) : scope.refuse(why)),
   };

@@ -18,7 +18,7 @@ const lastHooks = new WeakMap<TransactionScope, Promise<void>>();
 export function afterDecision(pool: EnlistedPool, work: AfterDecision): void {
   checkFunction(work, "The work of afterDecision");
   const scope = currentScope();
-  if (scope !== undefined) scope.isAwaited = true;
+  if (scope !== undefined) scope.mayHoldOutsideLock = true;
   void follow(pool, scope, "afterDecision", work);
 }
 

@@ -71,7 +71,7 @@ export class Gate {
   private readonly served = new Set<string | null>();
   /** Ends the time in which half of the places are left to calls; null: they are not. */
   private halved: NodeJS.Timeout | null = null;
-  /** Of the latest work of the kind `own`. */
+  /** Whether the last transaction waited over a tenth of its remaining time for a connection. */
   private hasOwnWaitedLong = false;
   private readonly usual = { begin: new UsualTime(), own: new UsualTime(), call: new UsualTime() };
 

@@ -2,7 +2,7 @@
 
 import { NemconError } from "../../../runtime/errors/index.ts";
 import type { CallProgress } from "../../../runtime/values/index.ts";
-import { outside } from "../context.ts";
+import { withoutContext } from "../context.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
 import { TransactAdmission } from "./admission.ts";
 import { enterGate } from "./enter.ts";
@@ -28,7 +28,7 @@ export class ScopePlaces {
     this.untilMs = performance.now() + origin.leftMs;
     // Behind a proxy, the request's connection may stay open after the caller has given up.
     if (!isOwn && Number.isFinite(origin.leftMs))
-      this.expiry = outside(() => setTimeout(() => this.expire(), origin.leftMs + GRACE_MS).unref());
+      this.expiry = withoutContext(() => setTimeout(() => this.expire(), origin.leftMs + GRACE_MS).unref());
   }
 
   nextCall(): CallProgress {

@@ -9,7 +9,7 @@ import { createRequire } from "node:module";
 import { propertyOf } from "../../endings.ts";
 import { memberAt } from "../../packages/members.ts";
 import { isCallToNemcon, type CurrentCallees } from "../calls/ports.ts";
-import { currentContext, outside } from "../context.ts";
+import { currentContext, withoutContext } from "../context.ts";
 import { OutgoingCall, type ChannelCall } from "./client.ts";
 
 interface Channel {
@@ -49,7 +49,7 @@ export function interceptChannels(channelClass: unknown, currentCallees: Current
   };
   // Calls that wait for a connection continue in the context that has opened it, which must not be a scope.
   channels.getConnectivityState = function (connects) {
-    return outside(() => getConnectivityState.call(this, connects));
+    return withoutContext(() => getConnectivityState.call(this, connects));
   };
 }
 

@@ -6,7 +6,7 @@
 import { CALL_HEADER, FailedCall, FAILURE_HEADER, TICKET_HEADER } from "../../../runtime/values/index.ts";
 import { digestOf } from "../calls/content.ts";
 import { isFailedCall, type Callee } from "../calls/ports.ts";
-import { currentContext, outside, within } from "../context.ts";
+import { currentContext, withoutContext, within } from "../context.ts";
 import {
   CANCELLED,
   emptyLike,
@@ -59,7 +59,7 @@ export class OutgoingCall implements ChannelCall {
   constructor(create: () => ChannelCall, named: NamedCall | null) {
     this.create = create;
     this.named = named;
-    if (named === null) this.call = outside(create);
+    if (named === null) this.call = withoutContext(create);
   }
 
   start(metadata: GrpcMetadata, listener: CallListener): void {
@@ -110,12 +110,12 @@ export class OutgoingCall implements ChannelCall {
   private whenSent(step: (call: ChannelCall) => void): void {
     const { call } = this;
     if (call === null) this.held.push(step);
-    else outside(() => step(call));
+    else withoutContext(() => step(call));
   }
 
   /** Connections outlive the scope, so they are opened outside it. */
   private send(metadata: GrpcMetadata, listener: CallListener): void {
-    outside(() => {
+    withoutContext(() => {
       this.call ??= this.create();
       if (this.credentials !== undefined) this.call.setCredentials(this.credentials);
       this.call.start(metadata, listener);

@@ -5,7 +5,7 @@
  * login. A commit uses up its key, so the next request goes on to the key of the next round.
  */
 
-import { outside, unjoined } from "../context.ts";
+import { withoutContext, unjoined } from "../context.ts";
 import { invalid, type IdempotencyOptions } from "../options.ts";
 import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
 import type { PeekedBody } from "./body.ts";
@@ -46,7 +46,7 @@ export class KeyedRequests {
 
   /** Never rejects. */
   answer(exchange: KeyedExchange): Promise<KeyedAnswer> {
-    return outside(() => this.checkAndRun(exchange)).catch(responseForError);
+    return withoutContext(() => this.checkAndRun(exchange)).catch(responseForError);
   }
 
   private async checkAndRun(exchange: KeyedExchange): Promise<KeyedAnswer> {

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import type { Aborted } from "../../../client/index.ts";
 import { aborts, NemconError } from "../../../runtime/errors/index.ts";
 import { warnOnce } from "../../warnings.ts";
-import { currentScope, outside } from "../context.ts";
+import { currentScope, withoutContext } from "../context.ts";
 import { causeOf, handlerFailed } from "../failure-response.ts";
 import type { HandlerResponse, HeaderList } from "../held-response.ts";
 import { invalid, type RequestTransactionOptions } from "../options.ts";
@@ -28,7 +28,7 @@ export const IN_PROGRESS = refusal(
 /** Never rejects. @returns `held`: the application's own response is true */
 export async function answerAtomically(pool: EnlistedPool, handle: RequestHandler): Promise<WholeResponse | "held"> {
   const run = new HandlerRun(pool, handle, pool.options.atomicRequests ?? {});
-  const answer = await outside(() => run.commit(null, async () => null));
+  const answer = await withoutContext(() => run.commit(null, async () => null));
   assert(answer === "held" || "status" in answer, "only a key has an earlier value");
   return answer;
 }

@@ -1,12 +1,11 @@
 /** What a service adds to the options of a keyed transaction: the key's home, and the ticket for its own pool. */
 
 import type { TransactOptions } from "../../../client/index.ts";
+import { DEFAULT_HOME } from "../../../runtime/values/index.ts";
 import { warnOnce } from "../../warnings.ts";
 import type { EnlistedPool } from "../scope-ports.ts";
 import type { RunningScope } from "../scope.ts";
 
-/** client/options.ts reads it. A client of an earlier release ignores it, and stores the key without a home. */
-const DEFAULT_HOME = Symbol.for("nemcon.defaultKeyHome");
 const NAMES = [
   "key",
   "keyAt",

@@ -3,7 +3,7 @@
  * run in the context of the request that released it.
  */
 
-import { currentContext, currentScope, outside } from "../context.ts";
+import { currentContext, currentScope, withoutContext } from "../context.ts";
 import { addHook, type AfterDecision } from "../effects/after-decision.ts";
 import { noteRelease, watchTransactions } from "../plain-transactions.ts";
 import type { Lender, Loan, PoolDriver } from "../ports.ts";
@@ -106,7 +106,7 @@ export class Lending {
   }
 
   private async takeLate(take: () => Promise<object>): Promise<object> {
-    const connection = await outside(take);
+    const connection = await withoutContext(take);
     this.late.set(connection, holdShutdown(this.pool));
     return connection;
   }

@@ -4,11 +4,10 @@ import { EventEmitter } from "node:events";
 
 import { factsOf, postgres } from "../../../runtime/sql/index.ts";
 import { propertyOf } from "../../endings.ts";
-import { isOfPrisma, noteQueryOfOperation } from "../../packages/prisma.ts";
+import { isOfPrisma, noteQueryOfOperation, WITHOUT_EXTENSION } from "../../packages/prisma.ts";
 import { currentScope } from "../context.ts";
 import { invalid } from "../options.ts";
 import type { Loan, DriverStatement, PoolDriver, StatementMeaning } from "../ports.ts";
-import { WITHOUT_EXTENSION } from "../prisma.ts";
 import { meaningOf } from "./meaning.ts";
 
 export interface PgRows<Row> {

@@ -39,6 +39,7 @@ export class OwnRoute implements PartRoute {
   readonly poolIsolation: PartRoute["isolation"];
   readonly connection: PgConnection;
   readonly hasCommitted: PartRoute["hasCommitted"];
+  private readonly hasTicket: boolean;
   private readonly options: OwnRouteOptions;
   private readonly session: SessionState;
   private readonly taken: TakenSettings;
@@ -61,6 +62,7 @@ export class OwnRoute implements PartRoute {
     this.tables = UsedTables.of(options.scope);
     this.connection = options.connection;
     this.hasCommitted = options.hasCommitted;
+    this.hasTicket = options.hasCommitted !== null;
     const read = async (names: readonly string[]): Promise<string[]> => {
       await this.control();
       return (await textRows(this.connection, SETTINGS, [names])).flat();
@@ -85,7 +87,7 @@ export class OwnRoute implements PartRoute {
     this.isReadOnly = false;
     if (this.hasBegun) this.owed.push(BEGIN_LOCAL);
     this.hasBegun = true;
-    if (this.hasCommitted === null) this.owed.push(...TRACE);
+    if (!this.hasTicket) this.owed.push(...TRACE);
   }
 
   /** PostgreSQL takes this setting back at the end of a savepoint, unlike all others. */
@@ -111,7 +113,7 @@ export class OwnRoute implements PartRoute {
     } catch (thrown) {
       // The driver's own errors, as for a value that it can't convert, leave the transaction as it is.
       this.isBroken ||= propertyOf(thrown, "severity") !== undefined;
-      if (this.hasCommitted !== null || !pgDriver.isRefusedWrite(thrown)) throw thrown;
+      if (this.hasTicket || !pgDriver.isRefusedWrite(thrown)) throw thrown;
       throw this.options.scope.refuse(
         "A joined request writes through a second pool, which has no ticket. Give that pool's enlist the options client and participant.",
       );
@@ -179,7 +181,7 @@ export class OwnRoute implements PartRoute {
     const { facts } = statement;
     await this.orFail(this.taken.note(statement));
     await this.orFail(this.session.note(statement, loan));
-    if (this.hasCommitted === null) {
+    if (!this.hasTicket) {
       const missed = await this.orFail(this.tables.missedBy(this.connection, schema.database, facts));
       if (missed !== undefined)
         throw scope.refuse(
@@ -214,7 +216,7 @@ export class OwnRoute implements PartRoute {
 
   /** A part without a ticket commits when the request ends, so its notification would leave before the decision. */
   private async sendInTurn(statement: DriverStatement): Promise<unknown> {
-    if (this.hasCommitted !== null) return this.send(statement);
+    if (this.hasTicket) return this.send(statement);
     const silent = await unlessNotifying(this.connection, () => this.send(statement));
     if (silent !== null) return silent.result;
     throw this.options.scope.refuse(

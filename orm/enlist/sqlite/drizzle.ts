@@ -6,7 +6,7 @@ import { checkFunction } from "../../../runtime/errors/index.ts";
 import { proxyRows, type ProxyQuery } from "../../branch.ts";
 import { currentContext, type WorkContext } from "../context.ts";
 import { invalid } from "../options.ts";
-import type { EnlistedService } from "../service.ts";
+import type { EnlistedService } from "../earlier-types.ts";
 import { lenderOf, runAlone, type SqliteConnection, type SqliteLender } from "./service.ts";
 import { rowsOf, withIntegers } from "./values.ts";
 

@@ -2,8 +2,8 @@
 
 import { currentScope } from "../context.ts";
 import { invalid } from "../options.ts";
-import { WITHOUT_EXTENSION } from "../prisma.ts";
-import type { EnlistedService } from "../service.ts";
+import { WITHOUT_EXTENSION } from "../../packages/prisma.ts";
+import type { EnlistedService } from "../earlier-types.ts";
 import { prismaError, prismaParameter, prismaRows, type PrismaRows, type TimestampFormat } from "./prisma-values.ts";
 import { lenderOf, runAlone, type SqliteConnection, type SqliteLender } from "./service.ts";
 import type { SqliteResult } from "./statement.ts";

@@ -10,7 +10,8 @@ import { carryOnTo } from "../calls/services.ts";
 import { currentContext } from "../context.ts";
 import { checkOptions, invalid } from "../options.ts";
 import { noteStatement } from "../plain-transactions.ts";
-import { serviceOf, type EnlistedService, type GrpcService } from "../service.ts";
+import { serviceOf, type Service } from "../service.ts";
+import type { EnlistedService } from "../earlier-types.ts";
 import { refusesWrites } from "../strict.ts";
 import { delayShutdown, holdShutdown } from "../waiting-work.ts";
 import { OwnWork } from "./own-work.ts";
@@ -27,7 +28,7 @@ export interface SqliteOptions extends BranchOptions {
   readonly open?: (() => object) | undefined;
 }
 
-export interface SqliteService extends GrpcService {
+export interface SqliteService extends Service {
   /** For a service without an ORM: runs one statement in the transaction of the running request. @returns its rows */
   readonly query: (sql: string, parameters?: readonly Parameter[]) => Promise<Record<string, Value>[]>;
 }

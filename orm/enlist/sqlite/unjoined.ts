@@ -4,7 +4,7 @@ import type { Outcome, Transaction } from "../../../client/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { RUNS_ONCE } from "../../../runtime/values/index.ts";
 import { sqliteErrorOf, type BranchOptions } from "../branch/session.ts";
-import { outside } from "../context.ts";
+import { withoutContext } from "../context.ts";
 import { invalid } from "../options.ts";
 import type { Loan, DriverStatement } from "../ports.ts";
 import { STRAY_WRITE } from "../strict.ts";
@@ -34,7 +34,7 @@ export class UnjoinedWork {
     let own: OwnTransaction | null = null;
     let last: Promise<unknown> = Promise.resolve();
     const inOrder = (work: () => Promise<unknown>): Promise<unknown> => {
-      const result = last.then(() => outside(work));
+      const result = last.then(() => withoutContext(work));
       last = result.catch(() => undefined);
       return result;
     };

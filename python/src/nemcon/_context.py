@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeVar
 
 from ._errors import NemconError
 from ._gate.progress import Progress
@@ -20,12 +20,20 @@ T = TypeVar("T")
 Outcome = Literal["committed", "aborted"]
 
 
+class RequestOutbox(Protocol):
+    ticket: str
+
+    def add(self, operation: dict[str, Any], participant: str | None, sender: Any = None) -> None: ...
+
+    def shared_join(self, url: str | None, timeout_s: float) -> AbstractContextManager[Any]: ...
+
+
 class JoinedRequest(ABC):
     """What the package's public functions need of a scope."""
 
     transaction_id: str
     progress: Progress
-    outbox: Outbox
+    outbox: RequestOutbox
     is_open = False
     is_rollback_only = False
     # Why the request rolls back although the application has not asked for that.
@@ -78,8 +86,6 @@ class ClientAttempt:
 
 if TYPE_CHECKING:
     from typing import ParamSpec
-
-    from ._outbox import Outbox
 
     # "plain" is a request without a ticket, or `outside()`. None is code that belongs to no request.
     Place = JoinedRequest | ClientAttempt | Literal["plain"] | None

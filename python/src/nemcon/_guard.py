@@ -16,9 +16,9 @@ RELEASE = "RELEASE nemcon_guard"
 TIMED_OUT = ("55P03", "57014")
 
 
-def send_guarded(route: Route, statement: Statement, vital: Callable[[], AbstractContextManager[None]]) -> None:
-    """An error within `vital` fails the scope. The statement's own errors go to the application."""
-    if _send_without_waiting(route, statement, vital):
+def send_guarded(route: Route, statement: Statement, failing_scope: Callable[[], AbstractContextManager[None]]) -> None:
+    """An error within `failing_scope` fails the scope. The statement's own errors go to the application."""
+    if _send_without_waiting(route, statement, failing_scope):
         return
     try:
         # This waits for the holder's decision, so that the caller's retry reads the new row.
@@ -30,7 +30,7 @@ def send_guarded(route: Route, statement: Statement, vital: Callable[[], Abstrac
         if sql_state(error) not in TIMED_OUT:
             raise
         route.was_cancelled |= is_cancellation(error)
-    with vital():
+    with failing_scope():
         raise NemconError(
             "CONFLICT",
             f"The request has read without a lock, and overwrites a row of {min(statement.facts.tables.overwrites)} "
@@ -39,16 +39,16 @@ def send_guarded(route: Route, statement: Statement, vital: Callable[[], Abstrac
 
 
 def _send_without_waiting(
-    route: Route, statement: Statement, vital: Callable[[], AbstractContextManager[None]]
+    route: Route, statement: Statement, failing_scope: Callable[[], AbstractContextManager[None]]
 ) -> bool:
     database = route.database
-    with vital():
+    with failing_scope():
         restore = assignments(route.session.read(["lock_timeout"]), is_local=True)
         database.run("SAVEPOINT nemcon_guard", "SET LOCAL lock_timeout = 1")
     try:
         statement.send(database.connection)
     except Exception as error:
-        with vital():
+        with failing_scope():
             if sql_state(error) in TIMED_OUT:
                 database.run("ROLLBACK TO nemcon_guard", RELEASE)
                 return False
@@ -56,6 +56,6 @@ def _send_without_waiting(
             if route.is_usable():
                 database.run(*restore, RELEASE)
         raise
-    with vital():
+    with failing_scope():
         database.run(*restore, RELEASE)
     return True

@@ -126,7 +126,7 @@ class Loan:
                 if not scope.is_open:
                     break
                 scope.check()
-                with self._vital():
+                with self._failing_scope_on_error():
                     is_free = self._has_turn() or self._part.free_turn()
                 if is_free:
                     self._send_in_turn(statement)
@@ -150,18 +150,18 @@ class Loan:
     def _send_in_turn(self, statement: Statement) -> None:
         facts = statement.facts
         if not self._has_turn():
-            with self._vital():
+            with self._failing_scope_on_error():
                 self._route.begin_turn(self._is_read_only())
                 if self._local.has_failed:
                     # The failed transaction has yielded its turn. The server has to refuse its statements again.
                     with suppress(Exception):
                         self._database.run("SELECT 1 / 0")
             self._part.holder = self._local
-        with self._vital():
+        with self._failing_scope_on_error():
             may_change = self._route.admit(facts)
         self._local.may_have_written |= not facts.is_query
         if self._route.notifications.may_notify(facts) and not self._local.has_failed:
-            with self._vital():
+            with self._failing_scope_on_error():
                 self._route.notifications.start_recording()
         possible = self._session.function_settings | facts.possible_settings if may_change else {}
         named = [*facts.local_settings, *facts.session_settings]
@@ -171,7 +171,7 @@ class Loan:
             self._local.has_failed = False
         except Exception as error:
             # An error of the driver, such as a parameter that it can't convert, leaves the transaction intact.
-            with self._vital():
+            with self._failing_scope_on_error():
                 self._local.has_failed = bool(sql_state(error)) and not self._route.is_usable()
             if self.claimant is not None:
                 # A failed transaction that is left open is rolled back without its `end`.
@@ -181,7 +181,7 @@ class Loan:
             self._part.progress_at = time.monotonic()
         self._local.is_pinned |= facts.pins
         self._local.written |= facts.tables.writes
-        with self._vital():
+        with self._failing_scope_on_error():
             if facts.rolls_back_to_savepoint:
                 self._part.refuse_if_writes_were_read(self._local)
             after = self._session.read(list(before))
@@ -211,14 +211,14 @@ class Loan:
         Runs a query within the holder's savepoint, and adds its result to `seen`.
         Returns False if it writes, notifies, locks rows or changes a setting.
         """
-        with self._vital():
+        with self._failing_scope_on_error():
             self._route.begin_read()
             before = self._session.read(list(self._session.function_settings))
         try:
             with traced_notifications(self._database) as notifications:
                 self._send_checked(statement)
         except Exception as error:
-            with self._vital():
+            with self._failing_scope_on_error():
                 self._route.end_read(undoes=True)
             if sql_state(error) == "25006":
                 return False
@@ -226,7 +226,7 @@ class Loan:
             if seen is not None:
                 seen.append((statement, None))
             raise
-        with self._vital():
+        with self._failing_scope_on_error():
             if notifications or self._session.read(list(before)) != before:
                 self._route.end_read(undoes=True)
                 return False
@@ -237,7 +237,7 @@ class Loan:
 
     def _send_checked(self, statement: Statement) -> None:
         facts = statement.facts
-        with self._vital():
+        with self._failing_scope_on_error():
             self._part.check_level(facts, self._local, wanted=self._local.isolation or self.isolation)
             # A connection may need several statements to make its own settings.
             if facts.writes or not (facts.session_settings or facts.local_settings):
@@ -254,7 +254,7 @@ class Loan:
                 self._route.note_reads(self._part.read_unlocked)
                 statement.send(self._database.connection)
             else:
-                send_guarded(self._route, statement, self._vital)
+                send_guarded(self._route, statement, self._failing_scope_on_error)
         except BaseException as error:
             if sql_state(error) == "55P03" and not facts.has_nowait and time.monotonic() - sent_at >= LONG_WAIT_S:
                 detail = "A statement has waited for a lock until the pool's lock_timeout."
@@ -263,7 +263,7 @@ class Loan:
             raise
         if self.scope.may_have_invited and self._route.others is not None:
             self._route.others.read_after_call |= facts.tables.reads
-        with self._vital():
+        with self._failing_scope_on_error():
             self._part.note(facts)
 
     def _on_error(self, error: BaseException) -> None:
@@ -319,32 +319,32 @@ class Loan:
                 raise self.scope.failure or _rolled_back()
             return
         if not commits or self._local.has_failed:
-            with self._vital():
+            with self._failing_scope_on_error():
                 if self.claimant is not None and self.claimant.effects and self._ending(commits) == "closed":
                     self.claimant.has_changes = self._route.savepoint_has_written()
                 self._part.roll_back(self._local)
             return
         # The check fires nemcon's own trigger too, which writes.
         may_check = self._route.may_defer_constraints and not self._is_read_only()
-        with self._vital():
+        with self._failing_scope_on_error():
             checks = may_check and (self._local.may_have_written or self._route.savepoint_has_written())
         try:
             if checks:
                 self._database.run(*self._route.constraint_check)
         except BaseException as error:
             self._on_error(error)
-            with self._vital():
+            with self._failing_scope_on_error():
                 self._part.roll_back(self._local)
             raise
         restores = assignments(self._local.restores, is_local=True)
-        with self._vital():
+        with self._failing_scope_on_error():
             self._route.end_turn(*restores, *(self._route.constraint_modes if checks else []))
         self._part.has_changed |= self._local.has_changed
         self.share.settings |= self._local.new_settings
         self._session.in_force |= self._local.new_settings
 
     @contextmanager
-    def _vital(self) -> Iterator[None]:
+    def _failing_scope_on_error(self) -> Iterator[None]:
         """After an error in this block the state of the savepoints is unknown, so the scope fails."""
         try:
             yield

@@ -44,6 +44,7 @@ RESPONSE_BYTES = 1 << 20
 
 class Scope(JoinedRequest):
     part: Part
+    outbox: Outbox
 
     def __init__(self, source: Source, call: str | None = None, own: Branch | None = None) -> None:
         """

@@ -11,6 +11,7 @@ from contextlib import AbstractContextManager, closing, contextmanager, nullcont
 from dataclasses import dataclass
 from typing import Any, Literal, TypeVar
 
+from ._bridge import in_own_thread
 from ._context import Outcome
 from ._errors import NemconError
 from ._gate.admission import enlisted_pools
@@ -171,6 +172,10 @@ class Source(ABC):
     def run_blocking(self, work: Callable[[], T]) -> T:
         """Runs work that waits for the coordinator, which an async source must keep off its event loop."""
         return work()
+
+    async def run_from_coroutine(self, work: Callable[[], T]) -> T:
+        """Runs blocking code that uses this source."""
+        return await in_own_thread(work)
 
     def is_in_plain_transaction(self) -> bool:
         """Whether the running code is known to have a local transaction open that belongs to no scope."""

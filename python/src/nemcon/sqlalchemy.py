@@ -147,7 +147,7 @@ class Service(BlockingService):
     ) -> T:
         self._refuse_open_transaction()
         if scope := current_scope():
-            await (private.in_greenlet if scope.source.is_async else in_own_thread)(await_ended_request)
+            await scope.source.run_from_coroutine(await_ended_request)
         bridge = Bridge()
         return await bridge.run(
             lambda: transact_own(self._source, _scoped(bridge, work), timeout_s, given_key(key), shared=shared)
@@ -385,6 +385,9 @@ class _EngineSource(Source):
 
     def run_blocking(self, work: Callable[[], T]) -> T:
         return private.block_on(in_own_thread(work)) if self.is_async else work()
+
+    async def run_from_coroutine(self, work: Callable[[], T]) -> T:
+        return await (private.in_greenlet(work) if self.is_async else in_own_thread(work))
 
     def sleep(self, seconds: float) -> None:
         if self.is_async:

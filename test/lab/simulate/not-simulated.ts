@@ -6,7 +6,7 @@ export const notSimulated = [
     tests: ["test/integration/databases/test-cluster.test.ts"],
   },
   {
-    files: ["client/", "runtime/values/transact-channel.ts"],
+    files: ["client/", "runtime/values/enlisted-client.ts"],
     tests: ["test/client/", "test/integration/client/", "test/system/clients/client.test.ts"],
   },
   {
@@ -220,8 +220,6 @@ export const notSimulated = [
       "runtime/sql/notify.ts",
       "runtime/values/call-header.ts",
       "runtime/values/program-json.ts",
-      "runtime/values/repeated-call.ts",
-      "runtime/values/request-channel.ts",
     ],
     tests: ["test/integration/databases/contract/", "test/integration/databases/enlist/"],
   },

@@ -205,13 +205,7 @@ class Call:
         self._scope.await_commit()
 
     async def _await_commit_async(self) -> None:
-        if self._scope.source.is_async:
-            # Only a service with SQLAlchemy has an async source, and others may lack that package.
-            from .._sqlalchemy_private import in_greenlet
-
-            await in_greenlet(self._await_commit)
-        else:
-            await in_own_thread(self._await_commit)
+        await self._scope.source.run_from_coroutine(self._await_commit)
 
 
 def _reason_for_caller(ending: NemconError, answer: Answer) -> str:

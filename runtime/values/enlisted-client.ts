@@ -1,0 +1,112 @@
+/**
+ * All that a client and `nemcon/orm` tell each other. Neither imports the other, and they may be of different releases, so
+ * these are global symbols and channels. None is public API.
+ */
+
+import { channel } from "node:diagnostics_channel";
+import type { MessageOperation } from "./values.ts";
+
+export interface TransactRun {
+  isOver: boolean;
+}
+
+/** Its message is the run, or null for a call with a ticket, which joins by itself. */
+export const transactChannel = channel("nemcon:transact");
+
+/** Runs `work` in the context that `enlist` derives from `run`. In a process without `enlist` it only calls `work`. */
+export function announced<T>(run: TransactRun | null, work: () => T): T {
+  return transactChannel.runStores(run, work);
+}
+
+export interface TransactDeadline {
+  readonly timeoutMs: number;
+  readonly leftMs: number;
+  readonly signal: AbortSignal | null;
+}
+
+/** What a transaction waits for before its first attempt, within its timeout. */
+interface BeforeBegin {
+  enter(deadline: TransactDeadline): Promise<void>;
+}
+
+const ADMISSION = Symbol.for("nemcon.admission");
+
+/** Only a plain object is copied, since an instance of a class would lose its getters. */
+export function withAdmission<Options extends object>(
+  options: Options | undefined,
+  admission: BeforeBegin,
+  rerun: RerunOption = {},
+): Options {
+  const isPlain = options === undefined || Object.getPrototypeOf(options) === Object.prototype;
+  const added = { ...rerun, [ADMISSION]: admission };
+  if (isPlain) return { ...options, ...added } as Options;
+  // The client warns of any other value.
+  if (typeof options !== "object") return options;
+  return new Proxy(options, {
+    get: (_, name): unknown => Reflect.get(Object.hasOwn(added, name) ? added : options, name),
+  });
+}
+
+export function admissionIn(options: object): BeforeBegin | undefined {
+  return (options as { readonly [ADMISSION]?: BeforeBegin })[ADMISSION];
+}
+
+/** The option of `transact` for a key without `keyAt`. An earlier client ignores it, and stores the key without a home. */
+export const DEFAULT_HOME: unique symbol = Symbol.for("nemcon.defaultKeyHome");
+
+export const RETURN_TICKET: unique symbol = Symbol.for("nemcon.return-ticket");
+
+/** A client's branch; that of an older client lacks the member. */
+export interface TicketReturner {
+  /** Lets the transaction commit without this ticket. If a service has joined with it, that part still counts. */
+  readonly [RETURN_TICKET]?: (ticket: string) => Promise<void>;
+}
+
+export const WANTS_RERUN: unique symbol = Symbol.for("nemcon.wants-rerun");
+
+/** An option of `transact`. */
+export interface RerunOption {
+  /** Says whether the latest run has repeated a call whose callee was unavailable. */
+  readonly [WANTS_RERUN]?: () => boolean;
+}
+
+export interface EnlistedRequest<Client = unknown, Joined = unknown> {
+  /** null: `service.transact` has begun it. */
+  readonly ticket: string | null;
+  /** Runs work under the request's own join, since a ticket can be joined only once. */
+  join<T>(client: Client, work: (transaction: Joined) => Promise<T>): Promise<T>;
+  /** @returns true: a local rollback may still undo the message, so the request sends it at its end if none does */
+  keepsMessage(transaction: string, participant: string, message: MessageOperation): boolean;
+  /** @throws NemconError INVALID_REQUEST if a commit from within the work would leave such messages out */
+  checkCommit(transaction: string): void;
+  noteWait(operation: Promise<unknown>): void;
+}
+
+export interface RequestLookup {
+  request: EnlistedRequest | null;
+}
+
+export const requestChannel = channel("nemcon:request");
+
+export function enlistedRequest<Client, Joined>(): EnlistedRequest<Client, Joined> | null {
+  const lookup: RequestLookup = { request: null };
+  requestChannel.publish(lookup);
+  return lookup.request as EnlistedRequest<Client, Joined> | null;
+}
+
+export const SEND_ALL: unique symbol = Symbol.for("nemcon.send-all");
+
+/** What a client's branch has for the messages that a request has kept. They take one round trip, and fail together. */
+export interface MessageSender {
+  readonly [SEND_ALL]: (messages: readonly MessageOperation[]) => Promise<unknown>;
+}
+
+/** The option of `consume` by which an enlisted service runs the handler's transactions itself. */
+export const BATCH_TRANSACT: unique symbol = Symbol.for("nemcon.batch-transact");
+
+/** Tells a consumer whether its handler is to blame for a timeout. */
+export interface WorkWaits {
+  /** Whether the work is in a wait that ends by itself at the deadline. */
+  readonly isBusy: boolean;
+  readonly longestWaitMs: number;
+}
