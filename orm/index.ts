@@ -2,21 +2,21 @@
 
 export { NemconError } from "../runtime/errors/index.ts";
 export { drizzleDriver, joinDrizzle } from "./drizzle.ts";
-export { enlist } from "./enlist/enlist.ts";
+export { enlist } from "./enlist/adapters/enlist.ts";
 export type { AtomicRequestsOptions, EnlistOptions, IdempotencyOptions } from "./enlist/options.ts";
-export { prismaExtension } from "./enlist/prisma.ts";
-export { hasGraphqlErrors } from "./enlist/rollback-if.ts";
+export { prismaExtension } from "./enlist/adapters/prisma.ts";
+export { hasGraphqlErrors } from "./enlist/requests/rollback-if.ts";
 export type {
   EnlistedService,
   FullService,
   GrpcService,
   MessagingService,
   MeteredService,
-} from "./enlist/earlier-types.ts";
-export type { Service } from "./enlist/service.ts";
-export { drizzleDatabase } from "./enlist/sqlite/drizzle.ts";
-export { prismaAdapter } from "./enlist/sqlite/prisma.ts";
-export { enlistSqlite } from "./enlist/sqlite/service.ts";
+} from "./enlist/adapters/earlier-types.ts";
+export type { Service } from "./enlist/adapters/service.ts";
+export { drizzleDatabase } from "./enlist/adapters/sqlite/drizzle.ts";
+export { prismaAdapter } from "./enlist/adapters/sqlite/prisma.ts";
+export { enlistSqlite } from "./enlist/adapters/sqlite/service.ts";
 export type { TicketHeader, TicketOptions } from "./join.ts";
 export { joinKnex } from "./knex.ts";
 export { joinKysely, kyselyDialect } from "./kysely.ts";

@@ -14,9 +14,9 @@ import {
   type OrmBranch,
 } from "./branch.ts";
 import { type EndingGuard } from "./endings.ts";
-import type { EnlistedService } from "./enlist/earlier-types.ts";
-import { kyselyDriverOf } from "./enlist/sqlite/kysely.ts";
-import { isService, lenderOf } from "./enlist/sqlite/service.ts";
+import type { EnlistedService } from "./enlist/adapters/earlier-types.ts";
+import { kyselyDriverOf } from "./enlist/adapters/sqlite/kysely.ts";
+import { isService, lenderOf } from "./enlist/adapters/sqlite/service.ts";
 import {
   joinThrough,
   type Orm,

@@ -13,7 +13,7 @@ import pytest
 from stacks import Alchemy, Django, Stack, admin, sold, urlopen
 from topics import Topic
 
-from nemcon import _warnings
+from nemcon._core import warnings
 
 IN_SOAK = os.environ.get("TIER") == "soak"
 DRIVERS = ["psycopg", "psycopg2", "asyncpg", *(["psycopg_async"] if IN_SOAK else [])]
@@ -43,7 +43,7 @@ if "MUTANT_UNDER_TEST" in os.environ:
 
 @pytest.fixture(autouse=True)
 def forget_warnings() -> None:
-    _warnings._minutes.clear()
+    warnings._minutes.clear()
 
 
 @pytest.fixture

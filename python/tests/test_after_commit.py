@@ -15,7 +15,7 @@ from stacks import NEVER_S, Alchemy, Handler, Regret, sold
 from test_send import Sale
 
 import nemcon
-from nemcon._listeners import popped_keys
+from nemcon._adapters.sqlalchemy_listeners import popped_keys
 
 KEY = "changed"
 tenant: ContextVar[str] = ContextVar("tenant")

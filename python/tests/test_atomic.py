@@ -18,7 +18,7 @@ from test_send import Sale
 from topics import Topic
 
 import nemcon
-from nemcon._client import _Api
+from nemcon._core.client import _Api
 from nemcon.sqlalchemy import enlist
 
 CONFLICT = "DO $$ BEGIN RAISE serialization_failure; END $$"

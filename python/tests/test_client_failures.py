@@ -12,8 +12,8 @@ import pytest
 from stacks import NEVER_S, Alchemy, Regret, sell, serve_wsgi, sold, urlopen
 
 from nemcon import NemconError, Transaction, TransactionAborted, transact
-from nemcon._client import _Api
-from nemcon._values import to_json
+from nemcon._core.client import _Api
+from nemcon._core.values import to_json
 
 REFUSED = {"reason": "INVALID_REQUEST"}
 OVERLOADED = {"reason": "OVERLOADED", "retryable": True}
@@ -79,7 +79,7 @@ def test_no_pause_or_request_outlasts_the_deadline(monkeypatch: pytest.MonkeyPat
             self.now += seconds
 
     clock = Clock()
-    monkeypatch.setattr("nemcon._client.time", clock)
+    monkeypatch.setattr("nemcon._core.client.time", clock)
     api = _Api(None, 0.25)
     assert (api.left_ms(), api.pause(10), clock.now) == (251, False, 100)
     assert api.pause(1)

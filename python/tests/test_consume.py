@@ -150,7 +150,7 @@ def test_an_outage_is_no_attempt(sync_api: Alchemy, topic: Topic, monkeypatch: p
 def test_workers_that_get_the_same_batches_have_one_effect(
     sync_api: Alchemy, topic: Topic, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr("nemcon._consume.consumer.HOLD_MS", 1)
+    monkeypatch.setattr("nemcon._transactions.consumer.HOLD_MS", 1)
     topic.publish(*"abcdef")
     with selling(sync_api, topic, lambda *_: None, workers=2, most=2) as next_batch:
         assert sorted(next_batch() for _ in range(3)) == [[*"ab"], [*"cd"], [*"ef"]]
@@ -172,7 +172,7 @@ def test_a_handler_that_uses_up_its_time_has_failed(
             clock.now += 30
             tx._api.deadline = 0
 
-    monkeypatch.setattr("nemcon._consume.attempt.time", clock := Clock())
+    monkeypatch.setattr("nemcon._transactions.batch.time", clock := Clock())
     topic.publish("a", "b")
     with selling(sync_api, topic, check, attempts=1) as next_batch:
         assert next_batch() == ["b"]
@@ -188,7 +188,7 @@ def test_a_timeout_after_a_long_wait_shrinks_the_batch_and_parks_nothing(
             tx._longest_wait_s = 7.5
             tx._api.deadline = 0
 
-    monkeypatch.setattr("nemcon._consume.attempt.time", clock := Clock())
+    monkeypatch.setattr("nemcon._transactions.batch.time", clock := Clock())
     topic.publish(*"abcd")
     with selling(sync_api, topic, check, attempts=1) as next_batch:
         assert sorted(next_batch() for _ in range(3)) == [["a"], ["b", "c"], ["d"]]

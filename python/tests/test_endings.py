@@ -21,8 +21,8 @@ from sqlalchemy.ext.asyncio import create_async_engine
 from stacks import DATABASE, NEVER_S, Alchemy, Django, Regret, Stack, admin, alias, sell, sold, url_for
 
 import nemcon
-from nemcon._response import response_of
-from nemcon._warnings import warn
+from nemcon._core.response import response_of
+from nemcon._core.warnings import warn
 from nemcon.sqlalchemy import enlist
 
 FAILED = {"data": None, "errors": [{"message": "sold out"}]}
@@ -336,7 +336,7 @@ def test_warnings_are_limited_for_each_code_and_minute(
             return self.now
 
     clock = Clock()
-    monkeypatch.setattr("nemcon._warnings.time", clock)
+    monkeypatch.setattr("nemcon._core.warnings.time", clock)
     for clock.now in (100, 159, 160):
         for number in range(30):
             warn("FREQUENT", str(number // 2))

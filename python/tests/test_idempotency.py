@@ -169,7 +169,7 @@ def test_a_response_that_is_too_large_to_store_commits_once(sync_api: Alchemy) -
 
 
 def test_the_last_round_stores_a_refusal(sync_api: Alchemy, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nemcon._keyed_request.LAST_ROUND", 1)
+    monkeypatch.setattr("nemcon._requests.keyed_request.LAST_ROUND", 1)
     caller = Caller(sync_api)
     handler = selling(sync_api, 403, 403)
     assert [caller.post(handler)[:2] for _ in range(3)] == [(403, False), (403, False), (403, True)]

@@ -18,8 +18,8 @@ from stacks import NEVER_S, Alchemy, Django, Regret, Stack, admin, alias, sell, 
 
 import nemcon
 import nemcon.django
-from nemcon._gate import admission
-from nemcon._scope import current_scope
+from nemcon._core import admission
+from nemcon._scope.scope import current_scope
 from nemcon.sqlalchemy import enlist
 
 start = Stack().start
@@ -369,7 +369,7 @@ def test_only_a_long_wait_until_the_lock_timeout_is_a_conflict(
             run("SET LOCAL lock_timeout = 1")
             run(f"LOCK account {clause}")
 
-    monkeypatch.setattr("nemcon._loan.LONG_WAIT_S", long_wait_s)
+    monkeypatch.setattr("nemcon._scope.loan.LONG_WAIT_S", long_wait_s)
     with admin.transaction():
         admin.execute("LOCK account")
         assert stack.order(handler)[1].split()[0] == answer

@@ -8,7 +8,7 @@ from sqlalchemy import text
 from sqlalchemy.exc import StatementError
 from stacks import NEVER_S, Alchemy, Run, admin, run_on, sell, sold
 
-from nemcon._scope import current_scope
+from nemcon._scope.scope import current_scope
 
 READ_ONLY = "SET TRANSACTION READ ONLY"
 

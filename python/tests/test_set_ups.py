@@ -14,8 +14,8 @@ from stacks import NEVER_S, Alchemy, Django, Stack, admin, alias, sell, sold, ur
 
 import nemcon
 import nemcon.django
-from nemcon._extra_connection import extra_connection_of
-from nemcon._source import Options
+from nemcon._core.extra_connection import extra_connection_of
+from nemcon._core.source import Options
 from nemcon.sqlalchemy import enlist
 
 MADE_UP = f"a~{'a' * 22}"

@@ -17,8 +17,8 @@ from stacks import DATABASE, Alchemy, Stack, admin, run_on, sell, sold
 from test_isolation import undecided_write
 
 import nemcon
-from nemcon._shared.endpoint import Endpoint
-from nemcon._shared.relay import Relay
+from nemcon._routes.shared.endpoint import Endpoint
+from nemcon._routes.shared.relay import Relay
 
 SETTINGS = (
     "SELECT concat_ws(' ', "

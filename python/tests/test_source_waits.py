@@ -5,12 +5,12 @@ from typing import Any
 
 import pytest
 
-from nemcon._source import Source
+from nemcon._core.source import Source
 
 
 def test_attempts_count_from_their_start_with_growing_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
     passed = [1000.0]
-    monkeypatch.setattr("nemcon._source.time", SimpleNamespace(monotonic=lambda: sum(passed)))
+    monkeypatch.setattr("nemcon._core.source.time", SimpleNamespace(monotonic=lambda: sum(passed)))
     source: Any = SimpleNamespace(sleep=passed.append)
     attempts = Source.attempts(source, first_pause_s=1, longest_pause_s=5)
     assert [next(attempts) for _ in range(5)] == [0, 1, 3, 7, 12]

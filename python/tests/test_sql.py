@@ -8,7 +8,7 @@ from typing import Any
 import yaml
 from psycopg.sql import SQL
 
-from nemcon._sql import TOKEN, facts_of, facts_of_functions, literal, text_of
+from nemcon._core.sql import TOKEN, facts_of, facts_of_functions, literal, text_of
 
 ROOT = Path(os.environ.get("PROJECT_ROOT") or Path(__file__).parents[2])
 SHARED = [

@@ -119,7 +119,7 @@ def test_a_lost_answer_has_no_second_effect(ending: str, runs: int) -> None:
 
 
 def test_a_commit_that_is_never_answered_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nemcon._client._Api.pause", lambda _, failures, *rest: failures < 3)
+    monkeypatch.setattr("nemcon._core.client._Api.pause", lambda _, failures, *rest: failures < 3)
     with pytest.raises(nemcon.OutcomeUnknown):
         transact(lambda tx: tx.on("stock").sql(sell("a")), url=losing("commit", 100))
     assert sold() == ["a"]

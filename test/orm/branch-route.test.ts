@@ -1,8 +1,8 @@
 /** What the route `branch` refuses before it sends it, for every database. */
 
 import { expect, test } from "vitest";
-import { LocalControl } from "../../orm/enlist/branch/local-control.ts";
-import { BranchRoute } from "../../orm/enlist/branch/route.ts";
+import { LocalControl } from "../../orm/enlist/routes/branch/local-control.ts";
+import { BranchRoute } from "../../orm/enlist/routes/branch/route.ts";
 import { factsOf, mysql, postgres } from "../../runtime/sql/index.ts";
 import { LOCAL_TRANSACTION } from "../../runtime/values/index.ts";
 import { idleLoan, statementOf } from "./recording.ts";

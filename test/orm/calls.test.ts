@@ -14,7 +14,7 @@ import { connect } from "node:net";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
-import { currentContext, within } from "../../orm/enlist/context.ts";
+import { currentContext, within } from "../../orm/enlist/core/context.ts";
 import { interceptFetch } from "../../orm/enlist/calls/fetch.ts";
 import { interceptHttp } from "../../orm/enlist/calls/http.ts";
 import type { Callee, CurrentCallees } from "../../orm/enlist/calls/ports.ts";

@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 import { expect, test } from "vitest";
-import { fingerprintOf } from "../../orm/enlist/keys/request.ts";
+import { fingerprintOf } from "../../orm/enlist/requests/keys/request.ts";
 
 test.for([
   ["/orders/7:cancel?to=a@b", "/orders/7%3Acancel?to=a@b"],

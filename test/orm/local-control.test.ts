@@ -2,7 +2,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { LocalControl } from "../../orm/enlist/branch/local-control.ts";
+import { LocalControl } from "../../orm/enlist/routes/branch/local-control.ts";
 import { levelComment } from "../../runtime/sql/index.ts";
 import { BEGINS_LOCAL, LOCAL_TRANSACTION } from "../../runtime/values/index.ts";
 

@@ -4,8 +4,8 @@ import { realpathSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ownCall } from "../../orm/enlist/sqlite/driver.ts";
-import { OwnConnection } from "../../orm/enlist/sqlite/own-connection.ts";
+import { ownCall } from "../../orm/enlist/routes/sqlite/driver.ts";
+import { OwnConnection } from "../../orm/enlist/routes/sqlite/own-connection.ts";
 import { WriteClaim } from "../../runtime/write-turns/index.ts";
 import { freshDirectory } from "../cli/nemcon.ts";
 

@@ -1,10 +1,10 @@
 /** How the loans of one request take turns on their route. */
 
 import { expect, test } from "vitest";
-import { PoolPart } from "../../orm/enlist/part.ts";
-import type { PartRoute } from "../../orm/enlist/ports.ts";
-import { ticketOrigin } from "../../orm/enlist/origins.ts";
-import { RunningScope } from "../../orm/enlist/scope.ts";
+import { PoolPart } from "../../orm/enlist/scope/part.ts";
+import type { PartRoute } from "../../orm/enlist/core/ports.ts";
+import { ticketOrigin } from "../../orm/enlist/scope/origins.ts";
+import { RunningScope } from "../../orm/enlist/scope/scope.ts";
 import { stateOf, turns, virtualIntervals, watchWarnings } from "./globals.ts";
 import { recordingPool, refuse, saying, statementOf, TICKET } from "./recording.ts";
 

@@ -3,9 +3,9 @@
 import { Client, Query, type PoolClient } from "pg";
 import { expect, test, vi } from "vitest";
 import { classesOf } from "../../orm/packages/pg.ts";
-import { within } from "../../orm/enlist/context.ts";
-import { pgDriver, type PgStatement } from "../../orm/enlist/postgres/driver.ts";
-import { pipelined } from "../../orm/enlist/postgres/pipeline.ts";
+import { within } from "../../orm/enlist/core/context.ts";
+import { pgDriver, type PgStatement } from "../../orm/enlist/routes/postgres/driver.ts";
+import { pipelined } from "../../orm/enlist/routes/postgres/pipeline.ts";
 import { stateOf, turns } from "./globals.ts";
 import { refuse } from "./recording.ts";
 

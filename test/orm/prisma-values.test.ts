@@ -1,7 +1,7 @@
 /** Values and errors between SQLite and Prisma. The numbers are those of Prisma's `ColumnType`. */
 
 import { expect, test } from "vitest";
-import { prismaError, prismaParameter, prismaRows } from "../../orm/enlist/sqlite/prisma-values.ts";
+import { prismaError, prismaParameter, prismaRows } from "../../orm/enlist/adapters/sqlite/prisma-values.ts";
 import type { SqlValue } from "../../runtime/values/index.ts";
 
 const column = (type: string | null, ...values: SqlValue[]) =>

@@ -3,9 +3,9 @@
 import { expect } from "vitest";
 import { Gate } from "../../orm/enlist/gate/gate.ts";
 import type { EnlistOptions } from "../../orm/enlist/options.ts";
-import type { DriverStatement, Loan, PartRoute } from "../../orm/enlist/ports.ts";
-import type { EnlistedPool } from "../../orm/enlist/scope-ports.ts";
-import { meaningOf } from "../../orm/enlist/postgres/meaning.ts";
+import type { DriverStatement, Loan, PartRoute } from "../../orm/enlist/core/ports.ts";
+import type { EnlistedPool } from "../../orm/enlist/core/scope-ports.ts";
+import { meaningOf } from "../../orm/enlist/routes/postgres/meaning.ts";
 import { factsOf, postgres } from "../../runtime/sql/index.ts";
 
 export const TICKET = `c.1~${"s".repeat(22)}`;

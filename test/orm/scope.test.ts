@@ -1,12 +1,12 @@
 /** When a request is prepared or rolled back, and what becomes of its late work, on any route. */
 
 import { expect, test, vi } from "vitest";
-import { currentContext, currentScope, withoutContext, within } from "../../orm/enlist/context.ts";
-import { prismaExtension } from "../../orm/enlist/prisma.ts";
-import { ticketOrigin } from "../../orm/enlist/origins.ts";
-import { RunningScope } from "../../orm/enlist/scope.ts";
-import { serviceOf } from "../../orm/enlist/service.ts";
-import { isStray } from "../../orm/enlist/strict.ts";
+import { currentContext, currentScope, withoutContext, within } from "../../orm/enlist/core/context.ts";
+import { prismaExtension } from "../../orm/enlist/adapters/prisma.ts";
+import { ticketOrigin } from "../../orm/enlist/scope/origins.ts";
+import { RunningScope } from "../../orm/enlist/scope/scope.ts";
+import { serviceOf } from "../../orm/enlist/adapters/service.ts";
+import { isStray } from "../../orm/enlist/core/strict.ts";
 import { stateOf, turns, virtualIntervals, watchWarnings } from "./globals.ts";
 import { recordingPool, refuse, saying, TICKET } from "./recording.ts";
 

@@ -1,8 +1,8 @@
 /** The loans of a part share one session of PostgreSQL: what is set back for them, and what they are refused. */
 
 import { expect, test } from "vitest";
-import type { Loan } from "../../orm/enlist/ports.ts";
-import { SessionState } from "../../orm/enlist/postgres/session-state.ts";
+import type { Loan } from "../../orm/enlist/core/ports.ts";
+import { SessionState } from "../../orm/enlist/routes/postgres/session-state.ts";
 import { idleLoan, statementOf } from "./recording.ts";
 
 const [one, other] = [idleLoan(1), idleLoan(2)];

@@ -1,9 +1,9 @@
 /** Which statements of a joined request could read a snapshot from before a lock that the request has taken. */
 
 import { expect, test } from "vitest";
-import { SnapshotWatch, type StaleRead, type StatementContext } from "../../orm/enlist/isolation.ts";
+import { SnapshotWatch, type StaleRead, type StatementContext } from "../../orm/enlist/scope/isolation.ts";
 import type { EnlistOptions } from "../../orm/enlist/options.ts";
-import type { PartRoute } from "../../orm/enlist/ports.ts";
+import type { PartRoute } from "../../orm/enlist/core/ports.ts";
 import { factsOf, postgres } from "../../runtime/sql/index.ts";
 
 interface Setting extends Partial<StatementContext> {

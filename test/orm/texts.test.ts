@@ -1,10 +1,10 @@
 /** What a text of SQL means for its transaction and its session, in each dialect. */
 
 import { expect, test } from "vitest";
-import { mysqlMeaningOf } from "../../orm/enlist/mysql/meaning.ts";
-import type { StatementMeaning } from "../../orm/enlist/ports.ts";
-import { meaningOf } from "../../orm/enlist/postgres/meaning.ts";
-import { sqliteStatement } from "../../orm/enlist/sqlite/statement.ts";
+import { mysqlMeaningOf } from "../../orm/enlist/routes/mysql/meaning.ts";
+import type { StatementMeaning } from "../../orm/enlist/core/ports.ts";
+import { meaningOf } from "../../orm/enlist/routes/postgres/meaning.ts";
+import { sqliteStatement } from "../../orm/enlist/routes/sqlite/statement.ts";
 import { factsOf, mysql, postgres, settingChanges } from "../../runtime/sql/index.ts";
 import { statementsIn as split } from "../../runtime/sql/tokens.ts";
 

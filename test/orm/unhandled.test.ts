@@ -2,9 +2,9 @@
 
 import { randomUUID } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { within } from "../../orm/enlist/context.ts";
+import { within } from "../../orm/enlist/core/context.ts";
 import { invalid } from "../../orm/enlist/options.ts";
-import type * as Rejections from "../../orm/enlist/rejections.ts";
+import type * as Rejections from "../../orm/enlist/core/rejections.ts";
 import { watchWarnings } from "./globals.ts";
 import { saying } from "./recording.ts";
 

@@ -2,7 +2,7 @@
 
 import { globSync, readFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { failureResponse } from "../../orm/enlist/failure-response.ts";
+import { failureResponse } from "../../orm/enlist/core/failure-response.ts";
 import { warnOnce } from "../../orm/warnings.ts";
 import { watchWarnings } from "./globals.ts";
 import { saying } from "./recording.ts";

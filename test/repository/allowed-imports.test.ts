@@ -1,7 +1,7 @@
 /** Every folder imports only what it may, and the check that says so finds planted violations. */
 import { globSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { violations } from "./allowed-imports.ts";
+import { pythonViolations, violations } from "./allowed-imports.ts";
 
 const root = new URL("../../", import.meta.url);
 const outside = /^(node_modules|dist|coverage)\b|^[^/]+\.ts$/;
@@ -16,6 +16,14 @@ test("every import is allowed", () => {
   const sources = sourcesOfTheRepository();
   expect(sources.has("test/repository/allowed-imports.test.ts")).toBe(true);
   expect(violations(sources)).toEqual([]);
+});
+
+test("Python's imports point one way, and a planted cycle is found", () => {
+  const files = globSync("python/src/**/*.py", { cwd: root }).map((file) => file.replaceAll("\\", "/"));
+  const sources = new Map(files.map((file) => [file, readFileSync(new URL(file, root), "utf8")]));
+  expect(pythonViolations(sources)).toEqual([]);
+  sources.set("python/src/nemcon/_core/context.py", "    from .._effects import outbox");
+  expect(pythonViolations(sources).join()).toMatch(/higher folder.*cycle/);
 });
 
 describe("a planted violation is found:", () => {

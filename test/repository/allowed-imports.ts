@@ -139,9 +139,13 @@ const unreachable: readonly { readonly from: RegExp; readonly packages: RegExp }
   { from: /^lab\/simulate\//, packages: /^(@grpc|better-sqlite3|pino|@opentelemetry\/)/ },
 ];
 
+const libraryFolders = ["gate", "core", "effects", "routes", "scope", "calls", "transactions", "requests", "adapters"];
+
 /** Folders within a folder, from the lowest: each may import those before it. */
 const layers: readonly (readonly string[])[] = [
   ["statements", "rows", "prepare", "branches"].map((name) => `participant/resources/sqlite/${name}/`),
+  libraryFolders.map((name) => `orm/enlist/${name}/`),
+  libraryFolders.map((name) => `python/src/nemcon/_${name}/`),
 ];
 
 /** One line for each violation; none when every import is allowed. */
@@ -154,6 +158,17 @@ export function violations(sources: Sources): string[] {
     ...unreachable.flatMap((row) => reached(imports, row.from, row.packages)),
     ...cycles(imports),
   ];
+}
+
+/** As `violations`, for the Python package. Imports within functions, and those for types, count too. */
+export function pythonViolations(sources: Sources): string[] {
+  const targetsOf = (file: string, source: string): string[] =>
+    [...source.matchAll(/^\s*from \.(\.*)([\w.]*) import (\w*)/gm)].map(([, up = "", module = "", name]) => {
+      const path = posix.join(posix.dirname(file), "../".repeat(up.length), module.replaceAll(".", "/"));
+      return sources.has(`${path}.py`) ? `${path}.py` : posix.join(path, `${name}.py`);
+    });
+  const imports = new Map([...sources].map(([file, source]) => [file, targetsOf(file, source)]));
+  return [...[...imports].flatMap(([file, all]) => all.flatMap((target) => upward(file, target))), ...cycles(imports)];
 }
 
 /** Relative imports as paths from the root, packages by their name; `import type` counts like any other. */

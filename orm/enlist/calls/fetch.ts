@@ -2,7 +2,7 @@
 
 import { subscribe } from "node:diagnostics_channel";
 import { CALL_HEADER, describeCall, FailedCall, FAILURE_HEADER, TICKET_HEADER } from "../../../runtime/values/index.ts";
-import { withoutContext } from "../context.ts";
+import { withoutContext } from "../core/context.ts";
 import { warnOfBatch } from "./batches.ts";
 import { digestOf } from "./content.ts";
 import { isFailedCall, type Callee, type Callees, type CurrentCallees } from "./ports.ts";

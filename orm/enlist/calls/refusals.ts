@@ -1,7 +1,7 @@
 /** The calls of a scope that a gateway may have refused. Their tickets prevent a commit until the calls are repeated. */
 
 import { FailedCall } from "../../../runtime/values/index.ts";
-import type { TransactionScope } from "../scope-ports.ts";
+import type { TransactionScope } from "../core/scope-ports.ts";
 import { samenessOf, type CallContent, type Sameness } from "./content.ts";
 
 /** A gateway answers with these statuses before the service gets the call, and clients then try again. */

@@ -1,7 +1,7 @@
 /** Notices when the application's HTTP or gRPC client repeats a call whose callee is down (docs/use/calls.md#retries). */
 
 import { FailedCall } from "../../../runtime/values/index.ts";
-import type { TransactionScope } from "../scope-ports.ts";
+import type { TransactionScope } from "../core/scope-ports.ts";
 
 /** All copies of this module must find the same record: one copy intercepts the calls, and another may run `transact`. */
 const KEY = Symbol.for("nemcon.repeats");

@@ -2,10 +2,10 @@
 
 import { checkFunction } from "../../../runtime/errors/index.ts";
 import { warnOnce } from "../../warnings.ts";
-import { currentScope, unjoined } from "../context.ts";
-import { refuseWithinPlainTransaction } from "../plain-transactions.ts";
-import type { EnlistedPool, TransactionScope } from "../scope-ports.ts";
-import { delayShutdown } from "../waiting-work.ts";
+import { currentScope, unjoined } from "../core/context.ts";
+import { refuseWithinPlainTransaction } from "./plain-transactions.ts";
+import type { EnlistedPool, TransactionScope } from "../core/scope-ports.ts";
+import { delayShutdown } from "../core/waiting-work.ts";
 import { enclosingMarks } from "./local-context.ts";
 import { AMBIGUOUS_EFFECT } from "./local-effects.ts";
 

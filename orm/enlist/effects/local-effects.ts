@@ -6,7 +6,7 @@
 import type { StatementFacts } from "../../../runtime/sql/index.ts";
 import { warnOnce } from "../../warnings.ts";
 import { enclosingMarks, type LocalMark } from "./local-context.ts";
-import type { PendingEffect } from "./ports.ts";
+import type { PendingEffect } from "../core/effect-ports.ts";
 import { currentBranch } from "./promise-branch.ts";
 
 export const AMBIGUOUS_EFFECT =

@@ -3,7 +3,7 @@
  * a raw BEGIN, V8's async stack trace is the only sign of that. It is used to refuse an effect, and never to drop one.
  */
 
-import { awaitWork } from "../context.ts";
+import { awaitWork } from "../core/context.ts";
 
 export interface PromiseBranch {
   /** The code's index in each enclosing Promise.all of its request. It is empty outside any. */

@@ -3,8 +3,8 @@
  * that run, the next one would send nothing for it. So a rerun has to save the same fields again, or reload the object.
  */
 
-import type { TransactionScope } from "../scope-ports.ts";
-import type { SavedObject } from "./ports.ts";
+import type { TransactionScope } from "../core/scope-ports.ts";
+import type { SavedObject } from "../core/effect-ports.ts";
 
 /** @param earlier what the aborted runs have saved @throws NemconError INVALID_REQUEST */
 export function checkSavedAgain(earlier: readonly SavedObject[], scope: TransactionScope): void {

@@ -3,9 +3,9 @@
 import type { MessageOptions } from "../../../client/index.ts";
 import { checkName } from "../../../runtime/errors/index.ts";
 import { toMessageOperation } from "../../../runtime/values/index.ts";
-import { currentScope } from "../context.ts";
+import { currentScope } from "../core/context.ts";
 import { invalid } from "../options.ts";
-import type { EnlistedPool } from "../scope-ports.ts";
+import type { EnlistedPool } from "../core/scope-ports.ts";
 import { AMBIGUOUS_EFFECT } from "./local-effects.ts";
 
 export interface ServiceSendOptions extends MessageOptions {

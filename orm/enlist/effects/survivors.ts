@@ -3,7 +3,7 @@
  * the work that follows the rollback. Their sign is that the last statements before it overlapped on one loan.
  */
 
-import type { DriverStatement } from "../ports.ts";
+import type { DriverStatement } from "../core/ports.ts";
 
 export class SurvivorWatch {
   private unfinished = 0;

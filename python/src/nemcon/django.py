@@ -20,16 +20,20 @@ from django.db.backends.signals import connection_created
 from django.db.models import QuerySet
 from django.http import HttpResponse, RawPostDataException
 
-from . import _django_private as private
-from . import _middleware
+from ._adapters import django_private as private
+from ._adapters.django_state import carried_state, note_plain_settings, plain_settings
+from ._adapters.service import BlockingService
 from ._calls.option import name_services
-from ._context import Outcome, without_context, without_ticket
-from ._dbapi import StandIn
-from ._django_state import carried_state, note_plain_settings, plain_settings
+from ._core.context import Outcome, without_context, without_ticket
+from ._core.lazy import replayed
+from ._core.patch import method_of
+from ._core.source import Borrowed, Options, PoolSettings, Redirect, Source
+from ._core.threads import follow_threads
+from ._effects.hooks import Follower, Hook, follower_finders
 from ._errors import NemconError, database_failure, failure_response
-from ._hooks import Follower, Hook, follower_finders
-from ._keyed_middleware import incomplete, user_of
-from ._keyed_request import (
+from ._requests import middleware as _middleware
+from ._requests.keyed_middleware import incomplete, user_of
+from ._requests.keyed_request import (
     Answer,
     KeyedRequest,
     Refusal,
@@ -39,14 +43,10 @@ from ._keyed_request import (
     is_keyed,
     too_large,
 )
-from ._lazy import replayed
-from ._loan import Loan
-from ._patch import method_of
-from ._scope import Scope, current_scope
-from ._service import BlockingService
-from ._source import Borrowed, Options, PoolSettings, Redirect, Source
-from ._threads import follow_threads
-from ._unjoined import check_unjoined
+from ._scope.dbapi import StandIn
+from ._scope.loan import Loan
+from ._scope.scope import Scope, current_scope
+from ._scope.unjoined import check_unjoined
 
 __all__ = ["Middleware", "join", "metrics", "service"]
 

@@ -9,14 +9,14 @@ from typing import Any, NoReturn
 
 import grpc
 
+from ._adapters.service import BlockingService
 from ._calls.grpc_status import PUSHBACK_TRAILER, REPEAT_TRAILER, http_status_of
-from ._context import without_ticket
+from ._core.context import without_ticket
+from ._core.lazy import finished
 from ._errors import FAILURE_HEADER, TICKET_HEADER, NemconError, failure_response
 from ._gate.progress import CALL_HEADER
-from ._lazy import finished
-from ._middleware import is_plain
-from ._scope import Scope
-from ._service import BlockingService
+from ._requests.middleware import is_plain
+from ._scope.scope import Scope
 
 __all__ = ["AioInterceptor", "Interceptor"]
 

@@ -12,40 +12,40 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from sqlalchemy import Engine, NullPool, QueuePool, SingletonThreadPool, StaticPool, event, exc
 
-from . import _middleware
-from . import _sqlalchemy_private as private
-from ._arguments import NOT_GIVEN, given_key
-from ._bridge import Bridge, in_own_thread
-from ._calls.option import name_services
-from ._client import Transaction
-from ._consume.consumer import ConsumeOptions, Consumer, Stop
-from ._context import Outcome, within, without_ticket
-from ._dbapi import Cursor, StandIn
-from ._errors import NemconError
-from ._idempotency import AtomicRequests, Idempotency
-from ._lazy import evaluated_async
-from ._loan import Loan
-from ._messages import Message
-from ._middleware import WsgiApp
-from ._own_transaction import ScopedWork, participant_of, transact_own
-from ._patch import method_of
-from ._response import Response
-from ._scope import Scope, current_scope
-from ._service import BlockingService, all_or_nothing, await_ended_request, scope_to_join
-from ._source import Borrowed, Isolation, Options, PoolSettings, Redirect, Source
-from ._sqlalchemy_after_commit import defer_after_commit
-from ._sqlalchemy_objects import watch_objects
-from ._sqlalchemy_plain import (
+from ._adapters import sqlalchemy_private as private
+from ._adapters.service import BlockingService, all_or_nothing, await_ended_request, scope_to_join
+from ._adapters.sqlalchemy_after_commit import defer_after_commit
+from ._adapters.sqlalchemy_objects import watch_objects
+from ._adapters.sqlalchemy_plain import (
     follow_plain_transactions,
     holds_plain_connection,
     is_in_plain_transaction,
     note_plain_statement,
     source_of,
 )
-from ._sqlalchemy_redirect import allow_redirects, connect_redirected
-from ._sqlalchemy_transactions import follow_transactions
-from ._threads import follow_threads
-from ._unjoined import check_unjoined
+from ._adapters.sqlalchemy_redirect import allow_redirects, connect_redirected
+from ._adapters.sqlalchemy_transactions import follow_transactions
+from ._calls.option import name_services
+from ._core.bridge import Bridge, in_own_thread
+from ._core.client import Transaction
+from ._core.context import Outcome, within, without_ticket
+from ._core.idempotency import AtomicRequests, Idempotency
+from ._core.lazy import evaluated_async
+from ._core.messages import Message
+from ._core.patch import method_of
+from ._core.response import Response
+from ._core.source import Borrowed, Isolation, Options, PoolSettings, Redirect, Source
+from ._core.threads import follow_threads
+from ._errors import NemconError
+from ._requests import middleware as _middleware
+from ._requests.middleware import WsgiApp
+from ._scope.dbapi import Cursor, StandIn
+from ._scope.loan import Loan
+from ._scope.scope import Scope, current_scope
+from ._scope.unjoined import check_unjoined
+from ._transactions.arguments import NOT_GIVEN, given_key
+from ._transactions.consumer import ConsumeOptions, Consumer, Stop
+from ._transactions.own_transaction import ScopedWork, participant_of, transact_own
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncEngine

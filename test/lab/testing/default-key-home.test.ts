@@ -5,8 +5,8 @@ import type { Transaction, TransactOptions } from "../../../client/index.ts";
 import { HomelessKeys } from "../../../coordinator/transactions/homeless-keys.ts";
 import type { Session } from "../../../coordinator/transactions/sessions.ts";
 import { simulatedCluster } from "../../../lab/testing/index.ts";
-import { keyedOptions } from "../../../orm/enlist/keys/transact-options.ts";
-import type { EnlistedPool } from "../../../orm/enlist/scope-ports.ts";
+import { keyedOptions } from "../../../orm/enlist/transactions/transact-options.ts";
+import type { EnlistedPool } from "../../../orm/enlist/core/scope-ports.ts";
 
 const ENTRIES = "CREATE TABLE entry(who TEXT)";
 const HOMELESS = { key: "k", timeoutMs: 20_000 };

@@ -3,8 +3,8 @@
 import { createInterface } from "node:readline";
 import Database from "better-sqlite3";
 import { connect } from "../../../client/index.ts";
-import { lenderOf } from "../../../orm/enlist/sqlite/service.ts";
-import { WriteTurn } from "../../../orm/enlist/sqlite/write-turn.ts";
+import { lenderOf } from "../../../orm/enlist/adapters/sqlite/service.ts";
+import { WriteTurn } from "../../../orm/enlist/routes/sqlite/write-turn.ts";
 import { enlistSqlite } from "../../../orm/index.ts";
 import { runProgram } from "./programs.ts";
 

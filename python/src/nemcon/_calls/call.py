@@ -12,16 +12,16 @@ from functools import partial
 from typing import Any, TypeVar
 from urllib.parse import quote
 
-from .._bridge import in_own_thread
-from .._client import Branch
+from .._core.admission import running
+from .._core.bridge import in_own_thread
+from .._core.client import Branch
+from .._effects.outbox import TIMEOUT_S
 from .._errors import TICKET_HEADER, NemconError, TransactionAborted
-from .._gate.admission import running
 from .._gate.progress import CALL_HEADER
-from .._outbox import TIMEOUT_S
-from .._scope import Scope
+from .._scope.call_content import Content
+from .._scope.calls import RefusedCall
+from .._scope.scope import Scope
 from .answer import Answer, no_answer
-from .content import Content
-from .scope_calls import RefusedCall
 
 T = TypeVar("T")
 # A timeout of 0 would make a socket non-blocking.

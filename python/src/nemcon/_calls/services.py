@@ -3,14 +3,14 @@
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from .._context import ClientAttempt, place
+from .._core.admission import running
+from .._core.context import ClientAttempt, place
+from .._core.warnings import warn
 from .._errors import TICKET_HEADER, NemconError
-from .._gate.admission import running
-from .._scope import Scope
-from .._warnings import warn
+from .._scope.call_content import UNREAD, Content
+from .._scope.scope import Scope
 from .addresses import Address, address_of
 from .call import Call
-from .content import UNREAD, Content
 
 CLIENT_TRANSACT = (
     "A call to a named service within nemcon.transact carries no ticket, and commits by itself. "

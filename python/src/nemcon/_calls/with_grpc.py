@@ -10,12 +10,12 @@ import grpc
 from grpc import _channel
 from grpc.aio import _channel as _aio_channel
 
-from .._context import bind, within
+from .._core.context import bind, within
+from .._core.patch import require_members
 from .._errors import FAILURE_HEADER
-from .._patch import require_members
+from .._scope.call_content import UNREAD
 from .answer import Answer
 from .call import Call
-from .content import UNREAD
 from .grpc_status import REPEAT_TRAILER, http_status_of
 from .services import call_to, is_in_transaction
 

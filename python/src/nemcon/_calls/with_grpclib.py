@@ -5,7 +5,7 @@ from typing import Any
 
 from grpclib.client import Stream
 
-from .._patch import require_members
+from .._core.patch import require_members
 from .addresses import url_of
 from .services import call_to, is_in_transaction
 

@@ -5,9 +5,9 @@ import functools
 from typing import Any
 
 from .._errors import FAILURE_HEADER
+from .._scope.call_content import UNREAD
 from .answer import Answer
 from .call import Call
-from .content import UNREAD
 from .services import call_to
 
 

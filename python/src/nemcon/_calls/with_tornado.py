@@ -7,7 +7,7 @@ from typing import Any
 from tornado.httpclient import AsyncHTTPClient, HTTPRequest
 from tornado.simple_httpclient import SimpleAsyncHTTPClient
 
-from .._context import without_context
+from .._core.context import without_context
 from .services import call_to, is_in_transaction
 
 

@@ -6,8 +6,8 @@ from http.client import HTTPS_PORT, HTTPConnection
 from typing import Any
 from urllib.request import AbstractHTTPHandler
 
-from .._client import _opener
-from .._context import without_context
+from .._core.client import _opener
+from .._core.context import without_context
 from .._errors import FAILURE_HEADER
 from .addresses import url_of
 from .answer import Answer

@@ -6,8 +6,8 @@ from typing import Any
 from urllib3 import HTTPConnectionPool
 from urllib3._collections import HTTPHeaderDict
 
+from .._core.patch import require_members
 from .._errors import FAILURE_HEADER
-from .._patch import require_members
 from .addresses import url_of
 from .answer import Answer
 from .services import call_to

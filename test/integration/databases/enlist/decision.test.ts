@@ -3,7 +3,7 @@
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { PgDecisions } from "../../../../orm/enlist/postgres/decisions.ts";
+import { PgDecisions } from "../../../../orm/enlist/routes/postgres/decisions.ts";
 import { watchWarnings } from "../../../orm/globals.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { callee } from "../callee.ts";

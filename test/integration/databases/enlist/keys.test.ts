@@ -12,7 +12,7 @@ import { Pool } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { parse } from "yaml";
 import { embed } from "../../../../embedded/index.ts";
-import { storedKeyOf } from "../../../../orm/enlist/keys/request.ts";
+import { storedKeyOf } from "../../../../orm/enlist/requests/keys/request.ts";
 import { enlist, enlistSqlite, type EnlistedService, type EnlistOptions } from "../../../../orm/index.ts";
 import { loadConfig } from "../../../../runtime/config/index.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { convertedColumn } from "../../../../orm/enlist/mysql/packets.ts";
+import { convertedColumn } from "../../../../orm/enlist/routes/mysql/packets.ts";
 import { enlist, type EnlistOptions } from "../../../../orm/index.ts";
 import { saying } from "../../../orm/recording.ts";
 import { shared } from "../../../orm/shared.ts";

@@ -2,9 +2,9 @@
 
 import { Client } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { samplePg } from "../../../../orm/enlist/postgres/sample.ts";
-import { EndOfTransactionCache } from "../../../../orm/enlist/postgres/catalog.ts";
-import { KEEP_LOCKS } from "../../../../orm/enlist/postgres/session-locks.ts";
+import { samplePg } from "../../../../orm/enlist/routes/postgres/sample.ts";
+import { EndOfTransactionCache } from "../../../../orm/enlist/routes/postgres/catalog.ts";
+import { KEEP_LOCKS } from "../../../../orm/enlist/routes/postgres/session-locks.ts";
 import { OtherParts, type TextQuery } from "../../../../orm/other-parts.ts";
 import { warnIfUnwritten } from "../../../../orm/unwritten.ts";
 import { isMissing } from "../../../support/database-servers.ts";

@@ -5,10 +5,10 @@ import { get } from "node:http";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, test, vi } from "vitest";
-import { replyIn } from "../../../../orm/enlist/branch/session.ts";
-import { currentScope } from "../../../../orm/enlist/context.ts";
-import { serviceOf } from "../../../../orm/enlist/service.ts";
-import { lenderOf } from "../../../../orm/enlist/sqlite/service.ts";
+import { replyIn } from "../../../../orm/enlist/routes/branch/session.ts";
+import { currentScope } from "../../../../orm/enlist/core/context.ts";
+import { serviceOf } from "../../../../orm/enlist/adapters/service.ts";
+import { lenderOf } from "../../../../orm/enlist/adapters/sqlite/service.ts";
 import {
   drizzleDatabase,
   drizzleDriver,

@@ -3,7 +3,7 @@
 import { AsyncResource } from "node:async_hooks";
 import type { Client } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { EndOfTransactionCache } from "../../../../orm/enlist/postgres/catalog.ts";
+import { EndOfTransactionCache } from "../../../../orm/enlist/routes/postgres/catalog.ts";
 import { stateOf, virtualIntervals } from "../../../orm/globals.ts";
 import { inSoak } from "../../../support/counts.ts";
 import { refuse, saying, TICKET } from "../../../orm/recording.ts";

@@ -1,0 +1,111 @@
+/** A service whose database is a SQLite participant. It has no pool, so nemcon's drivers borrow their loans here. */
+
+import { checkFunction } from "../../../../runtime/errors/index.ts";
+import { sqlite } from "../../../../runtime/sql/index.ts";
+import type { Parameter, Value } from "../../../../runtime/values/index.ts";
+import { noStream } from "../../../branch.ts";
+import { propertyOf } from "../../../endings.ts";
+import { branchOptions, type BranchOptions } from "../../routes/branch/session.ts";
+import { carryOnTo } from "../../calls/services.ts";
+import { currentContext } from "../../core/context.ts";
+import { checkOptions, invalid } from "../../options.ts";
+import { noteStatement } from "../../effects/plain-transactions.ts";
+import { serviceOf, type Service } from "../service.ts";
+import type { EnlistedService } from "../earlier-types.ts";
+import { refusesWrites } from "../../core/strict.ts";
+import { delayShutdown, holdShutdown } from "../../core/waiting-work.ts";
+import { OwnWork } from "../../routes/sqlite/own-work.ts";
+import { sqlitePool } from "../../routes/sqlite/pool.ts";
+import { sqliteStatement, type SqliteResult } from "../../routes/sqlite/statement.ts";
+import { UnjoinedWork } from "../../routes/sqlite/unjoined.ts";
+import { objectsOf, withIntegers } from "./values.ts";
+
+export interface SqliteOptions extends BranchOptions {
+  /**
+   * Opens a new connection of better-sqlite3 to the participant's file, for requests without a ticket. Absent: their
+   * statements go through nemcon too.
+   */
+  readonly open?: (() => object) | undefined;
+}
+
+export interface SqliteService extends Service {
+  /** For a service without an ORM: runs one statement in the transaction of the running request. @returns its rows */
+  readonly query: (sql: string, parameters?: readonly Parameter[]) => Promise<Record<string, Value>[]>;
+}
+
+export interface SqliteConnection {
+  /** @param values a number is REAL, and a bigint INTEGER */
+  run(text: string, values?: readonly Parameter[]): Promise<SqliteResult>;
+  /** @throws NemconError INVALID_REQUEST unless it is the service's own connection */
+  stream(text: string, values: readonly Parameter[]): AsyncIterable<SqliteResult>;
+  release(): void;
+}
+
+/** Lends a connection that belongs to the running request. */
+export type SqliteLender = () => Promise<SqliteConnection>;
+
+const LENDER = Symbol.for("nemcon.sqlite");
+
+/**
+ * As `enlist`, for a SQLite participant. Give the result to `kyselyDialect`, `drizzleDatabase` or `prismaAdapter`.
+ *
+ * @throws NemconError INVALID_REQUEST
+ */
+export function enlistSqlite(given: SqliteOptions): SqliteService {
+  const { open: openOwn, ...others } = { ...given };
+  checkOptions(others);
+  if (openOwn !== undefined) checkFunction(openOwn, "The option open");
+  const options = branchOptions(others);
+  const own: OwnWork | undefined = openOwn && new OwnWork(openOwn, (statement) => void delayShutdown(pool, statement));
+  const pool = sqlitePool(options, () => own?.checkServed(options.participant));
+  carryOnTo(options);
+  const unjoined = new UnjoinedWork(options);
+  const lender: SqliteLender = async () => {
+    const context = currentContext();
+    const isRefused = refusesWrites(options, context);
+    const joined = context?.kind === "scope" && !isRefused ? await context.borrow(pool) : null;
+    const ownLoan = joined === null ? own?.borrow(isRefused) : undefined;
+    const loan = joined ?? ownLoan ?? unjoined.borrow(isRefused);
+    const endHold = context?.kind === "scope" && joined === null ? holdShutdown(pool) : null;
+    const open = context?.kind === "unjoined" ? context.openTransactions : undefined;
+    return {
+      run: async (text, values = []) => {
+        noteStatement(open, loan, text, sqlite);
+        return (await loan.run(sqliteStatement(text, values))) as SqliteResult;
+      },
+      stream: (text, values) => ownLoan?.stream(text, values) ?? noStream(),
+      release: () => {
+        open?.delete(loan);
+        loan.release(false);
+        endHold?.();
+      },
+    };
+  };
+  const query: SqliteService["query"] = async (sql, parameters = []) =>
+    objectsOf(await runAlone(lender, sql, withIntegers(parameters)));
+  return Object.assign(serviceOf(pool), { query, [LENDER]: lender });
+}
+
+export function isService(value: unknown): value is EnlistedService {
+  return propertyOf(value, "middleware") !== undefined;
+}
+
+/** @throws NemconError INVALID_REQUEST */
+export function lenderOf(service: EnlistedService): SqliteLender {
+  const lender = (service as { readonly [LENDER]?: SqliteLender } | undefined)?.[LENDER];
+  if (lender === undefined) throw invalid("This driver is for SQLite: pass what enlistSqlite has returned.");
+  return lender;
+}
+
+/** Runs one statement on a connection of its own. */
+export async function runAlone(
+  lender: SqliteLender,
+  text: string,
+  values: readonly Parameter[],
+): Promise<SqliteResult> {
+  // The statements that follow would run on other connections, and no ROLLBACK would undo them.
+  if (sqliteStatement(text, values).meaning.kind === "begin")
+    throw invalid("BEGIN is refused here. Use the ORM's method for transactions.");
+  const connection = await lender();
+  return connection.run(text, values).finally(() => connection.release());
+}

@@ -1,0 +1,70 @@
+/** The value that a request stores with its key, and the response that a repeated request gets from it. */
+
+import { deflateSync, inflateSync } from "node:zlib";
+
+import { limits } from "../../../../runtime/values/index.ts";
+import { propertyOf } from "../../../endings.ts";
+import { warnOnce } from "../../../warnings.ts";
+import type { HandlerResponse, HeaderList } from "../held-response.ts";
+import { invalid } from "../../options.ts";
+
+export interface WholeResponse {
+  readonly status: number;
+  readonly headers: HeaderList;
+  readonly body: Buffer;
+}
+
+/** The Python package has the same format. `request` is the fingerprint, and `body` is deflated and in base64. */
+export type StoredResponse = { readonly version: 1 } & (
+  | {
+      readonly kind: "response";
+      readonly request: string;
+      readonly status: number;
+      readonly headers: HeaderList;
+      readonly body: string;
+    }
+  | { readonly kind: "too-large"; readonly request: string; readonly status: number }
+  | { readonly kind: "refused" }
+);
+
+/** A cookie is often a credential, which must not rest in a journal. The others describe one transmission. */
+const UNSTORED: ReadonlySet<string> = new Set([
+  "set-cookie",
+  "date",
+  "connection",
+  "keep-alive",
+  "transfer-encoding",
+  "content-length",
+]);
+const REPLAYED: HeaderList = [["idempotent-replayed", "true"]];
+const NOT_STORED =
+  "A response is too large to store with its Idempotency-Key. Its request commits once, and a repeat gets the status 410. Answer with a reference to the data.";
+
+export function toStored(request: string, response: HandlerResponse): StoredResponse {
+  const { status } = response;
+  const headers = response.headers().filter(([name]) => !UNSTORED.has(name));
+  const body = deflateSync(response.bytes()).toString("base64");
+  const stored = { version: 1, kind: "response", request, status, headers, body } as const;
+  if (JSON.stringify(stored).length <= limits.keyValueLength) return stored;
+  warnOnce("NEMCON_RESPONSE_NOT_STORED", NOT_STORED);
+  return { version: 1, kind: "too-large", request, status };
+}
+
+/** @returns null: the earlier request was refused, and this one may run @throws NemconError for an unknown format */
+export function replayOf(stored: StoredResponse, request: string): WholeResponse | null {
+  if (propertyOf(stored, "version") !== 1)
+    throw invalid("The response of this Idempotency-Key is stored in an unknown format. Upgrade the library.");
+  if (stored.kind === "refused") return null;
+  if (stored.request !== request)
+    return refusal(422, "KEY_REUSED", "This Idempotency-Key was used for a request with another method, URL or body.");
+  const { status } = stored;
+  if (stored.kind === "response")
+    return { status, headers: [...stored.headers, ...REPLAYED], body: inflateSync(Buffer.from(stored.body, "base64")) };
+  const message = `This request was carried out, and answered with the status ${status}. That response was too large to store.`;
+  return refusal(410, "MESSAGE_TOO_LARGE", message, REPLAYED);
+}
+
+export function refusal(status: number, reason: string, message: string, headers: HeaderList = []): WholeResponse {
+  const body = Buffer.from(JSON.stringify({ reason, message }));
+  return { status, headers: [["content-type", "application/json"], ...headers], body };
+}

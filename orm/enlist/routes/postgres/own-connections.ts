@@ -1,0 +1,154 @@
+/** The route `own`: each part takes a connection of the service's pool, joins on it, and prepares it. */
+
+import { NemconError } from "../../../../runtime/errors/index.ts";
+import { propertyOf } from "../../../endings.ts";
+import { OtherParts, type TextQuery } from "../../../other-parts.ts";
+import { EXHAUSTED_MS, Gate } from "../../gate/gate.ts";
+import { invalid, type EnlistOptions, type IsolationName } from "../../options.ts";
+import { markOutage } from "../../core/outage.ts";
+import type { Lender, PartRoute } from "../../core/ports.ts";
+import type { TransactionScope } from "../../core/scope-ports.ts";
+import { EndOfTransactionCache } from "./catalog.ts";
+import { PgDecisions } from "./decisions.ts";
+import { textRows, type PgConnection } from "./driver.ts";
+import { join } from "./join.ts";
+import { OwnRoute } from "./own-route.ts";
+import type { SecondCall } from "./second-call.ts";
+
+/** The end of a part's last statement, for the COMMIT of an ORM. No service has the connection after that statement here. */
+const FOR_COMMIT = "; BEGIN READ ONLY";
+
+export class OwnConnections {
+  readonly gate: Gate;
+  private readonly options: EnlistOptions;
+  private readonly lender: Lender;
+  private readonly catalog = new EndOfTransactionCache();
+  private readonly decisions: PgDecisions;
+  private taken = 0;
+
+  constructor(lender: Lender, options: EnlistOptions) {
+    if ((options.connections ?? 0) > lender.size())
+      throw invalid(`The option connections is ${options.connections}, and the pool has only ${lender.size()}.`);
+    this.gate = new Gate(options, () => ({ connections: lender.size(), places: lender.size() - 1 }));
+    this.lender = lender;
+    this.options = options;
+    this.decisions = new PgDecisions(lender);
+  }
+
+  /** A pool that can't get a ticket has a read-only part. */
+  async open(scope: TransactionScope, ticket: string | null, secondCall: SecondCall): Promise<PartRoute> {
+    const connection = await this.take(scope);
+    const give = this.listening(connection, (error) => void scope.fail(markOutage(error)));
+    const rollBack = (): Promise<void> =>
+      connection.query("ROLLBACK").then(
+        () => give(false),
+        () => give(true),
+      );
+    try {
+      const { isolation, independentCalls = false, guard: hasGuard = true } = this.options;
+      const schema = await this.catalog.get(connection);
+      const [level, number = "", last = ""] = await join(connection, ticket, isolation);
+      const query: TextQuery = async (sql, value) => String(await textRows(connection, sql, [value]));
+      const others = ticket === null || independentCalls ? null : new OtherParts(query, last);
+      await others?.noteEarlier(secondCall.canShare);
+      const endFailed = async (): Promise<void> => {
+        const unseen = others && (await secondCall.unseenInFailure(others));
+        await rollBack();
+        if (unseen !== null) await secondCall.refuse(unseen);
+        else if (others !== null) await secondCall.reportCancelledWait();
+      };
+      const end = async (owed: readonly string[], isDiscarded: boolean): Promise<void> => {
+        if (scope.failure !== null) return endFailed();
+        const ending = last.includes(FOR_COMMIT) ? [last.replace(FOR_COMMIT, "")] : [last, "COMMIT"];
+        const unseen = await prepare(connection, [...owed, ...ending], others, scope.mayHaveInvited, secondCall).catch(
+          async (thrown: unknown) => {
+            await rollBack();
+            throw propertyOf(thrown, "code") === "0A000" ? cannotPrepare(thrown as Error) : thrown;
+          },
+        );
+        if (unseen === null) return give(isDiscarded);
+        await rollBack();
+        await secondCall.refuse(unseen);
+      };
+      const hasCommitted = ticket === null ? null : (): Promise<boolean> => this.decisions.hasCommitted(number);
+      return new OwnRoute({
+        scope,
+        connection,
+        schema,
+        isolation: level as IsolationName,
+        hasGuard,
+        end,
+        hasCommitted,
+      });
+    } catch (thrown) {
+      await rollBack();
+      throw thrown;
+    }
+  }
+
+  /** A place at the gate is no connection yet: requests without a ticket may hold all of them. */
+  private async take(scope: TransactionScope): Promise<PgConnection> {
+    const { waitMs = EXHAUSTED_MS } = this.options;
+    const [taking, givenUp] = [this.lender.take(), Promise.withResolvers<never>()];
+    let seen = this.taken;
+    const timer = setInterval(() => {
+      if (seen === this.taken) givenUp.reject(exhausted(waitMs));
+      seen = this.taken;
+    }, waitMs);
+    const stop = scope.onFailure(givenUp.reject);
+    try {
+      const connection = await Promise.race([taking, givenUp.promise]);
+      this.taken += 1;
+      this.gate.progress += 1;
+      return connection as PgConnection;
+    } catch (thrown) {
+      taking.then((late) => this.lender.give(late, false)).catch(() => undefined);
+      throw thrown;
+    } finally {
+      clearInterval(timer);
+      stop();
+    }
+  }
+
+  /** A pool does not listen to a lent client, whose error would end the process. @returns what gives it back */
+  private listening(connection: PgConnection, onError: (error: unknown) => void): (isBroken: boolean) => void {
+    connection.on("error", onError);
+    return (isBroken) => {
+      if (!isBroken) connection.off("error", onError);
+      this.lender.give(connection, isBroken);
+    };
+  }
+}
+
+/**
+ * A scope that may have invited others, or can share, reports to the coordinator, so its failure still aborts after the PREPARE.
+ *
+ * @returns a table in which it has missed another part's changes, or the reverse; null: it is prepared
+ */
+async function prepare(
+  connection: PgConnection,
+  statements: readonly string[],
+  others: OtherParts | null,
+  mayHaveInvited: boolean,
+  { canShare, hasRead, skippedLock }: SecondCall,
+): Promise<string | null> {
+  const unseen = (await others?.sharedWithEarlier()) ?? (await skippedLock(others));
+  if (unseen !== null) return unseen;
+  if (others === null || !(mayHaveInvited || canShare)) return connection.query(statements.join("; ")).then(() => null);
+  const results = [await connection.query([...statements, others.listing].join("; "))].flat();
+  return others.sharedWithLater(results.at(-1)?.rows.length, mayHaveInvited, hasRead);
+}
+
+function cannotPrepare({ message }: Error): NemconError {
+  const remedy = message.includes("NOTIFY") ? " See docs/use/job-queues.md#what-cant-be-recorded." : "";
+  return invalid(
+    `PostgreSQL can't prepare the work of this request for its caller's transaction: ${message}.${remedy}`,
+  );
+}
+
+function exhausted(waitMs: number): NemconError {
+  return new NemconError(
+    "OVERLOADED",
+    `The service's pool has had no free connection for ${waitMs} ms. A joined request keeps one until it answers, also while it calls other services or waits for a lock: enlarge the pool, or raise the option waitMs.`,
+  );
+}

@@ -1,0 +1,82 @@
+/** `service.transact`: waits at the gate, and runs each attempt in a scope of its own. */
+
+import type { Transacted, Transaction, TransactOptions } from "../../../client/index.ts";
+import { checkFunction, NemconError } from "../../../runtime/errors/index.ts";
+import { WANTS_RERUN, withAdmission } from "../../../runtime/values/index.ts";
+import { CallRepeats } from "../calls/repeats.ts";
+import { currentScope, enclosingScope, withoutContext } from "../core/context.ts";
+import { decisionAtCoordinator } from "../core/decision.ts";
+import type { SavedObject } from "../core/effect-ports.ts";
+import { checkSavedAgain } from "../effects/saved-objects.ts";
+import { TransactAdmission } from "../scope/admission.ts";
+import { keyedOptions, noteKeyedRun } from "./transact-options.ts";
+import { invalid } from "../options.ts";
+import type { EnlistedPool } from "../core/scope-ports.ts";
+import { attemptOrigin } from "../scope/origins.ts";
+import { RunningScope } from "../scope/scope.ts";
+
+export async function transact<T>(
+  pool: EnlistedPool,
+  work: (transaction: Transaction) => T | PromiseLike<T>,
+  options: TransactOptions | undefined,
+): Promise<Transacted<T>> {
+  checkFunction(work, "The transaction's callback");
+  const { client, participant } = pool.options;
+  if (client === undefined || participant === undefined)
+    throw invalid('transact needs two options: enlist(pool, { client: connect(), participant: "name" }).');
+  const outer = currentScope();
+  if (outer?.isClosed === false)
+    throw outer.refuse(
+      "transact is refused within a transaction, since it would commit alone. Call service.atomic instead. If the header Idempotency-Key has begun this one, let idempotency.user return false for this request.",
+    );
+  await outer?.waitForCommit();
+  const parent = enclosingScope();
+  const admission = new TransactAdmission(
+    pool,
+    parent?.isClosed === false ? parent.nextCall().step : 0,
+    options?.key !== undefined,
+  );
+  // An attempt must learn of its abort when the next one begins, which may need a lock that the former still holds.
+  let latest = Promise.withResolvers<"retried" | Transacted<T> | null>();
+  let repeats: CallRepeats | null = null;
+  const savedByRuns: SavedObject[][] = [];
+  const attempt = (transaction: Transaction): Promise<T> => {
+    admission.noteRun();
+    latest.resolve("retried");
+    latest = Promise.withResolvers();
+    const { promise: ending } = latest;
+    const hasCommitted = async (): Promise<boolean> => {
+      const ended = await ending;
+      if (ended === "retried") return false;
+      if (ended === null || ended.kind === "unknown") return decisionAtCoordinator(client, transaction.id);
+      return ended.kind === "committed" && ended.transaction === transaction.id;
+    };
+    const scope = new RunningScope(
+      pool,
+      attemptOrigin({ transaction, timeoutMs: options?.timeoutMs, hasCommitted, admission }),
+    );
+    repeats = CallRepeats.of(scope);
+    const savedEarlier = savedByRuns.flat();
+    savedByRuns.push(scope.savedObjects);
+    const running = scope.run(async () => {
+      const value = await work(transaction);
+      checkSavedAgain(savedEarlier, scope);
+      return value;
+    });
+    return options?.key === undefined ? running : running.finally(() => noteKeyedRun(pool, scope));
+  };
+  let outcome: Transacted<T> | null = null;
+  try {
+    const rerun = { [WANTS_RERUN]: () => repeats?.wantsRerun === true };
+    outcome = await withoutContext(() =>
+      client.transact(attempt, withAdmission(keyedOptions(pool, options), admission, rerun)),
+    );
+    admission.noteEnd(outcome.kind, "isOverloaded" in outcome);
+    return outcome;
+  } catch (thrown) {
+    admission.noteEnd("threw", NemconError.is(thrown, "OVERLOADED"));
+    throw thrown;
+  } finally {
+    latest.resolve(outcome);
+  }
+}

@@ -1,0 +1,1 @@
+"""The service's object, and what each ORM needs."""

@@ -1,1 +1,0 @@
-"""Handles the messages of a topic, by the rules of docs/use/messaging.md."""

@@ -1,0 +1,1 @@
+"""The context of the running code, and what all other folders share."""

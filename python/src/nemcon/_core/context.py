@@ -1,0 +1,203 @@
+"""Tracks which request the running code belongs to."""
+
+from __future__ import annotations
+
+import inspect
+import weakref
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextvars import ContextVar, copy_context
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeVar
+
+from .._errors import NemconError
+from .._gate.progress import Progress
+from .lazy import finished
+from .warnings import warn
+
+T = TypeVar("T")
+Outcome = Literal["committed", "aborted"]
+
+
+class RequestOutbox(Protocol):
+    ticket: str
+
+    def add(self, operation: dict[str, Any], participant: str | None, sender: Any = None) -> None: ...
+
+    def shared_join(self, url: str | None, timeout_s: float) -> AbstractContextManager[Any]: ...
+
+
+class JoinedRequest(ABC):
+    """What the package's public functions need of a scope."""
+
+    transaction_id: str
+    progress: Progress
+    outbox: RequestOutbox
+    is_open = False
+    is_rollback_only = False
+    # Why the request rolls back although the application has not asked for that.
+    rollback_cause: NemconError | None = None
+    # Whether other parts of the transaction may have run within this one.
+    may_have_invited = False
+
+    def note_failed_block(self, name: str, error: BaseException) -> None:
+        if self.rollback_cause is None:
+            self.rollback_cause = NemconError(
+                "NOT_ACTIVE",
+                f"The work of {name} has raised {type(error).__name__}, so its whole transaction rolls back. "
+                "Use a local transaction for work that may fail alone.",
+            )
+            self.rollback_cause.__cause__ = error
+
+    def keeping_context(self, work: Callable[P, object]) -> Callable[P, object]:
+        """Work that follows the decision runs in another thread, and still needs its tenant, user and language."""
+        state = self.carried_state()
+        with without_context():
+            context = copy_context()
+
+        def run(*args: P.args, **kwargs: P.kwargs) -> object:
+            with state:
+                return work(*args, **kwargs)
+
+        return lambda *args, **kwargs: context.run(run, *args, **kwargs)
+
+    @abstractmethod
+    def carried_state(self) -> AbstractContextManager[None]:
+        """Notes what the ORM keeps for the running thread. The returned block, outside the request, has that too."""
+
+    @abstractmethod
+    def fail(self, failure: NemconError) -> NemconError: ...
+
+    @abstractmethod
+    def add_hook(self, outcome: Outcome, hook: Callable[[], object]) -> None: ...
+
+    @abstractmethod
+    def after_decision(self, work: Callable[[Outcome], object]) -> None: ...
+
+
+@dataclass
+class ClientAttempt:
+    """One run of the function of `transact`, in which an enlisted database does not join by itself."""
+
+    around: Place
+    is_over: bool = False
+
+
+if TYPE_CHECKING:
+    from typing import ParamSpec
+
+    # "plain" is a request without a ticket, or `outside()`. None is code that belongs to no request.
+    Place = JoinedRequest | ClientAttempt | Literal["plain"] | None
+    P = ParamSpec("P")
+
+place: ContextVar[Place] = ContextVar("nemcon", default=None)
+request_transactions: ContextVar[set[weakref.ref[Any]] | None] = ContextVar("nemcon_transactions", default=None)
+
+
+def current_request() -> JoinedRequest | None:
+    here = place.get()
+    return here if isinstance(here, JoinedRequest) else None
+
+
+@contextmanager
+def within(here: Place) -> Iterator[None]:
+    token = place.set(here)
+    try:
+        yield
+    finally:
+        place.reset(token)
+
+
+@contextmanager
+def outside() -> Iterator[None]:
+    """Connections that are opened in this block commit by themselves, whatever the caller decides."""
+    request = current_request()
+    state = nullcontext() if request is None else request.carried_state()
+    with without_context(), state:
+        yield
+
+
+def without_context() -> AbstractContextManager[None]:
+    """For the package's own work."""
+    return within("plain")
+
+
+def without_ticket() -> AbstractContextManager[None]:
+    """A server may start a request in the context of an earlier one. Only a scope that is still open carries on."""
+    scope = current_request()
+    return within(scope if scope is not None and scope.is_open else "plain")
+
+
+@contextmanager
+def sharing_transactions() -> Iterator[None]:
+    """FastAPI runs each sync dependency in a copy of the context, which hides its transactions from the handler."""
+    token = request_transactions.set(set())
+    try:
+        yield
+    finally:
+        request_transactions.reset(token)
+
+
+def bind(job: Callable[P, T]) -> Callable[P, T]:
+    """Ties a function to the current request, for a queue whose workers serve several requests."""
+    here = place.get()
+
+    def run(*args: P.args, **kwargs: P.kwargs) -> T:
+        with within(here):
+            result: Any = job(*args, **kwargs)
+        bound: Any = finish(result) if inspect.iscoroutine(result) else result
+        return bound  # type: ignore[no-any-return]
+
+    async def finish(coroutine: Any) -> Any:
+        with within(here):
+            return await coroutine
+
+    return run
+
+
+@contextmanager
+def client_attempt() -> Iterator[None]:
+    """Within a request that has a ticket, statements go on joining that request."""
+    attempt = ClientAttempt(place.get())
+    try:
+        with within(current_request() or attempt):
+            yield
+    finally:
+        attempt.is_over = True
+
+
+def after_decision(work: Callable[[Outcome], object]) -> None:
+    """Calls `work` in a thread once the decision is applied in this database. Without a ticket it runs now."""
+    if inspect.iscoroutinefunction(work):
+        raise TypeError("after_decision takes a plain function, which it calls in a thread.")
+    here = place.get()
+    if isinstance(here, JoinedRequest):
+        here.after_decision(work)
+        return
+    if isinstance(here, ClientAttempt) and not here.is_over:
+        warn("NEMCON_CLIENT_TRANSACT", "after_decision does not wait within nemcon.transact. Call it in service.join.")
+    run_after_decision(work, "committed")
+
+
+def run_after_decision(work: Callable[[Outcome], object], outcome: Outcome) -> None:
+    try:
+        finished(work(outcome))
+    except Exception as error:
+        warn("NEMCON_AFTER_DECISION", f"The work of after_decision has failed: {error!r}", error)
+
+
+def set_rollback_only() -> None:
+    """Rolls the current request back when it ends, whatever it answers. Without a ticket it does nothing."""
+    request = current_request()
+    if request is None:
+        return
+    if not request.is_open:
+        raise NemconError("NOT_ACTIVE", "set_rollback_only comes too late: its request has ended.")
+    request.is_rollback_only = True
+
+
+def transaction_id() -> str | None:
+    """The id of the transaction that the running code has joined."""
+    request = current_request()
+    return request.transaction_id if request is not None and request.is_open else None

@@ -1,0 +1,1 @@
+"""Messages and hooks, which follow local transactions and the decision."""

@@ -1,0 +1,76 @@
+"""Waits until the caller's decision is applied in this service's database, and runs the work that follows it."""
+
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+
+from .._core.context import Outcome, run_after_decision, without_context
+from .._core.extra_connection import extra_connection_of
+from .._core.source import Source
+from .._core.warnings import log, warn
+
+DELAYED_S = 60.0
+DELAYED = "Work has waited over a minute for a decision, and goes on waiting."
+
+
+class Decision:
+    def __init__(self, source: Source) -> None:
+        self._source = source
+        self._is_closed = False
+        self._prepared: int | None = None
+        self._outcome: Outcome | None = None
+        self._works: list[Callable[[Outcome], object]] = []
+        self._hooks: list[Callable[[Outcome], object]] = []
+        self._lock = threading.Lock()
+
+    def close(self, prepared: int | None) -> None:
+        """`prepared` is the database's number of the part, or None if the part has rolled back."""
+        self._prepared = prepared
+        self._is_closed = True
+
+    def after_decision(self, work: Callable[[Outcome], object]) -> None:
+        with self._lock:
+            self._works.append(work)
+        self.start_work()
+
+    def add_hook(self, hook: Callable[[Outcome], object]) -> None:
+        with self._lock:
+            self._hooks.append(hook)
+        self.start_work()
+
+    def start_work(self) -> None:
+        if not self._is_closed:
+            return
+        with self._lock:
+            works, self._works = self._works, []
+            hooks, self._hooks = self._hooks, []
+        if works or hooks:
+            with without_context():
+                self._source.run_later(self.wait, lambda outcome: _run(outcome, works, hooks))
+
+    def wait(self) -> Outcome:
+        """Outlasts any outage, since the prepared transaction does. It holds no connection of the pool."""
+        if self._prepared is None:
+            return "aborted"
+        attempts = self._source.attempts(first_pause_s=0.005, longest_pause_s=0.25)
+        connection = extra_connection_of(self._source)
+        with without_context(), connection.kept_open():
+            while self._outcome is None:
+                if next(attempts) > DELAYED_S:
+                    warn("NEMCON_DECISION_DELAYED", DELAYED)
+                with suppress(Exception):
+                    status = connection.scalar(f"SELECT txid_status({self._prepared})")
+                    if status in ("committed", "aborted"):
+                        self._outcome = status
+        return self._outcome
+
+
+def _run(outcome: Outcome, works: list[Callable[[Outcome], object]], hooks: list[Callable[[Outcome], object]]) -> None:
+    """The works come first, since they release locks that a hook may take."""
+    for work in works:
+        run_after_decision(work, outcome)
+    for hook in hooks:
+        try:
+            hook(outcome)
+        except Exception:
+            log.exception("A hook of after_commit or on_abort has failed.")

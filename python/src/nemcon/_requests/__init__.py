@@ -1,0 +1,1 @@
+"""The middleware, for tickets and for keys."""

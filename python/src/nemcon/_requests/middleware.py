@@ -1,0 +1,220 @@
+"""ASGI and WSGI middleware. It holds the response until the part is prepared, which a status below 500 leads to."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from contextlib import AbstractAsyncContextManager
+from functools import partial
+from http.client import responses
+from typing import Any, TypeVar
+
+from .._core.context import sharing_transactions, without_context, without_ticket
+from .._core.lazy import evaluated, finished
+from .._core.source import Source
+from .._errors import NemconError, failure_response
+from .._scope.scope import Scope
+from .keyed_middleware import answer_asgi, answer_atomic_asgi, answer_wsgi, asgi_header
+from .keyed_request import Answer, answer_atomically, is_atomic, is_keyed
+
+T = TypeVar("T")
+AsgiApp = Callable[[Any, Any, Any], Awaitable[None]]
+WsgiApp = Callable[[dict[str, Any], Any], Iterable[bytes]]
+Enter = Callable[[Scope, str | None, Callable[[], bool]], AbstractAsyncContextManager[None]]
+
+
+def is_plain(source: Source, ticket: str | None) -> bool:
+    return ticket is None and not source.options.required
+
+
+def join(source: Source, ticket: str | None, work: Callable[[], T]) -> T:
+    if is_plain(source, ticket):
+        with without_ticket():
+            return finished(work())
+    scope = Scope(source)
+    with scope.reporting(), scope.entered(ticket):
+        value: T = evaluated(finished(work()))
+        return value
+
+
+def asgi_class(source: Source, enter: Enter) -> Callable[[AsgiApp], AsgiApp]:
+    """Tools such as Sentry expect a middleware of Starlette to be a class, and replace its `__call__`."""
+
+    class NemconMiddleware:
+        def __init__(self, app: AsgiApp) -> None:
+            self.app = app
+            self._serve = _asgi(source, enter, app)
+
+        async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+            await self._serve(scope, receive, send)
+
+    return NemconMiddleware
+
+
+async def _draining(source: Source, receive: Any) -> Any:
+    """The application learns of a shutdown after the work that waits for decisions, since it then closes its pool."""
+    message = await receive()
+    if message["type"] == "lifespan.shutdown":
+        await source.drain()
+    return message
+
+
+def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
+    async def middleware(request: Any, receive: Any, send: Any) -> None:
+        if request["type"] == "lifespan":
+            await app(request, lambda: _draining(source, receive), send)
+            return
+        ticket = asgi_header(request, b"nemcon-ticket")
+        answer = None
+        if is_keyed(source, request.get("method", "GET"), asgi_header(request, b"idempotency-key"), ticket):
+            with without_context():
+                answer = await answer_asgi(source, request, receive, partial(handle, request))
+        if answer is None and request["type"] == "http" and is_atomic(source, request, ticket):
+            with without_context():
+                answer = await answer_atomic_asgi(source, partial(handle, request, receive=receive))
+        if answer is not None:
+            await _send_asgi(answer, send)
+        elif is_plain(source, ticket):
+            with without_ticket(), sharing_transactions():
+                await app(request, receive, send)
+        elif request["type"] == "http":
+            await _send_asgi(await respond(ticket, request, receive), send)
+        else:
+            await send({"type": "websocket.close", "code": 1008, "reason": "A WebSocket can't join a transaction."})
+
+    async def respond(ticket: str | None, request: Any, receive: Any) -> Answer:
+        scope = Scope(source, asgi_header(request, b"nemcon-call") or "")
+        try:
+            return await handle(request, scope, ticket, receive)
+        except Exception:
+            if scope.failure is None:
+                raise
+            return Answer(*failure_response(scope.failure))
+
+    async def handle(request: Any, scope: Scope, ticket: str | None, receive: Any) -> Answer:
+        held: list[Any] = []
+
+        async def listen() -> Any:
+            # The server may keep this context for the next requests on its socket.
+            with without_context():
+                message = await receive()
+            if message["type"] == "http.disconnect":
+                scope.fail(NemconError("NOT_ACTIVE", "The caller has closed its connection."))
+            return message
+
+        async def hold(message: Any) -> None:
+            scope.hold(message.get("body", b""))
+            # The headers may be an iterator, and are read twice.
+            held.append({**message, "headers": list(message["headers"])} if "headers" in message else message)
+
+        def status() -> int:
+            return next((each["status"] for each in held if each["type"] == "http.response.start"), 500)
+
+        def prepares() -> bool:
+            is_whole = bool(held) and "status" not in held[-1] and not held[-1].get("more_body")
+            return is_whole and scope.accepts(status(), b"".join(each.get("body", b"") for each in held))
+
+        # FastAPI's dependencies may commit after the response, so the part lasts until the application returns.
+        async with enter(scope, ticket, prepares):
+            try:
+                await app(request, listen, hold)
+            except Exception as error:
+                if status() < 500:
+                    scope.fail_after_response(error)
+                raise
+            # A task that the handler has just created gets to start within the scope.
+            await asyncio.sleep(0)
+        given: Any = next((each.get("headers", []) for each in held if "status" in each), [])
+        headers = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in given]
+        return Answer(status(), headers, b"".join(each.get("body", b"") for each in held), held)
+
+    return middleware
+
+
+async def _send_asgi(answer: Answer, send: Any) -> None:
+    if answer.original is not None:
+        for message in answer.original:
+            await send(message)
+        return
+    headers = [(name.lower().encode("latin-1"), value.encode("latin-1")) for name, value in answer.headers]
+    await send({"type": "http.response.start", "status": int(answer.status), "headers": headers})
+    await send({"type": "http.response.body", "body": answer.body})
+
+
+def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
+    def middleware(environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
+        ticket = environ.get("HTTP_NEMCON_TICKET")
+        answer = None
+        if is_keyed(source, environ.get("REQUEST_METHOD", "GET"), environ.get("HTTP_IDEMPOTENCY_KEY"), ticket):
+            with without_context():
+                answer = answer_wsgi(source, environ, partial(handle, environ))
+        if answer is None and is_atomic(source, environ, ticket):
+            answer = answer_atomically(source, partial(handle, environ))
+        if answer is None and is_plain(source, ticket):
+            with without_ticket():
+                body = app(environ, start_response)
+            return _PlainBody(body) if source.options.strict else body
+        answer = answer or respond(ticket, environ)
+        start_response(
+            answer.original or f"{answer.status:d} {responses.get(answer.status, 'Unknown')}", answer.headers
+        )
+        return [answer.body]
+
+    def respond(ticket: str | None, environ: dict[str, Any]) -> Answer:
+        scope = Scope(source, environ.get("HTTP_NEMCON_CALL", ""))
+        try:
+            return handle(environ, scope, ticket)
+        except Exception:
+            if scope.failure is None:
+                raise
+            return Answer(*failure_response(scope.failure))
+
+    def handle(environ: dict[str, Any], scope: Scope, ticket: str | None) -> Answer:
+        head: list[Any] = ["500 Internal Server Error", []]
+        chunks: list[bytes] = []
+
+        def write(chunk: bytes) -> None:
+            scope.hold(chunk)
+            chunks.append(chunk)
+
+        def start(status: str, headers: Any, exc_info: Any = None) -> Callable[[bytes], None]:
+            head[:] = [status, headers]
+            chunks.clear()
+            return write
+
+        with scope.entered(ticket, lambda: scope.accepts(int(head[0][:3]), b"".join(chunks))):
+            body = app(environ, start)
+            try:
+                for chunk in body:
+                    write(chunk)
+            finally:
+                _close(body)
+        return Answer(int(head[0][:3]), head[1], b"".join(chunks), head[0])
+
+    return middleware
+
+
+def _close(body: Iterable[bytes]) -> None:
+    if hasattr(body, "close"):
+        body.close()
+
+
+def plain_chunks(body: Iterable[bytes]) -> Iterator[bytes]:
+    """The server reads a body after the middleware has returned. For `strict` that still belongs to the request."""
+    chunks = iter(body)
+    while True:
+        with without_ticket():
+            chunk = next(chunks, None)
+        if chunk is None:
+            return
+        yield chunk
+
+
+class _PlainBody:
+    def __init__(self, body: Iterable[bytes]) -> None:
+        self._body = body
+
+    def __iter__(self) -> Iterator[bytes]:
+        return plain_chunks(self._body)
+
+    def close(self) -> None:
+        with without_ticket():
+            _close(self._body)

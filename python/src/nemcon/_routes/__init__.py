@@ -1,0 +1,1 @@
+"""Take a part's statements to its database."""

@@ -1,0 +1,34 @@
+"""Finds the reads through another engine or alias that would miss what the request has written."""
+
+from contextlib import closing
+from typing import Any
+
+from .._core.context import without_context
+from .._core.sql import literal
+
+# A database has this text in common only with its physical replicas.
+IDENTITY = "SELECT concat(current_database(), ' ', oid, ' ', xmin) FROM pg_namespace WHERE nspname = 'nemcon'"
+
+# This selects the first name that was read and is a written table, a view of one, or the parent of one.
+AFFECTED = """WITH RECURSIVE affected (id) AS (
+  SELECT oid FROM pg_class WHERE lower(relname) IN ({written}) AND relkind IN ('r', 'p', 'v')
+  UNION SELECT whole FROM affected, LATERAL (
+    SELECT ev_class FROM pg_depend JOIN pg_rewrite r ON r.oid = objid
+      WHERE refclassid = 'pg_class'::regclass AND refobjid = id
+    UNION ALL SELECT inhparent FROM pg_inherits WHERE inhrelid = id) wholes (whole))
+SELECT min(relname::text) FROM affected JOIN pg_class ON oid = id WHERE lower(relname) IN ({read}) AND relkind <> 'm'"""
+
+
+def stale_table(other: Any, identity: str, written: set[str], read: set[str]) -> str | None:
+    """`other` is the connection that is about to read, and `identity` is that of the request's database."""
+    if not written or not read:
+        return None
+    query = AFFECTED.format(written=_listed(written), read=_listed(read))
+    with without_context(), closing(other.cursor()) as cursor:
+        cursor.execute(f"{query} AND ({IDENTITY}) = {literal(identity)}")
+        table: str | None = cursor.fetchone()[0]
+        return table
+
+
+def _listed(names: set[str]) -> str:
+    return ", ".join(map(literal, sorted(names)))

@@ -1,0 +1,93 @@
+"""How a part reaches its database: by the service's own connection, or by a session that it shares with other calls."""
+
+from abc import ABC, abstractmethod
+from typing import NamedTuple
+
+from .._core.source import Borrowed, Source
+from .._core.sql import Facts
+from .notifications import CAN_RECORD, HAS_NOTIFIERS, Notifications
+from .other_parts import OtherParts
+from .replica import IDENTITY
+from .session import Session
+
+# Objects with an oid below 16384 are PostgreSQL's own. A function with BEGIN ATOMIC has no prosrc.
+SCHEMA = f"""({IDENTITY}),
+  EXISTS (SELECT FROM pg_constraint WHERE condeferrable AND connamespace <> 'nemcon'::regnamespace),
+  (SELECT string_agg(DISTINCT connamespace::regnamespace || '.' || quote_ident(conname), ', ') FROM pg_constraint
+    WHERE condeferrable AND NOT condeferred AND has_schema_privilege(connamespace, 'USAGE')
+      AND NOT pg_is_other_temp_schema(connamespace)),
+  (SELECT string_agg(code, ';') FROM pg_proc, coalesce(nullif(prosrc, ''), pg_get_functiondef(oid)) code
+    WHERE oid >= 16384 AND pronamespace <> 'nemcon'::regnamespace
+      AND code ~* 'set_config|advisory_lock|set[[:space:]]'),
+  ({CAN_RECORD}), ({HAS_NOTIFIERS})"""
+
+READ_ONLY = "SET TRANSACTION READ ONLY"
+OWN_LOCKS = "pg_locks WHERE pid = pg_backend_pid()"
+
+
+class Schema(NamedTuple):
+    identity: str
+    has_deferrable: bool
+    initially_immediate: str | None
+    functions: str | None
+    can_record: bool
+    has_notifiers: bool
+
+
+class Route(ABC):
+    is_shared = False
+    # It is None if the part sees the other parts' writes, or need not.
+    others: OtherParts | None = None
+
+    def __init__(self, source: Source, database: Borrowed, schema: Schema, number: int, isolation: str) -> None:
+        self.database = database
+        self.number = number
+        self.isolation = isolation
+        # The level that the service expects. A shared session may have a stronger one.
+        self.pool_isolation = isolation
+        self.was_cancelled = False
+        self.notifications = Notifications(source, database, schema.can_record, schema.has_notifiers)
+        self.identity = schema.identity
+        self.may_defer_constraints = schema.has_deferrable
+        self.session = Session(database, schema.functions or "")
+        immediate = schema.initially_immediate
+        # These statements do what COMMIT does to deferred constraints, and then give each its declared mode again.
+        self.constraint_check = ["SET CONSTRAINTS ALL IMMEDIATE", "SET CONSTRAINTS ALL DEFERRED"]
+        self.constraint_modes = [f"SET CONSTRAINTS {immediate} IMMEDIATE"] if immediate else []
+
+    @abstractmethod
+    def savepoint_has_written(self) -> bool: ...
+
+    @abstractmethod
+    def is_usable(self) -> bool:
+        """Whether an error has left the transaction intact."""
+
+    @abstractmethod
+    def begin_turn(self, is_read_only: bool) -> None: ...
+
+    def admit(self, facts: Facts) -> bool:
+        """Precedes each statement of the turn's holder. Returns False if the statement is known to change nothing."""
+        return True
+
+    @abstractmethod
+    def end_turn(self, *first: str) -> None:
+        """Keeps the work of the outermost savepoint."""
+
+    @abstractmethod
+    def roll_back(self) -> None: ...
+
+    @abstractmethod
+    def begin_read(self) -> None:
+        """Sets a read-only savepoint within the holder's."""
+
+    @abstractmethod
+    def end_read(self, undoes: bool) -> None: ...
+
+    @abstractmethod
+    def prepare(self) -> None: ...
+
+    def note_reads(self, tables: set[str]) -> None:  # noqa: B027 (only a shared session has its guard elsewhere)
+        """Precedes a guarded write. The request has read these tables, maybe through a replica."""
+
+    def before_messages(self) -> None:  # noqa: B027 (only a shared session has other users)
+        """Precedes the delivery of the part's messages, which `prepare` follows."""

@@ -1,0 +1,87 @@
+"""Sends a part's native statements to its participant, over one HTTP connection."""
+
+import json
+import math
+import time
+from collections.abc import Sequence
+from http.client import HTTPConnection, HTTPSConnection
+from typing import Any, Literal
+from urllib.parse import quote
+from urllib.request import Request
+
+from ..._core.client import Branch, _Api
+from ..._core.values import from_json, to_json
+from ..._effects.outbox import TIMEOUT_S
+from ..._errors import NemconError, TransactionAborted
+
+# A statement must not be repeated, so it is never sent on a connection that the server may be closing as idle.
+IDLE_S = 1.0
+TOO_OLD = "Python's shared sessions need a sidecar, a coordinator and a participant of nemcon 0.17.0 or later."
+
+
+class Channel(_Api):
+    def __init__(self, branch: Branch, deadline: float) -> None:
+        """`deadline` is the caller's, and is infinite if that is not known."""
+        super().__init__(branch.transaction._api.url, TIMEOUT_S)
+        self._branch = branch
+        self._callers_deadline = deadline
+        self._connection: HTTPConnection | None = None
+        self._used_at = 0.0
+
+    def texts(self, statement: str, values: Sequence[object] = ()) -> list[Any]:
+        """Runs a statement of nemcon's own, which must not fail."""
+        reply = self._send("query", statement, values)
+        if error := reply["head"].get("error"):
+            raise NemconError(
+                "OPERATION_FAILED", f"Setting up the shared session failed with SQLSTATE {error['code']}."
+            )
+        return list(reply["rows"])
+
+    def messages(self, command: Literal["prepare", "execute"], text: str, values: list[Any], layout: object) -> bytes:
+        """Returns what the database has answered, which may be an error."""
+        return bytes(from_json(self._send(command, text, [*values, json.dumps(layout)])["rows"][0][0]))
+
+    def _send(self, command: str, text: str, values: Sequence[object]) -> Any:
+        transaction = self._branch.transaction
+        is_known = math.isfinite(self._callers_deadline)
+        self.deadline = self._callers_deadline if is_known else time.monotonic() + TIMEOUT_S
+        operation = {"sql": text, "parameters": to_json(values)}
+        body = {"operations": [operation], "native": command, "timeoutMs": self.left_ms()}
+        path = f"{transaction.id}/branches/{quote(self._branch.participant, '')}"
+        try:
+            answer = self.post(path, body, transaction._headers)
+        except TransactionAborted:
+            raise
+        except NemconError as error:
+            raise _explained(error) from None
+        if "reply" not in answer:
+            raise NemconError("COORDINATOR_UNREACHABLE", answer.get("detail", "No result came."), retryable=True)
+        if answer["reply"] is None:
+            raise NemconError("INVALID_REQUEST", TOO_OLD)
+        return answer["reply"]
+
+    def exchange(self, request: Request) -> tuple[Any, bytes]:
+        if self._connection is None or self._connection.sock is None or time.monotonic() > self._used_at + IDLE_S:
+            self.close()
+            kind = HTTPSConnection if request.type == "https" else HTTPConnection
+            self._connection = kind(request.host, timeout=self.left_s())
+            self._connection.connect()
+        self._connection.sock.settimeout(self.left_s())
+        self._connection.request("POST", request.selector, request.data, request.headers)
+        response = self._connection.getresponse()
+        body = response.read()
+        self._used_at = time.monotonic()
+        return response, body
+
+    def close(self) -> None:
+        if self._connection is not None:
+            self._connection.close()
+
+
+def _explained(error: NemconError) -> NemconError:
+    """Earlier releases have no reason of their own for these refusals, and their texts no longer change."""
+    if error.detail.startswith("native: unknown key") or "Only MariaDB and MySQL take a native" in error.detail:
+        return NemconError("INVALID_REQUEST", TOO_OLD)
+    if error._abort_reason == "STATEMENT_REFUSED":
+        return NemconError("INVALID_REQUEST", f"A statement is refused in a shared session. {error.detail}")
+    return error

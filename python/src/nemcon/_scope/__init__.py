@@ -1,0 +1,1 @@
+"""One request or run, with its parts and loans."""

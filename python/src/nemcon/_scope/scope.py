@@ -1,0 +1,359 @@
+"""One request with a ticket, from its join until the caller's decision."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from typing import Any
+
+from .._core.client import Branch
+from .._core.context import JoinedRequest, Outcome, place, within, without_context
+from .._core.lazy import finished
+from .._core.response import has_graphql_errors, response_of
+from .._core.source import OTHER_COORDINATOR, Source
+from .._core.warnings import log, warn
+from .._effects.claims import Effect, Effects
+from .._effects.decision import Decision
+from .._effects.outbox import Outbox
+from .._errors import NemconError, checked_ticket, database_failure, is_cancellation, is_shared
+from .._gate.waiting import is_on_event_loop
+from .._routes.other_parts import Unseen
+from .._routes.own_route import OwnRoute
+from .._routes.route import Route
+from .._routes.shared.opening import open_shared
+from .calls import ScopeCalls
+from .part import Part
+from .place import ScopePlace
+
+GRAPHQL_ERRORS = (
+    "A response with GraphQL errors has a status below 500, so its writes commit unless the caller aborts. "
+    "To roll them back, set the option rollback_if=nemcon.has_graphql_errors."
+)
+LEFT_OPEN = (
+    "The request left a local transaction open. Commit it, or close its session. "
+    "The work of atomic, transact or consume must do so before it returns."
+)
+NOT_SAVED_AGAIN = (
+    "The work has run again, and has not saved the {} of a {} again. That object is older than the transaction, and "
+    "still has the state of the aborted run. Load or make it within the work."
+)
+RESPONSE_BYTES = 1 << 20
+
+
+class Scope(JoinedRequest):
+    part: Part
+    outbox: Outbox
+
+    def __init__(self, source: Source, call: str | None = None, own: Branch | None = None) -> None:
+        """
+        `call` is a request's header Nemcon-Call, which may be empty. It is None for a call of `join`.
+        `own` is the service's branch, if the service has begun the transaction.
+        """
+        self.source = source
+        self.effects = Effects(is_own_transaction=own is not None)
+        self.outbox = Outbox(self.effects, source.options.url, own)
+        self.calls = ScopeCalls(own)
+        self.atomic_blocks: set[object] = set()
+        # The attributes of older objects that any run has saved, and those that this run has not saved or read again.
+        self.saved: dict[Any, set[str]] = {}
+        self.unsaved: dict[Any, set[str]] = {}
+        self.hook_count = 0
+        self.has_lost_connection = False
+        # Whether a statement has failed in its wait for a lock.
+        self.has_met_lock = False
+        self._call = call
+        self._own = own
+        self._title = "A request with a ticket" if own is None else "A transaction that this service has begun"
+        self._place: ScopePlace | None = None
+        self.is_prepared = False
+        self.is_answered = False
+        self.failure: NemconError | None = None
+        # Django keeps its connection objects here.
+        self.per_thread = threading.local()
+        self._process = os.getpid()
+        self._lock = threading.Lock()
+        self._locked_by: int | None = None
+        self._decision = Decision(source)
+        self._has_committed = False
+        self._response_bytes = 0
+
+    def fail(self, failure: NemconError) -> NemconError:
+        """Makes the request fail with its first cause, even if the application catches the returned error."""
+        if self.failure is None and not self.is_answered:
+            self.failure = failure
+            text = f"{self._title} is rolled back: {failure}"
+            is_rerun = isinstance(failure, Unseen) and self.source.can_share
+            if failure.reason == "CONFLICT" or is_cancellation(failure) or is_rerun:
+                log.debug("%s", text, exc_info=failure.__cause__)
+            else:
+                warn("NEMCON_ROLLED_BACK", text, failure.__cause__, cause=failure.reason)
+        return failure
+
+    def refuse(self, detail: str) -> NemconError:
+        return self.fail(NemconError("INVALID_REQUEST", detail))
+
+    def fail_after_response(self, error: Exception) -> None:
+        """Without a ticket the caller would have got the handler's status, so it needs to learn the cause."""
+        self.fail(database_failure("Work after the handler, such as a stream or a background task,", error))
+
+    def _note_deadline(self) -> None:
+        """A WSGI server, or one behind a proxy, does not notice that the caller has given up."""
+        if self.is_open and self._place is not None and self._place.has_expired:
+            self.fail(NemconError("NOT_ACTIVE", "The caller's deadline has passed, so its request is rolled back."))
+
+    def check(self) -> None:
+        self._note_deadline()
+        if self.failure is not None:
+            raise self.failure
+
+    def accepts(self, status: int, body: bytes) -> bool:
+        """Whether a request with this response prepares."""
+        if status >= 500 or self.is_rollback_only:
+            return False
+        response = response_of(status, body)
+        if self.source.options.rollback_if is not None:
+            self.is_rollback_only |= bool(finished(self.source.options.rollback_if(response)))
+            return not self.is_rollback_only
+        if has_graphql_errors(response):
+            warn("NEMCON_GRAPHQL_ERRORS", GRAPHQL_ERRORS)
+        return True
+
+    def hold(self, chunk: bytes) -> None:
+        """Counts a chunk of the response. One chunk may have any size, since it is in memory already."""
+        if chunk and self._response_bytes > RESPONSE_BYTES:
+            raise self.fail(NemconError("MESSAGE_TOO_LARGE", "A streamed response under a ticket is limited to 1 MiB."))
+        self._response_bytes += len(chunk)
+
+    @contextmanager
+    def exclusive(self) -> Iterator[None]:
+        """Guards the connection, and the state of all loans."""
+        if os.getpid() != self._process:
+            raise NemconError("INVALID_REQUEST", "A forked process can't use its request's connection.")
+        if not self.source.is_async and self._locked_by == threading.get_ident():
+            # The garbage collector can close a forgotten session at any point.
+            raise self.refuse("A connection was used or collected during a statement. Close each session.")
+        self.source.acquire(self._lock)
+        self._locked_by = threading.get_ident()
+        try:
+            yield
+        finally:
+            self._locked_by = None
+            self._lock.release()
+
+    def _new_place(self, ticket: str | None) -> ScopePlace:
+        self.outbox.ticket = checked_ticket(ticket)
+        self.transaction_id = self.outbox.ticket.partition("~")[0]
+        self._place = ScopePlace(self.source, self.transaction_id, self._call)
+        self.progress = self._place.progress
+        return self._place
+
+    @property
+    def _joins_before_gate(self) -> bool:
+        """Calls that wait for a connection of the participant must leave the places to transactions that have one."""
+        return self._own is None and is_shared(self.outbox.ticket)
+
+    async def await_place(self, ticket: str | None) -> None:
+        """A coroutine waits here, so that `open` holds no thread meanwhile. `open` then raises a refusal."""
+        try:
+            new_place = self._new_place(ticket)
+            if not self._joins_before_gate:
+                await new_place.enter_async()
+        except NemconError as refusal:
+            self.fail(refusal)
+
+    def free_place(self) -> None:
+        if self._place is not None:
+            self._place.free()
+
+    def open(self, ticket: str | None) -> None:
+        self.check()
+        try:
+            own_place = self._place or self._new_place(ticket)
+            if not self._joins_before_gate:
+                own_place.enter()
+            with without_context():
+                self.part = Part(self._join(checked_ticket(ticket)), self.source.options)
+            self.is_open = True
+        except Exception as error:
+            self.fail(database_failure("Connecting to the database", error, "RESOURCE_FAILED"))
+            self.has_lost_connection = self.failure is not None and self.failure.reason == "COORDINATOR_UNREACHABLE"
+            self.check()
+        finally:
+            if not self.is_open:
+                self.free_place()
+        if self._joins_before_gate:
+            self._enter_joined(own_place)
+
+    def _enter_joined(self, own_place: ScopePlace) -> None:
+        try:
+            self.source.run_blocking(own_place.enter)
+        except BaseException as error:
+            self.fail(database_failure("Waiting for the pool", error))
+            self.close(prepares=False)
+            raise
+
+    def _join(self, ticket: str) -> Route:
+        if is_shared(ticket):
+            return open_shared(self.source, self.outbox, self.progress.deadline, self.fail)
+        return self.source.begin_with(lambda database: OwnRoute(self.source, database, ticket))
+
+    def close(self, prepares: bool) -> None:
+        """Prepares or rolls back, and returns the connection. `failure` then says whether it went wrong."""
+        if not self.is_open:
+            return
+        with without_context():
+            try:
+                for waited_s in self.source.attempts():
+                    with self.exclusive():
+                        if self._try_close(prepares, self.part.is_overdue(waited_s)):
+                            break
+            finally:
+                self.free_place()
+            self._decision.start_work()
+
+    def _try_close(self, prepares: bool, is_overdue: bool) -> bool:
+        route = self.part.route
+        prepared = None
+        self._note_deadline()
+        # A call that has failed may still be reporting the cause of the work's error.
+        if self.calls.under_way and self.failure is None and (prepares or not is_overdue):
+            return False
+        try:
+            if prepares and self.failure is None and self.rollback_cause is None and not self.is_rollback_only:
+                if self.atomic_blocks:
+                    if not is_overdue:
+                        return False
+                    self.refuse("The request has ended while its service.atomic was running. Wait for that work.")
+                elif self.part.free_turn() and not self.effects.left_open():
+                    self._prepare(route)
+                    prepared = route.number
+                elif is_overdue:
+                    self.refuse(LEFT_OPEN)
+                else:
+                    return False
+        except Exception as error:
+            self.fail(database_failure("Ending the request", error))
+        account = None
+        if prepared is None:
+            account = self._account_of_failure(route) or self.calls.account_of(self.failure)
+            route.session.abandon()
+        self.outbox.seal()
+        self.is_prepared = prepared is not None
+        self._decision.close(prepared)
+        self.is_open = False
+        self.has_lost_connection = not route.database.release()
+        if account is not None:
+            self.source.run_blocking(lambda: self._report(account))
+        elif prepared is None and self.outbox.has_work and not route.is_shared:
+            self.source.run_blocking(self.outbox.abandon)
+        if prepared is None:
+            self.effects.abandon()
+        return True
+
+    def _report(self, account: str) -> None:
+        try:
+            self.outbox.abort(account)
+        except NemconError as error:
+            if error.reason == "NOT_MINE" and account.startswith("UNSHARED "):
+                self.failure = NemconError("NOT_MINE", f"This call can't ask for a shared session. {OTHER_COORDINATOR}")
+
+    def _prepare(self, route: Route) -> None:
+        for state, names in self.unsaved.items():
+            if names:
+                raise self.refuse(NOT_SAVED_AGAIN.format(min(names), state.class_.__name__))
+        self.calls.seal()
+        if route.others is not None:
+            route.others.check_earlier()
+            if self.may_have_invited:
+                route.others.check_nested()
+        self.outbox.seal()
+        self.effects.settle()
+        if self.outbox.has_messages:
+            route.before_messages()
+        if self.outbox.has_work:
+            self.source.run_blocking(self.outbox.deliver)
+        if self.outbox.has_work and not route.is_shared:
+            self.source.run_blocking(self.outbox.leave)
+        route.prepare()
+        if route.is_shared:
+            self.source.run_blocking(self.outbox.leave)
+
+    def _account_of_failure(self, route: Route) -> str | None:
+        """What the coordinator has to hear before the caller does, if anything."""
+        failure = self.failure
+        if route.is_shared:
+            # Only an abort undoes this part. The service's own transaction reports its error itself.
+            told = "Its request has rolled back." if failure is None else f"{failure.reason} {failure.detail}"
+            return told if self._own is None else None
+        has_ended = self._own is not None and self._own.transaction._ending is not None
+        if route.others is None or has_ended or not self.source.can_share:
+            return None
+        if route.was_cancelled:
+            # Only the participant knows whether it has cancelled a wait for another part of the same transaction.
+            return "UNSHARED Its wait for a lock was cancelled."
+        if failure is None or failure.reason == "OPERATION_FAILED":
+            self.failure = route.others.unseen_in_failure(self.may_have_invited) or failure
+        return f"UNSHARED {self.failure.detail}" if isinstance(self.failure, Unseen) else None
+
+    def carried_state(self) -> AbstractContextManager[None]:
+        return self.source.carried_state(self.part.route.database)
+
+    def add_hook(self, outcome: Outcome, hook: Callable[[], object], follows_rollbacks: bool = True) -> None:
+        effect = self.effects.add() if follows_rollbacks and self.is_open else Effect([])
+        self.hook_count += 1
+        hook = self.keeping_context(hook)
+
+        def run(decided: Outcome) -> None:
+            if outcome == ("aborted" if effect.is_rolled_back else decided):
+                hook()
+
+        self._decision.add_hook(run)
+
+    def after_decision(self, work: Callable[[Outcome], object]) -> None:
+        self.part.may_hold_outside_lock = True
+        self.hook_count += 1
+        self._decision.after_decision(self.keeping_context(work))
+
+    def await_commit(self) -> None:
+        """Work that outlives its request runs by itself, and only if the caller commits."""
+        if not self.is_answered and not self.source.is_async and is_on_event_loop():
+            raise self.refuse("A task outlived its request, and would block the event loop until the decision.")
+        if not self._has_committed:
+            with self.source.late_work():
+                self._has_committed = self._decision.wait() == "committed"
+        if not self._has_committed:
+            raise NemconError("NOT_ACTIVE", "This work belongs to a request whose transaction has aborted.")
+
+    @contextmanager
+    def reporting(self) -> Iterator[None]:
+        """Raises the scope's failure in place of the error that it has led to, so that a caller sees a CONFLICT."""
+        try:
+            yield
+        except Exception:
+            self.check()
+            raise
+        if self.is_rollback_only:
+            raise NemconError("NOT_ACTIVE", "The work has called set_rollback_only, so it is rolled back.")
+        if self.rollback_cause is not None:
+            raise self.rollback_cause
+
+    @contextmanager
+    def entered(self, ticket: str | None, prepares: Callable[[], bool] = lambda: True) -> Iterator[None]:
+        """Runs a block of synchronous code as the ticket's part. Raises the block's error, or else the failure."""
+        self.open(ticket)
+        is_done = False
+        try:
+            with within(self):
+                yield
+            is_done = prepares()
+        finally:
+            self.close(is_done)
+            self.is_answered = True
+        self.check()
+
+
+def current_scope() -> Scope | None:
+    here = place.get()
+    return here if isinstance(here, Scope) else None

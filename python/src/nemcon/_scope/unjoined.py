@@ -1,0 +1,73 @@
+"""Checks statements on ordinary connections, so that none escapes a transaction in silence."""
+
+from typing import Any
+
+from .._core.context import ClientAttempt, place
+from .._core.source import Source
+from .._core.sql import Facts, facts_of, text_of
+from .._core.warnings import warn
+from .._errors import NemconError
+from .._routes.replica import stale_table
+from .scope import Scope, current_scope
+
+FOREIGN_CONNECTION = (
+    "A connection that was opened outside this request, or before this run of atomic or transact, can't join. "
+    "Call close() on its session first, and use the session again within the request or the work."
+)
+CLIENT_TRANSACT = (
+    "A write on an enlisted database within nemcon.transact commits by itself. "
+    "Call service.transact instead. Or run the write in "
+    "tx.on(name).invite(lambda ticket: service.join(ticket, work)), or in nemcon.outside()."
+)
+
+
+def check_unjoined(source: Source | None, query: Any, connection: Any, postgres: Any) -> None:
+    """
+    `source` is None if the statement's database is not enlisted.
+    `postgres` makes cursors on the statement's connection, and is None for other kinds of database.
+    """
+    scope = current_scope()
+    if scope is None:
+        if source is not None:
+            _check_without_scope(source, query, connection)
+    elif scope.source is source:
+        refuse_foreign_connection(scope)
+    else:
+        _check_other_database(scope, facts_of(text_of(query, connection)), postgres)
+
+
+def refuse_foreign_connection(scope: Scope) -> None:
+    _only_after_commit(scope, FOREIGN_CONNECTION)
+
+
+def _check_without_scope(source: Source, query: Any, connection: Any) -> None:
+    here = place.get()
+    while isinstance(here, ClientAttempt) and here.is_over:
+        here = here.around
+    if isinstance(here, ClientAttempt) and facts_of(text_of(query, connection)).writes:
+        if source.options.strict:
+            raise NemconError("INVALID_REQUEST", f"strict: {CLIENT_TRANSACT}")
+        warn("NEMCON_CLIENT_TRANSACT", CLIENT_TRANSACT)
+    elif here is None and source.options.strict and facts_of(text_of(query, connection)).writes:
+        raise NemconError("INVALID_REQUEST", "strict: this write is in no request. Use nemcon.bind or outside.")
+
+
+def _check_other_database(scope: Scope, facts: Facts, postgres: Any) -> None:
+    if facts.writes or (postgres is not None and (facts.notifies or scope.part.route.notifications.may_notify(facts))):
+        _only_after_commit(
+            scope, "The ticket does not cover a write through another engine or alias. See nemcon.outside."
+        )
+    elif postgres is not None:
+        if stale := stale_table(postgres, scope.part.route.identity, scope.part.written, facts.tables.reads):
+            _only_after_commit(
+                scope,
+                f"The request has written {stale}, and reads it through another engine or alias, such as a "
+                "replica's, which can't see that write. Read it where it was written, or in nemcon.outside().",
+            )
+        scope.part.read_unlocked |= facts.tables.reads
+
+
+def _only_after_commit(scope: Scope, refusal: str) -> None:
+    if scope.is_open:
+        raise scope.refuse(refusal)
+    scope.await_commit()

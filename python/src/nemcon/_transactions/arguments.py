@@ -1,0 +1,29 @@
+"""Checks how `atomic` and `transact` are called. Django's `atomic` suggests forms that could not run work again."""
+
+import linecache
+import re
+import sys
+from typing import Any
+
+from .._core.warnings import warn
+
+NOT_GIVEN: Any = object()
+
+
+def check_work(name: str, work: object) -> None:
+    """The method `name` must call this directly, since only its caller's source line reveals a decorator."""
+    caller = sys._getframe(1).f_back
+    line = linecache.getline(caller.f_code.co_filename, caller.f_lineno).strip() if caller else ""
+    # Python 3.10 applies a decorator at the line of its function.
+    is_decorator = re.fullmatch(r"(@[\w.]+|(async )?def \w+\((.*:)?)\s*(#.*)?", line)
+    if is_decorator or not callable(work):
+        raise TypeError(
+            f"service.{name} is neither a context manager nor a decorator. "
+            f"Call service.{name}(work) with a function, which may run again after a conflict."
+        )
+
+
+def given_key(key: str | None) -> str | None:
+    if key is None:
+        warn("NEMCON_KEY_IGNORED", "service.transact got key=None, so a repeat runs again. Pass a str, or omit key.")
+    return None if key is NOT_GIVEN else key

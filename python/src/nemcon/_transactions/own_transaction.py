@@ -1,0 +1,71 @@
+"""A transaction that an enlisted service begins itself. Its work runs in a scope, as a request with a ticket does."""
+
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+from .._core.admission import Admission
+from .._core.client import Transaction, _Api, run_transaction
+from .._core.lazy import evaluated, finished
+from .._core.source import Source
+from .._errors import NemconError, TransactionAborted, is_cancellation
+from .._scope.scope import Scope
+
+T = TypeVar("T")
+# Enters the scope with the ticket, and runs the application's work there.
+ScopedWork = Callable[[Scope, str, Transaction], T]
+
+
+def participant_of(source: Source) -> str:
+    participant = source.participant
+    if not participant:
+        raise NemconError("INVALID_REQUEST", "Without a sidecar, the option participant must name this database's.")
+    return participant
+
+
+def scoped(work: Callable[[Transaction], T]) -> ScopedWork[T]:
+    def run(scope: Scope, ticket: str, transaction: Transaction) -> T:
+        with scope.reporting(), scope.entered(ticket):
+            value: T = evaluated(finished(work(transaction)))
+            return value
+
+    return run
+
+
+def transact_own(
+    source: Source,
+    work: ScopedWork[T],
+    timeout_s: float,
+    key: str | None = None,
+    before_join: Callable[[Transaction], object] | None = None,
+    shared: Sequence[str] = (),
+) -> T:
+    participant = participant_of(source)
+    saved: dict[object, set[str]] = {}
+
+    def run(transaction: Transaction) -> T:
+        if before_join is not None:
+            before_join(transaction)
+        branch = transaction.on(participant)
+        ticket = branch._new_ticket()
+        scope = Scope(source, own=branch)
+        scope.saved = saved
+        scope.unsaved = {each: set(names) for each, names in saved.items()}
+        try:
+            return work(scope, ticket, transaction)
+        except Exception as error:
+            if transaction._ending is not None:
+                raise
+            # The error may only be the sign of an abort, such as a lock wait that the participant has cancelled.
+            ending = branch._report_failed_call(ticket, error)
+            if ending.reason == "NOT_JOINED" and scope.has_lost_connection:
+                ending = TransactionAborted("BRANCH_LOST", "The service has lost its database connection.", True)
+            elif ending.reason == "NOT_JOINED" and is_cancellation(error):
+                # A participant also cancels lock waits when the coordinator is down, and can't tell of the abort.
+                ending = TransactionAborted("CONFLICT", "A statement of the service was cancelled.", True)
+            transaction._ending = ending
+            if ending.reason == "NOT_JOINED":
+                raise
+            raise ending from error
+
+    admission = Admission(run, timeout_s, source, has_key=key is not None)
+    return run_transaction(_Api(source.options.url, timeout_s), admission, run, key, participant, shared)
