@@ -109,10 +109,11 @@ test.for([
   void stage.sessions.execute(session, "a@1", WORK, 1_200);
   stage.deliver("a@1", session.id, { kind: "worked", token: TOKEN, item: 1, result: RESULT });
   stage.sessions.keepAlive(session);
+  const copies = () => stage.messages.filter(({ body }) => body.kind === "work" && body.work.length === 0).length;
   await stage.pass(4 * IDLE_MS);
-  const sentByEnd = stage.sent.length;
+  const sentByEnd = copies();
   await stage.pass(IDLE_MS);
-  expect([stage.aborts, stage.sent.length]).toMatchObject([[{ reason }], sentByEnd]);
+  expect([stage.aborts, copies()]).toMatchObject([[{ reason }], sentByEnd]);
   expect(sentByEnd > 10).toBe(openMs > 0);
 });
 
