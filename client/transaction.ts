@@ -409,8 +409,8 @@ export class ClientTransaction {
         // The coordinator can't be reached. The transaction there is lost or will abort, so the whole work can run
         // again elsewhere.
         if (!sent && thrown.reason === "COORDINATOR_UNREACHABLE" && coordinators.hasOther(endpoint)) {
-          this.giveUp(thrown.message);
           this.wasLost = true;
+          this.giveUp(thrown.message);
           this.checkOpen();
         }
         if (sent && last && fateUnknown.has(thrown.reason)) {
@@ -418,8 +418,8 @@ export class ClientTransaction {
           throw thrown;
         }
         if (sent && fateUnknown.has(thrown.reason)) {
-          this.giveUp(`whether a statement at ${participant} ran is not known: ${thrown.message}`);
           this.wasLost = thrown.reason === "COORDINATOR_UNREACHABLE";
+          this.giveUp(`whether a statement at ${participant} ran is not known: ${thrown.message}`);
           if (this.wasLost) this.checkOpen();
           throw thrown;
         }
@@ -483,7 +483,7 @@ export class ClientTransaction {
   /** Aborts the transaction. Only this object could commit it, so the outcome is certain. */
   private giveUp(detail: string, reason: AbortReason = "CANCELLED", participant: string | null = null): Outcome {
     if (this.over !== null) return this.over;
-    this.over = aborted(this.id, reason, detail, participant);
+    this.over = { ...aborted(this.id, reason, detail, participant), ...(this.wasLost && { retryable: true }) };
     const { coordinators, coordinator } = this.context;
     coordinator.endpoint.open.delete(this.id);
     coordinators.giveUp(coordinator.endpoint, this.id);

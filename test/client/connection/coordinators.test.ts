@@ -48,6 +48,15 @@ test("a proxy that reaches no coordinator is not asked without a pause", async (
   expect(one.requests + other.requests).toBeLessThanOrEqual(6);
 });
 
+test("a transaction whose coordinator is lost aborts as retryable", async () => {
+  client = connect([(await serve(() => null)).address, (await serve(() => null)).address]);
+  const transaction = await client.begin();
+  for (const server of servers) server.forceShutdown();
+  await expect(transaction.on("a").sql("SELECT 1")).rejects.toMatchObject({
+    outcome: { reason: "CANCELLED", retryable: true },
+  });
+});
+
 test("who passes on others' requests passes on a refusal, too, and does not try again in their place", async () => {
   const full = await serve(() => statusOf(new NemconError("DISK_FULL", "No space.", { retryAfterMs: 1 })));
   const any = new AnyCoordinator([full.address]);
