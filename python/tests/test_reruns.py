@@ -19,13 +19,17 @@ class Line(Base):
     sale: Mapped[str | None]
 
 
-@pytest.mark.parametrize("way", ["loaded before", "made before", "loaded", "made", "merged", "expired", "refreshed"])
+@pytest.mark.parametrize(
+    "way", ["changed before", "made before", "older", "loaded", "made", "merged", "expired", "refreshed"]
+)
 def test_a_rerun_loses_no_change_of_an_object(sync_api: Alchemy, way: str) -> None:
     admin.execute(f"{sell('a')}; INSERT INTO sale_line VALUES (NULL, 1)")
     conflicts = ["DO $$ BEGIN RAISE serialization_failure; END $$"]
     session = Session(sync_api.engine, expire_on_commit=way == "expired")
     with session:
         older = Line(place=2) if way in ("made before", "merged") else session.get_one(Line, 1)
+    if way == "changed before":
+        older.sale = "a"
 
     def work() -> None:
         with session, session.begin():
@@ -34,7 +38,11 @@ def test_a_rerun_loses_no_change_of_an_object(sync_api: Alchemy, way: str) -> No
             session.add(line)
             if way == "refreshed":
                 session.refresh(line)
-            line.sale = "a"
+            if way != "changed before":
+                line.sale = "a"
+            if way == "older":
+                session.flush()
+                session.refresh(line)
         if conflicts:
             sync_api.auto(conflicts.pop())
 

@@ -15,6 +15,7 @@ from conftest import IN_SOAK
 from django import db
 from django.test import override_settings
 from django.utils import timezone, translation
+from psycopg.sql import SQL
 from sqlalchemy import event
 from stacks import NEVER_S, Alchemy, Django, Stack, admin, alias, sell
 from test_idempotency import Caller
@@ -123,3 +124,21 @@ def test_a_copy_of_the_connection_joins(site: Django) -> None:
 
 def test_a_query_that_has_no_text_is_refused(site: Django) -> None:
     site.aborts(lambda: db.connection.cursor().execute(object()), "template string")
+
+
+def test_blocks_outside_share_a_session_which_keeps_no_tenant(site: Django) -> None:
+    def look() -> list[str]:
+        with nemcon.outside():
+            return site.auto("SELECT pg_backend_pid() || ' ' || current_setting('app.composed', true)")
+
+    def work() -> list[str]:
+        first, second = look(), look()
+        assert first == second
+        site.auto("RESET app.composed")
+        return [first[0].split(" ")[1], look()[0].split(" ")[1]]
+
+    def handler() -> Any:
+        db.connection.cursor().execute(SQL("SET app.composed = {}").format("a"))
+        return site.atomic(work)
+
+    assert site.call(handler) == (200, '["a", ""]')

@@ -312,10 +312,6 @@ class _AliasSource(Source):
         is_from_pool = bool(self._pool_option()) and own.connection is None
         try:
             was_autocommit = own.get_autocommit()
-            info = {
-                "wrappers": private.execute_wrappers(own),
-                "settings": plain_settings(own) if was_autocommit else {},
-            }
             own.set_autocommit(False)
         except Exception as error:
             if type(error.__cause__).__name__ != "PoolTimeout":
@@ -344,7 +340,9 @@ class _AliasSource(Source):
             return True
 
         takes_several = getattr(own.connection, "prepare_threshold", None) != 0
-        return Borrowed(own.connection, was_autocommit, release, takes_several, info)
+        return Borrowed(
+            own.connection, was_autocommit, release, takes_several, {"wrappers": private.execute_wrappers(own)}
+        )
 
     def scalar(self, query: str) -> Any:
         own = connections[self.alias]
@@ -367,8 +365,11 @@ class _AliasSource(Source):
         connection = private.connect_without_pool(connections[self.alias], lambda given: redirect(given, "psycopg"))
         return connection, connection.close
 
-    def carried_state(self, database: Borrowed) -> AbstractContextManager[None]:
-        return carried_state(self.alias, database.info["settings"])
+    def carried_settings(self, of_functions: list[str]) -> list[str]:
+        return [*plain_settings, *of_functions]
+
+    def carried_state(self, at_join: dict[str, str]) -> AbstractContextManager[None]:
+        return carried_state(self.alias, at_join)
 
     def end_thread(self) -> None:
         connections.close_all()
@@ -422,6 +423,9 @@ def _enlisted() -> _AliasSource:
         scope = current_scope()
         if scope is None or scope.source is not source or alias != source.alias or self is not connections:
             return own
+        if isinstance(own, private.OverStandIn):
+            # The application has passed it on from another thread.
+            return own
         joined = getattr(scope.per_thread, "connection", None)
         if joined is None:
             joined = scope.per_thread.connection = _joined_class(own.__class__)(own.settings_dict, alias)
@@ -466,7 +470,7 @@ def _check(execute: Any, sql: Any, parameters: Any, many: bool, context: Any) ->
     source, connection = _enlisted(), context["connection"]
     if not isinstance(connection.connection, StandIn):
         enlisted = source if connection.alias == source.alias else None
-        if enlisted is not None:
-            note_plain_settings(sql, parameters)
+        if enlisted is not None and connection.vendor == "postgresql":
+            note_plain_settings(connection, sql, None if many else parameters)
         check_unjoined(enlisted, sql, connection.connection, connection if connection.vendor == "postgresql" else None)
     return execute(sql, parameters, many, context)

@@ -4,33 +4,25 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
-from django.db import connections
+from django.db import Error, connections
+from django.db.backends.signals import connection_created
 
-from .._core.sql import facts_of, may_set
+from .._core.sql import facts_of, may_set, text_of
 from .._gate.waiting import is_on_event_loop
 from .._routes.session import assignments
 from .._scope.dbapi import StandIn
 from . import django_private as private
 
-CHANGED = """SELECT name, value FROM unnest(%s::text[]) name, current_setting(name, true) value
-  WHERE value <> ''"""
+READ = "SELECT name, coalesce(current_setting(name, true), '') FROM unnest(%s::text[]) name"
 
-_plain_names: set[str] = set()
-
-
-def note_plain_settings(sql: Any, parameters: Any) -> None:
-    """PostgreSQL can't list custom settings, so those that a plain connection sets are noted by name."""
-    if isinstance(sql, str) and may_set(sql):
-        _plain_names.update(facts_of(sql, parameters).session_settings)
+# PostgreSQL can't list custom settings, so those that plain connections set are noted by name.
+plain_settings: set[str] = set()
 
 
-def plain_settings(wrapper: Any) -> dict[str, str]:
-    """What the thread's own connection has set before it joins."""
-    if not _plain_names:
-        return {}
-    with wrapper.wrap_database_errors, wrapper.connection.cursor() as cursor:
-        cursor.execute(CHANGED, [list(_plain_names)])
-        return dict(cursor.fetchall())
+def note_plain_settings(wrapper: Any, sql: Any, parameters: Any) -> None:
+    text = text_of(sql, wrapper.connection) if hasattr(sql, "as_string") else sql
+    if isinstance(text, str) and may_set(text):
+        plain_settings.update(facts_of(text, parameters).session_settings)
 
 
 def carried_state(alias: str, at_join: dict[str, str]) -> AbstractContextManager[None]:
@@ -46,24 +38,37 @@ def _with_state(alias: str, state: dict[str, Any], settings: dict[str, str]) -> 
     if not (state or settings) or is_on_event_loop():
         yield
         return
-    usual = connections[alias]
-    own = connections.create_connection(alias)
-    vars(own).update(state)
-    connect = own.connect
+    wrapper = connections[alias]
+    usual_state = private.added_state(wrapper)
+    usual_settings: dict[str, str] = {}
 
-    def connect_with_settings() -> None:
-        connect()
-        with own.connection.cursor() as cursor:
-            for statement in assignments(settings, is_local=False):
-                cursor.execute(statement)
+    def apply_settings(connection: Any, **_: Any) -> None:
+        if connection is wrapper:
+            usual_settings.update(_swap_settings(wrapper, settings))
 
-    own.connect = connect_with_settings
-    connections[alias] = own
+    apply_settings(wrapper)
+    vars(wrapper).update(state)
+    connection_created.connect(apply_settings)
     try:
         yield
     finally:
-        connections[alias] = usual
-        if settings and own.connection is not None:
-            # A pool would lend the settings to its next user, and replaces a connection that is closed.
-            own.connection.close()
-        own.close()
+        connection_created.disconnect(apply_settings)
+        for name in state.keys() - usual_state.keys():
+            vars(wrapper).pop(name, None)
+        vars(wrapper).update(usual_state)
+        try:
+            _swap_settings(wrapper, usual_settings)
+        except Error:
+            wrapper.close()
+
+
+def _swap_settings(wrapper: Any, settings: dict[str, str]) -> dict[str, str]:
+    """Returns their earlier values."""
+    if not settings or wrapper.connection is None:
+        return {}
+    with wrapper.wrap_database_errors, wrapper.connection.cursor() as cursor:
+        cursor.execute(READ, [list(settings)])
+        earlier = dict(cursor.fetchall())
+        for statement in assignments(settings, is_local=False):
+            cursor.execute(statement)
+    return earlier

@@ -166,7 +166,11 @@ class Source(ABC):
     def end_thread(self) -> None:  # noqa: B027 (only Django keeps connections by thread)
         """Closes what the ORM keeps for a thread that the package has started."""
 
-    def carried_state(self, database: Borrowed) -> AbstractContextManager[None]:
+    def carried_settings(self, of_functions: list[str]) -> list[str]:
+        """The names of the settings that the running code may have made before it joined."""
+        return []
+
+    def carried_state(self, at_join: dict[str, str]) -> AbstractContextManager[None]:
         return nullcontext()
 
     def run_blocking(self, work: Callable[[], T]) -> T:

@@ -75,6 +75,7 @@ class Cursor:
         self._arguments = (args, kwargs)
         self._real: Any = None
         self._made_on: Any = None
+        self._is_closed = False
 
     @property
     def connection(self) -> StandIn:
@@ -86,6 +87,8 @@ class Cursor:
             self._real, self._made_on = connection.cursor(*args, **kwargs), connection
             for name, value in self._attributes.items():
                 setattr(self._real, name, value)
+            if self._is_closed:
+                self._real.close()
         return self._real
 
     def _call(self, method: str, facts: Facts, /, *args: Any, **kwargs: Any) -> Cursor:
@@ -132,6 +135,7 @@ class Cursor:
         return self
 
     def close(self) -> None:
+        self._is_closed = True
         if self._real is not None:
             self._real.close()
 

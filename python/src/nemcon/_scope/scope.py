@@ -36,8 +36,8 @@ LEFT_OPEN = (
     "The work of atomic, transact or consume must do so before it returns."
 )
 NOT_SAVED_AGAIN = (
-    "The work has run again, and has not saved the {} of a {} again. That object is older than the transaction, and "
-    "still has the state of the aborted run. Load or make it within the work."
+    "The work has run again, and has not saved the {} of a {} again. That object is older than the transaction. "
+    "Load or make it, and change it, within the work."
 )
 RESPONSE_BYTES = 1 << 20
 
@@ -56,10 +56,12 @@ class Scope(JoinedRequest):
         self.outbox = Outbox(self.effects, source.options.url, own)
         self.calls = ScopeCalls(own)
         self.atomic_blocks: set[object] = set()
-        # The attributes of older objects that any run has saved, and those that this run has not saved or read again.
-        self.saved: dict[Any, set[str]] = {}
+        # These prepare the ORM's older objects for a rerun, which has to save these attributes of those that it uses.
+        self.rewinds: list[Callable[[Scope], None]] = []
+        self.unused_objects: set[object] = set()
         self.unsaved: dict[Any, set[str]] = {}
         self.hook_count = 0
+        self._settings_at_join: dict[str, str] = {}
         self.has_lost_connection = False
         # Whether a statement has failed in its wait for a lock.
         self.has_met_lock = False
@@ -185,6 +187,17 @@ class Scope(JoinedRequest):
                 self.free_place()
         if self._joins_before_gate:
             self._enter_joined(own_place)
+        self._read_carried_settings()
+
+    def _read_carried_settings(self) -> None:
+        session = self.part.route.session
+        of_functions = [name for name, is_local in session.function_settings.items() if not is_local]
+        try:
+            values = session.read(self.source.carried_settings(of_functions))
+        except Exception as error:
+            self.fail(database_failure("Reading the connection's settings", error))
+        else:
+            self._settings_at_join = {name: value for name, value in values.items() if value}
 
     def _enter_joined(self, own_place: ScopePlace) -> None:
         try:
@@ -261,7 +274,7 @@ class Scope(JoinedRequest):
 
     def _prepare(self, route: Route) -> None:
         for state, names in self.unsaved.items():
-            if names:
+            if names and state not in self.unused_objects:
                 raise self.refuse(NOT_SAVED_AGAIN.format(min(names), state.class_.__name__))
         self.calls.seal()
         if route.others is not None:
@@ -298,7 +311,7 @@ class Scope(JoinedRequest):
         return f"UNSHARED {self.failure.detail}" if isinstance(self.failure, Unseen) else None
 
     def carried_state(self) -> AbstractContextManager[None]:
-        return self.source.carried_state(self.part.route.database)
+        return self.source.carried_state(self._settings_at_join)
 
     def add_hook(self, outcome: Outcome, hook: Callable[[], object], follows_rollbacks: bool = True) -> None:
         effect = self.effects.add() if follows_rollbacks and self.is_open else Effect([])

@@ -40,7 +40,7 @@ def transact_own(
     shared: Sequence[str] = (),
 ) -> T:
     participant = participant_of(source)
-    saved: dict[object, set[str]] = {}
+    rewinds: list[Callable[[Scope], None]] = []
 
     def run(transaction: Transaction) -> T:
         if before_join is not None:
@@ -48,8 +48,9 @@ def transact_own(
         branch = transaction.on(participant)
         ticket = branch._new_ticket()
         scope = Scope(source, own=branch)
-        scope.saved = saved
-        scope.unsaved = {each: set(names) for each, names in saved.items()}
+        scope.rewinds = rewinds
+        for rewind in reversed(rewinds):
+            rewind(scope)
         try:
             return work(scope, ticket, transaction)
         except Exception as error:
