@@ -8,10 +8,12 @@ export interface PendingEffect {
   isUndone: boolean;
 }
 
-/** An ORM's object that is older than the scope which has saved it. */
+/** One call that saves an ORM's object. */
 export interface SavedObject {
   readonly object: object;
   readonly model: string;
   readonly fields: readonly string[];
-  readonly isReloaded: () => boolean;
+  /** Whether the object has got its earlier values back, and was not loaded again since. */
+  readonly isRewound: boolean;
+  readonly rewind: () => void;
 }

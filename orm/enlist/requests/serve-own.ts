@@ -90,8 +90,8 @@ function hold(
   scope.onFailure(reject);
   bindEvents(scope, request, response);
   response.once("close", () => {
-    // The handler would answer for a body that it has not got.
-    if (!request.complete || request.readableLength > 0) reject(callerGone());
+    // HTTP/1 shows no disconnect, so the service has destroyed the response. Or the handler would answer without its body.
+    if (request.httpVersionMajor === 1 || !request.complete || request.readableLength > 0) reject(callerGone());
   });
   return new HeldResponse(response, {
     onEnd: resolve,

@@ -57,6 +57,7 @@ export async function transact<T>(
     );
     repeats = CallRepeats.of(scope);
     const savedEarlier = savedByRuns.flat();
+    for (const { rewind } of savedEarlier.toReversed()) rewind();
     savedByRuns.push(scope.savedObjects);
     const running = scope.run(async () => {
       const value = await work(transaction);

@@ -1,44 +1,43 @@
-/** Tells a scope which of the instances that it saves are older than itself, by Sequelize's public hooks. */
+/** Tells a run of `transact` which instances it saves, by Sequelize's public hooks (effects/saved-objects.ts). */
 
-import { propertyOf } from "../../../endings.ts";
 import { currentScope } from "../../core/context.ts";
 
 interface Instance {
   /** `reload` replaces it. */
-  readonly dataValues: object;
-  changed(field: string): boolean;
+  readonly dataValues: Record<string, unknown>;
+  isNewRecord: boolean;
+  changed(field?: string, isChanged?: boolean): string[] | false;
+  previous(field: string): unknown;
+  set(values: object, options: object): unknown;
 }
 
 interface Hooked {
-  addHook(name: string, hook: (subject: Instance, options: { readonly fields: string[] }) => void): unknown;
+  addHook(name: string, hook: (instance: Instance) => void): unknown;
 }
 
-/** The instances that were loaded or created outside any open scope. */
-const older = new WeakSet<object>();
+const rewoundValues = new WeakSet<object>();
 
 export function watchInstances(sequelize: object): void {
-  const hooked = sequelize as Hooked;
-  for (const name of ["afterFind", "afterCreate", "afterBulkCreate"])
-    hooked.addHook(name, (found) => {
-      if (currentScope()?.isClosed !== false) noteOlder(found);
-    });
-  hooked.addHook("afterUpdate", (instance, { fields }) => {
-    if (!older.has(instance)) return;
-    const { dataValues } = instance;
-    currentScope()?.savedObjects.push({
-      object: instance,
-      model: instance.constructor.name,
-      fields: fields.filter((field) => instance.changed(field)),
-      isReloaded: () => instance.dataValues !== dataValues,
-    });
-  });
+  // The first of these also runs for a save without changes.
+  for (const name of ["beforeValidate", "beforeCreate", "beforeUpdate", "beforeDestroy", "beforeRestore"])
+    (sequelize as Hooked).addHook(name, noteSave);
 }
 
-/** Included instances are among an instance's values. */
-function noteOlder(found: unknown): void {
-  if (Array.isArray(found)) return found.forEach(noteOlder);
-  const values = propertyOf(found, "dataValues");
-  if (!values || older.has(found as object)) return;
-  older.add(found as object);
-  noteOlder(Object.values(values));
+function noteSave(instance: Instance): void {
+  const scope = currentScope();
+  if (scope?.ticket !== null || scope.isClosed) return;
+  const { dataValues, isNewRecord } = instance;
+  const fields = (!isNewRecord && instance.changed()) || [];
+  const before = { ...dataValues, ...Object.fromEntries(fields.map((field) => [field, instance.previous(field)])) };
+  const rewind = (): void => {
+    instance.isNewRecord = isNewRecord;
+    for (const name of Object.keys(instance.dataValues)) Reflect.deleteProperty(instance.dataValues, name);
+    Object.assign(instance.dataValues, before);
+    // This makes them the previous values too.
+    instance.set({}, { raw: true });
+    if (isNewRecord) for (const name of Object.keys(before)) instance.changed(name, true);
+    rewoundValues.add(instance.dataValues);
+  };
+  const model = instance.constructor.name;
+  scope.savedObjects.push({ object: instance, model, fields, isRewound: rewoundValues.has(dataValues), rewind });
 }

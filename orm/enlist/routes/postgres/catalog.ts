@@ -28,7 +28,7 @@ SELECT CASE WHEN condeferred THEN 'deferred' ELSE 'immediate' END, format('%I.%I
   WHERE ${OF_USERS} AND condeferrable AND has_schema_privilege(n.oid, 'USAGE')
 UNION ALL
 SELECT 'function', prosrc FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace
-  WHERE ${OF_USERS} AND prosrc ~* 'set_config|set[[:space:]]+(local|session|search_path|role)'
+  WHERE ${OF_USERS} AND prosrc ~* 'set_config|set[[:space:]]+(local|session|search_path|role|[[:alnum:]_]+[.])'
 UNION ALL
 (SELECT 'notifier', '' FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace WHERE ${OF_USERS} AND ${NOTIFIES} LIMIT 1)
 UNION ALL
@@ -36,6 +36,8 @@ SELECT 'recording', '' FROM pg_proc JOIN pg_namespace n ON n.oid = pronamespace 
   AND nspname = 'nemcon_notify' AND has_schema_privilege(n.oid, 'USAGE') AND proacl::text ~ '[{,]=X'
 UNION ALL
 SELECT 'database', concat(current_database(), ' ', oid, ' ', xmin) FROM pg_namespace WHERE nspname = 'nemcon'`;
+
+const SET_IN_CODE = /\bset\s+(?:session\s+)?(search_path|role|\w+(?:\.\w+)+)\b/g;
 
 /** How long it takes at most until a migration is noticed, in milliseconds. */
 const FRESH_MS = 1_000;
@@ -65,8 +67,9 @@ function fromRows(rows: readonly string[][]): EndOfTransaction {
   const changes = of("function").flatMap((body) => settingChanges(factsOf(body, postgres).settings));
   const local = changes.flatMap(({ name, isLocal }) => (name !== null && isLocal === true ? [name] : []));
   const lasting = changes.flatMap(({ name, isLocal }) => (isLocal === true ? [] : (name ?? [])));
-  // Functions often set these two by EXECUTE.
-  const named = ["search_path", "role"].filter((name) => of("function").join().toLowerCase().includes(name));
+  // Procedural code also sets these after BEGIN, or in a text for EXECUTE.
+  const code = of("function").join().toLowerCase();
+  const named = Array.from(code.matchAll(SET_IN_CODE), ([, name = ""]) => name);
   return {
     sessionSettings: [...new Set([...lasting, ...named])],
     database: of("database").join(),

@@ -39,9 +39,10 @@ export class OwnConnections {
   async open(scope: TransactionScope, ticket: string | null, secondCall: SecondCall): Promise<PartRoute> {
     const connection = await this.take(scope);
     const give = this.listening(connection, (error) => void scope.fail(markOutage(error)));
+    let mustDiscard = false;
     const rollBack = (): Promise<void> =>
       connection.query("ROLLBACK").then(
-        () => give(false),
+        () => give(mustDiscard),
         () => give(true),
       );
     try {
@@ -58,6 +59,7 @@ export class OwnConnections {
         else if (others !== null) await secondCall.reportCancelledWait();
       };
       const end = async (owed: readonly string[], isDiscarded: boolean): Promise<void> => {
+        mustDiscard = isDiscarded;
         if (scope.failure !== null) return endFailed();
         const ending = last.includes(FOR_COMMIT) ? [last.replace(FOR_COMMIT, "")] : [last, "COMMIT"];
         const unseen = await prepare(connection, [...owed, ...ending], others, scope.mayHaveInvited, secondCall).catch(

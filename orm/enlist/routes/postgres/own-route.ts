@@ -170,7 +170,7 @@ export class OwnRoute implements PartRoute {
     // The service can no longer release them.
     if (this.options.scope.failure !== null && (this.session.hasLocks || this.hasUnlocked))
       await this.connection.query("ROLLBACK; SELECT pg_advisory_unlock_all(); BEGIN").catch(() => undefined);
-    const isDiscarded = this.session.isDiscarded || !this.taken.isRestorable;
+    const isDiscarded = this.session.isDiscarded || !this.taken.canRestore(this.connection);
     if (isDiscarded && this.session.hasLocks) this.owed.push(KEEP_LOCKS, "SELECT pg_advisory_unlock_all()");
     return this.options.end([...this.owed, ...this.taken.restoring], isDiscarded);
   }

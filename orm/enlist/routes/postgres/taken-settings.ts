@@ -1,13 +1,11 @@
 /** A connection goes back to its pool with the settings that it was taken with, whatever the transaction's outcome. */
 
-import { settingChanges } from "../../../../runtime/sql/index.ts";
+import { isHarmlessSetting, settingChanges } from "../../../../runtime/sql/index.ts";
 import type { DriverStatement } from "../../core/ports.ts";
 import { RECORDING_PATH } from "./notifications.ts";
 import { restoringSettings, type SessionState } from "./session-state.ts";
 
 export class TakenSettings {
-  /** False after RESET ALL, since PostgreSQL can't list the custom settings that were lost. */
-  isRestorable = true;
   private readonly session: SessionState;
   private readonly ofFunctions: readonly string[];
   private readonly values = new Map<string, string>();
@@ -21,11 +19,21 @@ export class TakenSettings {
   /** To be called before each statement, and before the session notes it. */
   async note({ facts, values }: DriverStatement): Promise<void> {
     const named = settingChanges(facts.settings, values).flatMap(({ name, isLocal }) => (isLocal ? [] : (name ?? [])));
-    this.isRestorable &&= !named.includes("all");
     const unknown = [...this.ofFunctions, ...named].filter((name) => !this.values.has(name));
     if (unknown.length === 0) return;
     const bases = await this.session.readBases(unknown);
     for (const name of unknown) this.values.set(name, bases.get(name)?.replace(RECORDING_PATH, "") ?? "");
+  }
+
+  /**
+   * After RESET ALL, PostgreSQL can't list the custom settings that were lost. An object that the service has put on the
+   * connection is shared with the stand-ins, and may say that the session still has the request's settings.
+   */
+  canRestore(connection: object): boolean {
+    if (this.values.keys().every(isHarmlessSetting)) return true;
+    const mayBeNote = ([name, value]: [string, unknown]): boolean =>
+      name !== "ssl" && (value instanceof Map || (value instanceof Object && value.constructor === Object));
+    return !this.values.has("all") && !Object.entries(connection).some(mayBeNote);
   }
 
   get restoring(): string[] {

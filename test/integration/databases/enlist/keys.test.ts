@@ -521,6 +521,16 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     expect([(await fetch(url)).status, (await fetch(url, { method: "POST" })).status]).toEqual([200, 504]);
   });
 
+  test("a response that the service destroys frees its key at once", async () => {
+    const { post, items } = await counting(
+      { idempotency: { ...idempotency, timeoutMs: 3_600_000 } },
+      (request, response) => request.headers["cut"] && new Promise(() => void response.destroy()),
+    );
+    await expect(post({ headers: { cut: "1" } })).rejects.toThrow("fetch failed");
+    await expect.poll(post).toBe("200 2");
+    expect(await items()).toBe("2");
+  });
+
   test("a handler that hangs gets a 503, and its writes are undone", async () => {
     const { send, items } = await counting(
       { idempotency: { ...idempotency, timeoutMs: 200 } },

@@ -18,6 +18,7 @@ const SCHEMA = [
   "ALTER TABLE owner ENABLE ROW LEVEL SECURITY",
   "CREATE POLICY own ON owner USING (name = current_setting('app.tenant'))",
   "CREATE ROLE member; GRANT ALL ON owner TO member",
+  "CREATE FUNCTION choose(name text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN EXECUTE format('SET app.chosen = %L', name); END $$",
   "CREATE FUNCTION enter(name text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'SET search_path = ' || name; END $$",
 ];
 const WAYS = {
@@ -29,6 +30,15 @@ const WAYS = {
 
 describe.skipIf(isMissing("postgres"))("three tenants on a pool of two", () => {
   const shop = sharedShops()("shop", SCHEMA);
+
+  test.for([false, true])("a connection is closed only if the service keeps an object on it: %s", async (hasObject) => {
+    const { service, pool, value } = shop().enlisted(shop().asCaller, { max: 1 });
+    if (hasObject) pool.on("connect", (db) => Object.assign(db, { notes: {} }));
+    const before = await value("SELECT pg_backend_pid()");
+    await service.atomic(() => pool.query("SELECT public.choose('a')"));
+    expect(await value("SELECT coalesce(current_setting('app.chosen', true), '')")).toBe("");
+    expect((await value("SELECT pg_backend_pid()")) !== before).toBe(hasObject);
+  });
 
   test.for(Object.entries(WAYS))("by %s, with the tenant noted on each connection", async ([way, enter]) => {
     const { enlisted, asCaller, calling } = shop();
