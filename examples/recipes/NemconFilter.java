@@ -106,12 +106,12 @@ class NemconFilter extends HttpFilter implements BeanPostProcessor {
     }
 
     boolean overwrites(Set<String> tables) {
-      return UPDATE.matcher(code).results().anyMatch(set -> tables.contains(set.group(1)) && !RELATIVE.matcher(set.group(2)).find());
+      return !tables.isEmpty() && UPDATE.matcher(code).results().anyMatch(set -> !RELATIVE.matcher(set.group(2)).find());
     }
 
     /** All words of a query, which include its tables. A row that it has locked never makes the guard wait. */
     List<String> read() {
-      return code.matches(".*\\b(select|table)\\b.*") ? List.of(code.split("\\W+")) : List.of();
+      return code.matches(".*\\b(select\\b.*\\bfrom|table)\\b(?! ?pg_).*") ? List.of(code.split("\\W+")) : List.of();
     }
   }
 
