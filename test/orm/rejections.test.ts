@@ -16,12 +16,12 @@ test.for([
 ] as const)("after an abort, %s", ([, act, code]) => {
   const program = `
     import { within } from "./context.ts";
-    import { invalid } from "./options.ts";
+    import { invalid } from "../options.ts";
     import { expectUnhandled } from "./rejections.ts";
     const [failure, own] = [invalid("unhandled abort"), new Error("unhandled")];
     expectUnhandled(failure);
     ${act}`;
-  const cwd = new URL("../../orm/enlist/", import.meta.url);
+  const cwd = new URL("../../orm/enlist/core/", import.meta.url);
   const { status, stderr } = spawnSync(process.execPath, ["--input-type=module", "--eval", program], { cwd });
   expect([status, String(stderr)]).toEqual([code, expect.stringContaining("Error: unhandled")]);
 });

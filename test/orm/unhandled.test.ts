@@ -16,7 +16,9 @@ const isKeptIn = (failure: Error | null) =>
 
 /** The module is loaded anew, since it remembers the failures of earlier tests for a second. */
 async function withoutListeners() {
-  const { expectUnhandled } = (await import(`../../orm/enlist/rejections.ts?${randomUUID()}`)) as typeof Rejections;
+  const { expectUnhandled } = (await import(
+    `../../orm/enlist/core/rejections.ts?${randomUUID()}`
+  )) as typeof Rejections;
   const [{ emit }, plain] = [emitter, () => false];
   vi.useFakeTimers({ toFake: ["setTimeout"] });
   emitter.emit = plain;

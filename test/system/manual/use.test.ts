@@ -59,6 +59,8 @@ test("keys, messages, locks and relays", async () => {
   // test/integration/databases/enlist/consume.test.ts runs these two.
   page("service.atomic");
   page("service.consume");
+  // keys.test.ts beside it runs this one.
+  page("atomicRequests");
   const tables = page("CREATE TABLE").split("\n");
   const at = (name: string): string => tables.filter((line) => line.endsWith(`at ${name}`)).join("\n");
   await terminal.save(at("shop"), "shop.sql");

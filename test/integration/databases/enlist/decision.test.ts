@@ -15,7 +15,7 @@ function skipPauses(): void {
   const spy = vi
     .spyOn(timers, "setTimeout")
     .mockImplementation((ms, ...rest) =>
-      delay(new Error("caller").stack?.includes("enlist/decision.ts") ? 0 : ms, ...rest),
+      delay(new Error("caller").stack?.includes("core/decision.ts") ? 0 : ms, ...rest),
     );
   syncBuiltinESMExports();
   onTestFinished(() => (spy.mockRestore(), syncBuiltinESMExports()));
