@@ -25,6 +25,7 @@ interface Options {
   readonly databases: "sqlite" | "postgres";
   readonly replicas?: true;
   readonly shop?: true;
+  readonly production?: true;
   readonly events?: true;
   readonly overloadSeconds?: number;
   readonly openSnapshot?: true;
@@ -73,6 +74,12 @@ export function define(command: Command, shell: Shell): void {
         "start two PostgreSQL servers, and measure enlisted services with pools of 10: the parts random, hot, slow, transfers, mutual, flow, burst, overload and gateway; " +
           `by default ${SHOP_DEFAULTS.rounds} rounds of ${SHOP_DEFAULTS.seconds} s on ${SHOP_DEFAULTS.rows} rows`,
       ).conflicts(["databases", "replicas", "keys", "transactions", "openSnapshot", "plant"]),
+    )
+    .addOption(
+      new Option(
+        "--production",
+        "with --shop: measure the README's code with two processes of nemcon serve, TLS and journals in PostgreSQL: the parts random, hot and latency",
+      ).conflicts("overloadSeconds"),
     )
     .addOption(
       new Option(
@@ -137,6 +144,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --replicas --only log", "the log's size over a million transactions; ten minutes"],
     ["nemcon bench --replicas --only takeover --keys 100000", "a takeover with a tenth of the keys"],
     ["nemcon bench --shop", "enlisted services under hot rows, deadlocks and overload; about eight minutes"],
+    ["nemcon bench --shop --production", "the README's code on the production set-up; three minutes"],
     ["nemcon bench --shop --only hot --rounds 1 --profile", "where the time goes on one hot row"],
     ["nemcon bench --shop --only overload --rounds 1 --overload-seconds 300", "memory over ten minutes of overload"],
     ["nemcon bench --events", "keyed transactions and consumers, beside an inbox table; three minutes"],
@@ -198,7 +206,8 @@ async function run(options: Options, shell: Shell): Promise<void> {
     shell.exitCode = report.verdict === "invalid" ? exit.failed : report.cutShort ? ofEarlyEnd : exit.done;
   };
   try {
-    if (shop) await measure("shop", lab.shopBenchmark(overloadSeconds));
+    if (options.production === true) await measure("shop", lab.productionBenchmark);
+    else if (shop) await measure("shop", lab.shopBenchmark(overloadSeconds));
     else if (options.events === true) await measure("events", lab.eventsBenchmark);
     else if (options.replicas === true) await measure("replicas", lab.replicasBenchmark({ keys, transactions }));
     else if (options.databases === "postgres") await measure("postgres", lab.postgresBenchmark({ openSnapshot }));
@@ -222,7 +231,8 @@ function checkOptions({ databases, replicas, events, keys, transactions, openSna
 }
 
 /** @throws NemconError USAGE */
-function checkShopOptions({ shop, overloadSeconds, only, rows }: Options): void {
+function checkShopOptions({ shop, production, overloadSeconds, only, rows }: Options): void {
+  if (production === true && shop !== true) throw usage("--production needs --shop.");
   const hasOverload =
     shop === true && (only?.split(",").some((part) => part === "overload" || part === "gateway") ?? true);
   if (overloadSeconds !== undefined && !hasOverload)
@@ -277,6 +287,7 @@ function commandLine({
   databases,
   replicas,
   shop,
+  production,
   events,
   overloadSeconds,
   openSnapshot,
@@ -296,6 +307,7 @@ function commandLine({
     ...(databases === "sqlite" ? [] : [`--databases ${databases}`]),
     ...(replicas === true ? ["--replicas"] : []),
     ...(shop === true ? ["--shop"] : []),
+    ...(production === true ? ["--production"] : []),
     ...(events === true ? ["--events"] : []),
     ...(overloadSeconds === undefined ? [] : [`--overload-seconds ${overloadSeconds}`]),
     ...(openSnapshot === true ? ["--open-snapshot"] : []),

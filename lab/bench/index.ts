@@ -1,8 +1,9 @@
-/** Public API of the benchmarks. `sqlite/`, `postgres/`, `replicas/`, `shop/` and `events/` each define one, and share the other folders. */
+/** Public API of the benchmarks. `sqlite/`, `postgres/`, `replicas/`, `shop/`, `production/` and `events/` each define one, and share the other folders. */
 
 export { eventsBenchmark } from "./events/benchmark.ts";
 export { runBenchmark, type Benchmark } from "./harness/run.ts";
 export { postgresBenchmark } from "./postgres/benchmark.ts";
+export { productionBenchmark } from "./production/benchmark.ts";
 export { replicasBenchmark } from "./replicas/benchmark.ts";
 export { pageOf } from "./report/page.ts";
 export { contentsOf, type BenchReport, type ReportContents } from "./report/report.ts";

@@ -23,7 +23,7 @@ const BACKLOG = 4_096;
 
 /** @param keepsPlans whether each statement has a name, so that the session keeps its plan */
 export async function book(
-  session: PoolClient,
+  session: Pool | PoolClient,
   { number, cents, account }: ServiceCall,
   keepsPlans = true,
 ): Promise<void> {

@@ -1,4 +1,4 @@
-/** The two PostgreSQL servers of a run. They and their files are gone when it ends. */
+/** The PostgreSQL servers of a run. They and their files are gone when it ends. */
 
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { freePorts } from "../../../runtime/process/index.ts";
@@ -10,14 +10,15 @@ import { BenchDatabases } from "./connections.ts";
 export async function withServers<Result>(
   run: BenchRun,
   work: (databases: BenchDatabases) => Promise<Result>,
+  count = 2,
 ): Promise<Result> {
   const programs = postgresPrograms();
   if (programs === null)
     throw new NemconError(
       "DATABASE_UNUSABLE",
-      "The benchmark starts two PostgreSQL servers of its own, and initdb is not on the PATH. Install the server, such as by apt install postgresql.",
+      "The benchmark starts PostgreSQL servers of its own, and initdb is not on the PATH. Install the server, such as by apt install postgresql.",
     );
-  const servers = (await freePorts(2)).map((port) => new PostgresProcess(programs, port, run.parentDirectory));
+  const servers = (await freePorts(count)).map((port) => new PostgresProcess(programs, port, run.parentDirectory));
   const databases = new BenchDatabases(servers.map(({ url }) => url));
   try {
     run.progress("starting PostgreSQL");

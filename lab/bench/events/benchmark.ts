@@ -6,6 +6,7 @@ import { withServers } from "../databases/with-servers.ts";
 import { BenchCluster } from "../harness/cluster.ts";
 import { inTurns, runRounds } from "../harness/rounds.ts";
 import type { Benchmark } from "../harness/run.ts";
+import { startServePair, type ServePair } from "../harness/serve-pair.ts";
 import { withStage, type Stage } from "../harness/stage.ts";
 import type { TurnTaker } from "../load/turns.ts";
 import type { StartedWorker } from "../processes/processes.ts";
@@ -21,11 +22,17 @@ const TURN_MS = 500;
 /** How many events compile the code of a way. */
 const WARM_EVENTS = 6_000;
 
+interface EventCluster extends Pick<BenchCluster, "address" | "coordinators" | "participants"> {
+  readonly clientEnvironment?: ServePair["clientEnvironment"];
+  /** The database of its journals, if they have one. */
+  readonly store?: BenchDatabase;
+}
+
 interface EventDeployment {
   readonly way: EventWay;
   readonly database: BenchDatabase;
   readonly service: StartedWorker;
-  readonly cluster: BenchCluster | null;
+  readonly cluster: EventCluster | null;
   nextEvent: number;
 }
 
@@ -61,13 +68,26 @@ async function deploy(stage: Stage, servers: BenchDatabases, way: EventWay): Pro
   const { records, seed } = stage.workload;
   const database = await servers.create(0, way, [...accountsSchema(records), ENTRIES, INBOX]);
   const { url } = database;
-  const cluster = eventWays[way].isEnlisted
-    ? await BenchCluster.start(stage, { name: way, databases: { ledger: url } })
-    : null;
-  await cluster?.reach();
-  const service = stage.processes.worker(`service-${way}`, "events");
+  const cluster = eventWays[way].isEnlisted ? await startCluster(stage, servers, way, url) : null;
+  const service = stage.processes.worker(`service-${way}`, "events", cluster?.clientEnvironment);
   await service.call("open", { url, coordinator: cluster?.address ?? null, records, seed } satisfies EventServicePlan);
   return { way, database, service, cluster, nextEvent: 1 };
+}
+
+async function startCluster(
+  stage: Stage,
+  servers: BenchDatabases,
+  name: EventWay,
+  ledger: string,
+): Promise<EventCluster> {
+  if (name === "keyed-production") {
+    const store = await servers.create(1, name, []);
+    const pair = await startServePair(stage, { name, journal: store.url, databases: { ledger } });
+    return { ...pair, store, coordinators: [pair.active, pair.standby], participants: [] };
+  }
+  const cluster = await BenchCluster.start(stage, { name, databases: { ledger } });
+  await cluster.reach();
+  return cluster;
 }
 
 function turnsOf(deployment: EventDeployment, round: number): TurnTaker<EventMeasurement> {
@@ -86,11 +106,12 @@ function turnsOf(deployment: EventDeployment, round: number): TurnTaker<EventMea
       events += turn.count;
       await service.call("deliver", turn);
       const sessionsMs = await database.watchCpu();
+      const storeMs = await deployment.cluster?.store?.watchCpu();
       const before = cpuMsOf(deployment, 0);
       const startMs = performance.now();
       await service.call("handle", turn);
       elapsedMs += performance.now() - startMs;
-      const after = cpuMsOf(deployment, await sessionsMs());
+      const after = cpuMsOf(deployment, (await sessionsMs()) + ((await storeMs?.()) ?? 0));
       for (const name of PROCESSES) cpuMs[name] += after[name] - before[name];
       await service.call("redeliver", turn);
     },

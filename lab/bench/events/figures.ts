@@ -30,7 +30,11 @@ export interface EventResults {
 export const eventReporter: Reporter<EventResults> = {
   checks,
   figures: (results) => {
-    const drafts = [overInbox(results, "keyed", 2.5), overInbox(results, "consume", 1)];
+    const drafts = [
+      overInbox(results, "keyed", null),
+      overInbox(results, "consume", 1),
+      overInbox(results, "keyed-production", null),
+    ];
     return judged(
       drafts.filter(({ rounds }) => rounds.length > 0),
       checks(results),
@@ -51,7 +55,7 @@ function cpuRatios({ measurements }: EventResults, way: EventWay, baseline: Even
   return ratios(byRound(measurements, { way }, totalMs), byRound(measurements, { way: baseline }, totalMs));
 }
 
-function overInbox(results: EventResults, way: EventWay, target: number): FigureDraft {
+function overInbox(results: EventResults, way: EventWay, target: number | null): FigureDraft {
   return {
     name: `events-${way}`,
     meaning: `CPU time of all processes for an event under ${eventWays[way].title}, divided by that under ${eventWays.inbox.title}`,

@@ -33,7 +33,7 @@ const RECORD_ALL = {
 
 function openService(plan: EventServicePlan) {
   const pool = new Pool({ connectionString: plan.url, max: EVENTS_IN_FLIGHT + 1, idleTimeoutMillis: 0 });
-  const client = plan.coordinator === null ? null : connect(plan.coordinator);
+  const client = plan.coordinator === null ? null : connect(plan.coordinator.split(","));
   return { plan, pool, nemcon: client && { client, service: enlist(pool, { client, participant: "ledger" }) } };
 }
 
@@ -79,6 +79,13 @@ async function applyLane(events: readonly AccountEvent[]): Promise<void> {
     });
 }
 
+function applyWithKeys(events: readonly AccountEvent[]): Promise<void> {
+  return eachInFlight(events, async (event) => {
+    const outcome = await nemcon().service.transact(() => applyEvents(() => [event]), { key: event.id });
+    if (outcome.kind !== "committed") throw new Error(`an event has not committed: ${JSON.stringify(outcome)}`);
+  });
+}
+
 const ways: Readonly<Record<EventWay, (events: readonly AccountEvent[]) => Promise<unknown>>> = {
   inbox: (events) =>
     eachInFlight(events, (event) =>
@@ -87,11 +94,8 @@ const ways: Readonly<Record<EventWay, (events: readonly AccountEvent[]) => Promi
       ),
     ),
 
-  keyed: (events) =>
-    eachInFlight(events, async (event) => {
-      const outcome = await nemcon().service.transact(() => applyEvents(() => [event]), { key: event.id });
-      if (outcome.kind !== "committed") throw new Error(`an event has not committed: ${JSON.stringify(outcome)}`);
-    }),
+  keyed: applyWithKeys,
+  "keyed-production": applyWithKeys,
 
   // As in a topic, each account is in one lane, so that batches don't deadlock.
   "inbox-batches": (events) =>

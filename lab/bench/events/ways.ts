@@ -14,6 +14,11 @@ export const eventWays = {
     perSecond: 4_000,
   },
   consume: { title: "service.consume", isEnlisted: true, perSecond: 4_000 },
+  "keyed-production": {
+    title: "keyed transactions with two processes of nemcon serve, TLS and journals in PostgreSQL",
+    isEnlisted: true,
+    perSecond: 400,
+  },
 } as const;
 
 export type EventWay = keyof typeof eventWays;

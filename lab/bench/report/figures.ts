@@ -15,7 +15,8 @@ export interface NamedCheck extends AnswerCheck {
 
 export interface Goal {
   readonly direction: "at least" | "at most";
-  readonly target: number;
+  /** null: the figure only informs. */
+  readonly target: number | null;
   /** The next target once `target` is reached; null: there is none. */
   readonly later: number | null;
 }
@@ -28,7 +29,7 @@ export interface Figure extends Goal {
   /** The value in each round in which it could be computed. */
   readonly rounds: readonly number[];
   readonly spread: Spread | null;
-  /** Whether the median reaches the target; null where there is no valid figure. */
+  /** Whether the median reaches the target, if there is one; null where there is no valid figure. */
   readonly reached: boolean | null;
   /** Why the figure means nothing; null: it is valid. */
   readonly invalid: string | null;
@@ -48,7 +49,11 @@ export const atLeast = (target: number, later: number | null = null): Goal => ({
   target,
   later,
 });
-export const atMost = (target: number, later: number | null = null): Goal => ({ direction: "at most", target, later });
+export const atMost = (target: number | null, later: number | null = null): Goal => ({
+  direction: "at most",
+  target,
+  later,
+});
 
 /** One answer that contradicts the databases makes every figure invalid. */
 export function judged(drafts: readonly FigureDraft[], checks: readonly NamedCheck[]): Figure[] {
@@ -57,7 +62,8 @@ export function judged(drafts: readonly FigureDraft[], checks: readonly NamedChe
     const rounds = values.filter(Number.isFinite);
     const spread = spreadOf(rounds);
     const median = spread?.median ?? Number.NaN;
-    const isReached = goal.direction === "at least" ? median >= goal.target : median <= goal.target;
+    const { direction, target } = goal;
+    const isReached = target === null || (direction === "at least" ? median >= target : median <= target);
     const doubt = spread === null ? "not all that it rests on was measured" : (unsound?.(median, isReached) ?? null);
     const invalid = wrong === undefined ? doubt : `answers contradict the databases in “${wrong.name}”`;
     return { name, unit, meaning, ...goal, rounds, spread, reached: invalid === null ? isReached : null, invalid };

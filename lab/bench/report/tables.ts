@@ -20,8 +20,8 @@ export function figureTable(figures: readonly Figure[]): PrintedTable {
       name,
       ...ranged(rounds, "", unit === "ratio" ? 2 : 1),
       unit,
-      `${direction} ${target.toLocaleString("en-US")}`,
-      reached === null ? "invalid" : reached ? "yes" : "no",
+      target === null ? "none" : `${direction} ${target.toLocaleString("en-US")}`,
+      target === null && reached ? "" : reached === null ? "invalid" : reached ? "yes" : "no",
     ]),
   };
 }

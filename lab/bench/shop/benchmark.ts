@@ -3,27 +3,16 @@
 import assert from "node:assert/strict";
 import type { BenchDatabases } from "../databases/connections.ts";
 import { withServers } from "../databases/with-servers.ts";
-import { inTurns, runRounds, type RoundStep } from "../harness/rounds.ts";
+import { runRounds, type RoundStep } from "../harness/rounds.ts";
 import type { Benchmark } from "../harness/run.ts";
 import { withStage, type Stage } from "../harness/stage.ts";
-import type { TurnTaker } from "../load/turns.ts";
 import { deploy, type ShopDeployment } from "./deployment.ts";
 import { shopChecks, shopFigures, type ShopResults } from "./figures.ts";
-import { measureOnce, ShopTurns, type ShopMeasurement, type ShopTotals } from "./measurement.ts";
+import { measureOnce, type ShopMeasurement, type ShopTotals } from "./measurement.ts";
 import { measureOverload } from "./overload.ts";
-import {
-  DEFAULT_TIMEOUT_MS,
-  situations,
-  type ShopSituation,
-  type ShopSituationName,
-  type ShopWay,
-} from "./situations.ts";
+import { DEFAULT_TIMEOUT_MS, situations, type ShopSituationName, type ShopWay } from "./situations.ts";
+import { compareInTurns, warmUpStep } from "./steps.ts";
 import { shopOutline } from "./tables.ts";
-
-/** A turn must be several times as long as an order that waits behind 31 others. */
-const TURN_MS = 1_500;
-/** How many orders compile the code of a way. Further callers find most of it compiled. */
-const WARM = { first: 1_500, further: 500 } as const;
 
 /** @param overloadSeconds how long each overload lasts */
 export function shopBenchmark(overloadSeconds: number): Benchmark<ShopResults> {
@@ -54,7 +43,8 @@ async function measure(stage: Stage, servers: BenchDatabases, overloadSeconds: n
   });
   const run = async (name: ShopSituationName, round: number): Promise<ShopTotals[]> => {
     const situation = situations[name];
-    if (situation.kind === "steady") return compare(waysOf(name).map(deploymentOf), situation, round, stage.seconds);
+    if (situation.kind === "steady")
+      return compareInTurns(waysOf(name).map(deploymentOf), situation, round, stage.seconds);
     const enlisted = deploymentOf("enlisted");
     if (situation.kind === "overload")
       return measureOverload(enlisted, situation, stage.seconds * 1_000, overloadSeconds * 1_000);
@@ -65,50 +55,4 @@ async function measure(stage: Stage, servers: BenchDatabases, overloadSeconds: n
     run: async (round) => (await run(situation, round)).map((totals) => ({ situation, round, ...totals })),
   }));
   return { overloadSeconds, measurements: await runRounds(stage, steps, warmUp) };
-}
-
-/** One caller after the other orders on random rows, where nothing collapses. @param share of the usual number of orders */
-function warmUpStep(deployment: ShopDeployment, names: readonly ShopSituationName[], share: number): RoundStep<never> {
-  const callers = [...new Set(names.flatMap((name) => situations[name].callers))];
-  const loads: ShopSituation[] = callers.map((caller) => ({ ...situations.random, callers: [caller] }));
-  if (names.includes("flow")) loads.push(situations.flow);
-  const run = async (): Promise<never[]> => {
-    for (const [at, situation] of loads.entries()) {
-      let left = share * (at === 0 ? WARM.first : WARM.further);
-      while (left > 0) {
-        const { committed, reasons, violations } = await measureOnce(deployment, {
-          situation,
-          durationMs: TURN_MS,
-          timeoutMs: DEFAULT_TIMEOUT_MS,
-        });
-        if (committed === 0 || violations.length > 0)
-          throw new Error(`the warm-up failed: ${JSON.stringify({ reasons, violations })}`);
-        left -= committed;
-      }
-    }
-    return [];
-  };
-  return { title: deployment.way, run };
-}
-
-function compare(
-  deployments: readonly ShopDeployment[],
-  situation: ShopSituation,
-  round: number,
-  seconds: number,
-): Promise<ShopTotals[]> {
-  const begin = (deployment: ShopDeployment): Promise<TurnTaker<ShopTotals>> => {
-    const turns = new ShopTurns(deployment);
-    return Promise.resolve({
-      takeTurn: ({ measureMs }) => turns.add({ situation, durationMs: measureMs, timeoutMs: DEFAULT_TIMEOUT_MS }),
-      finish: () => turns.finish(),
-    });
-  };
-  return inTurns(deployments, begin, {
-    round,
-    seconds,
-    turnMs: TURN_MS,
-    concurrency: situation.inFlight,
-    warmUpMs: () => [0, 0],
-  });
 }

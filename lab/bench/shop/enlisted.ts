@@ -1,7 +1,7 @@
-/** The README's way: the pool is enlisted, and `transact` runs around the service's ordinary code. */
+/** Each service is enlisted, can begin transactions, and runs its statements in a local transaction. */
 
 import type { Pool } from "pg";
-import { connect, NemconError, type Transaction } from "../../../client/index.ts";
+import { connect, NemconError, type Outcome, type Transaction } from "../../../client/index.ts";
 import { enlist } from "../../../orm/index.ts";
 import { inTransaction } from "../databases/service.ts";
 import {
@@ -36,26 +36,32 @@ export function enlistedApplication(
       await session.query("COMMIT");
     });
 
-  async function place({ parts, timeoutMs, protocol, onRun, onWorked }: ShopOrder): Promise<OrderOutcome> {
+  function place({ parts, timeoutMs, protocol, onRun, onWorked }: ShopOrder): Promise<OrderOutcome> {
     const work = async (transaction: Transaction): Promise<void> => {
       onRun();
       for (const part of parts) await (part.service === name ? handle(part) : postPart(origins, "/book", part));
       await onWorked?.(transaction.id);
     };
     const shared = parts.length > 2 && !independentCalls ? [parts[1].service] : [];
-    try {
-      const outcome = await enlisted.transact(work, {
+    return orderOutcome(
+      enlisted.transact(work, {
         tickets: parts.map(({ service }) => service),
         shared,
         timeoutMs,
         ...(protocol !== undefined && { protocol }),
-      });
-      if (outcome.kind === "aborted") return { kind: "aborted", reason: outcome.reason, told: outcome };
-      return { kind: outcome.kind === "committed" ? "committed" : "unknown", told: outcome };
-    } catch (thrown) {
-      return { kind: "aborted", reason: thrown instanceof NemconError ? thrown.reason : "handler failed" };
-    }
+      }),
+    );
   }
 
   return { enlisted, place, routes: { "/book": handle } };
+}
+
+export async function orderOutcome(transacted: Promise<Outcome>): Promise<OrderOutcome> {
+  try {
+    const outcome = await transacted;
+    if (outcome.kind === "aborted") return { kind: "aborted", reason: outcome.reason, told: outcome };
+    return { kind: outcome.kind === "committed" ? "committed" : "unknown", told: outcome };
+  } catch (thrown) {
+    return { kind: "aborted", reason: thrown instanceof NemconError ? thrown.reason : "handler failed" };
+  }
 }

@@ -1,5 +1,5 @@
 /**
- * Manual two-phase commit, which stores no decision. The caller prepares while its call is under way, so it holds no
+ * Manual two-phase commit. The caller prepares while its call is under way, so it holds no
  * connection while it waits. The callee prepares in the call that does its work, and both commit at once.
  */
 
@@ -19,6 +19,10 @@ import {
 /** A random pause up to this long keeps the two sides of a deadlock from meeting again. */
 const RETRY_MS = 20;
 
+/** An order without a row has aborted. Rows are never deleted, which favours this baseline. */
+export const DECISIONS = "CREATE TABLE decision (number int PRIMARY KEY)";
+const STORE_DECISION = { name: "decide", text: "INSERT INTO decision VALUES ($1)" };
+
 const nameOf = ({ number }: OrderPart): string => `'shop-${number.toFixed(0)}'`;
 
 const succeeds = (work: Promise<unknown>): Promise<boolean> =>
@@ -27,8 +31,16 @@ const succeeds = (work: Promise<unknown>): Promise<boolean> =>
     () => false,
   );
 
-/** @param decisions they have connections of their own: those for work may all wait for a prepared transaction */
-export function manualApplication(pool: Pool, origins: ShopOrigins, decisions: Pool): ShopApplication {
+/**
+ * @param decisions they have connections of their own: those for work may all wait for a prepared transaction
+ * @param store where each decision to commit is forced first; null: none is stored
+ */
+export function manualApplication(
+  pool: Pool,
+  origins: ShopOrigins,
+  decisions: Pool,
+  store: Pool | null,
+): ShopApplication {
   const prepare = (part: OrderPart, afterWork?: () => void): Promise<void> =>
     inTransaction(pool, async (session) => {
       await runPart(session, part);
@@ -51,6 +63,7 @@ export function manualApplication(pool: Pool, origins: ShopOrigins, decisions: P
     const isOwnPrepared = await succeeds(prepare(own, startCall));
     const isOtherPrepared = await call;
     const decision = isOwnPrepared && isOtherPrepared ? "/commit" : "/rollback";
+    if (store !== null && decision === "/commit") await store.query({ ...STORE_DECISION, values: [own.number] });
     await Promise.all([
       ...(isOtherPrepared ? [postPart(origins, decision, other)] : []),
       ...(isOwnPrepared ? [routes[decision](own)] : []),

@@ -54,10 +54,10 @@ export class ShopTurns {
   }
 
   async add(demand: ShopDemand): Promise<void> {
-    const { services, databases } = this.deployment;
+    const { services, databases, store } = this.deployment;
     this.calls = demand.situation.calls;
     const callers = demand.situation.callers.map((name) => services.get(name) ?? assert.fail(`no service ${name}`));
-    const sessions = await Promise.all(databases.map((database) => database.watchCpu()));
+    const sessions = await Promise.all(databases.concat(store ?? []).map((database) => database.watchCpu()));
     this.countCpu(-1);
     const tallies = await Promise.all(callers.map((caller) => caller.call<OrderTally>("buy", demand)));
     this.countCpu(1);

@@ -1,7 +1,7 @@
 /** An order has a part at each service. Every way runs the same statements, and calls with the same `fetch`. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import type { PoolClient } from "pg";
+import type { Pool, PoolClient } from "pg";
 import type { Outcome } from "../../../client/index.ts";
 import type { EnlistedService } from "../../../orm/index.ts";
 import type { ProtocolName } from "../../../protocols/index.ts";
@@ -44,7 +44,7 @@ export interface ShopApplication {
 }
 
 /** The statements have no names, like those of most applications and ORMs. */
-export async function runPart(session: PoolClient, part: OrderPart): Promise<void> {
+export async function runPart(session: Pool | PoolClient, part: OrderPart): Promise<void> {
   await book(session, part, false);
   if (part.delayMs > 0) await pause(part.delayMs);
 }

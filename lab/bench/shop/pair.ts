@@ -31,8 +31,7 @@ export class ShopPair {
     const common = {
       origins,
       coordinator: coordinators.join(),
-      lockTimeoutMs: 0,
-      independentCalls: false,
+      way: "enlisted" as const,
       workload: null,
     };
     for (const name of ["orders", "stock"] as const)

@@ -11,7 +11,8 @@ import { ShopBuyers, type ShopDemand } from "./buyers.ts";
 import { enlistedApplication } from "./enlisted.ts";
 import { manualApplication } from "./manual.ts";
 import type { OrderPart, ShopApplication, ShopOrder, ShopOrigins } from "./order.ts";
-import { SHOP_SERVICES, type ShopCaller } from "./situations.ts";
+import { readmeApplication } from "./readme.ts";
+import { SHOP_SERVICES, shopWays, type ShopCaller, type ShopWay } from "./situations.ts";
 
 export interface ShopServicePlan {
   readonly name: ShopCaller;
@@ -20,9 +21,9 @@ export interface ShopServicePlan {
   readonly origins: ShopOrigins;
   /** null: the service commits manually. */
   readonly coordinator: string | null;
-  /** 0: there is none. */
-  readonly lockTimeoutMs: number;
-  readonly independentCalls: boolean;
+  readonly way: ShopWay;
+  /** The address of the database in which manual commit stores its decisions. Default: it stores none. */
+  readonly journal?: string;
   /** null: it has no buyers of its own, and gets single orders. */
   readonly workload: WorkloadOptions | null;
 }
@@ -48,16 +49,18 @@ export const methods = {
   /** Comes before `open`, which needs the origins of both services. */
   listen: () => listen(handle, () => application.enlisted),
 
-  open: ({ name, url, origins, coordinator, lockTimeoutMs, independentCalls, workload }: ShopServicePlan): void => {
+  open: ({ name, url, origins, coordinator, way, journal, workload }: ShopServicePlan): void => {
+    const { lockTimeoutMs } = shopWays[way];
     const options = { connectionString: url, max: POOL_SIZE, idleTimeoutMillis: 0, lock_timeout: lockTimeoutMs };
     // The pool replaces an idle connection that was lost.
     pool = new pg.Pool(options).on("error", () => undefined);
     // A connection that is lost while it is in use fails its next statement.
     pool.on("connect", (session) => session.on("error", () => undefined));
-    application =
-      coordinator === null
-        ? manualApplication(pool, origins, new pg.Pool(options))
-        : enlistedApplication(pool, origins, name, coordinator, independentCalls);
+    if (coordinator === null) {
+      const store = journal === undefined ? null : new pg.Pool({ ...options, connectionString: journal });
+      application = manualApplication(pool, origins, new pg.Pool(options), store);
+    } else if (way === "readme") application = readmeApplication(pool, origins, name, coordinator);
+    else application = enlistedApplication(pool, origins, name, coordinator, way === "independent");
     if (workload !== null) buyers = new ShopBuyers(name, application.place, workload.records, workload.seed);
   },
 

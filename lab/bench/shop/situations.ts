@@ -17,6 +17,10 @@ export const shopWays = {
   enlisted: { lockTimeoutMs: 0 },
   /** Enlisted with `independentCalls`, so that each call has a connection of its own, and nothing is checked. */
   independent: { lockTimeoutMs: 0 },
+  /** The fair limit: manual commit that forces each decision to a third database, as a recovery would need. */
+  fair: { lockTimeoutMs: 0 },
+  /** Enlisted with exactly the README's code. */
+  readme: { lockTimeoutMs: 0 },
 } as const;
 export type ShopWay = keyof typeof shopWays;
 

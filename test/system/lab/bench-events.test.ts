@@ -14,10 +14,13 @@ test.skipIf(isMissing("postgres"))(
     const { verdict, figures, measurements } = JSON.parse(stdout) as BenchReport<EventResults>;
     const costs = (way: string) => Object.values(measurements.find((each) => each.way === way)!.cpuMsPerEvent);
     const total = (way: string) => costs(way).reduce((a, b) => a + b);
-    expect([verdict, measurements.length]).toEqual(["valid", 4]);
+    expect([verdict, measurements.length]).toEqual(["valid", 5]);
     expect(Math.min(...costs("keyed"))).toBeGreaterThan(0);
     expect(figures).toMatchObject(
-      ["keyed", "consume"].map((way) => ({ name: `events-${way}`, rounds: [total(way) / total("inbox")] })),
+      ["keyed", "consume", "keyed-production"].map((way) => ({
+        name: `events-${way}`,
+        rounds: [total(way) / total("inbox")],
+      })),
     );
   },
 );

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { BenchReport } from "../../../lab/bench/index.ts";
+import type { ProductionResults } from "../../../lab/bench/production/figures.ts";
 import type { ShopResults } from "../../../lab/bench/shop/figures.ts";
 import { freshDirectory, nemconAlone } from "../../cli/nemcon.ts";
 import { isMissing } from "../../support/database-servers.ts";
@@ -32,3 +33,24 @@ test.skipIf(isMissing("postgres"))("every situation has its figure, and the book
   );
   expect(readFileSync(page, "utf8")).toContain(`nemcon ${command} --rows 10000 `);
 });
+
+test.skipIf(isMissing("postgres"))(
+  "in production, each figure divides the README's code by the fair limit",
+  async () => {
+    const command = "bench --shop --production --only hot,latency --quick --seconds 0.1 --rows 100 --json";
+    const { code, stdout, stderr } = await nemconAlone(command.split(" "));
+    expect(code, stdout + stderr).toBe(0);
+    const { verdict, figures, measurements } = JSON.parse(stdout) as BenchReport<ProductionResults>;
+    const of = (situation: string, way: string) =>
+      measurements.find((each) => each.situation === situation && each.way === way)!;
+    expect(verdict).toBe("valid");
+    for (const { committed } of measurements) expect(committed).toBeGreaterThan(0);
+    expect(figures).toMatchObject([
+      { name: "production-hot", rounds: [of("hot", "readme").perSecond / of("hot", "fair").perSecond] },
+      {
+        name: "production-latency",
+        rounds: [of("latency", "readme").latencyMs.p50 / of("latency", "fair").latencyMs.p50],
+      },
+    ]);
+  },
+);
