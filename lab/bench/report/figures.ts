@@ -44,7 +44,7 @@ export interface FigureDraft extends Pick<Figure, "name" | "meaning" | "rounds">
   readonly unsound?: (median: number, isReached: boolean) => string | null;
 }
 
-export const atLeast = (target: number, later: number | null = null): Goal => ({
+export const atLeast = (target: number | null, later: number | null = null): Goal => ({
   direction: "at least",
   target,
   later,
