@@ -6,19 +6,11 @@ import { join, normalize } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { inCi } from "../support/counts.ts";
+import { headingsOf, textOf } from "../system/manual/page.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
-/** The anchors of a page's headings, as GitHub makes them. */
-function anchorsOf(page: string): string[] {
-  const headings = readFileSync(join(root, page), "utf8").matchAll(/^#+ (.*)$/gm);
-  return Array.from(headings, ([, title = ""]) =>
-    title
-      .toLowerCase()
-      .replaceAll(/[^\w -]/g, "")
-      .replaceAll(" ", "-"),
-  );
-}
+const anchorsOf = (page: string): string[] => headingsOf(textOf(page)).map(({ anchor }) => anchor);
 
 /** The links of these pages to files or headings that are not there, as `page: link`. */
 function deadLinks(pages: readonly string[], isThere: (path: string) => boolean): string[] {
@@ -40,6 +32,13 @@ test("in the repository", () => {
   const pages = globSync("{*.md,{docs,examples,spec}/**/*.md}", { cwd: root });
   expect(pages.length).toBeGreaterThan(20);
   expect(deadLinks(pages, (path) => existsSync(join(root, path)))).toEqual([]);
+});
+
+test("in messages, comments and deployment files", () => {
+  const search = ["grep", "-IohE", "docs/[a-z]+/[a-z-]+\\.md(#[a-z0-9_-]+)*", "--", ":!test/released"];
+  const links = new Set(execFileSync("git", search, { cwd: root, encoding: "utf8" }).trim().split("\n"));
+  expect(links.size).toBeGreaterThan(20);
+  for (const link of links) expect.soft(() => textOf(link), link).not.toThrow();
 });
 
 test.runIf(inCi)("in the package", () => {

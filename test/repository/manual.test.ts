@@ -1,4 +1,4 @@
-/** Each page of the manual that has examples has a test, and each file that a page names is there. */
+/** Each example of the manual has a test, and each file that a page names is there. */
 
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
@@ -8,11 +8,18 @@ const root = new URL("../../", import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, root), "utf8");
 const pages = globSync("docs/**/*.md", { cwd: root }).map((page) => page.replaceAll("\\", "/"));
 
-test("a test reads each page that has examples", () => {
+test("a test reads the page or the section of each example", () => {
   const tests = globSync("test/**/*.test.ts", { cwd: root }).map(read).join("\n");
   const withExamples = pages.filter((page) => examplesOf(page).length > 0);
   expect(withExamples.length).toBeGreaterThan(10);
-  expect(withExamples.filter((page) => !new RegExp(`${page.slice("docs/".length)}"`).test(tests))).toEqual([]);
+  for (const page of withExamples) {
+    const paths = new Set(tests.match(new RegExp(`${page.slice("docs/".length)}(#[\\w-]+)*(?=")`, "g")));
+    const covered = [...paths].flatMap((path) => examplesOf(`docs/${path}`));
+    expect(
+      examplesOf(page).filter((example) => !covered.includes(example)),
+      page,
+    ).toEqual([]);
+  }
 });
 
 test("the tests of enlist run each example of the pages that they share", () => {

@@ -5,9 +5,39 @@ import { expect, onTestFinished } from "vitest";
 
 const root = new URL("../../../", import.meta.url);
 
-/** The blocks of a page that are commands, programs, or files that those read. */
+const BLOCK = /^```(\w*)\n([^]*?)^```$/gm;
+
+/** The headings of a page, with the anchors that GitHub gives them. A comment in a block is no heading. */
+export function headingsOf(page: string): { anchor: string; level: number; offset: number }[] {
+  const prose = page.replaceAll(BLOCK, (block) => " ".repeat(block.length));
+  return Array.from(prose.matchAll(/^(#+) (.*)$/gm), ({ 1: marks = "", 2: title = "", index }) => ({
+    anchor: title
+      .toLowerCase()
+      .replaceAll(/[^\w -]/g, "")
+      .replaceAll(" ", "-"),
+    level: marks.length,
+    offset: index,
+  }));
+}
+
+/** A whole page, or for `PAGE#one#other` the sections with these anchors, each with its subsections. */
+export function textOf(path: string): string {
+  const [file = "", ...anchors] = path.split("#");
+  const page = readFileSync(new URL(file, root), "utf8");
+  if (anchors.length === 0) return page;
+  const headings = headingsOf(page);
+  const sections = anchors.map((anchor) => {
+    const start = headings.find((each) => each.anchor === anchor);
+    if (start === undefined) throw new Error(`${file} has no section ${anchor}.`);
+    const end = headings.find(({ offset, level }) => offset > start.offset && level <= start.level);
+    return page.slice(start.offset, end?.offset);
+  });
+  return sections.join("");
+}
+
+/** The blocks of a page, or of its sections, that are commands, programs, or files that those read. */
 export function examplesOf(path: string): string[] {
-  const blocks = readFileSync(new URL(path, root), "utf8").matchAll(/^```(\w*)\n([^]*?)^```$/gm);
+  const blocks = textOf(path).matchAll(BLOCK);
   return [...blocks].filter(([, kind]) => kind !== "text" && kind !== "json").map(([, , text = ""]) => text);
 }
 
