@@ -25,7 +25,7 @@ export async function whyNoNewJournal(config: ParticipantConfig, isServedTogethe
   if (!(await wasServed(unownedServer(config), service))) return null;
   const afresh = isServedTogether
     ? "docs/operate/deployment.md#one-command says how to start afresh."
-    : "To begin with an empty journal, start it once on a new directory without `journal`, and move the new journal in (docs/operate/replicas.md).";
+    : "To begin with an empty journal, start it once on a new directory without `journal`, and move the new journal in (docs/operate/deployment.md#moving-in-and-out).";
   return `The database was served by ${service} with a journal that the store does not have. Check the addresses of the store and the database. This replica waits until that journal has moved in: start ${service} once on its directory, with \`journal\`. ${afresh}`;
 }
 

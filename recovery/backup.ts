@@ -33,7 +33,7 @@ export type BackupReport = {
 };
 
 const IN_POSTGRES =
-  "Back up that PostgreSQL with its own tools, including the schema nemcon. To restore from there, see docs/operate/replicas.md.";
+  "Back up that PostgreSQL with its own tools, including the schema nemcon. To restore from there, see docs/operate/recovery.md#a-restored-store.";
 
 /**
  * @param onProgress gets the share that is copied, from 0 to 1
@@ -64,7 +64,7 @@ export async function backUp(
       await snapshot.copyTo(partial, signal, onProgress);
       if (role === "coordinator" && readCopy(partial).participants.length === 0)
         throw refused(
-          `No participant has linked with ${service} yet, so no peer could tell that a copy is stale (docs/reference/restores.md). Back it up after its first transaction.`,
+          `No participant has linked with ${service} yet, so no peer could tell that a copy is stale (docs/operate/recovery.md#what-no-node-can-notice). Back it up after its first transaction.`,
         );
       return role === "participant" && hasExternalDatabase({ file: partial });
     });

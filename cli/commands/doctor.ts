@@ -104,7 +104,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon doctor --journal bank-a.db --json", "print a participant's journal as JSON"],
     [
       "nemcon doctor --journal data/coordinator-1 --accept",
-      "declare that nothing is missing; read docs/reference/restores.md first",
+      "declare that nothing is missing; read docs/operate/recovery.md#accepting-a-journal first",
     ],
   ]);
 }

@@ -1,5 +1,5 @@
 /**
- * Takes an operator's steps for a restored store (docs/operate/replicas.md) for all its names: each journal moves out, is
+ * Takes an operator's steps for a restored store (docs/operate/recovery.md) for all its names: each journal moves out, is
  * restored, and moves in again. The files in the directory show how far an interrupted run has come.
  */
 
@@ -196,7 +196,7 @@ function checkDecided(plans: readonly RestorePlan[]): void {
   const undecided = new Set(plans.flatMap(undecidedIn));
   if (undecided.size === 0) return;
   const scope = plans.some(({ report }) => report.external === true)
-    ? " That ends only their keys, messages and locks, not their part in a PostgreSQL or MySQL database (docs/reference/restores.md)."
+    ? " That ends only their keys, messages and locks, not their part in a PostgreSQL or MySQL database (docs/operate/recovery.md#a-lost-journal)."
     : "";
   throw usage(
     `The backup has no decision for ${counted(undecided.size, "transaction", "transactions")} in doubt: ${[...undecided].join(", ")}. ` +

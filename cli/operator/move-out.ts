@@ -35,7 +35,7 @@ export async function moveJournalOut(
   if (output.json) output.document({ node: name, directory, ...(isStale && { stale: true }) });
   else if (isStale)
     output.answer(
-      `The journal of ${name} is in ${directory} now. Its store had lost confirmed writes, so restore it before you start it: nemcon operator restore ${directory} (docs/operate/replicas.md#a-restored-store).`,
+      `The journal of ${name} is in ${directory} now. Its store had lost confirmed writes, so restore it before you start it: nemcon operator restore ${directory} (docs/operate/recovery.md#a-restored-store).`,
     );
   else
     output.answer(

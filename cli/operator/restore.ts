@@ -72,7 +72,7 @@ export function checkDecided({ compared: { prepared, forced }, decision, report 
       `The copy holds ${counted(unknown.length, "branch", "branches")} in doubt whose decision no node knows: ${unknown.join(", ")}. ` +
         "If --at names all coordinators already, say how they end with --decision commit or abort (docs/operate/recovery.md#in-doubt)." +
         (report.external === true
-          ? " That ends only their keys, messages and locks, not their part in the database (docs/reference/restores.md)."
+          ? " That ends only their keys, messages and locks, not their part in the database (docs/operate/recovery.md#a-lost-journal)."
           : ""),
     );
 }

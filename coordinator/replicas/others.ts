@@ -59,7 +59,7 @@ export class OtherCoordinators {
     if (head.state === "stale")
       throw new NemconError(
         "JOURNAL_UNAVAILABLE",
-        `The journal of ${head.name}, which began ${transaction}, is stale. An operator has to restore it (docs/operate/replicas.md).`,
+        `The journal of ${head.name}, which began ${transaction}, is stale. An operator has to restore it (docs/operate/recovery.md#a-restored-store).`,
       );
     if (!isServed(head)) throw takenOver(head.name, transaction);
     const connection = this.connections.get(head.holder) ?? new HolderConnection(head, this.security);

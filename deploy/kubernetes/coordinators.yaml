@@ -1,4 +1,4 @@
-# All coordinators are active, and any of them answers for any transaction (docs/operate/replicas.md).
+# All coordinators are active, and any of them answers for any transaction (docs/operate/deployment.md#replicas).
 apiVersion: apps/v1
 kind: Deployment
 metadata: { name: coordinators }

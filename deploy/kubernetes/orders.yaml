@@ -38,7 +38,7 @@ spec:
             - --listen=0.0.0.0:7420
             - --address=$(POD_IP):7420
             - --coordinators=coordinators.nemcon.svc:7410
-            # Callers' SQL can write this journal. docs/operate/replicas.md says how to prevent that.
+            # Callers' SQL can write this journal. docs/operate/deployment.md#replicas says how to prevent that.
             - --journal=database
             - --directory=/data/journal
           env:

@@ -124,7 +124,7 @@ export const coordinatorSchema = z
       "The directory of the coordinator's journal, which is created if it is missing. If `journal` is set, the directory holds only a cache, and defaults to data/coordinator.",
     ),
     journal: sharedJournal().describe(
-      "The address (postgres://…) of the database in which coordinator replicas share their journals. If it is set, `node` and `directory` are optional (docs/operate/replicas.md). Otherwise the journal is kept in `directory`.",
+      "The address (postgres://…) of the database in which coordinator replicas share their journals. If it is set, `node` and `directory` are optional (docs/operate/deployment.md#replicas). Otherwise the journal is kept in `directory`.",
     ),
     acceptors: acceptorList()
       .default([])

@@ -137,7 +137,7 @@ export const participantSchema = z
         "The directory of the participant's journal, unless the database is an SQLite file. Without this key the directory is data/NODE in the working directory, where NODE is the node's name.",
       ),
     journal: sharedJournal("database").describe(
-      'Where the replicas of this participant share their journal: "database" for the PostgreSQL database that they serve, or another postgres://… address (docs/operate/replicas.md). Without this key the journal is on the local disk.',
+      'Where the replicas of this participant share their journal: "database" for the PostgreSQL database that they serve, or another postgres://… address (docs/operate/deployment.md#replicas). Without this key the journal is on the local disk.',
     ),
     connections: count(1, 1_000)
       .default(16)

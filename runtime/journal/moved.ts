@@ -27,7 +27,7 @@ export function checkNotMoved(file: string): void {
     throw journalRefusedError(
       "CONFIG_INVALID",
       file,
-      "the journal has moved to a shared store. Start the node with `journal`, or bring it back with nemcon operator move-out (docs/operate/replicas.md).",
+      "the journal has moved to a shared store. Start the node with `journal`, or bring it back with nemcon operator move-out (docs/operate/deployment.md#moving-in-and-out).",
     );
 }
 

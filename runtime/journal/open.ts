@@ -132,7 +132,7 @@ function loadInTodaysFormat(options: JournalOptions): Loaded | null {
   const database = connectTo(options);
   try {
     hooks.warn(
-      `${file}: rewriting the journal of release ${earlierRelease} (${sizes.nextSequence - sizes.firstSequence} rows) in today's format, which that release can't read. If this process is stopped meanwhile, the next start begins again (docs/reference/earlier-releases.md).`,
+      `${file}: rewriting the journal of release ${earlierRelease} (${sizes.nextSequence - sizes.firstSequence} rows) in today's format, which that release can't read. If this process is stopped meanwhile, the next start begins again (docs/operate/upgrading.md).`,
     );
     const stored = findJournal(database, file);
     assert(stored !== null, `${file} lost its journal while it was locked`);

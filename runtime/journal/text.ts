@@ -14,7 +14,7 @@ export function journalText(journal: JournalDescription): string {
     `log      ${known(journal.log)}, incarnation ${known(journal.incarnation)}, format ${known(journal.format)}, made ${known(journal.created)}`,
     ...(earlierRelease === null
       ? []
-      : [`release  ${earlierRelease}: its node's next start rewrites it (docs/reference/earlier-releases.md)`]),
+      : [`release  ${earlierRelease}: its node's next start rewrites it (docs/operate/upgrading.md)`]),
     rows.length === 0
       ? "rows     none"
       : `rows     ${known(journal.firstSequence)} to ${known(journal.lastSequence)}, ${journal.bytes} bytes`,

@@ -5,7 +5,7 @@ import { NemconError } from "../errors/index.ts";
 import { statusOf, type ServedService } from "../grpc/index.ts";
 
 const UPGRADE =
-  "stop all servers of that release, and start them with this version on the same data (docs/reference/earlier-releases.md).";
+  "stop all servers of that release, and start them with this version on the same data (docs/operate/upgrading.md).";
 
 /** For a dialer whose peer answers as an HTTP/2 server. */
 export const ONLY_GRPC = `speaks only gRPC. It is a server of nemcon's release 55c67ae, or a proxy that does not pass TCP on as it is (docs/operate/deployment.md). If it is such a server: ${UPGRADE}`;

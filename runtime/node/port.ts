@@ -71,7 +71,7 @@ export async function serveNodes<Parts extends NodeParts>(
   if (prepared.some((each) => "journal" in each.config && each.config.journal !== ""))
     throw new NemconError(
       "CONFIG_INVALID",
-      "A node with `journal` needs a process of its own (docs/operate/replicas.md).",
+      "A node with `journal` needs a process of its own (docs/operate/deployment.md#replicas).",
     );
   const stopMs = Math.max(...prepared.map((each) => each.config.times.stopMs));
   // A first start names the journal after its node: nothing is written where the address is wrong anyway.

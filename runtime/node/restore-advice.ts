@@ -37,7 +37,7 @@ export function withRestoreAdvice(error: NemconError, refused: RefusedNode): Nem
 
 function adviceFor(reason: Reason, refused: RefusedNode): string | null {
   if (refused.isShared === true && (COPIES.includes(reason) || reason === "PARTICIPANT_RETIRED"))
-    return "The node's journal is in a shared store. If the node also has a local journal, start it once with that directory, so that the journal moves in. If the store was restored, or has lost rows in a failover, take the journal out and restore it there: nemcon operator move-out (docs/operate/replicas.md).";
+    return "The node's journal is in a shared store. If the node also has a local journal, start it once with that directory, so that the journal moves in. If the store was restored, or has lost rows in a failover, take the journal out and restore it there: nemcon operator move-out (docs/operate/recovery.md#a-restored-store).";
   if (reason === "PARTICIPANT_RETIRED")
     return `To serve its data again, restore its database under a new identity: ${restoreCommand(refused)}`;
   if (reason === "NODE_REPLACED")

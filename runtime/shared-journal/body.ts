@@ -72,7 +72,8 @@ export function readBody(body: Uint8Array, what: string): Change[] {
 }
 
 export function damagedLog(what: string): NemconError {
-  const advice = "Only nemcon may change the table nemcon.log: restore it from a backup (docs/operate/replicas.md).";
+  const advice =
+    "Only nemcon may change the table nemcon.log: restore it from a backup (docs/operate/recovery.md#a-restored-store).";
   return new NemconError("JOURNAL_DAMAGED", `${what}. ${advice}`);
 }
 

@@ -1,4 +1,4 @@
-/** Public API: journals that replicas share in PostgreSQL (docs/operate/replicas.md). */
+/** Public API: journals that replicas share in PostgreSQL (docs/operate/deployment.md#replicas). */
 
 export type { ReplicaReach } from "./handover.ts";
 export type { WatchedHead } from "./leases.ts";

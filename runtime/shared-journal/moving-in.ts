@@ -60,7 +60,7 @@ export class LocalJournal {
     if (theirs.isUnused) return "replaces";
     const advice = isJoint
       ? this.jointAdvice
-      : "If the directory is an old one, name another directory. If it is to replace the store's journal, first run nemcon operator move-out (docs/operate/replicas.md).";
+      : "If the directory is an old one, name another directory. If it is to replace the store's journal, first run nemcon operator move-out (docs/operate/deployment.md#moving-in-and-out).";
     throw new NemconError(
       "CONFIG_INVALID",
       `${dirname(this.file)} has a journal, and the store has one of this node, too. ${advice}`,

@@ -248,6 +248,6 @@ export class PostgresStore implements ReplicaStore {
 function unusable(why: string): NemconError {
   return new NemconError(
     "DATABASE_UNUSABLE",
-    `The journal can't be stored in this PostgreSQL: ${why} (docs/operate/replicas.md).`,
+    `The journal can't be stored in this PostgreSQL: ${why} (docs/operate/deployment.md#replicas).`,
   );
 }

@@ -359,7 +359,7 @@ export class Replica {
     if (this.local !== null && jointMove?.isDue() === false) return;
     if (!isStored && head?.state === "moving" && this.local === null)
       return this.tellOnce(
-        `The journal of ${name} is in a directory. This replica waits until it has moved in. If nemcon serve --restore has not finished, stop all processes and run it again in its folder (docs/operate/replicas.md).`,
+        `The journal of ${name} is in a directory. This replica waits until it has moved in. If nemcon serve --restore has not finished, stop all processes and run it again in its folder (docs/operate/recovery.md#a-restored-store).`,
       );
     if (act === "follow" || (act === "oust" && follower.last.holder !== head?.holder)) return;
     if (act === "take" && follower.last.sequence !== (head?.sequence ?? 0)) return;

@@ -28,6 +28,6 @@ export async function markStale(store: LogStore, session: number, shortened: str
 export function staleError(evidence: string): NemconError {
   return new NemconError(
     "JOURNAL_RESTORED",
-    `The journals' store has lost confirmed writes, as after a restore or a failover to a standby that was behind. ${evidence} If the server with the newest data still exists, start the replicas on that server. Otherwise restore the journals: run nemcon serve once with --restore, or, for separate servers, take each journal out with nemcon operator move-out and restore it (docs/operate/replicas.md#a-restored-store).`,
+    `The journals' store has lost confirmed writes, as after a restore or a failover to a standby that was behind. ${evidence} If the server with the newest data still exists, start the replicas on that server. Otherwise restore the journals: run nemcon serve once with --restore, or, for separate servers, take each journal out with nemcon operator move-out and restore it (docs/operate/recovery.md#a-restored-store).`,
   );
 }

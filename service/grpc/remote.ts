@@ -89,7 +89,7 @@ export class RemoteTransactions implements TransactionService {
     if (used === null && Number(began) === 0)
       throw new NemconError(
         "VERSION_MISMATCH",
-        "The coordinator runs release 55c67ae, which this library can't use. Nothing was done: upgrade the servers first (docs/reference/earlier-releases.md).",
+        "The coordinator runs release 55c67ae, which this library can't use. Nothing was done: upgrade the servers first (docs/operate/upgrading.md).",
       );
     if (used === null && begun.keyAt !== (request.keyAt ?? "")) {
       await this.abort(caller, begun.transaction).catch(() => undefined);

@@ -114,7 +114,7 @@ test("a node that dials such a server has a refusal that keeps it from being rea
   expect((await node.next("refused")).refused).toMatchObject({
     reason: "VERSION_MISMATCH",
     isDialed: true,
-    message: expect.stringContaining("docs/reference/earlier-releases.md") as string,
+    message: expect.stringContaining("docs/operate/upgrading.md") as string,
   });
 });
 

@@ -150,7 +150,7 @@ export class Application implements ExternalDatabase<DatabaseCall> {
       // An application may rely on the operations in a commit.
       if (decision === "commit" && redo === null) {
         warn(
-          `${transaction} has committed, and its operations were lost with a journal. Commit it manually in the application, where its branch is ${branch} (docs/reference/restores.md).`,
+          `${transaction} has committed, and its operations were lost with a journal. Commit it manually in the application, where its branch is ${branch} (docs/operate/recovery.md#a-lost-journal).`,
         );
         return false;
       }

@@ -81,7 +81,7 @@ export class EarlierBranches {
     const decision = known?.isDecided === true ? known.did : await ask(transaction);
     if (decision === null)
       return warn(
-        `${name} was prepared with a journal that is lost, and keeps its locks until a coordinator tells its decision. If nemcon tx show ${transaction} will never tell one, end it manually in the database, in the same way as at its other participants (docs/reference/restores.md).`,
+        `${name} was prepared with a journal that is lost, and keeps its locks until a coordinator tells its decision. If nemcon tx show ${transaction} will never tell one, end it manually in the database, in the same way as at its other participants (docs/operate/recovery.md#a-lost-journal).`,
       );
     if (!(await branch.end(decision, known === undefined ? null : Buffer.from(known.redo, "base64")))) return;
     const ended = `${name}, prepared with a journal that is lost, was ${decision === "commit" ? "committed" : "rolled back"} as decided.`;

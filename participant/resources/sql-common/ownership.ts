@@ -213,7 +213,7 @@ export class Ownership {
     );
     if ((await this.continuity.numberOf(run, owner)) !== incarnation)
       throw new Error(
-        `a later replica of ${service} has served it. Either that replica is still active, or the journal's store has lost rows (docs/operate/replicas.md).`,
+        `a later replica of ${service} has served it. Either that replica is still active, or the journal's store has lost rows (docs/operate/recovery.md#a-restored-store).`,
       );
     const others = async (): Promise<number[]> => (await server.sessions(run)).filter((session) => session !== id);
     await this.terminate(run, await others());

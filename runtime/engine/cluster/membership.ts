@@ -109,8 +109,8 @@ function judgeReturn(known: Omit<KnownPeer, "row"> | undefined, hello: NodeHello
     // An accepted journal is compared by its length alone.
     const ifLatest =
       now.sequence < known.sequence
-        ? "these files are shorter than that copy, so they can't be accepted: treat them as a copy of lost files (docs/reference/restores.md)"
-        : "say so (nemcon doctor --journal DIR --accept, docs/reference/restores.md)";
+        ? "these files are shorter than that copy, so they can't be accepted: treat them as a copy of lost files (docs/operate/recovery.md#accepting-a-journal)"
+        : "say so (nemcon doctor --journal DIR --accept, docs/operate/recovery.md#accepting-a-journal)";
     return refuseNode(
       "JOURNAL_RESTORED",
       `${node} comes back with another copy of its journal (it is at row ${now.sequence} in incarnation ${now.incarnation}, and does not come from row ${known.sequence} of incarnation ${known.incarnation}, which was seen): this copy is stale, and may lack votes and decisions. Bring the latest files back. If these files are the latest, and a copy of them was served by mistake, ${ifLatest}.`,

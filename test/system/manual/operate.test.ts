@@ -11,7 +11,8 @@ const INSERT = '"INSERT INTO item DEFAULT VALUES"';
 const PATIENT = "--links-ping-timeout-ms 600000";
 
 test("a machine of a cluster, its callers, and servers one by one", async () => {
-  const [deployment, security] = [pageOf("docs/operate/deployment.md"), pageOf("docs/operate/security.md")];
+  const deployment = pageOf("docs/operate/deployment.md#one-process-on-each-machine#servers-one-by-one");
+  const security = pageOf("docs/operate/security.md");
   const machine = new Terminal();
   await machine.save(`${deployment("machines:")}callers: callers.yaml\nwal: { extendBytes: 1MB }\n`);
   await machine.save(security("others:"));

@@ -1,4 +1,4 @@
-/** The examples of the page on replicas run as they stand. */
+/** The examples of the section on replicas run as they stand. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { startServer } from "../../support/database-servers.ts";
@@ -9,7 +9,7 @@ test("replicas start in one directory, are listed, and their journal moves out",
   const postgres = await startServer("postgres");
   onTestFinished(() => postgres.close());
   for (const database of ["nemcon", "orders"]) await postgres.create(database, "SELECT 1");
-  const [terminal, page] = [new Terminal(), pageOf("docs/operate/replicas.md")];
+  const [terminal, page] = [new Terminal(), pageOf("docs/operate/deployment.md#replicas")];
   const address = `export NEMCON_COORDINATOR=127.0.0.1:7410 PG=postgres://postgres@127.0.0.1:${postgres.port}\n`;
   const script = `${address}${page("--journal database")}
     until nemcon tx submit --on orders "SELECT 1" 2>&1; do sleep 0.5; done

@@ -23,7 +23,7 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
   expect(await terminal.run("node client.mts")).toMatch(/^\[ \{ balance: \d+ \} \]\n\d+\n$/);
 
   // Before the sidecars below end, which is a problem for the console.
-  expect(await terminal.run(pageOf("docs/operate/console.md")(".problems"))).toMatch(/^true$/m);
+  expect(await terminal.run(pageOf("docs/operate/operations.md#the-console")(".problems"))).toMatch(/^true$/m);
 
   const http = pageOf("docs/use/http.md");
   expect(await terminal.run(http("Idempotency-Key"))).toContain('"outcome":"committed"');
@@ -50,7 +50,7 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
   // test/system/clients/embedding.test.ts runs this one, and kills it.
   defined("defineOperation");
 
-  expect(await terminal.run(pageOf("docs/operate/operations.md")("in-doubt"))).toMatch(/^true$/m);
+  expect(await terminal.run(pageOf("docs/operate/operations.md#what-to-monitor")("in-doubt"))).toMatch(/^true$/m);
 });
 
 test("keys, messages, locks and relays", async () => {
