@@ -44,3 +44,8 @@ export function formatAddress({ host, port }: Address): string {
 export function isLoopback({ host }: Address): boolean {
   return host === "localhost" || host === "::1" || (isIP(host) === 4 && host.startsWith("127."));
 }
+
+/** The address at which a process reaches its own port: the loopback address, if it listens on all addresses. */
+export function fromOwnMachine(listened: string): string {
+  return listened.replace(/^0\.0\.0\.0:/, "127.0.0.1:").replace(/^\[::\]:/, "[::1]:");
+}

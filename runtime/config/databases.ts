@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { NemconError, usage } from "../errors/index.ts";
 import { isOfPool, isUrl, POOL } from "../values/index.ts";
-import { formatAddress, parseAddress } from "./address.ts";
+import { formatAddress, fromOwnMachine, parseAddress } from "./address.ts";
 import { keysOf, type Key } from "./keys.ts";
 import { nodeName } from "./kinds.ts";
 import { loadConfig, type Sources } from "./load.ts";
@@ -32,11 +32,6 @@ export interface ServedDatabases {
 /** Keys that differ from node to node. */
 const PER_NODE = ["node", "database", "coordinators", "operations"];
 const DIRECTORY = "data";
-/** The loopback address at which a process reaches itself if it listens on all addresses. */
-const WILDCARDS = new Map([
-  ["0.0.0.0", "127.0.0.1"],
-  ["::", "::1"],
-]);
 
 const MEANINGS: Readonly<Record<string, Partial<Key>>> = {
   directory: { description: "The directory that holds a folder for each node's journal.", standard: DIRECTORY },
@@ -75,7 +70,7 @@ export async function loadDatabases({
   const { host, port: configured } = parseAddress(coordinator.listen);
   const port = configured === 0 ? await freePort(host) : configured;
   const listen = formatAddress({ host, port });
-  const coordinators = formatAddress({ host: WILDCARDS.get(host) ?? host, port });
+  const coordinators = fromOwnMachine(listen);
   const participants = Array.from(urls, ([node, database]) => {
     const flags = { ...flagsOf(node), database, listen, coordinators, ...(!isUrl(database) && { directory: "" }) };
     return loadConfig("participant", { ...sources, flags, subject: `The configuration of ${node}` });
@@ -110,7 +105,7 @@ function readDatabases(written: readonly string[], environment: Environment): Ma
 
 /** @throws NemconError CONFIG_INVALID if several nodes can't share these settings */
 function checkShared({ listen, address, trace }: CoordinatorConfig): void {
-  if (address === "" && WILDCARDS.has(parseAddress(listen).host))
+  if (address === "" && fromOwnMachine(listen) !== listen)
     throw new NemconError(
       "CONFIG_INVALID",
       `Others can't reach this process at ${listen}. Give it its own address too, such as --address 10.0.0.1:7410.`,

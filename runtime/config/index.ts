@@ -1,6 +1,6 @@
 /** Public API: configurations of servers, addresses, and faults for tests. */
 
-export { formatAddress, isLoopback, parseAddress, type Address } from "./address.ts";
+export { fromOwnMachine, formatAddress, isLoopback, parseAddress, type Address } from "./address.ts";
 export {
   clusterKeys,
   clusterSchema,

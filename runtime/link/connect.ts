@@ -22,7 +22,7 @@ export interface LinkConnectOptions {
 /** @throws Error of the system, of TLS or of the proxy; AbortError */
 export async function connectLink(address: string, options: LinkConnectOptions = {}): Promise<LinkSocket> {
   const { node, security = ownMachine, keepalive = defaultKeepalive, proxy = null } = options;
-  const own = proxy === null && security.identity === null ? connectInProcess(address) : null;
+  const own = proxy === null ? await connectInProcess(address, security) : null;
   const link = new LinkSocket(own ?? (await openSocket(address, options)), keepalive);
   link.write({ to: node ?? "" });
   return link;

@@ -1,36 +1,52 @@
 /** Links between nodes of one process: the same packets, handed over without a socket. */
 
 import { Duplex } from "node:stream";
+import type { PeerCertificate, Security } from "../net/index.ts";
 
-type Take = (connection: Duplex) => void;
+interface OwnPort {
+  readonly security: Security;
+  readonly take: (connection: Duplex) => void;
+}
 
-/** This process's ports without TLS, by `host:port`. With TLS a link has to show its certificate, so it has a socket. */
-const ports = new Map<string, Take>();
+/** This process's ports, by each `host:port` that leads to them. */
+const ports = new Map<string, OwnPort>();
 
-/** From now on this process's links to the address go to `take`. @returns a function that ends this */
-export function takeOwnLinks(address: string, take: Take): () => void {
-  ports.set(address, take);
+/** From now on this process's links to the addresses go to the port. @returns a function that ends this */
+export function takeOwnLinks(addresses: readonly string[], port: OwnPort): () => void {
+  for (const address of addresses) ports.set(address, port);
   return () => {
-    if (ports.get(address) === take) ports.delete(address);
+    for (const address of addresses) if (ports.get(address) === port) ports.delete(address);
   };
 }
 
-/** A connection after its preface; null: this process does not serve the address. */
-export function connectInProcess(address: string): Duplex | null {
-  const take = ports.get(address);
-  if (take === undefined) return null;
-  const [own, served] = [new End(), new End()];
-  [own.other, served.other] = [served, own];
-  take(served);
+/**
+ * With TLS both ends show the certificate that they share, so each has exactly the rights that it has on a socket.
+ *
+ * @returns a connection after its preface; null: it needs a socket
+ */
+export async function connectInProcess(address: string, { identity }: Security): Promise<Duplex | null> {
+  const port = ports.get(address);
+  if (port?.security.identity !== identity) return null;
+  const certificate = await identity?.verifyOwn();
+  // The socket's handshake then says what is wrong with the certificate.
+  if (certificate === null || ports.get(address) !== port) return null;
+  const own = new InProcessEnd(certificate);
+  const served = new InProcessEnd(certificate);
+  own.other = served;
+  served.other = own;
+  port.take(served);
   return own;
 }
 
 /** Unlike Node's `duplexPair` it delivers after the writer has returned, and the other end hears when it is destroyed. */
-class End extends Duplex {
-  other: End | null = null;
+export class InProcessEnd extends Duplex {
+  other: InProcessEnd | null = null;
+  /** undefined: the port has no TLS. */
+  readonly certificate: PeerCertificate | undefined;
 
-  constructor() {
+  constructor(certificate: PeerCertificate | undefined) {
     super({ allowHalfOpen: false });
+    this.certificate = certificate;
   }
 
   override _read(): void {}

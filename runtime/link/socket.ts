@@ -5,6 +5,7 @@ import { TLSSocket } from "node:tls";
 import type * as proto from "../../proto/gen/index.ts";
 import { isHttp2, ONLY_GRPC } from "./earlier-links.ts";
 import { refusal, type HandshakeRefusal } from "./handshake.ts";
+import { InProcessEnd } from "./in-process.ts";
 import { linkMessageBytes } from "../grpc/index.ts";
 import type { Keepalive, PeerCertificate } from "../net/index.ts";
 import { framePacket, LENGTH_BYTES, MESSAGE_BYTES, messagePacket, readPacket, type Frame } from "./packet.ts";
@@ -54,6 +55,7 @@ export class LinkSocket {
 
   /** The peer's certificate; empty: the peer has shown none; undefined: the connection has no TLS. */
   get certificate(): PeerCertificate | undefined {
+    if (this.socket instanceof InProcessEnd) return this.socket.certificate;
     // Node gives null for a connection that is closed.
     return this.socket instanceof TLSSocket ? (this.socket.getPeerCertificate() ?? {}) : undefined;
   }

@@ -3,10 +3,12 @@
 import { unwatchFile, watchFile } from "node:fs";
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import { duplexPair } from "node:stream";
 import {
   checkServerIdentity,
   connect,
   createSecureContext,
+  createServer,
   type ConnectionOptions,
   type SecureContext,
   type SecureContextOptions,
@@ -15,7 +17,7 @@ import {
 import { ChannelCredentials } from "@grpc/grpc-js";
 import { isError, NemconError } from "../errors/index.ts";
 import { readPemFile } from "../text/index.ts";
-import { commonNameIn, isOfNode, ownerOf, rolesIn, type NodeRole } from "./owner.ts";
+import { commonNameIn, isOfNode, ownerOf, rolesIn, type NodeRole, type PeerCertificate } from "./owner.ts";
 
 /** PEM files. */
 export interface TlsFiles {
@@ -93,6 +95,27 @@ export class TlsIdentity {
       rejectUnauthorized: true,
       checkServerIdentity: checkOf(host, node, this.context),
     };
+  }
+
+  /**
+   * Makes a handshake with itself in memory, so that TLS judges the chain, the dates and the uses of the certificate.
+   *
+   * @returns the certificate; null: a client or a server with these files would refuse it
+   */
+  verifyOwn(): Promise<PeerCertificate | null> {
+    const verdict = Promise.withResolvers<PeerCertificate | null>();
+    const refuse = (): void => verdict.resolve(null);
+    const [near, far] = duplexPair();
+    const client = connect({ ...this.connectionOptions("localhost"), socket: near }).on("error", refuse);
+    // The server's handshake ends last, so the client has judged by then.
+    const server = createServer({ ...this.serverOptions, rejectUnauthorized: false }, (socket) =>
+      verdict.resolve(socket.authorized && client.authorized ? socket.getPeerCertificate() : null),
+    );
+    server.on("tlsClientError", refuse).emit("connection", far);
+    return verdict.promise.finally(() => {
+      client.destroy();
+      far.destroy();
+    });
   }
 
   private currentContext(): SecureContext {

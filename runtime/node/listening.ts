@@ -1,6 +1,7 @@
 /** The server in front of a process's nodes, and the order in which they stop. */
 
 import { setTimeout } from "node:timers/promises";
+import { fromOwnMachine } from "../config/index.ts";
 import type { NemconError } from "../errors/index.ts";
 import type { Authorize, ServedService } from "../grpc/index.ts";
 import { takeOwnLinks } from "../link/index.ts";
@@ -60,6 +61,12 @@ function watchCertificate({ identity }: Security, server: Pick<RunningServer, "r
   });
 }
 
+/** Nodes find their neighbours at the address that others are told, or at the loopback address of a port on all addresses. */
+function ownAddresses(listened: string, config: PreparedNode["config"]): string[] {
+  const told = "address" in config && config.address !== "" ? [config.address] : [];
+  return [listened, fromOwnMachine(listened), ...told];
+}
+
 /** @throws NemconError PORT_TAKEN, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID */
 export async function listen({ config, log }: PreparedNode, security: Security, front: Front): Promise<Listening> {
   const { nodes, callers, services, isBesideApplication, localListen, localServices, absent } = front;
@@ -104,7 +111,10 @@ export async function listen({ config, log }: PreparedNode, security: Security, 
   });
   callers.onChange = () => server.checkCallers();
   const stopWatching = watchCertificate(security, server, log);
-  const endOwnLinks = security.identity === null ? takeOwnLinks(server.address, (link) => server.takeLink(link)) : null;
+  const endOwnLinks = takeOwnLinks(ownAddresses(server.address, config), {
+    security,
+    take: (link) => server.takeLink(link),
+  });
   return {
     address: server.address,
     localAddress: server.localAddress,
@@ -127,7 +137,7 @@ export async function listen({ config, log }: PreparedNode, security: Security, 
       for (const { links } of nodes) links.close();
     },
     close: async () => {
-      endOwnLinks?.();
+      endOwnLinks();
       await server.shutdown(LAST_ANSWERS_MS);
       stopWatching();
     },
