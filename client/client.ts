@@ -455,6 +455,7 @@ export class ConnectedClient {
     const begin = (): Promise<BegunAt> =>
       coordinators.call((transactions) => transactions.begin(deadline, request()), deadline, null, {
         awaitsParticipant: true,
+        purpose: "begin",
       });
     // A spare was begun without this call's key, age and trace.
     const isPlain = since === 0 && key === "" && keyAt === undefined && initiator === "" && !deadline.traceContext;

@@ -96,7 +96,7 @@ export class Spares {
   private async fill(stock: Stock, shape: SpareShape, length: number): Promise<void> {
     const untilMs = this.time.nowMs() + SPARE_MS;
     stock.notBeforeMs = Number.POSITIVE_INFINITY;
-    const from = this.coordinators.next();
+    const from = this.coordinators.next("begin");
     const begin = async (): Promise<boolean> => {
       const spare = await this.begin(from, shape, untilMs).catch(() => null);
       if (spare === null) return false;

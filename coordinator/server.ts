@@ -207,7 +207,9 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
     return host.links.call(to, method, payload, timeoutMs, client);
   };
   const others = followReplicas(host, roster);
+  let isBesideParticipants = false;
   const served = serveTransactions(coordinator, {
+    isBesideParticipants: () => isBesideParticipants,
     elsewhere: others === null ? undefined : (transaction) => others.of(transaction),
     calendarMs: () => host.ports.clock.calendarMs(),
     scheduler: systemScheduler,
@@ -257,6 +259,7 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
     onLinked: (peer, isUp) => {
       linked.changed(peer.node, isUp);
       roster.changed(peer, isUp);
+      isBesideParticipants = holdsMostParticipants(host);
     },
     onAway: (peer, why) => coordinator.downNodes.explain(peer, why),
     services: () => [
@@ -284,6 +287,12 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
       served.transactions.answerWaiting();
     },
   };
+}
+
+/** The nodes of one process have one address. */
+function holdsMostParticipants({ links, address }: NodeHost): boolean {
+  const linked = links.peers().filter(({ role, up }) => role === "participant" && up);
+  return 2 * linked.filter((peer) => peer.address === address()).length > linked.length;
 }
 
 /** Logs refused requests, and participants whose reports on earlier ids are missing. */

@@ -95,6 +95,8 @@ export interface Begun {
   readonly keyAt?: string;
   /** In the order of the request's `tickets`. Coordinators before 0.13.0 give none. */
   readonly tickets?: readonly string[];
+  /** A hint that the coordinator's process holds most of its participants. */
+  readonly isBesideParticipants?: boolean;
 }
 
 export interface ExecuteRequest {

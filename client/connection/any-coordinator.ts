@@ -31,7 +31,7 @@ import { checkTicket, type OperationResult, type SqlOperation } from "../../runt
 import { defaultBudget, RetryBudget } from "./budget.ts";
 import { checkDial, environmentSecurity, type Security } from "../../runtime/net/index.ts";
 import { grpcDial } from "./connection.ts";
-import { Coordinators, type KnownCoordinator } from "./coordinators.ts";
+import { Coordinators, type KnownCoordinator, type RequestPurpose } from "./coordinators.ts";
 import { Deadline, LONGEST_MS } from "../deadline.ts";
 import { systemTime } from "../time.ts";
 import { workOf } from "../submit/work.ts";
@@ -77,11 +77,12 @@ export class AnyCoordinator implements TransactionService {
   }
 
   begin(caller: Caller, request: BeginRequest): Promise<Begun> {
-    return this.anywhere(caller, async (at) => {
-      const begun = await (await this.service(at, caller)).begin(caller, request);
+    const ask = async (at: KnownCoordinator): Promise<Begun> => {
+      const begun = await at.endpoint.preference.learnFrom((await this.service(at, caller)).begin(caller, request));
       if (begun.used === null) this.coordinators.learn(begun.transaction, at);
       return begun;
-    });
+    };
+    return this.anywhere(caller, ask, "begin");
   }
 
   /** Work runs once: it is sent on only where a coordinator does not have the transaction. */
@@ -146,10 +147,14 @@ export class AnyCoordinator implements TransactionService {
    * Sends a request to a coordinator that is up, and to the next one if that one is stopping. A refusal is the answer:
    * the caller decides whether to try again.
    */
-  private async anywhere<Answer>(caller: Caller, ask: (at: KnownCoordinator) => Promise<Answer>): Promise<Answer> {
+  private async anywhere<Answer>(
+    caller: Caller,
+    ask: (at: KnownCoordinator) => Promise<Answer>,
+    purpose?: RequestPurpose,
+  ): Promise<Answer> {
     return this.coordinators.retrying(
       deadlineOf(caller).within(AWAY_MS, null),
-      () => this.coordinators.anywhere(ask),
+      () => this.coordinators.anywhere(ask, purpose),
       ({ reason }) => reason === "COORDINATOR_UNREACHABLE" || reason === "SHUTTING_DOWN",
     );
   }

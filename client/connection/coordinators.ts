@@ -28,6 +28,9 @@ export interface CoordinatorsOptions {
   readonly time: Time;
 }
 
+/** Only a begin prefers a coordinator. Submits need few round trips, and one process could limit their rate. */
+export type RequestPurpose = "begin" | "other";
+
 /** Makes one call to one coordinator. */
 type Call<Answer> = (transactions: TransactionService) => Promise<Answer>;
 
@@ -45,7 +48,8 @@ export class Coordinators {
   private readonly time: Time;
   /** The coordinators that gave out ids, by the coordinator name in the id. */
   private readonly owners = new Map<string, KnownCoordinator>();
-  private turn = 0;
+  /** The place in `all` of the coordinator that was chosen last. */
+  private readonly last = { begin: 0, other: 0 };
 
   /** @throws NemconError INVALID_REQUEST, ADDRESS_INVALID, ADDRESS_NOT_LOOPBACK */
   constructor(addresses: readonly string[], { budget, inFlight, dial, time }: CoordinatorsOptions) {
@@ -63,15 +67,19 @@ export class Coordinators {
     this.all = [first, ...others];
   }
 
-  /** The coordinator for the next transaction: each in turn, without those that are down unless all are. */
-  next(): KnownCoordinator {
+  /** The coordinator for the next request: each in turn, without those that are down unless all are. */
+  next(purpose: RequestPurpose = "other"): KnownCoordinator {
     const [first] = this.all;
     if (this.all.length === 1) return first;
     const up = this.all.filter(({ endpoint }) => !endpoint.isDown);
-    const from = up.length === 0 ? this.all : up;
+    const preferred = purpose === "begin" ? up.filter(({ endpoint }) => endpoint.preference.isPreferred) : [];
+    const from = [preferred, up].find(({ length }) => length > 0) ?? this.all;
     if (up.length > 0) for (const { endpoint } of this.all) if (endpoint.isDown) endpoint.probe();
-    this.turn += 1;
-    return from[this.turn % from.length] ?? first;
+    // The turn goes on from the last choice, so that a retry never begins with the coordinator that has just refused.
+    const last = this.last[purpose];
+    const chosen = from.find((each) => this.all.indexOf(each) > last) ?? from[0] ?? first;
+    this.last[purpose] = this.all.indexOf(chosen);
+    return chosen;
   }
 
   /** Remembers which coordinator gave out an id. */
@@ -150,7 +158,10 @@ export class Coordinators {
     call: Call<Answer>,
     deadline: Deadline,
     at: KnownCoordinator | null,
-    { awaitsParticipant = false }: { readonly awaitsParticipant?: boolean } = {},
+    {
+      awaitsParticipant = false,
+      purpose,
+    }: { readonly awaitsParticipant?: boolean; readonly purpose?: RequestPurpose } = {},
   ): Promise<Answered<Answer>> {
     this.budget.deposit();
     const ask = (from: KnownCoordinator): Promise<Answered<Answer>> => callAt(from, call, deadline);
@@ -162,13 +173,13 @@ export class Coordinators {
       // The coordinator itself has already waited for the participant's link.
       return awaitsParticipant || error.reason !== "PARTICIPANT_UNREACHABLE";
     };
-    return this.retrying(deadline, () => (at === null ? this.anywhere(ask) : ask(at)), isRetried);
+    return this.retrying(deadline, () => (at === null ? this.anywhere(ask, purpose) : ask(at)), isRetried);
   }
 
   /** Asks the next coordinator, and at once another one if that has begun nothing. */
-  async anywhere<Answer>(ask: (at: KnownCoordinator) => Promise<Answer>): Promise<Answer> {
+  async anywhere<Answer>(ask: (at: KnownCoordinator) => Promise<Answer>, purpose?: RequestPurpose): Promise<Answer> {
     for (let moves = 0; ; moves += 1) {
-      const at = this.next();
+      const at = this.next(purpose);
       try {
         return await ask(at);
       } catch (thrown) {

@@ -9,6 +9,7 @@ import { RemoteTransactions, type Connection, type Method } from "../../service/
 import type { BeginRequest, Begun, Caller } from "../../service/index.ts";
 import type { Dial, OpenConnection } from "./connection.ts";
 import { pauseMs } from "./pace.ts";
+import { CoordinatorPreference } from "./preference.ts";
 import type { Time } from "../time.ts";
 
 /** How long a coordinator that is stopping gets no new work while its connection stays open, in milliseconds. */
@@ -31,7 +32,7 @@ export class Connected extends RemoteTransactions {
 
   override begin(caller: Caller, request: BeginRequest): Promise<Begun> {
     this.endpoint.keepOpen(this.open);
-    return super.begin(caller, { ...request, client: this.endpoint.client });
+    return this.endpoint.preference.learnFrom(super.begin(caller, { ...request, client: this.endpoint.client }));
   }
 
   duplex<Request, Answer>(method: Method<Request, Answer>): ClientDuplexStream<Request, Answer> {
@@ -48,6 +49,7 @@ export class Endpoint {
   /** The client's name for this coordinator. */
   readonly client = randomUUID();
   readonly groups: CommitGroups;
+  readonly preference: CoordinatorPreference;
   private readonly dialOnce: Dial;
   private readonly time: Time;
   private readonly calls = new Set<{ cancel(): void }>();
@@ -69,6 +71,7 @@ export class Endpoint {
     this.dialOnce = dial;
     this.time = time;
     this.groups = new CommitGroups(time);
+    this.preference = new CoordinatorPreference(time);
   }
 
   private get closed(): boolean {

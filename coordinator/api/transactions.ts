@@ -62,6 +62,8 @@ export interface LocalOptions {
   ) => Promise<OperationResult>;
   /** Whether a caller may see the keys of others. Default: each may. */
   readonly mayRead?: (caller: string | null) => boolean;
+  /** Whether this process holds most of the participants. Default: it does not. */
+  readonly isBesideParticipants?: () => boolean;
   /** The nodes for which a caller speaks. Default: none. */
   readonly nodesOf?: (caller: string) => readonly string[];
   /** Waits until a lock is free at a participant that has a link, or the request's time is over. */
@@ -167,10 +169,19 @@ export class LocalTransactions implements TransactionService {
     const ownKey = key === "" ? null : keyOf({ caller: sender.identity }, key);
     const call = { ...rest, openMs, key: ownKey, ...home, traceContext: caller.traceContext };
     const opened = await this.coordinator.interactiveCalls.begin(sender, protocol, call, invited);
+    const hint = this.options.isBesideParticipants?.() === true && { isBesideParticipants: true };
     if (opened.kind === "key")
-      return { transaction: "", protocol: "", idleTimeoutMs: 0, began: 0, used: outcomeIn(opened) };
+      return { transaction: "", protocol: "", idleTimeoutMs: 0, began: 0, used: outcomeIn(opened), ...hint };
     const { id: transaction, idleMs: idleTimeoutMs, began, tickets } = opened;
-    const begun = { transaction, protocol: opened.protocol, idleTimeoutMs, began, used: null, ...(keyAt && { keyAt }) };
+    const begun = {
+      transaction,
+      protocol: opened.protocol,
+      idleTimeoutMs,
+      began,
+      used: null,
+      ...(keyAt && { keyAt }),
+      ...hint,
+    };
     if (tickets === null) return begun;
     return "kind" in tickets ? { ...begun, used: outcomeIn(tickets) } : { ...begun, tickets };
   }

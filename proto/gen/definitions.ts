@@ -504,7 +504,8 @@ export const definitions: object = {
         began: { type: "uint64", id: 4 },
         used: { type: "Outcome", id: 5 },
         keyAt: { type: "string", id: 6 },
-        tickets: { rule: "repeated", type: "string", id: 7 }
+        tickets: { rule: "repeated", type: "string", id: 7 },
+        isBesideParticipants: { type: "bool", id: 8 }
        }
       },
       CommitRequest: {

@@ -4,6 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";
 import { afterEach, expect, test } from "vitest";
 import { AnyCoordinator } from "../../../client/connection/any-coordinator.ts";
+import { CoordinatorPreference } from "../../../client/connection/preference.ts";
 import { connect, type Client } from "../../../client/index.ts";
 import { code, NemconError } from "../../../runtime/errors/index.ts";
 import { services, statusOf } from "../../../runtime/grpc/index.ts";
@@ -21,13 +22,13 @@ const begun = { transaction: "c.0001.00000001", protocol: "2pc", idleTimeoutMs: 
 /** @param error what is wrong with the n-th request, the first being 1; null: it begins */
 async function serve(
   error: (request: number) => Error | null,
-): Promise<{ readonly address: string; requests: number }> {
+): Promise<{ readonly address: string; requests: number; isBesideParticipants: boolean }> {
   const server = new Server();
   servers.push(server);
-  const self = { address: "", requests: 0 };
+  const self = { address: "", requests: 0, isBesideParticipants: false };
   const answer = (_call: ServerUnaryCall<unknown, unknown>, done: sendUnaryData<unknown>): void => {
     self.requests += 1;
-    done(error(self.requests), begun);
+    done(error(self.requests), { ...begun, isBesideParticipants: self.isBesideParticipants });
   };
   server.addService({ Begin: services.coordinator.Begin satisfies Begin }, { Begin: answer });
   const port = await new Promise<number>((resolve, reject) =>
@@ -75,4 +76,42 @@ test("one that stopped is used again when it is back, also where the connection 
     await pause(20);
   }
   expect(one.requests).toBe(2);
+});
+
+test("transactions begin beside the participants, follow them, and alternate where the hints are alike", async () => {
+  const both = [await serve(() => null), await serve(() => null)];
+  const connected = (client = connect(both.map(({ address }) => address)));
+  const sharesWith = async (...hints: boolean[]) => {
+    for (const [at, each] of both.entries()) each.isBesideParticipants = hints[at]!;
+    for (let begins = -2; begins < 6; begins += 1) {
+      if (begins === 0) for (const each of both) each.requests = 0;
+      await connected.begin();
+    }
+    return both.map(({ requests }) => requests);
+  };
+  expect(await sharesWith(false, false)).toEqual([3, 3]);
+  expect(await sharesWith(true, false)).toEqual([6, 0]);
+  expect(await sharesWith(false, true)).toEqual([0, 6]);
+  expect(await sharesWith(false, false)).toEqual([3, 3]);
+});
+
+test("a begin that the preferred coordinator refuses goes to the other one", async () => {
+  const refusal = statusOf(new NemconError("ACCEPTOR_UNREACHABLE", "Too few acceptors."));
+  const [near, far] = [await serve((request) => (request > 3 ? refusal : null)), await serve(() => null)];
+  near.isBesideParticipants = true;
+  client = connect([near.address, far.address], { retryBudget: { ratio: 0, reserve: 0 } });
+  for (let begins = 0; begins < 8; begins += 1) await client.begin();
+  expect(far.requests).toBe(5);
+});
+
+test("a coordinator stays preferred while it is not asked, and not while it is silent", async () => {
+  let nowMs = 0;
+  const preference = new CoordinatorPreference({ nowMs: () => nowMs });
+  await preference.learnFrom(Promise.resolve({ ...begun, used: null, isBesideParticipants: true }));
+  nowMs += 60_000;
+  void preference.learnFrom(new Promise(() => undefined));
+  expect(preference.isPreferred).toBe(true);
+  nowMs += 500;
+  void preference.learnFrom(new Promise(() => undefined));
+  expect(preference.isPreferred).toBe(false);
 });

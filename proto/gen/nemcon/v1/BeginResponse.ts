@@ -12,6 +12,7 @@ export interface BeginResponse {
   'used'?: (_nemcon_v1_Outcome | null);
   'keyAt'?: (string);
   'tickets'?: (string)[];
+  'isBesideParticipants'?: (boolean);
 }
 
 export interface BeginResponse__Output {
@@ -22,4 +23,5 @@ export interface BeginResponse__Output {
   'used': (_nemcon_v1_Outcome__Output | null);
   'keyAt': (string);
   'tickets': (string)[];
+  'isBesideParticipants': (boolean);
 }
