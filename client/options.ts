@@ -73,7 +73,7 @@ export interface BeginOptions extends CallOptions {
   readonly tickets?: readonly string[];
   /**
    * The participants at which a call must see the writes of earlier calls. Without this option, `transact` finds them
-   * out by a run that aborts (docs/use/flows.md).
+   * out by a run that aborts (docs/use/calls.md#flows).
    */
   readonly shared?: readonly string[];
 }

@@ -9,7 +9,7 @@ export function warnOfSharedRerun(participant: string, ticket: string, named: re
   if (!isSharedTicket(ticket) || named.includes(participant) || warned.has(participant)) return;
   warned.add(participant);
   process.emitWarning(
-    `A transaction runs again, since its calls to ${participant} depend on each other. To save the first run, give transact the option shared: ["${participant}"] (docs/use/flows.md).`,
+    `A transaction runs again, since its calls to ${participant} depend on each other. To save the first run, give transact the option shared: ["${participant}"] (docs/use/calls.md#flows).`,
     { type: "NemconWarning", code: "NEMCON_SHARED_RERUN" },
   );
 }

@@ -29,7 +29,7 @@ export interface TicketRequest {
   readonly ticket: { readonly failed?: string };
 }
 
-/** An operation that the participant's owner has defined, with its arguments by name (docs/use/defined-operations.md). */
+/** An operation that the participant's owner has defined, with its arguments by name (docs/reference/applications.md). */
 export interface DefinedCall {
   readonly call: string;
   readonly arguments?: Arguments;

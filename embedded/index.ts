@@ -143,7 +143,7 @@ async function startChild(log: Log): Promise<SqliteProcess | null> {
     return await SqliteProcess.start();
   } catch (thrown) {
     log.warn(
-      `The SQLite files are served in this process, since no child process can be started: ${String(thrown)}. Open them only with nemcon's copy of better-sqlite3 (docs/operate/neighbours.md).`,
+      `The SQLite files are served in this process, since no child process can be started: ${String(thrown)}. Open them only with nemcon's copy of better-sqlite3 (docs/use/sqlite.md#in-the-same-process).`,
     );
     return null;
   }

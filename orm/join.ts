@@ -46,9 +46,10 @@ const JOIN = `SELECT ${JOINED}`;
 const REFUSED = /^NC00[123]$/;
 /** Those with which PostgreSQL refuses to run it. */
 const UNAVAILABLE: Readonly<Record<string, string>> = {
-  "3F000": "nemcon: this database has no participant. Start one, which creates nemcon.join (docs/use/orms.md).",
+  "3F000": "nemcon: this database has no participant. Start one, which creates nemcon.join (docs/use/databases.md).",
   42883: "nemcon: this database has no nemcon.join. See what its participant lacks: nemcon doctor --database ADDRESS.",
-  42501: "nemcon: this role may not run nemcon.join. Use the role of the database's participant (docs/use/orms.md).",
+  42501:
+    "nemcon: this role may not run nemcon.join. Use the role of the database's participant (docs/use/databases.md).",
 };
 
 export async function joinThrough<Db, Options, T>(
@@ -62,7 +63,7 @@ export async function joinThrough<Db, Options, T>(
   if (ticket !== null && isSharedTicket(ticket))
     throw new NemconError(
       "TICKET_REFUSED",
-      "The calls of this transaction share a database session, which only an enlisted service can join (docs/use/flows.md).",
+      "The calls of this transaction share a database session, which only an enlisted service can join (docs/use/calls.md#flows).",
     );
   // Knex resolves its transaction if the work rolls it back, so the value and the error are taken from the work itself.
   let running: Promise<T> | undefined;
@@ -119,7 +120,7 @@ function reportShared(table: string | null, independentCalls: boolean | undefine
   if (independentCalls === false) throw new NemconError("INVALID_REQUEST", unseenChanges(table));
   warnOnce(
     "NEMCON_UNSEEN_CHANGES",
-    `${unseenChanges(table)} Pass independentCalls: false to abort then, or true if they use different rows (docs/reference/explicit-joins.md).`,
+    `${unseenChanges(table)} Pass independentCalls: false to abort then, or true if they use different rows (docs/reference/tickets.md#explicit-joins-in-node).`,
   );
 }
 

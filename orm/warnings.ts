@@ -1,4 +1,4 @@
-/** Warnings for a service's log, where no caller would show them. docs/reference/warnings.md lists their codes. */
+/** Warnings for a service's log, where no caller would show them. docs/use/aborts.md#warnings lists their codes. */
 
 /** Texts with data in them must not fill the log, or the memory. */
 const MOST_PER_MINUTE = 10;

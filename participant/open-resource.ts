@@ -101,7 +101,7 @@ export function openResource(
   if (defined.hasFunctions)
     throw new NemconError(
       "CONFIG_INVALID",
-      "Operations that are functions need an SQLite database, since they can't wait for a server. Write them as SQL (docs/use/defined-operations.md).",
+      "Operations that are functions need an SQLite database, since they can't wait for a server. Write them as SQL (docs/reference/applications.md).",
     );
   if (kind !== "application") return openExternal(host, config, hooks);
   if (config.operations !== "")

@@ -56,7 +56,7 @@ export interface RunningParticipant extends RunningNode {
 export interface ServeParticipantOptions extends ServeOptions, Omit<PortOptions, "localServices"> {
   /** What this server passes on for clients that ask it over HTTP. Default: nothing. */
   readonly http?: HttpServices;
-  /** Operations that callers may name, beside those of the configuration's file (docs/use/defined-operations.md). Default: none. */
+  /** Operations that callers may name, beside those of the configuration's file (docs/reference/applications.md). Default: none. */
   readonly operations?: Readonly<Record<string, OperationFunction>>;
 }
 

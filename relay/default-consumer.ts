@@ -120,7 +120,7 @@ export class DefaultConsumer {
   private advise(): void {
     const { participant, topic } = this.ports.source;
     this.ports.note(
-      `The relay may not manage the consumer "${this.plain}" (docs/reference/relays.md). If there is one that no relay uses: nemcon operator forget-consumer ${participant} ${topic} "${this.plain}"`,
+      `The relay may not manage the consumer "${this.plain}" (docs/use/brokers.md#relays). If there is one that no relay uses: nemcon operator forget-consumer ${participant} ${topic} "${this.plain}"`,
     );
   }
 

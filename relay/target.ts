@@ -67,7 +67,7 @@ export function refuseUnused(access: Access, unused: readonly (keyof Access)[], 
   if (given !== undefined)
     throw new NemconError(
       "USAGE",
-      `${flags[given]} is not supported for ${system}: leave it out (docs/reference/relays.md).`,
+      `${flags[given]} is not supported for ${system}: leave it out (docs/use/brokers.md#relays).`,
     );
 }
 

@@ -24,7 +24,7 @@ export interface CommittedOutcome<R = readonly OperationResult[]> {
 
 /** No participant changed anything. Where a database server refused a statement, its codes are fields too. */
 export interface Aborted extends SqlFailure {
-  /** Set by the library if a service that it has called was overloaded (docs/use/load.md). */
+  /** Set by the library if a service that it has called was overloaded (docs/use/calls.md#load). */
   readonly isOverloaded?: true;
   /** Set by the library if a service that it has called, or the database of that service, was down. */
   readonly isUnavailable?: true;

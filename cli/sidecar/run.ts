@@ -52,7 +52,7 @@ export async function runBeside(
   if (!isUrl(database) && !existsSync(database)) {
     create(database);
     output.note(
-      `${database} did not exist, so the sidecar creates it with only nemcon's tables. If your migration tool needs an empty database, run that tool before the sidecar (docs/operate/neighbours.md).`,
+      `${database} did not exist, so the sidecar creates it with only nemcon's tables. If your migration tool needs an empty database, run that tool before the sidecar (docs/use/databases.md#schema-tools).`,
     );
   }
   const telemetry = await startTelemetry(process.env, log);

@@ -1,5 +1,5 @@
 /**
- * The participants at which the calls of a transaction share one database session (docs/use/flows.md). Its caller names
+ * The participants at which the calls of a transaction share one database session (docs/use/calls.md). Its caller names
  * them, or a service has asked for it in an earlier attempt. Nothing here is durable: what is forgotten costs one more attempt.
  */
 

@@ -15,7 +15,7 @@ export interface JoinedResponse {
 
 /** For a transaction that the middleware begins. */
 export interface RequestTransactionOptions {
-  /** The participants at which the request's calls share one session (docs/use/flows.md). */
+  /** The participants at which the request's calls share one session (docs/use/calls.md#flows). */
   readonly shared?: readonly string[] | undefined;
   /** How long the request's transaction may take, in milliseconds. Default: the client's. */
   readonly timeoutMs?: number | undefined;
@@ -67,7 +67,7 @@ export interface EnlistOptions {
   readonly strict?: boolean | undefined;
   /** true: calls of one transaction use different rows, so one may read a table that another has changed. */
   readonly independentCalls?: boolean | undefined;
-  /** How many connections transactions may hold at a time. Default: one fewer than the pool has (docs/use/load.md). */
+  /** How many connections transactions may hold at a time. Default: one fewer than the pool has (docs/use/calls.md). */
   readonly connections?: number | undefined;
   /** How long a joined request waits while nothing moves, in milliseconds. Default: 2 to 5 seconds, by what it waits for. */
   readonly waitMs?: number | undefined;

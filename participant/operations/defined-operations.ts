@@ -1,6 +1,6 @@
 /**
  * Operations that the owner of a participant defines: callers name one with its arguments, and do not know its tables. They
- * are statements in a YAML file, or functions of the process that embeds the participant (docs/use/defined-operations.md). In a
+ * are statements in a YAML file, or functions of the process that embeds the participant (docs/reference/applications.md). In a
  * branch the statements or the function take the place of the call.
  */
 
@@ -373,7 +373,9 @@ function contentOf(file: string): unknown {
 }
 
 function invalid(file: string, what: string): NemconError {
-  return new NemconError("CONFIG_INVALID", `${file}: ${what} (docs/use/defined-operations.md).`, { details: { file } });
+  return new NemconError("CONFIG_INVALID", `${file}: ${what} (docs/reference/applications.md).`, {
+    details: { file },
+  });
 }
 
 /** The names of a statement's parameters. */

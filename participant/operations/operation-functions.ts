@@ -1,4 +1,4 @@
-/** Operations that the owner of an embedded participant writes as functions (docs/use/defined-operations.md). */
+/** Operations that the owner of an embedded participant writes as functions (docs/reference/applications.md). */
 
 import { isPromise } from "node:util/types";
 import {

@@ -62,7 +62,7 @@ def test_the_recording_path_does_not_stay_in_the_pool() -> None:
 
 
 def test_what_is_not_recorded_aborts(sync_api: Alchemy) -> None:
-    sync_api.aborts(partial(sync_api.auto, "SELECT pg_catalog.pg_notify('jobs', '')"), "job-queues.md")
+    sync_api.aborts(partial(sync_api.auto, "SELECT pg_catalog.pg_notify('jobs', '')"), "brokers.md")
     admin.execute("ALTER FUNCTION nemcon_notify.notification_survey RENAME TO hidden")
     try:
         sync_api.aborts(partial(sync_api.auto, "NOTIFY jobs"), "0.16.0")

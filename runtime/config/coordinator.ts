@@ -135,7 +135,7 @@ export const coordinatorSchema = z
     convoyAfter: count(0, 1024)
       .default(4)
       .describe(
-        "When a caller has more than this many transactions in flight on the same SQL servers, they are batched into a convoy, which is prepared and committed as one transaction (docs/reference/database-servers.md). 0 turns convoys off.",
+        "When a caller has more than this many transactions in flight on the same SQL servers, they are batched into a convoy, which is prepared and committed as one transaction (docs/use/databases.md). 0 turns convoys off.",
       ),
     times,
     outcomes,

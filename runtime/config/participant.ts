@@ -151,7 +151,7 @@ export const participantSchema = z
     operations: z
       .string({ error: "a path" })
       .default("")
-      .describe("A YAML file that defines operations which callers can call by name (docs/use/defined-operations.md)."),
+      .describe("A YAML file that defines operations which callers can call by name (docs/reference/applications.md)."),
     sql: oneOf(["allowed", "refused"])
       .default("allowed")
       .describe(
@@ -160,7 +160,7 @@ export const participantSchema = z
     outsideWrites: oneOf(["refused", "detected"])
       .default("refused")
       .describe(
-        "For SQLite: what happens when another program writes to rows that a prepared transaction has locked. With refused, triggers on the application's tables reject the write. With detected, the write succeeds and raises an alarm, and the transaction may lose atomicity (docs/reference/sqlite.md).",
+        "For SQLite: what happens when another program writes to rows that a prepared transaction has locked. With refused, triggers on the application's tables reject the write. With detected, the write succeeds and raises an alarm, and the transaction may lose atomicity (docs/use/sqlite.md).",
       ),
     times,
     limits: nodeLimits,

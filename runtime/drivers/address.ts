@@ -84,7 +84,7 @@ export class AddressReader {
 }
 
 export function badAddress(why: string): NemconError {
-  return new NemconError("CONFIG_INVALID", `The database's address: ${why} (docs/reference/database-servers.md).`);
+  return new NemconError("CONFIG_INVALID", `The database's address: ${why} (docs/use/databases.md).`);
 }
 
 /** @throws NemconError */

@@ -27,7 +27,7 @@ export function driverTooOld(name: string, oldest: string): NemconError {
 
 export function noTls(): NemconError {
   const message =
-    "The database's address demands TLS, and the server has none. Enable TLS on the server, or remove the TLS parameter from the address (docs/reference/database-servers.md).";
+    "The database's address demands TLS, and the server has none. Enable TLS on the server, or remove the TLS parameter from the address (docs/use/databases.md).";
   return new NemconError("DATABASE_UNUSABLE", message);
 }
 
@@ -35,7 +35,7 @@ export function noTls(): NemconError {
 export function untrusted(why: string, authority: string, trusting: string): NemconError {
   return new NemconError(
     "DATABASE_UNUSABLE",
-    `The database server's certificate is not trusted: ${why}. Name its authority in the address with ${authority}, and the host as the certificate does; or accept any certificate with ${trusting} (docs/reference/database-servers.md).`,
+    `The database server's certificate is not trusted: ${why}. Name its authority in the address with ${authority}, and the host as the certificate does; or accept any certificate with ${trusting} (docs/use/databases.md).`,
   );
 }
 

@@ -46,7 +46,7 @@ export function standbyWarning({ standbyNames, receivers }: ReplicationFacts, lo
   const remedy = behind.every((each) => candidates.includes(each))
     ? `Commits wait for only ${count} of the ${candidates.length} in synchronous_standby_names: promote only a standby that has received the most, or raise that number`
     : "Name it in synchronous_standby_names, or never promote it";
-  return `PostgreSQL has a standby that is not synchronous (${list}): a failover to it can lose ${lost}. ${remedy} (docs/reference/database-servers.md).`;
+  return `PostgreSQL has a standby that is not synchronous (${list}): a failover to it can lose ${lost}. ${remedy} (docs/use/databases.md).`;
 }
 
 function isStandby({ name, isLogical, state, hasReplayed }: WalReceiver): boolean {

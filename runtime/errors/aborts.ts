@@ -161,7 +161,7 @@ export const aborts: Readonly<Record<string, AbortEntry>> = {
   OPERATION_REFUSED: {
     meaning: "An operation that the participant's owner wrote as a function threw an error.",
     remedy:
-      "The detail has the error's message; ask the participant's owner what it means (docs/use/defined-operations.md).",
+      "The detail has the error's message; ask the participant's owner what it means (docs/reference/applications.md).",
     retryable: false,
   },
   OPERATION_FORBIDDEN: {

@@ -46,7 +46,7 @@ export function isTableDropped(thrown: unknown): boolean {
 export function droppedTablesText(file: string): string {
   return (
     "Another program may have dropped nemcon's tables, as schema tools do with tables that they don't know (drizzle-kit push, prisma db push). " +
-    `Make the tool leave out nemcon_*, and bring the tables back from a backup (docs/reference/sqlite.md, "Schema tools"). ` +
+    `Make the tool leave out nemcon_*, and bring the tables back from a backup (docs/use/sqlite.md, "Schema tools"). ` +
     `If the application's own writes fail because nemcon_held is missing, run: nemcon operator unguard ${file}`
   );
 }

@@ -57,7 +57,7 @@ export function lockJournal(file: string): FileLock {
         "JOURNAL_LOCKED",
         file,
         "other code in this process has read the lock file, which drops its lock, and another process has opened the journal since. " +
-          "This node stops, since two processes could make contradictory decisions (docs/operate/neighbours.md).",
+          "This node stops, since two processes could make contradictory decisions (docs/use/sqlite.md#other-programs).",
       );
     },
     release: () => {

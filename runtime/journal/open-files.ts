@@ -50,7 +50,7 @@ export class OpenFiles {
       "DATABASE_UNUSABLE",
       gone,
       "the file was deleted, moved or replaced while this node had it open. The node stops, since further commits would be lost. " +
-        "Stop a node before you move its files, and do not open them with a second build of SQLite in its process (docs/operate/neighbours.md).",
+        "Stop a node before you move its files, and do not open them with a second build of SQLite in its process (docs/use/sqlite.md#other-programs).",
     );
   }
 

@@ -112,6 +112,6 @@ function sharedFileError(file: string, what: string): NemconError {
     file,
     `${what}. The participant stops, since further commits could be lost. ` +
       "In this process, open the file only with nemcon's copy of better-sqlite3, and not with node:sqlite, another driver, or node:fs. " +
-      "Or serve it from another process, as a sidecar does, and embed without operations as functions (docs/operate/neighbours.md).",
+      "Or serve it from another process, as a sidecar does, and embed without operations as functions (docs/use/sqlite.md#in-the-same-process).",
   );
 }

@@ -1,4 +1,4 @@
-/** The header beside a ticket, by which a busy callee orders its queue (docs/use/load.md). No outcome relies on it. */
+/** The header beside a ticket, by which a busy callee orders its queue (docs/use/calls.md). No outcome relies on it. */
 
 export const CALL_HEADER = "Nemcon-Call";
 

@@ -53,7 +53,7 @@ export function decimal(digits: string): Decimal {
 /** A value that every database takes. A safe integer becomes INTEGER, other numbers REAL; a bigint fits 64 bits. */
 export type PlainParameter = null | boolean | number | bigint | string | Uint8Array | Real;
 
-/** A parameter's value. Dates, arrays and other objects mean what they mean to the database's driver (docs/reference/database-servers.md). */
+/** A parameter's value. Dates, arrays and other objects mean what they mean to the database's driver (docs/use/databases.md). */
 export type Parameter = PlainParameter | Decimal | Date | object;
 
 /** A list for `?`, or an object for `:name`, whose keys have no colon. */

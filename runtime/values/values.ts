@@ -38,7 +38,7 @@ export interface SqlOperation {
 export const nativeCommands = ["query", "prepare", "execute"] as const;
 export type NativeCommand = (typeof nativeCommands)[number];
 
-/** Runs an operation that the participant's owner has defined (docs/use/defined-operations.md). */
+/** Runs an operation that the participant's owner has defined (docs/reference/applications.md). */
 export interface CallOperation {
   readonly kind: "call";
   readonly name: string;

@@ -42,5 +42,5 @@ test("the reference lists exactly the codes of both libraries", () => {
     ...codesIn("{orm,client}/**/*.ts", /(?:warnOnce\(\s*|code: )"(NEMCON_\w+)"/g),
     ...codesIn("python/src/**/*.py", /warn\w*\(\s*"(NEMCON_\w+)"/g),
   ]);
-  expect(new Set(codesIn("docs/reference/warnings.md", /^\| `(NEMCON_\w+)`/gm))).toEqual(used);
+  expect(new Set(codesIn("docs/use/aborts.md", /^\| `(NEMCON_\w+)`/gm))).toEqual(used);
 });

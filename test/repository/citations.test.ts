@@ -59,8 +59,8 @@ test("every file that a comment names exists", () => {
   expect(missing).toEqual([]);
 });
 
-test("the functions that docs/internals/one-transaction.md names are in the files beside them", () => {
-  const page = read("docs/internals/one-transaction.md");
+test("the functions that docs/internals/architecture.md names are in the files beside them", () => {
+  const page = read("docs/internals/architecture.md");
   const missing: string[] = [];
   let named = 0;
   for (const [text, list = "", file = ""] of page.matchAll(

@@ -41,6 +41,12 @@ test("in messages, comments and deployment files", () => {
   for (const link of links) expect.soft(() => textOf(link), link).not.toThrow();
 });
 
+test("the index leads to every page", () => {
+  const index = textOf("docs/README.md");
+  const pages = globSync("*/*.md", { cwd: join(root, "docs") });
+  expect(pages.filter((page) => !index.includes(`](${page})`))).toEqual([]);
+});
+
 test.runIf(inCi)("in the package", () => {
   const options = ["pack", "--dry-run", "--json", "--ignore-scripts"];
   const [packed] = JSON.parse(execFileSync("npm", options, { cwd: root, encoding: "utf8", maxBuffer: 2 ** 24 })) as [

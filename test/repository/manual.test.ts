@@ -2,6 +2,7 @@
 
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { sharedExamples } from "../integration/databases/enlist/examples.ts";
 import { examplesOf } from "../system/manual/page.ts";
 
 const root = new URL("../../", import.meta.url);
@@ -25,8 +26,7 @@ test("a test reads the page or the section of each example", () => {
 test("the tests of enlist run each example of the pages that they share", () => {
   const tests = globSync("test/integration/databases/enlist/**/*.test.ts", { cwd: root }).map(read).join("\n");
   const taken = [...tests.matchAll(/(?:runExample|exampleWith)\("([^"]+)"/g)].map(([, words = ""]) => words);
-  const ofServices = examplesOf("docs/use/messaging.md").filter((each) => each.includes("service."));
-  const examples = [...examplesOf("docs/use/beside-enlist.md"), ...ofServices];
+  const examples = sharedExamples();
   expect(new Set(taken.map((words) => examples.find((each) => each.includes(words))))).toEqual(new Set(examples));
 });
 

@@ -52,7 +52,7 @@ function routesOf(found: FoundPool, options: EnlistOptions): [PoolDriver, Enlist
   if (found.dialect === "better-sqlite3") return sqliteRoutes(found, branchOptions(options));
   if (found.dialect.startsWith("sqlite"))
     throw invalid(
-      'enlist does not support the package sqlite3. Give Knex the client "better-sqlite3". With Sequelize, send joined work by service.query of enlistSqlite (docs/use/sqlite-services.md).',
+      'enlist does not support the package sqlite3. Give Knex the client "better-sqlite3". With Sequelize, send joined work by service.query of enlistSqlite (docs/use/orms.md#on-sqlite).',
     );
   if (/^(mysql|mariadb)$/.test(found.dialect))
     throw invalid(`enlist does not support the package ${found.dialect}. Use mysql2 in its place.`);

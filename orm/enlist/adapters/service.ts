@@ -58,7 +58,7 @@ export interface Service {
   readonly setRollbackOnly: () => void;
   /** For a graceful shutdown: resolves when no work waits for a decision or for its turn. Closing the pool waits for that too. */
   readonly drain: () => Promise<void>;
-  /** The service's queue, waits and reruns, in Prometheus's text format (docs/use/load.md#metrics). */
+  /** The service's queue, waits and reruns, in Prometheus's text format (docs/use/calls.md#metrics). */
   readonly metrics: () => string;
   /**
    * Runs `work` in the running transaction, or else in a new one, to which the options apply. If `work` throws, that

@@ -8,7 +8,7 @@ export function warnOfBatch(url: URL, body: unknown): void {
   if (url.searchParams.get("batch") !== "1" && !isListOfCalls(body)) return;
   warnOnce(
     "NEMCON_BATCHED_CALL",
-    `A call to ${url.origin} is a batch. If requests share the batching client, their calls run in each other's transactions. Turn batching off: in tRPC, use httpLink in place of httpBatchLink (docs/use/orms.md).`,
+    `A call to ${url.origin} is a batch. If requests share the batching client, their calls run in each other's transactions. Turn batching off: in tRPC, use httpLink in place of httpBatchLink (docs/reference/joined-requests.md).`,
   );
 }
 

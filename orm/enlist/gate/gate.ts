@@ -1,5 +1,5 @@
 /**
- * Shares a pool among transactions (docs/use/load.md). A part keeps its connection while it calls other services and
+ * Shares a pool among transactions (docs/use/calls.md). A part keeps its connection while it calls other services and
  * waits for locks, so work needs a place here before it may take one:
  *
  * - There is one place fewer than the pool has connections, which leaves one to requests without a ticket.
@@ -236,7 +236,7 @@ export class Gate {
     const state = kind === "begin" ? "This attempt was not begun" : "The transaction is rolled back";
     return new NemconError(
       "OVERLOADED",
-      `The service is overloaded. ${why} ${state}. Try again later. Unless a row is hot, a larger pool helps (docs/use/load.md).`,
+      `The service is overloaded. ${why} ${state}. Try again later. Unless a row is hot, a larger pool helps (docs/use/calls.md#load).`,
       { retryAfterMs: 1_000 },
     );
   }

@@ -1,4 +1,4 @@
-/** What an enlisted service counts, as `service.metrics()` returns it (docs/use/load.md#metrics). */
+/** What an enlisted service counts, as `service.metrics()` returns it (docs/use/calls.md#metrics). */
 
 import { Durations, metricsText, type Metric, type Sample } from "../../../runtime/metrics/index.ts";
 

@@ -118,7 +118,7 @@ export function findingsIn(variables: Variables): Finding[] {
       "durability",
       "warning",
       !isMysql(variables) && release >= 110_200 && !oldModes.includes(LOCKING_COPIES),
-      `From MariaDB 11.2 on, an ALTER TABLE that copies a table or a partition can lose the rows of a prepared branch whose session has ended. Run SET GLOBAL old_mode = '${[...oldModes, LOCKING_COPIES].join(",")}', and put that into the server's configuration (docs/operate/neighbours.md#online-schema-changes-in-mariadb).`,
+      `From MariaDB 11.2 on, an ALTER TABLE that copies a table or a partition can lose the rows of a prepared branch whose session has ended. Run SET GLOBAL old_mode = '${[...oldModes, LOCKING_COPIES].join(",")}', and put that into the server's configuration (docs/use/databases.md#online-schema-changes-in-mariadb).`,
     ],
   ];
   return all.filter(([, , holds]) => holds).map(([name, verdict, , detail]) => ({ name, verdict, detail }));

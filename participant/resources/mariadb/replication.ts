@@ -21,7 +21,7 @@ export async function replicationOf(run: RunStatements): Promise<Finding[]> {
     settings.get("wait_no_slave") === "ON" &&
     Number(settings.get("timeout")) >= NEVER_MS;
   if (alwaysWaits && replicas <= Math.min(clients, Number(settings.get("wait_for_slave_count") ?? 1))) return [];
-  const detail = `The server's binary log goes to a replica that commits do not always wait for: a failover to it can lose prepared and committed branches. Use semisynchronous replication with a timeout of at least ${NEVER_MS} ms and promote only the replica that has received the most, or never promote one (docs/reference/database-servers.md).`;
+  const detail = `The server's binary log goes to a replica that commits do not always wait for: a failover to it can lose prepared and committed branches. Use semisynchronous replication with a timeout of at least ${NEVER_MS} ms and promote only the replica that has received the most, or never promote one (docs/use/databases.md).`;
   return [{ name: "durability", verdict: "warning", detail }];
 }
 

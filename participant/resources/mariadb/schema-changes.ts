@@ -47,7 +47,7 @@ export async function checkNoOnlineBuild(run: RunStatements): Promise<void> {
   const [builder] = await onlineBuilders(run);
   if (builder === undefined) return;
   throw new Postponed(
-    `Session ${builder.session} runs an online schema change, in which MariaDB could lose the rows of a prepared branch. The commit waits until that statement has ended. If it changes a table of the branch, it fails after innodb_lock_wait_timeout; repeat it only after the commit (docs/operate/neighbours.md#online-schema-changes-in-mariadb).`,
+    `Session ${builder.session} runs an online schema change, in which MariaDB could lose the rows of a prepared branch. The commit waits until that statement has ended. If it changes a table of the branch, it fails after innodb_lock_wait_timeout; repeat it only after the commit (docs/use/databases.md#online-schema-changes-in-mariadb).`,
   );
 }
 

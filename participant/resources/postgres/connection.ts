@@ -27,7 +27,7 @@ const TYPE_NAMES = `
   FROM pg_catalog.pg_type type JOIN pg_catalog.pg_namespace space ON space.oid = typnamespace WHERE type.oid = ANY ($1)`;
 
 const READ_ONLY = "25006";
-const UNRECORDED_NOTIFICATION = "See docs/use/job-queues.md#what-cant-be-recorded.";
+const UNRECORDED_NOTIFICATION = "See docs/use/brokers.md#what-cant-be-recorded.";
 
 export class PostgresConnection implements DriverConnection {
   readonly id: number;

@@ -75,7 +75,7 @@ export async function takeoverRightsOf(run: RunStatements, service: string): Pro
       findings.push({
         name: "rights",
         verdict: isCertain === "1" ? "failed" : "warning",
-        detail: `A replica that logs in as ${successor} could not end the branches that another replica of ${service} prepares as ${role}. Make all logins members of one role, run ALTER ROLE each_login SET role = that_role, and restart the replicas (docs/reference/database-servers.md).`,
+        detail: `A replica that logs in as ${successor} could not end the branches that another replica of ${service} prepares as ${role}. Make all logins members of one role, run ALTER ROLE each_login SET role = that_role, and restart the replicas (docs/use/databases.md).`,
       });
     if (mayTerminate !== "1")
       findings.push({

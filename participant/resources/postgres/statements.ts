@@ -89,7 +89,7 @@ function isOfForm({ code, message }: ServerRefusal): boolean {
   return code === "0A000" && message.includes("FOR UPDATE");
 }
 
-/** A lock that is required is done without only for aggregates and outer joins, as docs/reference/database-servers.md says. */
+/** A lock that is required is done without only for aggregates and outer joins, as docs/use/databases.md says. */
 function mayRunUnlocked(failure: ServerRefusal, isOptional: boolean, words: string): boolean {
   // A view that can't be locked, or no right to lock.
   if (isOptional) return isOfForm(failure) || failure.code === "42809" || failure.code === "42501";

@@ -79,7 +79,7 @@ const LOOK = `
   FROM (SELECT) one LEFT JOIN pg_catalog.pg_namespace space ON nspname = 'nemcon'`;
 
 /** A pool's own setting can't be seen from here, so this is advice and no warning. */
-const LOCK_TIMEOUT = "Give their pools a lock_timeout, since rows stay locked in an outage (docs/use/load.md)";
+const LOCK_TIMEOUT = "Give their pools a lock_timeout, since rows stay locked in an outage (docs/use/calls.md#load)";
 
 export interface TicketSchema {
   readonly finding: Finding;

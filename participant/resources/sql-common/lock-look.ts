@@ -33,7 +33,7 @@ export const NO_WAITS: LockReport = { kind: "lock-report", waitsFor: [], waitsFo
 const OWN_LOCK: BranchFailure = {
   reason: "STATEMENT_REFUSED",
   detail:
-    "The transaction waits for its own earlier call, which has locked the same row. On PostgreSQL, give the called service the options client and participant (in Python, a sidecar), so that its calls share a session (docs/use/flows.md). Otherwise change a row in one call only.",
+    "The transaction waits for its own earlier call, which has locked the same row. On PostgreSQL, give the called service the options client and participant (in Python, a sidecar), so that its calls share a session (docs/use/calls.md#flows). Otherwise change a row in one call only.",
 };
 const DEADLOCK: BranchFailure = {
   reason: "CONFLICT",

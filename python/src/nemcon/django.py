@@ -306,7 +306,7 @@ class _AliasSource(Source):
         own = connections[self.alias]
         if own.vendor != "postgresql":
             why = f"nemcon.django needs PostgreSQL, and the database is {own.vendor}."
-            raise NemconError("TICKET_REFUSED", f"{why} Use nemcon.join there (docs/reference/python-tickets.md).")
+            raise NemconError("TICKET_REFUSED", f"{why} Use nemcon.join there (docs/reference/tickets.md).")
         if private.is_in_atomic_block(own):
             raise NemconError("TICKET_REFUSED", "A ticket can't join within atomic(). Put nemcon's middleware first.")
         is_from_pool = bool(self._pool_option()) and own.connection is None

@@ -324,7 +324,7 @@ class _EngineSource(Source):
         dialect = self._engine.dialect
         if dialect.name != "postgresql" or dialect.driver not in ("psycopg", "psycopg2", "asyncpg"):
             why = "enlist needs PostgreSQL, with psycopg, psycopg2 or asyncpg."
-            raise NemconError("TICKET_REFUSED", f"{why} Elsewhere use nemcon.join (docs/reference/python-tickets.md).")
+            raise NemconError("TICKET_REFUSED", f"{why} Elsewhere use nemcon.join (docs/reference/tickets.md).")
         if isinstance(self._engine.pool, StaticPool | SingletonThreadPool):
             raise NemconError("TICKET_REFUSED", "StaticPool and SingletonThreadPool share connections among requests.")
         try:

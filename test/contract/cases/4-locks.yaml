@@ -162,7 +162,7 @@ cases:
     holds: (SELECT min(free) = 14 AND max(free) = 16 FROM stock)
     retried: true
 elsewhere:
-  - request: "meets a serialization failure, a deadlock or [the guard](#the-guard), or blocks an older transaction in [a deadlock over databases](../use/load.md#hot-rows-and-deadlocks)"
+  - request: "meets a serialization failure, a deadlock or [the guard](#the-guard), or blocks an older transaction in [a deadlock over databases](../use/calls.md#hot-rows-and-deadlocks)"
     remedy: "nothing: the reason is `CONFLICT`, and the caller's `transact` retries"
     test: test/integration/databases/enlist/isolation.test.ts
   - request: "does not get a lock, also with `NOWAIT`"

@@ -17,7 +17,7 @@ cases:
     retried: [sqlalchemy, django]
     aborts: &unseen
       request: reads a table that another call of the same transaction has changed, in a service that can't share a session
-      remedy: let the service [share one](../use/flows.md), merge the calls, or set `independentCalls` (`independent_calls`) if they use different rows
+      remedy: let the service [share one](../use/calls.md#flows), merge the calls, or set `independentCalls` (`independent_calls`) if they use different rows
       cause: booking
       in: [own, sqlalchemy, django, spring]
   - case: the later call has the first ticket

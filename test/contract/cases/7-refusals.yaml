@@ -12,7 +12,7 @@ cases:
     database: postgres
     steps: [a INSERT INTO seen VALUES (1), "a SELECT 1 FROM pg_catalog.pg_notify('jobs', 'a')"]
     aborts:
-      request: uses a temporary table, or a [notification that can't be recorded](../use/job-queues.md#what-cant-be-recorded), and has to be prepared
+      request: uses a temporary table, or a [notification that can't be recorded](../use/brokers.md#what-cant-be-recorded), and has to be prepared
       remedy: use an ordinary table, or call `nemcon_notify.pg_notify`
       cause: NOTIFY|pg_notify
       in: [own, branch, sqlalchemy, django, shared, spring]
@@ -56,7 +56,7 @@ elsewhere:
     remedy: "use the participant's address, or `SET LOCAL`"
     in: [branch, mysql]
     test: test/integration/databases/enlist/mysql.test.ts
-  - request: "sends [what a branch refuses](database-servers.md), such as `LISTEN` or `LOAD DATA`"
+  - request: "sends [what a branch refuses](../use/databases.md), such as `LISTEN` or `LOAD DATA`"
     remedy: "do that in a request without a ticket"
     in: [branch, mysql, shared]
     test: test/integration/databases/enlist/branch.test.ts
@@ -65,7 +65,7 @@ elsewhere:
     in: [branch, mysql]
     test: test/integration/databases/enlist/mysql.test.ts
   - request: "returns an Observable or a generator to `join` or `transact`"
-    remedy: "[consume it within the work](../use/beside-enlist.md#lazy-results)"
+    remedy: "[consume it within the work](#lazy-results)"
     in: [own, branch, mysql]
     test: test/integration/databases/enlist/frameworks.test.ts
   - request: "borrows through a wrapper of Knex or Sequelize that returns a connection from elsewhere"

@@ -27,7 +27,12 @@ const NODE_ORMS = [
 
 /** A folder with all programs. The test fails if they leave out an example of the page. */
 function project(): string {
-  const [folder, take] = [ownFolder(), pageOf("docs/use/orms.md", "docs/reference/explicit-joins.md")];
+  const folder = ownFolder();
+  const take = pageOf(
+    "docs/use/orms.md#a-callee-and-a-caller#setting-up",
+    "docs/reference/joined-requests.md#shared-queues",
+    "docs/reference/tickets.md#explicit-joins-in-node",
+  );
   for (const file of PROGRAMS) writeFileSync(join(folder, file), programOf(file, take));
   return folder;
 }

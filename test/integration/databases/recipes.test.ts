@@ -29,7 +29,7 @@ const PROGRAMS = [
 
 /** A folder with all programs. The test fails if they leave out an example of the page. */
 function project(): string {
-  const [folder, take] = [ownFolder(), pageOf("docs/use/recipes.md")];
+  const [folder, take] = [ownFolder(), pageOf("docs/use/python.md#recipes-for-go-and-java")];
   for (const file of PROGRAMS)
     writeFileSync(
       join(folder, file),
@@ -68,7 +68,10 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
 
   test("the Python package, installed as its page says, runs the page's examples", async () => {
     const folder = ownFolder();
-    const take = pageOf("docs/use/python.md", "docs/reference/python-tickets.md");
+    const take = pageOf(
+      "docs/use/python.md#setting-up#locks-outside-the-database#sentry#begin-a-transaction",
+      "docs/reference/tickets.md#explicit-tickets-in-python",
+    );
     const [python] = await pythonOrms();
     mkdirSync(join(folder, "node_modules"));
     symlinkSync(root, join(folder, "node_modules", "nemcon"));
@@ -76,7 +79,14 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const PATH = [dirname(python), process.env["PATH"]].join(delimiter);
     await runIn(folder, ["sh", "-c", `${take("pip install").trim()} --target installed`], { PATH });
     writeFileSync(join(folder, "test_page.py"), programOf("python_page.py", take));
-    const messaging = programOf("python_messaging_page.py", pageOf("docs/use/python-messaging.md"));
+    const messaging = programOf(
+      "python_messaging_page.py",
+      pageOf(
+        "docs/use/messaging.md#in-python",
+        "docs/use/keys.md#in-python",
+        "docs/use/python.md#work-after-the-decision#the-hooks-of-orms",
+      ),
+    );
     writeFileSync(join(folder, "test_messaging_page.py"), messaging);
     const { cluster, url, orders, sidecar } = await withOrders();
     const flags = ["--quiet", "--exitfirst", "--tb=short", "-p", "no:cacheprovider"];

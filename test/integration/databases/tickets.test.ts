@@ -427,7 +427,7 @@ for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["post
         const outcome = await client.transact(async (tx) => (await steps[first](tx), steps[second](tx)));
         expect(outcome).toMatchObject({
           reason: "STATEMENT_REFUSED",
-          detail: expect.stringMatching(/its own earlier call.*options client and participant.*flows\.md/),
+          detail: expect.stringMatching(/its own earlier call.*options client and participant.*calls\.md#flows/),
         });
       }
       expect(await balances()).toEqual([100, 100]);

@@ -1,4 +1,4 @@
-"""The examples of docs/use/python-messaging.md. pytest runs them beside the package's own tests."""
+"""The manual's examples of messages, keys and hooks. pytest runs them beside the package's own tests."""
 import queue
 import subprocess
 import sys

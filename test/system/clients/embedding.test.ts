@@ -2,19 +2,20 @@
 
 import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import SqliteDatabase from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
+import { textOf } from "../manual/page.ts";
 import { Cluster, eventually } from "../processes.ts";
 
 const root = new URL("../../../", import.meta.url);
 
 /** The page's example that imports `part`, with this clone's modules in place of the package. */
 function exampleOf(page: string, part: string): string {
-  const examples = readFileSync(new URL(page, root), "utf8").matchAll(/```ts\n([^]*?)```/g);
+  const examples = textOf(page).matchAll(/```ts\n([^]*?)```/g);
   const [, example = ""] = [...examples].find(([text]) => text.includes(`"${part}"`)) ?? [];
   return example.replaceAll(/"nemcon(?:\/(\w+))?"/g, (_, folder = "client") =>
     JSON.stringify(new URL(`${folder}/index.ts`, root).href),
@@ -26,7 +27,7 @@ test("a service serves its own database", async () => {
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const database = new SqliteDatabase(join(directory, "shop.db"));
   database.exec("CREATE TABLE stock (id INTEGER PRIMARY KEY, left INTEGER); INSERT INTO stock VALUES (7, 5)");
-  writeFileSync(join(directory, "service.mts"), exampleOf("docs/use/embedding.md", "nemcon/participant"));
+  writeFileSync(join(directory, "service.mts"), exampleOf("docs/use/client.md#embedding", "nemcon/participant"));
   const { stdout } = await promisify(execFile)(process.execPath, ["service.mts"], { cwd: directory });
   expect(stdout).toBe("committed\n");
   expect(database.prepare("SELECT left FROM stock").pluck().get()).toBe(4);
@@ -40,7 +41,7 @@ test("a service runs everything itself", async () => {
   const bank = new SqliteDatabase(join(directory, "bank.db"));
   shop.exec("CREATE TABLE stock (id INTEGER PRIMARY KEY, left INTEGER); INSERT INTO stock VALUES (7, 5)");
   bank.exec("CREATE TABLE account (id INTEGER PRIMARY KEY, cents INTEGER); INSERT INTO account VALUES (1, 1000)");
-  writeFileSync(join(directory, "service.mts"), exampleOf("docs/use/embedding.md", "nemcon/embedded"));
+  writeFileSync(join(directory, "service.mts"), exampleOf("docs/use/client.md#embedding", "nemcon/embedded"));
   const printed = await promisify(execFile)(process.execPath, ["service.mts"], { cwd: directory });
   expect(printed).toEqual({ stdout: "committed\n", stderr: "" });
   expect(shop.prepare("SELECT left FROM stock").pluck().get()).toBe(4);
@@ -59,7 +60,7 @@ test("what a function of the service chose at random is committed after a kill -
   });
   database.exec(`CREATE TABLE checking (customer INTEGER PRIMARY KEY, balance INTEGER); INSERT INTO checking VALUES (1, 100);
     CREATE TABLE payments (id TEXT PRIMARY KEY, customer INTEGER, amount INTEGER)`);
-  const source = exampleOf("docs/use/defined-operations.md", "nemcon/participant");
+  const source = exampleOf("docs/reference/applications.md#operations-in-sql", "nemcon/participant");
   const own = `coordinators: ["${cluster.coordinator.address}"], listen: "127.0.0.1:0"`;
   writeFileSync(join(cluster.directory, "service.mts"), source.replace('coordinators: ["127.0.0.1:7410"]', own));
   const start = async (): Promise<ChildProcess> => {

@@ -52,7 +52,7 @@ const sqlite = fileURLToPath(import.meta.resolve("better-sqlite3"));
 
 test("with the manual's command, the first migration finds no tables, and the participant serves those it makes", async () => {
   const cwd = mkdtempSync(join(directory, "first-"));
-  const command = pageOf("docs/operate/neighbours.md")("migrate deploy")
+  const command = pageOf("docs/use/databases.md#other-programs")("migrate deploy")
     .replace("npx prisma migrate deploy", "node migrate.cjs")
     .replace("nemcon", `node ${main}`)
     .replace("orders.db", "migrated.db")

@@ -1,4 +1,4 @@
-/** The programs of docs/use/languages.md run as they stand, where their languages are installed. CI needs all. */
+/** The programs of examples/transfer/ run as they stand, where their languages are installed. CI needs all. */
 
 import { execFile, execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { dev, type Dev, type Ready } from "../dev.ts";
 import { inCi } from "../../support/counts.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-languages-"));
-const page = readFileSync(new URL("../../../docs/use/languages.md", import.meta.url), "utf8");
+const programs = new URL("../../../examples/transfer/", import.meta.url);
 
 let cluster: Dev;
 let url = "";
@@ -41,8 +41,8 @@ const languages = [
 
 test.each(languages.filter(({ run: [program], version }) => inCi || isInstalled(program, version)))(
   "$name",
-  async ({ name, file, run: [program, ...args] }) => {
-    const [, source = ""] = new RegExp(`\`\`\`${name}\n([^]*?)\`\`\``).exec(page) ?? [];
+  async ({ file, run: [program, ...args] }) => {
+    const source = readFileSync(new URL(file, programs), "utf8");
     writeFileSync(join(directory, file), source);
     const options = { cwd: directory, env: { ...process.env, NEMCON_URL: url } };
     // A refusal says why.

@@ -106,7 +106,7 @@ test("one transaction over PostgreSQL as it is installed, and MariaDB", async ()
   const terminal = new Terminal();
   terminal.replaced.set("postgres://app@127.0.0.1/orders", postgres.urlOf("orders"));
   terminal.replaced.set("mariadb://app@127.0.0.1/stock", mariadb.urlOf("stock"));
-  const page = pageOf("docs/use/databases.md");
+  const page = pageOf("docs/use/databases.md#a-first-transaction");
   await terminal.dev(page("nemcon dev"));
   await terminal.run(page("tx submit"));
   expect(await postgres.sql("orders", "SELECT id FROM orders")).toEqual([["4711"]]);

@@ -17,7 +17,9 @@ test("a service joins with its own connection, with the library, and over HTTP",
   const port = String((await freePorts(1))[0]);
   const participants = ["orders", "stock"].map((name) => `--participant ${name}=${postgres.urlOf(name)}`).join(" ");
   await terminal.dev(`nemcon dev --acceptors 0 --coordinators 1 ${participants}`);
-  const page = pageOf("docs/reference/tickets.md");
+  const page = pageOf(
+    "docs/reference/tickets.md#the-caller#the-callee-on-postgresql#the-callee-through-the-coordinator#without-the-library",
+  );
   const pool = `import { createServer } from "node:http";\nimport pg from "${import.meta.resolve("pg")}";
     const pool = new pg.Pool({ connectionString: "${postgres.urlOf("stock")}" });\n`;
   const order = `${pool}${CLIENT}${page("createServer")}${page(".fetch(")}process.exit();`;

@@ -18,19 +18,19 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
   const terminal = new Terminal();
   await terminal.dev(`${SMALL} --customers 10`);
 
-  const client = pageOf("docs/use/client.md");
+  const client = pageOf("docs/use/client.md#connecting#a-whole-transaction-in-one-call#step-by-step");
   await terminal.save(client("connect(") + client("submit(") + client("transact("), "client.mts");
   expect(await terminal.run("node client.mts")).toMatch(/^\[ \{ balance: \d+ \} \]\n\d+\n$/);
 
   // Before the sidecars below end, which is a problem for the console.
   expect(await terminal.run(pageOf("docs/operate/operations.md#the-console")(".problems"))).toMatch(/^true$/m);
 
-  const http = pageOf("docs/use/http.md");
+  const http = pageOf("docs/use/sidecar.md#the-http-api");
   expect(await terminal.run(http("Idempotency-Key"))).toContain('"outcome":"committed"');
   expect(await terminal.run(http("/begin"))).toMatch(/"rows":\[\[-?\d+\]\].*"outcome":"committed"/s);
   expect(await terminal.run(http("/messages"))).toMatch(/"committed".*"body":\{"customer":1\}.*"operation":\{"take":/s);
 
-  const sidecar = pageOf("docs/use/sidecar.md");
+  const sidecar = pageOf("docs/use/sidecar.md#a-first-application", "docs/use/sqlite.md#taking-turns");
   const app = sidecar("# app.py");
   await terminal.save(app);
   const twice = sidecar("nemcon sidecar").repeat(2);
@@ -41,7 +41,7 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
   const inReadme = readmeCommand("sidecar").replace("sidecar", "$& --coordinators 127.0.0.1:7410");
   expect(await terminal.run(inReadme)).toContain('"outcome":"committed"');
 
-  const defined = pageOf("docs/use/defined-operations.md");
+  const defined = pageOf("docs/reference/applications.md#operations-in-sql");
   await terminal.save(defined("otherwise"));
   await terminal.run(`sqlite3 payments.db "CREATE TABLE checking (customer INTEGER PRIMARY KEY, balance);
     INSERT INTO checking VALUES (1, 100); CREATE TABLE ledger (customer, delta)"`);
@@ -55,7 +55,10 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
 
 test("keys, messages, locks and relays", async () => {
   const terminal = new Terminal();
-  const page = pageOf("docs/use/messaging.md");
+  const page = pageOf(
+    "docs/use/messaging.md#in-an-enlisted-service#with-the-client#managing-topics#locks",
+    "docs/use/keys.md#with-the-client",
+  );
   // test/integration/databases/enlist/consume.test.ts runs these two.
   page("service.atomic");
   page("service.consume");
@@ -104,7 +107,7 @@ test("keys, messages, locks and relays", async () => {
   terminal.replaced.set("https://example.com", `http://127.0.0.1:${(hook.address() as AddressInfo).port}`);
   terminal.replaced.set("127.0.0.1:4222", nats.address);
   await terminal.run("nemcon tx submit --send shop orders '{}'");
-  await terminal.run(pageOf("docs/use/relays.md")("nemcon relay"));
+  await terminal.run(pageOf("docs/use/brokers.md#relays")("nemcon relay"));
   await expect.poll(() => events).toContainEqual(expect.stringMatching(/^v1,/));
   await expect.poll(async () => (await streams.info("shop")).state.messages).toBeGreaterThan(0);
 

@@ -1,4 +1,4 @@
-/** What applications and administrators do to a database beside its participant (docs/operate/neighbours.md). */
+/** What applications and administrators do to a database beside its participant (docs/use/databases.md). */
 
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";

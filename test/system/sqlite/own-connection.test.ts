@@ -294,7 +294,7 @@ test("without an own connection, no reader makes a plain transaction fail", asyn
 
 test("the manual's line enlists Knex, whose synchronous connection refuses a joined request", async () => {
   const knex = knexOver();
-  const line = examplesOf("docs/use/sqlite-services.md")[0]!.replace(/^import .*/, "");
+  const line = examplesOf("docs/use/orms.md#on-sqlite")[0]!.replace(/^import .*/, "");
   const service = runInNewContext(`${line}; service`, { enlist, knex, client: site().client });
   const direct = async () => (await knex.client.acquireConnection()).prepare(COUNT);
   expect(await joined(service, "commit", direct)).toEqual(["aborted", expect.stringContaining("Synchronous calls")]);

@@ -158,5 +158,5 @@ test.each(["no read check", "no turns"] as const)("with %s the judge finds no se
 });
 
 test("the recipe that races here is the manual's", () => {
-  expect(examplesOf("docs/use/sidecar.md")).toContain(readFileSync(join(RECIPE, "turns.py"), "utf8"));
+  expect(examplesOf("docs/use/sqlite.md#taking-turns")).toContain(readFileSync(join(RECIPE, "turns.py"), "utf8"));
 });

@@ -14,7 +14,8 @@ import { nodeQueues, pythonQueues } from "../../support/queues.ts";
 import { examplesOf } from "../manual/page.ts";
 import { main } from "../processes.ts";
 
-const example = (words: string): string => examplesOf("docs/use/job-queues.md").find((each) => each.includes(words))!;
+const example = (words: string): string =>
+  examplesOf("docs/use/brokers.md#job-queues").find((each) => each.includes(words))!;
 
 /** Each program sets its queue up, and adds a job if it has a ticket. */
 const inNode = (queue: string, route: string): string => `

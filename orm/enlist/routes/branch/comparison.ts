@@ -160,7 +160,7 @@ export class ComparedPool implements BranchPool {
     const example = ours["collation"] === theirs["collation"] ? "" : `, as in ?collation=${ours["collation"]}`;
     if (differences.length > 0)
       throw invalid(
-        `The pool and its participant differ in ${differences.join(", ")}. Put the pool's values into the participant's address${example} (docs/use/branch-route.md).`,
+        `The pool and its participant differ in ${differences.join(", ")}. Put the pool's values into the participant's address${example} (docs/reference/joined-requests.md).`,
       );
   }
 }

@@ -142,7 +142,7 @@ async function prepare(
 }
 
 function cannotPrepare({ message }: Error): NemconError {
-  const remedy = message.includes("NOTIFY") ? " See docs/use/job-queues.md#what-cant-be-recorded." : "";
+  const remedy = message.includes("NOTIFY") ? " See docs/use/brokers.md#what-cant-be-recorded." : "";
   return invalid(
     `PostgreSQL can't prepare the work of this request for its caller's transaction: ${message}.${remedy}`,
   );

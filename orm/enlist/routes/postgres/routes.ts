@@ -1,4 +1,4 @@
-/** A PostgreSQL pool whose route is chosen for each transaction, by the kind of its ticket (docs/use/flows.md). */
+/** A PostgreSQL pool whose route is chosen for each transaction, by the kind of its ticket (docs/use/calls.md). */
 
 import type { JoinedTransaction } from "../../../../client/index.ts";
 import { NemconError } from "../../../../runtime/errors/index.ts";

@@ -21,7 +21,7 @@ const OF_OTHER_CAUSE = /^(40|57P|08)/;
 export function remedyOf({ route, client, participant }: EnlistOptions): string | null {
   if (route === "own") return 'Remove route: "own" from its enlist.';
   return client === undefined || participant === undefined
-    ? "Give its enlist the options client and participant (docs/use/flows.md)."
+    ? "Give its enlist the options client and participant (docs/use/calls.md)."
     : null;
 }
 

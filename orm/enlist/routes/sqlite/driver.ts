@@ -31,7 +31,7 @@ export interface QueryConnection {
 export const NO_CHANGE: SqliteHeader = { changes: 0, lastInsertRowid: 0 };
 
 export const SYNCHRONOUS =
-  "Synchronous calls of a SQLite driver can't join a transaction, whose statements run at the participant. Use Knex or TypeORM over better-sqlite3, or enlistSqlite with Kysely, Drizzle, Prisma or service.query (docs/use/sqlite-services.md).";
+  "Synchronous calls of a SQLite driver can't join a transaction, whose statements run at the participant. Use Knex or TypeORM over better-sqlite3, or enlistSqlite with Kysely, Drizzle, Prisma or service.query (docs/use/orms.md#on-sqlite).";
 
 /** @param lender lends connections that are a `QueryConnection` */
 export function sqliteRoutes(lender: Lender, options: BranchOptions): [PoolDriver, EnlistedPool] {

@@ -1,6 +1,6 @@
 /**
  * A prepared branch is SQLite's one writer, so a write transaction without a ticket begins only while there is none
- * (docs/reference/sqlite.md#taking-turns). A failed attempt keeps neither the file's lock nor the event loop.
+ * (docs/use/sqlite.md#taking-turns). A failed attempt keeps neither the file's lock nor the event loop.
  */
 
 import { WriteClaim, WriteLock } from "../../../../runtime/write-turns/index.ts";

@@ -1,5 +1,5 @@
 /**
- * Keeps branches and the application's own writers from starving each other (docs/reference/sqlite.md#taking-turns). The
+ * Keeps branches and the application's own writers from starving each other (docs/use/sqlite.md#taking-turns). The
  * participant claims the next turn while it waits for the write lock, and for a transaction that runs again after an outside
  * write. While the application claims it, new votes and new reruns are postponed, so that the prepared branches drain.
  */

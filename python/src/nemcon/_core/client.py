@@ -1,4 +1,4 @@
-"""Begins and joins transactions over the HTTP API of a sidecar or a coordinator (docs/use/http.md)."""
+"""Begins and joins transactions over the HTTP API of a sidecar or a coordinator (docs/use/sidecar.md#the-http-api)."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ REPEATED_ABORTS = ("CONFLICT", "COORDINATOR_RESTARTED", "BRANCH_LOST", "IDLE_TIM
 MOST_RERUNS_FOR_CALLS = 3
 SHARED_RERUN = (
     "A transaction runs again, since its calls to {0} depend on each other. "
-    'To save the first run, give transact the option shared=["{0}"] (docs/use/flows.md).'
+    'To save the first run, give transact the option shared=["{0}"] (docs/use/calls.md#flows).'
 )
 
 # It follows no redirect and uses no proxy: either would take a ticket to another host.

@@ -1,4 +1,4 @@
-"""Warnings in the log `nemcon`. docs/reference/warnings.md lists their codes."""
+"""Warnings in the log `nemcon`. docs/use/aborts.md#warnings lists their codes."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Admission under load, by the rules of orm/enlist/gate (docs/use/load.md)."""
+"""Admission under load, by the rules of orm/enlist/gate (docs/use/calls.md#load)."""

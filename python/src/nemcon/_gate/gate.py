@@ -228,6 +228,6 @@ class Gate:
         self._counts.refused[applicant.kind] += 1
         is_begun = applicant.kind != "begin"
         state = "The transaction is rolled back" if is_begun else "This attempt was not begun"
-        advice = "Try again later. Unless a row is hot, a larger pool helps (docs/use/load.md)."
+        advice = "Try again later. Unless a row is hot, a larger pool helps (docs/use/calls.md#load)."
         detail = f"The service is overloaded. {why} {state}. {advice}"
         return NemconError("OVERLOADED", detail, retryable=True)

@@ -1,4 +1,4 @@
-"""What an enlisted service counts, in Prometheus's text format (docs/use/load.md#metrics)."""
+"""What an enlisted service counts, in Prometheus's text format (docs/use/calls.md#metrics)."""
 
 from __future__ import annotations
 

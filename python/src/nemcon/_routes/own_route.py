@@ -103,7 +103,7 @@ class OwnRoute(Route):
             hint = ", which refuses NOTIFY, temporary tables and WITH HOLD," if sql_state(error) == "0A000" else ""
             failure = database_failure(f"PREPARE TRANSACTION{hint}", error)
             if hint and "NOTIFY" in str(error):
-                failure.detail += " See docs/use/job-queues.md#what-cant-be-recorded."
+                failure.detail += " See docs/use/brokers.md#what-cant-be-recorded."
             raise failure from error
 
 

@@ -34,7 +34,12 @@ const MODELS = `model item {\n  id String @id\n}\nmodel kinds {\n${KINDS.join("\
 
 /** @param provider Prisma's name for the database; absent: no program uses Prisma */
 async function project(provider?: string) {
-  const [folder, take] = [ownFolder(), pageOf("docs/use/branch-route.md", "docs/use/sqlite-services.md")];
+  const folder = ownFolder();
+  const take = pageOf(
+    "docs/use/orms.md#on-mysql-and-mariadb#the-branch-route-on-postgresql",
+    "docs/use/client.md#kysely-and-drizzle-on-a-sqlite-branch",
+    "docs/use/orms.md#on-sqlite",
+  );
   // test/system/sqlite/own-connection.test.ts runs this one.
   take("enlist(knex");
   for (const file of PROGRAMS) writeFileSync(join(folder, file), programOf(file, take));

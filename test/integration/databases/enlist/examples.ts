@@ -1,15 +1,21 @@
-/** Runs the examples of docs/use/beside-enlist.md and docs/use/messaging.md as they are written. */
+/** Runs the examples of docs/reference/joined-requests.md and docs/use/messaging.md as they are written. */
 
 import assert from "node:assert/strict";
 import { compileFunction } from "node:vm";
 import { examplesOf } from "../../../system/manual/page.ts";
 import type { Untyped } from "./servers.ts";
 
+/** test/repository/manual.test.ts checks that a test takes each of these. */
+export const sharedExamples = (): string[] =>
+  [
+    "docs/reference/joined-requests.md#work-after-the-decision#failures-with-a-status-below-500",
+    "docs/reference/joined-requests.md#lazy-results#clients-that-batch-calls#keeping-tickets-private",
+    "docs/use/messaging.md#sending#consuming",
+  ].flatMap(examplesOf);
+
 /** @returns the example that has these words, without its import */
 export function exampleWith(words: string): string {
-  const example = ["docs/use/beside-enlist.md", "docs/use/messaging.md"]
-    .flatMap(examplesOf)
-    .find((each) => each.includes(words));
+  const example = sharedExamples().find((each) => each.includes(words));
   assert(example !== undefined, `The page has no example with: ${words}`);
   return example.replace(/^import .*/, "");
 }

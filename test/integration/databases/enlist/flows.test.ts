@@ -1,4 +1,4 @@
-/** Transactions whose calls depend on each other (docs/use/flows.md). Each enlisted pool stands for one worker. */
+/** Transactions whose calls depend on each other (docs/use/calls.md). Each enlisted pool stands for one worker. */
 
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -90,7 +90,7 @@ describe.skipIf(isMissing("postgres"))("flows", () => {
 
   test("the page's example commits", async () => {
     const { url, client, items, sql } = open();
-    const [callee, caller] = examplesOf("docs/use/flows.md");
+    const [callee, caller] = examplesOf("docs/use/calls.md#flows");
     const pool = new Pool({ connectionString: url });
     onTestFinished(() => pool.end());
     const service = compileFunction(`${callee}; return carts`, ["enlist", "pool", "client"])(enlist, pool, client);

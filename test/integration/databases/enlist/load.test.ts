@@ -1,4 +1,4 @@
-/** Enlisted services with more work than connections, and with hot rows (docs/use/load.md). */
+/** Enlisted services with more work than connections, and with hot rows (docs/use/calls.md#load). */
 
 import { compileFunction } from "node:vm";
 import { Pool } from "pg";
@@ -151,7 +151,7 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
 
   test("the manual's handler answers 503 whether the caller or its callee is full", async () => {
     const [caller, callee] = await two({ waitMs: 500 }, 2);
-    const example = examplesOf("docs/use/load.md")
+    const example = examplesOf("docs/use/calls.md#load")
       .join("")
       .replace(/^import .*/, "");
     const statusOf = compileFunction(`${example}; return statusOf;`, ["service", "NemconError"])(

@@ -13,7 +13,8 @@ import { enlistedShop, sharedShops } from "./shop.ts";
 
 const KIND = inSoak ? "newest-postgres" : "postgres";
 
-const advice = (words: string): string => examplesOf("docs/use/job-queues.md").find((each) => each.includes(words))!;
+const advice = (words: string): string =>
+  examplesOf("docs/use/brokers.md#job-queues").find((each) => each.includes(words))!;
 const procedure = (head: string, body: string, more = ""): string =>
   `CREATE FUNCTION ${head} RETURNS void LANGUAGE plpgsql ${more} AS $$ BEGIN ${body}; END $$`;
 
@@ -34,7 +35,7 @@ const SCHEMA = [
   "CREATE SCHEMA odd; CREATE TABLE odd.line ()",
   "CREATE FUNCTION odd.upper(text) RETURNS text LANGUAGE sql AS 'SELECT $1'",
 ];
-const UNRECORDED = /cannot PREPARE.*NOTIFY.*job-queues\.md/;
+const UNRECORDED = /cannot PREPARE.*NOTIFY.*brokers\.md/;
 
 /** @returns what takes the payloads that have arrived, once nothing more is to be sent */
 async function listen(url: string): Promise<() => Promise<string[]>> {

@@ -6,7 +6,7 @@ import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { hasDeleteTrigger, type RandomStatement } from "./generate.ts";
 
 /**
- * Plain SQLite under the settings that docs/reference/sqlite.md promises. `recursive_triggers` is on only where a row that REPLACE
+ * Plain SQLite under the settings that docs/use/sqlite.md promises. `recursive_triggers` is on only where a row that REPLACE
  * deletes has a trigger to fire: with it, a trigger that stamps its own row would never end.
  */
 export function openPlain(script: string): SqliteDatabase.Database {
@@ -80,7 +80,7 @@ export function contents(db: SqliteDatabase.Database): Record<string, unknown[]>
   );
 }
 
-/** Whether some row has text whose bytes are not UTF-8, as a computed column makes it of a blob: SQLite keeps it, and the resource refuses it (docs/reference/sqlite.md). */
+/** Whether some row has text whose bytes are not UTF-8, as a computed column makes it of a blob: SQLite keeps it, and the resource refuses it (docs/use/sqlite.md). */
 export function holdsOtherText(db: SqliteDatabase.Database): boolean {
   return tablesOf(db).some(({ name: table }) =>
     columnsOf(db, table).some((column) =>

@@ -40,7 +40,7 @@ def adopt(channel: Channel, sample: Sample, isolation: str, has_guard: bool) -> 
     if differing & {"server", "database"}:
         raise NemconError("TICKET_REFUSED", "The pool and its participant use different databases.")
     if fixed := [f"{name} ({ours[name]} here, {theirs[name]} there)" for name in ONLY_COMPARED if name in differing]:
-        remedy = "Put the pool's values into the participant's address (docs/use/branch-route.md)."
+        remedy = "Put the pool's values into the participant's address (docs/reference/joined-requests.md)."
         raise NemconError("INVALID_REQUEST", f"The pool and its participant differ in {', '.join(fixed)}. {remedy}")
     if LEVELS.index(theirs["isolation"]) > max(1, LEVELS.index(isolation)):
         # Unless another service has chosen that level, this is a conflict, and the next attempt has the pool's.
