@@ -1,7 +1,7 @@
 /**
  * The acceptors of a coordinator's own transactions. A group never changes. To replace a lost acceptor, a new group
  * with a new version is used from a certain id on; transactions below that id finish with their old group (protocols
- * §E.4, §E.6).
+ * §E.4, §E.5).
  *
  * A transaction's id names its group. So coordinators need not agree on a configuration, since quorums must only
  * intersect within a transaction; and a coordinator that knows only the id can't use the wrong group

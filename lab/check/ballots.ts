@@ -1,5 +1,5 @@
 /**
- * What acceptors have accepted for one transaction, and which values are chosen by that (protocols §C.4, §C.5, §D.3-7).
+ * What acceptors have accepted for one transaction, and which values are chosen by that (protocols §C.4, §C.5, §D.1-7).
  */
 
 import type { Fields } from "../../trace/index.ts";

@@ -1,6 +1,6 @@
 import type { TraceEvent } from "../../trace/index.ts";
 
-/** The rules by which a trace is judged (protocols §D.3), with the names that violations have. */
+/** The rules by which a trace is judged (protocols §D.1), with the names that violations have. */
 
 export const rules = {
   agreement: "no two of participants, coordinators and clients learn different outcomes",

@@ -8,7 +8,7 @@
  * participant that decided alone could not be asked.
  *
  * The initiator gets its last work first (`last-work`) and votes on it without a PREPARE; after its YES the others are
- * asked (§B.1, §I). For them, and for a termination, this looks like a commit whose other requests are delayed: nobody
+ * asked (§B.1, §F). For them, and for a termination, this looks like a commit whose other requests are delayed: nobody
  * can be in p before every YES, and a branch that was not asked to vote aborts when it is asked for its state.
  */
 

@@ -262,7 +262,7 @@ function commit(rules: Presumption, env: Env, state: State): CoordinatorStep {
 
 /**
  * Every branch voted read-only, so the protocol itself needs no record. The outcome row is forced all the same before
- * the reply is sent: otherwise, after a crash, a client that asks again would be told "aborted" after "committed" (§D.3
+ * the reply is sent: otherwise, after a crash, a client that asks again would be told "aborted" after "committed" (§D.1
  * client truth), and recovery from `collecting` would abort it.
  */
 function commitReadOnly(state: State): CoordinatorStep {

@@ -1,6 +1,6 @@
 /**
  * Every protocol of the registry, and the safe ones side by side, unchanged real engine and core, random schedules
- * with every fault of protocols §0.1 W1–W3: the rules of §D.3 hold on every prefix, and after the faults stop everything
+ * with every fault of protocols §0.1 W1–W3: the rules of §D.1 hold on every prefix, and after the faults stop everything
  * ends.
  */
 import { expect, test } from "vitest";

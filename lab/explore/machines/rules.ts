@@ -1,5 +1,5 @@
 /**
- * The rules that must hold in every state and for every step (protocols §D.3), for one transaction's nodes and its
+ * The rules that must hold in every state and for every step (protocols §D.1), for one transaction's nodes and its
  * client.
  */
 

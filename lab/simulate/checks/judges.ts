@@ -1,5 +1,5 @@
 /**
- * Checks the rules of protocols §D.3 in one run, by messages, durable rows, answers to clients and the resources' data.
+ * Checks the rules of protocols §D.1 in one run, by messages, durable rows, answers to clients and the resources' data.
  * The checks don't depend on a protocol's name: a protocol with new messages adds them to `mustHave`.
  */
 

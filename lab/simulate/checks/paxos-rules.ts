@@ -1,5 +1,5 @@
 /**
- * Checks the additional rules of Paxos Commit (protocols §D.3-6 and -7) by messages and durable rows: what acceptors
+ * Checks the additional rules of Paxos Commit (protocols §D.1-6 and -7) by messages and durable rows: what acceptors
  * promise and accept, which values are chosen, and who may report a decision.
  */
 

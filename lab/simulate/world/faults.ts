@@ -108,7 +108,7 @@ export type Fault =
   /**
    * An acceptor is lost for good, with everything that it had written. An operator puts another one in its place, under
    * a new name. Each coordinator is told `afterMs` after the one before it, or as soon as it can be (protocols §E.4,
-   * §E.6).
+   * §E.5).
    */
   | {
       readonly kind: "lost for good";

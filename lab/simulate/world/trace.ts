@@ -1,5 +1,5 @@
 /**
- * A run as text, in the format of protocols §I: one event in a line, `*` after forced writes, and messages numbered in
+ * A run as text, in the format of protocols §F: one event in a line, `*` after forced writes, and messages numbered in
  * the order in which they were sent.
  */
 

@@ -1,4 +1,4 @@
-/** An acceptor that is lost for good, and its successor, in simulated runs (protocols §E.4, §E.6). */
+/** An acceptor that is lost for good, and its successor, in simulated runs (protocols §E.4, §E.5). */
 import { expect, test } from "vitest";
 import { runSchedule } from "../../../lab/simulate/run.ts";
 import type { Probe } from "../../../lab/simulate/world/probe.ts";

@@ -194,7 +194,7 @@ describe("the coordinator, §B.1 and §B.10, whatever the termination", () => {
   });
 });
 
-describe("the coordinator whose participant P begins the commit, §B.1 and §I, whatever the termination", () => {
+describe("the coordinator whose participant P begins the commit, §B.1 and §F, whatever the termination", () => {
   const begins = at(fresh, start(["P", "Q"], "P"));
   const rows: readonly Row[] = [
     ["its last work goes to P alone", [begins], "last-work→P, timer vote ⇒ preparing"],

@@ -44,7 +44,7 @@ interface Row {
 
 /**
  * As in §A.2, but for what is kept beyond the protocol: an outcome row of an abort (unforced), the forced
- * outcome row of an all-read-only commit (client truth, §D.3), and a read-only voter's row (unforced), which
+ * outcome row of an all-read-only commit (client truth, §D.1), and a read-only voter's row (unforced), which
  * answers late copies in one-shot mode (§0.3).
  */
 const rows: readonly Row[] = [
@@ -120,7 +120,7 @@ test("five messages and three forced writes until the coordinator has told a com
   await world.run(20);
   world.submit({ P1: ["add x 1"], P2: ["add y 1"] });
   await world.run(10_000);
-  // Coordinator-driven: one PREPARE more than §I, whose initiator prepares without being asked.
+  // Coordinator-driven: one PREPARE more than §F, whose initiator prepares without being asked.
   expect(kinds).toEqual(["prepare", "prepare", "vote", "vote", "decision", "decision", "ack", "ack"]);
   expect(forcedBefore).toBe(3);
 });

@@ -1,5 +1,5 @@
 /**
- * Paxos Commit doesn't block (protocols §D.4): with F = 1 the coordinator and an acceptor may go for good. With two
+ * Paxos Commit doesn't block (protocols §D.2): with F = 1 the coordinator and an acceptor may go for good. With two
  * acceptors gone nothing is decided, and the status says what is missing. Two-phase commit beside it waits.
  */
 

@@ -1,6 +1,6 @@
 /**
  * An acceptor of three is killed for good and its directory is lost: another one under a new name takes its place
- * (protocols §0.4, §E.4, §E.6), while transactions go on, each with the acceptors that it was begun with.
+ * (protocols §0.4, §E.4, §E.5), while transactions go on, each with the acceptors that it was begun with.
  */
 
 import { rmSync } from "node:fs";
