@@ -98,6 +98,10 @@ export class MariadbConnection implements DriverConnection {
     });
   }
 
+  sayGoodbye(): void {
+    this.connection.end().catch(() => undefined);
+  }
+
   close(): void {
     this.socket.destroy();
   }

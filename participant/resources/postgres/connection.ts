@@ -84,6 +84,10 @@ export class PostgresConnection implements DriverConnection {
     }
   }
 
+  sayGoodbye(): void {
+    this.client.connection.end();
+  }
+
   close(): void {
     this.isOpen = false;
     this.client.connection.stream.destroy();

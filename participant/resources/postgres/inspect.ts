@@ -16,7 +16,7 @@ export const TABLES = [
   "CREATE TABLE IF NOT EXISTS nemcon.nodes (owner text PRIMARY KEY, participant text NOT NULL, generation bigint NOT NULL)",
 ];
 export const NO_PREPARE =
-  "PostgreSQL has max_prepared_transactions = 0: no service can join with a ticket, and a transaction can include one such database under 2pc, and none under 3pc or paxos-commit, the default where there are acceptors. Name the protocol 2pc. To lift the limit, run ALTER SYSTEM SET max_prepared_transactions = 1024, and restart the server (docs/use/databases.md).";
+  "PostgreSQL has max_prepared_transactions = 0: no service can join with a ticket, and a transaction can include one such database under 2pc, and none under 3pc or paxos-commit, the default where there are acceptors. Name the protocol 2pc. To lift the limit, run ALTER SYSTEM SET max_prepared_transactions = 1024 (on a managed server, change it in the provider's settings), and restart the server (docs/use/databases.md).";
 /** It has hashtextextended. */
 const OLDEST = 110_000;
 
@@ -48,7 +48,7 @@ export function findingsIn(settings: Settings, { connections, isolation }: SqlSe
     [
       "prepared transactions",
       slots > 0 && slots < enough,
-      `PostgreSQL has max_prepared_transactions = ${slots}. Transactions abort if more are in flight: run ALTER SYSTEM SET max_prepared_transactions = ${enough}, and restart the server.`,
+      `PostgreSQL has max_prepared_transactions = ${slots}. Transactions abort if more are in flight: run ALTER SYSTEM SET max_prepared_transactions = ${enough} (on a managed server, change it in the provider's settings), and restart the server.`,
     ],
     [
       "durability",

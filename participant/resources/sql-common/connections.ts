@@ -33,8 +33,12 @@ export class ServerConnection {
     return this.inTurn(() => this.driver.run(statements, most), timeoutMs);
   }
 
-  readonly run: RunStatements = async (...statements) =>
-    lastOf(await this.runAll(statements, UNLIMITED, OWN_STATEMENT_MS));
+  /** For statements of nemcon's own. */
+  runEach(statements: readonly ServerStatement[]): Promise<OperationResult[]> {
+    return this.runAll(statements, UNLIMITED, OWN_STATEMENT_MS);
+  }
+
+  readonly run: RunStatements = async (...statements) => lastOf(await this.runEach(statements));
 
   /** Runs statements that begin a transaction, and rolls it back before any other call. @returns the last one's result */
   tryOut(
@@ -66,6 +70,12 @@ export class ServerConnection {
 
   close(): void {
     this.driver.close();
+  }
+
+  /** Closes an idle connection with a farewell, so that the server does not log it as broken. */
+  end(): void {
+    if (this.isOpen) this.driver.sayGoodbye?.();
+    this.close();
   }
 
   private noteUse(statements: readonly ServerStatement[]): void {

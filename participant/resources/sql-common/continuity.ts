@@ -7,7 +7,7 @@ import { command } from "../../../runtime/text/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { JournalTables } from "../external/journal-tables.ts";
 import type { DatabaseCopy } from "../external/lost-commits.ts";
-import { statement, type RunStatements, type SqlServer } from "./server.ts";
+import { statement, type RunStatements, type ServerStatement, type SqlServer } from "./server.ts";
 
 export interface ContinuityOptions {
   readonly server: SqlServer;
@@ -135,9 +135,17 @@ export class Continuity {
 
   /** The `generation` of a row of `nodes`; null: there is no such row. */
   async numberOf(run: RunStatements, owner: string): Promise<number | null> {
-    const { nodes } = this.options.server.tables;
-    const [row] = (await run(statement(`SELECT generation FROM ${nodes} WHERE owner = '${owner}'`))).rows;
+    const [row] = (await run(this.numberQuery(owner))).rows;
     return row === undefined ? null : Number(row[0]);
+  }
+
+  numberQuery(owner: string): ServerStatement {
+    return statement(`SELECT generation FROM ${this.options.server.tables.nodes} WHERE owner = '${owner}'`);
+  }
+
+  /** Whether `compare` would find nothing, and change nothing, if the database has this generation. */
+  agreesWith(generation: number): boolean {
+    return generation === this.options.journal.generation && this.unproven.length === 0 && !this.isReplaced;
   }
 
   private async saveNumber(run: RunStatements, owner: string, number: number): Promise<void> {

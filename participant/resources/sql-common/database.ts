@@ -38,7 +38,16 @@ const QUERY_CONNECTIONS = 4;
 const MARKS_AT_ONCE = 500;
 /** How often the server is asked for its free room, in milliseconds. */
 const CAPACITY_MS = 2_000;
+/** After so long without a branch, the server is asked for its room and for notifications only this often. */
+const REST_MS = 20_000;
 const queryVerbs: ReadonlySet<string> = new Set(["SELECT", "WITH", "VALUES", "TABLE", "SHOW"]);
+
+const endingConnections = (connections: number): number => Math.ceil(connections / 2);
+
+/** The connection that holds the participant's lock, and its three pools. @param connections as configured */
+export function mostConnections(connections: number): number {
+  return 1 + connections + endingConnections(connections) + QUERY_CONNECTIONS;
+}
 
 export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   /** null: services can't join in SQL. */
@@ -55,6 +64,8 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   private readonly notifications: NotificationSender | undefined;
   /** What the names of this participant's branches begin with. */
   private readonly prefix: string;
+  /** When it last had a branch. */
+  private busyMs = performance.now();
   private server: { readonly capacity: ServerCapacity | null; readonly askedMs: number } | null = null;
 
   constructor(options: SqlDatabaseOptions) {
@@ -68,7 +79,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
       );
     const poolOf = (purpose: ConnectionUse, size: number): ConnectionPool =>
       new ConnectionPool({ size, connect: () => ownership.connect(purpose), onShortage });
-    this.endings = poolOf("own", Math.ceil(connections / 2));
+    this.endings = poolOf("own", endingConnections(connections));
     this.queries = poolOf("queries", QUERY_CONNECTIONS);
     this.setting = { ...options, ownership, pool: poolOf("branches", connections) };
     const tickets = (this.tickets =
@@ -111,6 +122,12 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   /** The free room of the pool for branches, and that of the server when it was last asked. */
   get capacity(): Partial<ServerCapacity> & { readonly connections: Capacity } {
     return { connections: { size: this.options.connections, free: this.setting.pool.free }, ...this.server?.capacity };
+  }
+
+  /** Whether a scan asks only for what safety needs. */
+  private get isResting(): boolean {
+    const nowMs = performance.now();
+    return this.server !== null && nowMs - this.busyMs > REST_MS && nowMs - this.server.askedMs < REST_MS;
   }
 
   private async askForCapacity(): Promise<void> {
@@ -176,6 +193,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
 
   async end(transaction: TransactionId, decision: Decision): Promise<BranchEnding> {
     const ending = await this.endOnServer(transaction, decision);
+    this.busyMs = performance.now();
     if (ending.did === "commit") {
       this.marks.ids.add(transaction);
       this.tickets?.rows.ids.delete(transaction);
@@ -218,12 +236,15 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   }
 
   async prepared(): Promise<TransactionId[]> {
-    await this.ownership.check();
-    await this.askForCapacity();
-    const names = await this.options.server.prepared(this.ownership.run);
+    const { readChecked, run } = this.ownership;
+    let reads = 0;
+    const names = await this.options.server.prepared((...all) => ((reads += 1) === 1 ? readChecked : run)(...all));
+    if (names.length > 0) this.busyMs = performance.now();
+    const { isResting } = this;
+    if (!isResting) await this.askForCapacity();
     const foreign = names.filter((name) => name.startsWith("nc1:") && !name.startsWith(this.prefix));
     await this.reportForeign(foreign.map((name) => this.foreignBranch(name)));
-    this.notifications?.look();
+    if (!isResting) this.notifications?.look();
     return names.filter((name) => name.startsWith(this.prefix)).map((name) => name.slice(this.prefix.length));
   }
 

@@ -92,6 +92,24 @@ export class Ownership {
     }
   }
 
+  /** Runs a read after `check`. While the check has nothing to do, both share one round trip. */
+  readonly readChecked: RunStatements = async (...statements) => {
+    const { server, owner } = this.options;
+    const holder = await this.held();
+    if (server.readOnly === undefined && this.connections.values().every(({ isOpen }) => isOpen)) {
+      const all = [server.sessionId, this.continuity.numberQuery(owner), ...statements];
+      const results = await holder.runEach(all).catch((error: unknown) => {
+        if (error instanceof Refusal) return [];
+        throw error;
+      });
+      const [session, generation = Number.NaN] = results.map(({ rows }) => Number(rows[0]?.[0]));
+      const read = results.at(-1);
+      if (read !== undefined && session === holder.id && this.continuity.agreesWith(generation)) return read;
+    }
+    await this.check();
+    return this.run(...statements);
+  };
+
   /** Ends sessions whose connection was lost, and compares the generations. @throws Error if they differ */
   async check(): Promise<void> {
     const holder = await this.held();

@@ -1,11 +1,11 @@
 /**
- * Opens connections when they are needed. Unlike the drivers' pools it lets a caller stop waiting, as an abort has to. And
+ * Opens connections when they are needed, and ends those that stay idle. Unlike the drivers' pools it lets a caller stop waiting, as an abort has to. And
  * a caller gets whichever connection is free first, so that a server without room for another one stops nobody.
  */
 
 import type { ServerConnection } from "./connections.ts";
 
-export type PooledConnection = Pick<ServerConnection, "isOpen" | "clean">;
+export type PooledConnection = Pick<ServerConnection, "isOpen" | "clean" | "end">;
 
 export interface ConnectionPoolOptions<Connection> {
   readonly size: number;
@@ -17,10 +17,15 @@ export interface ConnectionPoolOptions<Connection> {
 /** How long no further connection is tried after one has failed, in milliseconds. */
 const PAUSE_MS = 1_000;
 
+/** Connections end if no caller has needed them for a whole period of this length, in milliseconds. */
+const IDLE_MS = 20_000;
+
 export class ConnectionPool<Connection extends PooledConnection = ServerConnection> {
   private readonly options: ConnectionPoolOptions<Connection>;
   private idle: Connection[] = [];
   private readonly waiting = new Set<PromiseWithResolvers<Connection>>();
+  /** The fewest idle connections in the current period; null: none runs. They are the first ones of `idle`. */
+  private unneeded: number | null = null;
   private lent = 0;
   private opening = 0;
   private failedMs = Number.NEGATIVE_INFINITY;
@@ -51,6 +56,7 @@ export class ConnectionPool<Connection extends PooledConnection = ServerConnecti
     for (let idle = this.idle.pop(); idle !== undefined; idle = this.idle.pop())
       if (idle.isOpen) {
         this.lent += 1;
+        if (this.unneeded !== null) this.unneeded = Math.min(this.unneeded, this.idle.length);
         return Promise.resolve(idle);
       }
     const waiter = Promise.withResolvers<Connection>();
@@ -97,6 +103,17 @@ export class ConnectionPool<Connection extends PooledConnection = ServerConnecti
       next.resolve(connection);
     }
     this.grow();
+    this.shrinkLater();
+  }
+
+  private shrinkLater(): void {
+    if (this.unneeded !== null || this.idle.length === 0) return;
+    this.unneeded = this.idle.length;
+    setTimeout(() => {
+      for (const connection of this.idle.splice(0, this.unneeded ?? 0)) connection.end();
+      this.unneeded = null;
+      this.shrinkLater();
+    }, IDLE_MS).unref();
   }
 
   private grow(): void {

@@ -107,6 +107,8 @@ export interface DriverConnection {
   readonly isOpen: boolean;
   /** Closes the socket at once. */
   close(): void;
+  /** Writes the last message of the protocol. `close` follows at once. */
+  sayGoodbye?(): void;
 }
 
 /** Runs statements on one connection. @returns the result of the last statement */

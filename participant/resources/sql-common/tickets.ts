@@ -129,4 +129,4 @@ export class SqlTickets implements TicketStore {
 const AT_WORK = { sinceMs: Number.NEGATIVE_INFINITY, isAtOnce: false };
 
 const NO_PREPARE =
-  "Tickets need prepared transactions, and PostgreSQL has max_prepared_transactions = 0. Run ALTER SYSTEM SET max_prepared_transactions = 1024, and restart the server (docs/use/databases.md).";
+  "Tickets need prepared transactions, and PostgreSQL has max_prepared_transactions = 0. Run ALTER SYSTEM SET max_prepared_transactions = 1024 (on a managed server, change it in the provider's settings), and restart the server (docs/use/databases.md).";

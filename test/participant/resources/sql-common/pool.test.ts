@@ -7,11 +7,20 @@ afterEach(() => void vi.useRealTimers());
 
 function poolOf(size: number, room: number) {
   vi.useFakeTimers();
-  const server = { room, tries: 0, shortages: 0, open: [] as { isOpen: boolean; clean: () => Promise<void> | null }[] };
+  const server = {
+    room,
+    tries: 0,
+    shortages: 0,
+    open: [] as { isOpen: boolean; clean: () => Promise<void> | null; end: () => void }[],
+  };
   const connect = async () => {
     server.tries += 1;
     if (server.open.filter(({ isOpen }) => isOpen).length >= server.room) throw new Error("too many clients");
-    const connection: (typeof server.open)[number] = { isOpen: true, clean: () => null };
+    const connection: (typeof server.open)[number] = {
+      isOpen: true,
+      clean: () => null,
+      end: () => void (connection.isOpen = false),
+    };
     server.open.push(connection);
     return connection;
   };
@@ -74,7 +83,7 @@ test("an empty pool says so, and opens a connection for later", async () => {
 });
 
 test("a connection comes back after failed work, and is lent again only while it is open", async () => {
-  const connect = async () => ({ isOpen: true, clean: () => null });
+  const connect = async () => ({ isOpen: true, clean: () => null, end: () => undefined });
   const single = new ConnectionPool({ size: 1, connect, onShortage: () => undefined });
   const first = await single.use(async (connection) => connection);
   await expect(single.use(() => Promise.reject(new Error("refused")))).rejects.toThrow("refused");
@@ -87,7 +96,10 @@ test("a connection comes back after failed work, and is lent again only while it
 });
 
 test("only callers beyond the pool's size count as waiters, and one failed attempt fails none of them", async () => {
-  const attempts = [Promise.reject(new Error("full")), Promise.resolve({ isOpen: true, clean: () => null })];
+  const attempts = [
+    Promise.reject(new Error("full")),
+    Promise.resolve({ isOpen: true, clean: () => null, end: () => undefined }),
+  ];
   const connect = () => attempts.shift() ?? new Promise<never>(() => undefined);
   const pair = new ConnectionPool({ size: 2, connect, onShortage: () => undefined });
   const [first] = [pair.take(), pair.take()];
@@ -95,4 +107,18 @@ test("only callers beyond the pool's size count as waiters, and one failed attem
   void pair.take();
   expect(pair.hasWaiters).toBe(true);
   expect((await first).isOpen).toBe(true);
+});
+
+test("it shrinks to the connections that callers still need, and never ends one that is lent", async () => {
+  const { server, pool } = poolOf(4, 9);
+  const open = () => server.open.filter(({ isOpen }) => isOpen);
+  const [lent, ...others] = await Promise.all([pool.take(), pool.take(), pool.take(), pool.take()]);
+  for (const each of others) pool.giveBack(each);
+  for (let second = 0; second < 60; second += 1) {
+    await pool.use(() => Promise.resolve());
+    await vi.advanceTimersByTimeAsync(1_000);
+  }
+  expect([open().length, server.tries]).toEqual([2, 4]);
+  await vi.advanceTimersByTimeAsync(40_000);
+  expect(open()).toEqual([lent]);
 });
