@@ -34,3 +34,4 @@ export { Tracer, type TracerOptions } from "./tracer.ts";
 export { IdRanges, rangeOf, rangeText, type IdRange } from "./outcomes/ranges.ts";
 export type { RetentionTimes } from "./outcomes/retention.ts";
 export { needsOperator } from "./outcomes/unattended.ts";
+export { LiveEntries } from "./live-entries.ts";

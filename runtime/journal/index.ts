@@ -7,7 +7,7 @@ export type { Guard, Hooks, JournalFaults, Replication, SqliteJournal } from "./
 export { isEmpty, readOnly, type ReplayedRow } from "./load.ts";
 export { lockJournal } from "./lock.ts";
 export { historyIn, type JournalIdentity, type StoredHistory } from "./meta.ts";
-export { movedFiles, peerLogsOf, summaryOf, vouchFor } from "./moved.ts";
+export { movedFiles, peerLogsOf, retiredIn, summaryOf, vouchFor } from "./moved.ts";
 export { earlierSignature } from "./migrations/index.ts";
 export { makeNewFile } from "./new-file.ts";
 export { journalFile, openJournal, startError, type JournalOptions, type OpenedJournal } from "./open.ts";
@@ -27,3 +27,4 @@ export { JournalSnapshot } from "./snapshot.ts";
 export { journalText } from "./text.ts";
 export { Wal } from "./wal.ts";
 export { witnessFile } from "./witness.ts";
+export { JournalReadAhead } from "./read-ahead.ts";

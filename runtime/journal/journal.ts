@@ -28,6 +28,7 @@ import {
 import { replayOf, type ReplayedRow } from "./load.ts";
 import { JOURNAL_FORMAT, LACKING_FORMAT, MetaWriter, type Meta } from "./meta.ts";
 import type { OpenFiles } from "./open-files.ts";
+import type { JournalReadAhead } from "./read-ahead.ts";
 import type { RowSizes } from "./sizes.ts";
 import type { Space } from "./space.ts";
 import { rowsOf, type LastRow } from "./verify.ts";
@@ -73,6 +74,8 @@ export interface Hooks {
 export interface Replication extends LaterJournal {
   /** How long writes took to become durable. */
   readonly commitTimes: Durations;
+  /** What was read of the file while this process followed it. */
+  readonly readAhead?: JournalReadAhead | undefined;
   /** Called before the first write. @param sequence the journal's last row */
   attach(database: Database.Database, sequence: number): void;
   /** Called after each commit. */

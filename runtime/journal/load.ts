@@ -8,7 +8,7 @@ import { existsSync, statSync } from "node:fs";
 import Database from "better-sqlite3";
 
 import { NemconError, WRITTEN_BY_NEWER } from "../errors/index.ts";
-import type { Entry } from "../engine/index.ts";
+import type { Entry, LiveEntries } from "../engine/index.ts";
 import { UnreadableBytes } from "../packing/index.ts";
 import { hasArchive } from "./archive.ts";
 import { formatOf, isWhole, readEntries, ROW_FORMAT } from "./codec.ts";
@@ -21,6 +21,7 @@ import {
   journalRefusedError,
 } from "./errors.ts";
 import { tablesOf, type JournalIdentity, type Meta } from "./meta.ts";
+import type { JournalReadAhead } from "./read-ahead.ts";
 import { RowSizes } from "./sizes.ts";
 import { findJournal, type StoredJournal } from "./stored.ts";
 import { endOf, checkRow, rowsOf, WitnessCheck, type LastRow } from "./verify.ts";
@@ -37,6 +38,8 @@ export interface Loaded {
   readonly meta: Meta;
   readonly end: LastRow;
   readonly sizes: RowSizes;
+  /** What its replay needs, if its rows were read ahead. */
+  readonly live?: LiveEntries;
   /** The node that an unused journal was made for, if that is another one; null: the journal is this node's own. */
   readonly madeFor: JournalIdentity | null;
   /** The release in whose format it is; null: it is in today's. */
@@ -51,6 +54,7 @@ export interface LoadOptions extends JournalIdentity {
   readonly acceptWitness: boolean;
   /** true: the file was just built from a shared log, and has no witness. Default: false. */
   readonly isCache?: boolean;
+  readonly readAhead?: JournalReadAhead | undefined;
 }
 
 /**
@@ -73,7 +77,8 @@ export function loadJournal(options: LoadOptions): Loaded | null {
     const { meta, earlierRelease } = stored;
     const isOwn = belongsTo(meta, options);
     if (!isOwn && !isUnused(database, stored)) throw foreign(options, meta);
-    const loaded = { meta, ...readRows(database, options, stored, witnessed), earlierRelease };
+    const ahead = isOwn ? options.readAhead?.finish(database) : null;
+    const loaded = { meta, ...(ahead ?? readRows(database, options, stored, witnessed)), earlierRelease };
     return isOwn ? { ...loaded, madeFor: null } : renamed({ ...loaded, madeFor: meta }, options);
   });
 }

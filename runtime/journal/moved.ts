@@ -54,6 +54,17 @@ export function peerLogsOf(file: string): ReadonlyMap<string, string> {
   });
 }
 
+/** The participants that an operator has retired, as far as this journal's node knows. */
+export function retiredIn(file: string): string[] {
+  return read(file, (database, { entriesOf }) => {
+    const isRetired = new Map<string, boolean>();
+    for (const { body } of rowsOf(database))
+      for (const entry of entriesOf(body))
+        if (entry.kind === "service") isRetired.set(entry.service, entry.retired.includes(entry.node));
+    return [...isRetired.keys()].filter((service) => isRetired.get(service));
+  });
+}
+
 /** Forces a copy that is known to be the latest one, and writes the witness that it needs under the name `file`. */
 export function vouchFor(copy: string, file: string): void {
   const descriptor = openSync(copy, "r+");

@@ -125,7 +125,12 @@ function connectTo({ file, busyMs = BUSY_MS, faults = {} }: JournalOptions): Dat
 function loadInTodaysFormat(options: JournalOptions): Loaded | null {
   const { file, acceptWitness = false } = options;
   const hooks = { ...defaultHooks, ...options.hooks };
-  const loaded = loadJournal({ ...options, acceptWitness, isCache: options.replication !== undefined });
+  const loaded = loadJournal({
+    ...options,
+    acceptWitness,
+    isCache: options.replication !== undefined,
+    readAhead: options.replication?.readAhead,
+  });
   if (loaded === null || loaded.earlierRelease === null) return loaded;
   assert(options.replication === undefined, "a journal is in today's format before it moves to a store");
   const { earlierRelease, sizes, end } = loaded;
@@ -217,7 +222,15 @@ function start(
     });
     const { incarnation, log, node, succession } = meta;
     const startSequence = end.sequence + 1;
-    return { journal, replayed: replayOf(database), incarnation, node, succession, log, startSequence };
+    return {
+      journal,
+      replayed: found.live?.rows() ?? replayOf(database),
+      incarnation,
+      node,
+      succession,
+      log,
+      startSequence,
+    };
   } catch (thrown) {
     witness?.close();
     replication?.detach();
