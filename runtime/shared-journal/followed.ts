@@ -1,6 +1,6 @@
 /** The journals that a replica reads from the store, each compared with what the store has confirmed (protocols §A.21). */
 
-import { historyIn } from "../journal/index.ts";
+import { historyIn, type JournalReadAhead } from "../journal/index.ts";
 import type { Log } from "../logs/index.ts";
 import type { Cache } from "./cache.ts";
 import { Follower } from "./follower.ts";
@@ -15,6 +15,9 @@ export interface FollowedOptions {
   readonly log: Log;
   readonly newHolderId: () => string;
 }
+
+/** Of a journal at each look. More would hold up the nodes that this process serves. */
+const READ_AHEAD_BYTES = 256 * 1024;
 
 export class FollowedJournals {
   private readonly options: FollowedOptions;
@@ -49,14 +52,17 @@ export class FollowedJournals {
       throw staleError(loss.evidence);
     }
     this.confirmed.delete(name);
+    follower.read((database) => follower.readAhead.advance(database, READ_AHEAD_BYTES));
     return follower;
   }
 
-  /** Leaves the file to the node. */
-  release(name: string): void {
-    this.followers.get(name)?.close();
+  /** Leaves the file to the node. @returns what was read of it */
+  release(name: string): JournalReadAhead | undefined {
+    const follower = this.followers.get(name);
+    follower?.close();
     this.followers.delete(name);
     this.intact.delete(name);
+    return follower?.readAhead;
   }
 
   keepOnly(names: readonly string[]): void {

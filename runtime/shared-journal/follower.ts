@@ -3,6 +3,7 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
+import { JournalReadAhead } from "../journal/index.ts";
 import { damagedLog, readBody } from "./body.ts";
 import { NO_ROW, type LogPosition, type LogRow, type LogStore } from "./log.ts";
 import { schemaOf, CacheTable } from "./tables.ts";
@@ -21,6 +22,8 @@ export interface FollowerOptions {
 export class Follower {
   /** The last row that the file has. */
   last: LogPosition = NO_ROW;
+  /** Of the current file. */
+  readAhead = new JournalReadAhead();
   private readonly options: FollowerOptions;
   /** null: the log has no journal, or has to be read from its base. */
   private database: Database.Database | null = null;
@@ -62,6 +65,7 @@ export class Follower {
   private discard(): void {
     this.close();
     this.last = NO_ROW;
+    this.readAhead = new JournalReadAhead();
     rmSync(dirname(this.options.file), { recursive: true, force: true });
     mkdirSync(dirname(this.options.file), { recursive: true, mode: 0o700 });
   }

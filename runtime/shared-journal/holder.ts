@@ -7,7 +7,7 @@ import type Database from "better-sqlite3";
 import { assert } from "../../protocols/index.ts";
 import type { Scheduler } from "../engine/index.ts";
 import { isError } from "../errors/index.ts";
-import { historyIn, type Replication } from "../journal/index.ts";
+import { historyIn, type JournalReadAhead, type Replication } from "../journal/index.ts";
 import { Durations } from "../metrics/index.ts";
 import { BodyWriter } from "./body.ts";
 import { ChangeCapture } from "./capture.ts";
@@ -45,6 +45,7 @@ export class LogHolder implements Replication {
   writtenCount = 0;
   durableCount = 0;
   durableSequence = 0;
+  readAhead: JournalReadAhead | undefined;
   readonly commitTimes = new Durations();
   /** Called once, if the name is lost. From then on nothing becomes durable. */
   onLoss: (loss: Loss) => void = () => undefined;

@@ -11,7 +11,8 @@ export {
   type LogRow,
   type ReplicaStore,
 } from "./log.ts";
-export type { JointMove } from "./moving-in.ts";
+export { readStored, type JointMove } from "./moving-in.ts";
 export { moveOut } from "./moving-out.ts";
 export { PostgresStore, shortHolder } from "./postgres.ts";
 export { Replica, type Claimed, type HeldNode, type ReplicaPorts } from "./replica.ts";
+export { inStep, SharedWatch } from "./shared-watch.ts";

@@ -82,7 +82,7 @@ export interface ReplicaStore extends LogStore {
   /** How the store may lose rows that it has confirmed. */
   warnings(): Promise<string[]>;
   /** Connects once. If the address leads to another server now, all connections of this process move there. */
-  followAddress(): Promise<void>;
+  followAddress(why: "routine" | "failure"): Promise<void>;
   /** Sends a text to the replicas that are connected now. It is not stored, and may be lost. */
   notify(text: string): Promise<void>;
   /** The texts that have come since the last call. */

@@ -76,7 +76,7 @@ export class LocalJournal {
     const known = peerLogsOf(isEmpty(this.file) ? movedFiles(this.file).moving : this.file);
     for (const { name, node, role } of await store.heads(null)) {
       if (role !== "participant" || !known.has(node)) continue;
-      const theirs = await storedSummaryOf(name, store, cache);
+      const theirs = await readStored(name, store, cache.fileOf(name), summaryOf);
       if (theirs === null || theirs.isUnused || theirs.log === known.get(node)) continue;
       throw new NemconError(
         "CONFIG_INVALID",
@@ -115,20 +115,20 @@ export class LocalJournal {
   }
 }
 
-/** @returns null: the store has no whole journal of that name */
-async function storedSummaryOf(
+/** @param file in a folder of its own, which is removed @returns null: the store has no whole journal of that name */
+export async function readStored<Result>(
   name: string,
   store: LogStore,
-  cache: Cache,
-): Promise<ReturnType<typeof summaryOf> | null> {
-  const file = cache.fileOf(name);
+  file: string,
+  read: (file: string) => Result,
+): Promise<Result | null> {
   const follower = new Follower({ store, name, file, onLostRows: () => undefined });
   try {
     await follower.catchUp();
-    return follower.last.base > 0 ? summaryOf(file) : null;
+    return follower.last.base > 0 ? read(file) : null;
   } finally {
     follower.close();
-    cache.remove(name);
+    rmSync(dirname(file), { recursive: true, force: true });
   }
 }
 

@@ -13,6 +13,7 @@ import {
   type ReplicationFacts,
 } from "../drivers/index.ts";
 import { NemconError } from "../errors/index.ts";
+import { TurnBatch } from "./batch.ts";
 import {
   ROW_BYTES,
   type Head,
@@ -45,11 +46,14 @@ const HEADS = `
     WHERE log.cluster = names.cluster AND log.name = names.name ORDER BY log.sequence DESC LIMIT 1) head
   WHERE cluster = $1 AND name = coalesce($2, name) ORDER BY name COLLATE "C"`;
 /** At least two rows, since the reader has the first one already. */
-const READ = `
+const readOf = (name: string, from: string): string => `
   SELECT ${POSITION}, body
   FROM (SELECT *, sum(octet_length(body)) OVER (ORDER BY sequence) AS bytes
-    FROM (SELECT * FROM nemcon.log WHERE ${OWN} AND sequence >= $3 ORDER BY sequence LIMIT 2000) first) log
-  WHERE bytes <= ${4 * 1024 * 1024} OR sequence <= $3 + 1 ORDER BY log.sequence`;
+    FROM (SELECT * FROM nemcon.log WHERE cluster = $1 AND name = ${name} AND sequence >= ${from} ORDER BY sequence LIMIT 2000) first) log
+  WHERE bytes <= ${4 * 1024 * 1024} OR sequence <= ${from} + 1 ORDER BY log.sequence`;
+const READ = readOf("$2", "$3");
+const READ_ALL = `SELECT place::int, found.* FROM unnest($2::text[], $3::bigint[]) WITH ORDINALITY wanted (log_name, start, place),
+  LATERAL (${readOf("log_name", "start")}) found`;
 const EXTENT = `SELECT coalesce(min(sequence), 1)::float8 AS first,
   coalesce(sum(octet_length(body) + ${ROW_BYTES}) FILTER (WHERE sequence >= $3), 0)::float8 AS bytes FROM nemcon.log WHERE ${OWN}`;
 /**
@@ -61,6 +65,12 @@ const APPEND = `
   INSERT INTO nemcon.log SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11 WHERE EXISTS (TABLE named) OR EXISTS (
     SELECT FROM nemcon.log WHERE ${OWN} AND sequence = greatest($3 - 1, 1) AND holder = CASE $3 WHEN 1 THEN $4 ELSE $12 END FOR KEY SHARE)
   ON CONFLICT (cluster, name, sequence) DO UPDATE SET holder = excluded.holder WHERE log.holder = excluded.holder`;
+/** APPEND for the empty rows of several names, each after a row of the same holder. */
+const HEARTBEATS = `
+  INSERT INTO nemcon.log SELECT $1, name, sequence, holder, base, role, node, address, zone, state, ''
+  FROM json_populate_recordset(NULL::nemcon.log, $2) beat, LATERAL (SELECT FROM nemcon.log before WHERE before.cluster = $1
+    AND before.name = beat.name AND before.sequence = beat.sequence - 1 AND before.holder = beat.holder FOR KEY SHARE) found
+  ON CONFLICT DO NOTHING RETURNING holder`;
 const TRIM = `DELETE FROM nemcon.log WHERE ${OWN} AND sequence >= $3 AND sequence < $4
   AND EXISTS (SELECT FROM nemcon.log WHERE ${OWN} AND sequence = $5 AND holder = $6)`;
 
@@ -70,13 +80,28 @@ const [NO_RIGHT, LOCK_TIMEOUT] = ["42501", "55P03"];
 
 const CHANNEL = "nemcon_replicas";
 /** The longest payload of NOTIFY, and how many notices may wait for a look. */
-const [NOTICE_BYTES, MOST_NOTICES] = [7_999, 1_000];
+const NOTICE_BYTES = 7_999;
+export const MOST_NOTICES = 1_000;
+/** How long a holder waits for its heartbeat on another holder's session, in milliseconds. */
+const HEARTBEAT_MS = 100;
+
+export interface LogRead {
+  readonly name: string;
+  readonly from: number;
+}
+
+interface Heartbeat {
+  readonly store: PostgresStore;
+  readonly row: LogPosition & HolderDetails & { readonly name: string };
+}
 
 /** The connections of one process. All lead to one server: an old primary may go on answering after a failover. */
 interface Connections {
   readonly connector: Connector;
   /** Each with the start time of its server. */
   readonly open: Map<PostgresStore, string>;
+  /** Its answer has the holders whose rows are durable. */
+  readonly heartbeats: TurnBatch<Heartbeat, readonly string[]>;
 }
 
 /** What people see of a holder, in `nemcon members` and in pg_stat_activity. */
@@ -92,6 +117,8 @@ export class PostgresStore implements ReplicaStore {
   private connecting: Promise<Client> | null = null;
   private client: Client | null = null;
   private isClosed = false;
+  private isRunning = false;
+  private usedMs = 0;
   /** null: it does not listen. */
   private notices: string[] | null = null;
   /** The server has stopped waiting for its synchronous standby during the current statement. */
@@ -105,7 +132,11 @@ export class PostgresStore implements ReplicaStore {
 
   /** It connects with its first request. @throws NemconError CONFIG_INVALID */
   static at(url: string, cluster: string): PostgresStore {
-    const connections = { connector: new Connector(readPostgresAddress(url)), open: new Map() };
+    const connections = {
+      connector: new Connector(readPostgresAddress(url)),
+      open: new Map(),
+      heartbeats: new TurnBatch((beats: readonly Heartbeat[]) => PostgresStore.appendAll(beats)),
+    };
     const store = new PostgresStore(connections, cluster, "nemcon-journal");
     store.notices = [];
     return store;
@@ -180,6 +211,16 @@ export class PostgresStore implements ReplicaStore {
     return (await this.run<LogRow>(READ, [this.cluster, name, from], "read")).rows;
   }
 
+  async readAll(reads: readonly LogRead[]): Promise<Map<LogRead, LogRow[]>> {
+    const values = [this.cluster, reads.map(({ name }) => name), reads.map(({ from }) => from)];
+    const { rows } = await this.run<LogRow & { place: number }>(READ_ALL, values, "read-all");
+    const byPlace = Map.groupBy(
+      rows.toSorted((one, other) => one.sequence - other.sequence),
+      ({ place }) => place,
+    );
+    return new Map(reads.map((read, at) => [read, byPlace.get(at + 1) ?? []]));
+  }
+
   async extent(name: string, base: number): ReturnType<LogStore["extent"]> {
     const { rows } = await this.run<{ first: number; bytes: number }>(EXTENT, [this.cluster, name, base]);
     return rows[0] ?? { first: 1, bytes: 0 };
@@ -187,8 +228,36 @@ export class PostgresStore implements ReplicaStore {
 
   async append(name: string, row: LogRow & HolderDetails, before: string): Promise<boolean> {
     const { sequence, holder, base, role, node, address, zone, state, body } = row;
+    const isHeartbeat = body.length === 0 && before === holder && this.connections.open.has(this);
+    if (
+      isHeartbeat &&
+      (await this.appendWithOthers({ name, sequence, holder, base, role, node, address, zone, state }))
+    )
+      return true;
     const values = [this.cluster, name, sequence, holder, base, role, node, address, zone, state, body, before];
     return (await this.run(APPEND, values, "append")).rowCount === 1;
+  }
+
+  /**
+   * An append may be repeated. So a holder that gets no quick confirmation appends on its own session, and neither a stuck
+   * session nor a locked log of a neighbour costs it its lease. @returns false: the row may be missing
+   */
+  private async appendWithOthers(row: Heartbeat["row"]): Promise<boolean> {
+    const late = Promise.withResolvers<readonly string[]>();
+    // An answer that has arrived is read first: this process may be the one that was held up.
+    const timer = setTimeout(() => setImmediate(late.resolve, []), HEARTBEAT_MS);
+    const appending = this.connections.heartbeats.add({ store: this, row });
+    const appended = await Promise.race([appending, late.promise]).finally(() => clearTimeout(timer));
+    return (this.isRunning ? await appending : appended).includes(row.holder);
+  }
+
+  /** The sessions take turns, so that none stays idle for long. */
+  private static async appendAll(beats: readonly Heartbeat[]): Promise<readonly string[]> {
+    const [store, other] = beats.map((beat) => beat.store).toSorted((a, b) => a.usedMs - b.usedMs);
+    if (store === undefined || other === undefined) return [];
+    const values = [store.cluster, JSON.stringify(beats.map(({ row }) => row))];
+    const answer = await store.run<{ holder: string }>(HEARTBEATS, values, "heartbeats").catch(() => null);
+    return answer?.rows.map(({ holder }) => holder) ?? [];
   }
 
   async trim(name: string, from: number, to: number, last: LogPosition): Promise<void> {
@@ -209,6 +278,8 @@ export class PostgresStore implements ReplicaStore {
   /** @param plan the name under which the session keeps the statement's plan */
   private async run<Row extends object>(text: string, values?: unknown[], plan?: string): Promise<QueryResult<Row>> {
     const late = setTimeout(() => this.hangUp(), ANSWER_MS);
+    this.isRunning = true;
+    this.usedMs = performance.now();
     try {
       const client = await (this.connecting ??= this.connect());
       this.isUnreplicated = false as boolean;
@@ -222,6 +293,7 @@ export class PostgresStore implements ReplicaStore {
         cause: error,
       });
     } finally {
+      this.isRunning = false;
       clearTimeout(late);
     }
   }
@@ -235,6 +307,8 @@ export class PostgresStore implements ReplicaStore {
     const server = (await client.query<{ server: string }>(SETTINGS, [this.name])).rows[0]?.server ?? "";
     for (const [other, itsServer] of open) if (itsServer !== server) other.hangUp();
     open.set(this, server);
+    // Its next heartbeat then needs its own session, and connects again.
+    client.once("end", () => void (this.client === client && open.delete(this)));
     const { notices } = this;
     if (notices !== null) {
       client.on("notification", ({ payload = "" }) => void (notices.length < MOST_NOTICES && notices.push(payload)));

@@ -44,6 +44,8 @@ export interface ReplicaOptions {
   readonly url: string;
   /** Default: the PostgreSQL at `url`, the system's clock, and random ids. */
   readonly ports?: ReplicaPorts;
+  /** Its view of a connection that replicas share. Default: it has a connection of its own. */
+  readonly store?: ReplicaStore;
   readonly cluster: string;
   readonly role: "coordinator" | "participant";
   /** A participant's name; at a coordinator, that of a local journal. */
@@ -85,6 +87,8 @@ export class Replica {
   heads: readonly WatchedHead[] = [];
   /** Why the store can't be used now; null: it can. */
   trouble: string | null = "it has not answered yet";
+  /** Why the store gave no new session, which each claim needs; null: it gave one. */
+  loginTrouble: string | null = null;
   /** Names that this process has taken from another holder. */
   takeovers = 0;
   /** Those of them that their holder had lost. A holder that stops releases its names, and an adopter hands them over. */
@@ -123,7 +127,7 @@ export class Replica {
     const { url, cluster, role, node, directory, leaseMs, reach, log } = options;
     this.options = options;
     this.ports = options.ports ?? {
-      store: PostgresStore.at(url, cluster),
+      store: options.store ?? PostgresStore.at(url, cluster),
       clock: { nowMs: () => performance.now() },
       newHolderId: randomUUID,
     };
@@ -312,14 +316,17 @@ export class Replica {
   private async check(): Promise<void> {
     if (this.checkedMs === null) await this.store.setUp();
     else if (this.ports.clock.nowMs() - this.checkedMs < CHECK_MS) return;
-    else this.followAddress();
+    else this.followAddress("routine");
     this.checkedMs = this.ports.clock.nowMs();
     for (const warning of await this.store.warnings()) this.tellOnce(warning);
   }
 
-  /** A connection that fails changes nothing: the open ones may still work. */
-  private followAddress(): void {
-    this.store.followAddress().catch(() => undefined);
+  /** A connection that fails is only reported: the open ones may still work. */
+  private followAddress(why: "routine" | "failure"): void {
+    this.store.followAddress(why).then(
+      () => (this.loginTrouble = null),
+      ({ message, code = "" }: NodeJS.ErrnoException) => (this.loginTrouble = message || code),
+    );
   }
 
   private noteTrouble(trouble: string | null): void {
@@ -401,7 +408,8 @@ export class Replica {
     this.failed = null;
     if (this.stopping.signal.aborted) return void (await holder.release());
     this.givenUp.delete(name);
-    this.followed.release(name);
+    const readAhead = this.followed.release(name);
+    if (local === null) holder.readAhead = readAhead;
     const held: Held = { holder, node: null };
     this.held.set(name, held);
     const durable = Promise.withResolvers<boolean>();
@@ -441,7 +449,7 @@ export class Replica {
     if (kind !== "away") return;
     this.failed = { name, sequence: this.heads.find((head) => head.name === name)?.sequence ?? 0, why };
     this.noteTrouble(why);
-    this.followAddress();
+    this.followAddress("failure");
   }
 
   private noteMoved(): void {

@@ -11,6 +11,7 @@ import { ROW_BYTES, type HolderDetails, type LogRow } from "../../../runtime/sha
 import { moveOut } from "../../../runtime/shared-journal/moving-out.ts";
 import { PostgresStore, shortHolder } from "../../../runtime/shared-journal/postgres.ts";
 import { Replica, type ReplicaOptions } from "../../../runtime/shared-journal/replica.ts";
+import { SharedWatch } from "../../../runtime/shared-journal/shared-watch.ts";
 import { strace } from "../../released/data/kills.ts";
 import { coordinatorOptions, opened, temporaryDirectory, write } from "../../runtime/journal/journals.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
@@ -90,6 +91,62 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     await store.setUp();
     return { store, cluster, url };
   }
+
+  /** Three holders of one process, each with its first row. */
+  async function neighbours() {
+    const { store, cluster } = await newStore();
+    const names = ["a", "b", "c"];
+    const holders = names.map((name) => closing(store.forHolder(name)));
+    const beat = (sequence: number) =>
+      names.map((name, at) => holders[at]!.append(name, rowOf(sequence, { holder: name }), name));
+    await Promise.all(beat(1));
+    return { store, cluster, beat };
+  }
+
+  test("heartbeats of one turn share a transaction, and a fenced holder alone is refused", async () => {
+    const { store, cluster, beat } = await neighbours();
+    // No holder grows impatient on a slow machine.
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    expect(await Promise.all(beat(2)).finally(() => vi.useRealTimers())).toEqual([true, true, true]);
+    expect(
+      await sql(`SELECT count(DISTINCT xmin::text) FROM nemcon.log WHERE cluster = '${cluster}' AND sequence = 2`),
+    ).toEqual(["1"]);
+    expect(await store.heads("a")).toMatchObject([{ ...DETAILS, sequence: 2, holder: "a", base: 1 }]);
+    await store.append("b", rowOf(3, { holder: "rival" }), "b");
+    for (const sequence of [3, 4]) expect(await Promise.all(beat(sequence))).toEqual([true, false, true]);
+    expect(await Promise.all(beat(9))).toEqual([false, false, false]);
+  });
+
+  test("a holder whose session hangs does not hold up the heartbeats of its neighbours", async () => {
+    const { beat } = await neighbours();
+    const [pid] = await sessions(`application_name = 'nemcon-journal ${shortHolder("a")}' ORDER BY backend_start DESC`);
+    process.kill(Number(pid), "SIGSTOP");
+    const [stuck, ...others] = beat(2);
+    expect(await Promise.all(others).finally(() => process.kill(Number(pid), "SIGCONT"))).toEqual([true, true]);
+    expect(await stuck).toBe(true);
+  });
+
+  test("views of one connection get their own rows and all notices, and outlast each other", async () => {
+    const { store } = await newStore();
+    await fill(store, "a", 3);
+    await fill(store, "b", 5);
+    const watch = new SharedWatch(store);
+    const [one, other] = [watch.view(), watch.view()];
+    expect(await Promise.all([one.heads("a"), other.heads(null)])).toMatchObject([
+      [{ name: "a" }],
+      [{ name: "a" }, { name: "b" }],
+    ]);
+    const read = await Promise.all([one.read("a", 2), other.read("b", 4), other.read("a", 1), one.read("b", 9)]);
+    expect(read.map((rows) => rows.map(({ sequence }) => sequence))).toEqual([[2, 3], [4, 5], [1, 2, 3], []]);
+    await one.notify("hello");
+    await one.heads(null);
+    expect([one.takeNotices(), other.takeNotices(), one.takeNotices()]).toEqual([["hello"], ["hello"], []]);
+    one.close();
+    expect(await other.heads("b")).toHaveLength(1);
+    expect(other.session).toBe(1);
+    other.close();
+    await expect(other.heads("b")).rejects.toThrow("closed");
+  });
 
   test("heads, rows and sizes are those of one name in one cluster", async () => {
     const [{ store }, other] = [await newStore(), await newStore()];

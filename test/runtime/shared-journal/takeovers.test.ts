@@ -163,7 +163,11 @@ test("a holder without its store closes its node, and takes its name back withou
   await runFor(0.1);
   expect(looks.at(-1)).toEqual(["a", "the connection has ended"]);
   await until(() => replica.own === null);
-  expect([logged.error.length, logged.warn, followAddress.mock.calls]).toEqual([1, [{ name: "a", why: "away" }], [[]]]);
+  expect([logged.error.length, logged.warn, followAddress.mock.calls]).toEqual([
+    1,
+    [{ name: "a", why: "away" }],
+    [["failure"]],
+  ]);
   process.cutFrom.clear();
   await runFor(0.2);
   expect([events, replica.trouble, logged.info.length]).toEqual([["serve a", "close a", "serve a"], null, 4]);
