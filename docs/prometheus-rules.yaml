@@ -133,6 +133,14 @@ groups:
           description: "The logs of its replicas say why, such as a database that refuses the login."
           runbook_url: operate/operations.md#nemconnotserved
 
+      - alert: NemconCannotTakeOver
+        expr: nemcon_takeover_ready == 0 unless on (job, instance) nemcon_journal_store_up == 0
+        for: 2m
+        annotations:
+          summary: "{{ $labels.instance }} could not take over {{ $labels.name }}"
+          description: "Its log says why, such as a password that has changed. Remove the cause before you stop any process."
+          runbook_url: operate/operations.md#nemconcannottakeover
+
       # Minutes are counted, since one lost machine causes several failovers at once.
       - alert: NemconRepeatedTakeovers
         expr: count_over_time((count by (job) (nemcon_failovers_total > nemcon_failovers_total offset 1m))[30m:1m]) >= 3

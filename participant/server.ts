@@ -38,7 +38,7 @@ import { Messaging } from "./messaging/messaging.ts";
 import { unavailable } from "./resources/external/resource.ts";
 import { RosterLinks } from "./roster-links.ts";
 import { ParticipantReach, type ParticipantLinks } from "./reach.ts";
-import { checkTakeoverRights } from "./takeover-rights.ts";
+import { checkTakeoverRights, takeoverObstacle } from "./takeover-rights.ts";
 import { ReadRequests } from "./reads.ts";
 import { DefinedOperations } from "./operations/defined-operations.ts";
 import type { OperationFunction } from "./operations/operation-functions.ts";
@@ -139,6 +139,7 @@ export function prepareParticipant(
           if (!outwaits(error, options)) throw error;
           log.error(error.message);
         }),
+      tryTakeover: () => takeoverObstacle(config),
       reach: (own, security) => new ParticipantReach(config, security, () => own()?.parts.linked),
       whyNotNew: () =>
         whyNoNewJournal(config, options.servedTogether !== undefined).catch((error: unknown) => {

@@ -1,11 +1,13 @@
-/** Checks at a replica's start that its login could take over: otherwise a lack would show only when the holder fails. */
+/** Checks that a replica's login could take over: otherwise a lack would show only when the holder fails. */
 
 import type { ParticipantConfig } from "../runtime/config/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
+import { databaseKindOf } from "../runtime/values/index.ts";
 import { unownedServer } from "./database-probes.ts";
 import { ServerConnection } from "./resources/sql-common/connections.ts";
 import type { Finding } from "./resources/sql-common/server.ts";
+import { Refusal } from "./sql/refusal.ts";
 
 /** @throws NemconError DATABASE_UNUSABLE if this replica could not end the branches of the one that serves */
 export async function checkTakeoverRights(config: ParticipantConfig, log: Pick<Log, "warn">): Promise<void> {
@@ -16,12 +18,25 @@ export async function checkTakeoverRights(config: ParticipantConfig, log: Pick<L
   for (const { detail } of findings) log.warn(detail);
 }
 
+/** @returns why this process could not take over the database now; null: it could */
+export async function takeoverObstacle(config: ParticipantConfig): Promise<string | null> {
+  if (databaseKindOf(config.database) === "application") return null;
+  try {
+    return (await findingsFor(config)).find(({ verdict }) => verdict === "failed")?.detail ?? null;
+  } catch (error) {
+    // The login has worked if the server refuses a statement, as for a table that the first holder has yet to create.
+    return error instanceof Refusal
+      ? null
+      : `The database of ${config.node} gives no new session: ${(error as Error).message}`;
+  }
+}
+
 async function findingsFor(config: ParticipantConfig): Promise<Finding[]> {
   const server = unownedServer(config);
   const connection = new ServerConnection(await server.connect("own"));
   try {
     return (await server.takeoverRights?.(connection.run, config.node)) ?? [];
   } finally {
-    connection.close();
+    connection.end();
   }
 }

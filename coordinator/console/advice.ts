@@ -5,9 +5,8 @@ import { ownerOf } from "../../protocols/index.ts";
 import { command, risksOf } from "../../runtime/text/index.ts";
 import type { ActView, ListedView, Step } from "../../service/http/index.ts";
 import { isSilent, type Described, type Unanswered } from "./nodes.ts";
-import { sentence } from "./problems.ts";
 import { atCoordinator, type Sighting } from "./transactions.ts";
-import { databaseName, listed, placeOf, step } from "./words.ts";
+import { databaseName, listed, placeOf, sentence, step } from "./words.ts";
 
 type Decision = "commit" | "abort";
 

@@ -4,7 +4,8 @@ import { aborts } from "../../runtime/errors/index.ts";
 import { duration } from "../../runtime/text/index.ts";
 import type { ClusterProblem, ClusterOverview, ConsumerView, Step } from "../../service/http/index.ts";
 import { isSilent, type Described, type Survey, type Unanswered } from "./nodes.ts";
-import { counted, databaseName, listed, placeOf, step } from "./words.ts";
+import { neverServed, processProblems } from "./process-problems.ts";
+import { counted, databaseName, listed, placeOf, sentence, step } from "./words.ts";
 
 type Group = Described["waitingGroups"][number] & { readonly at: Described };
 type Told = Pick<ClusterProblem, "kind" | "title" | "why" | "next"> & Partial<ClusterProblem>;
@@ -26,6 +27,8 @@ export function problemsOf(survey: Survey, view: Pick<ClusterOverview, "consumer
     ...answers.flatMap(ofNode),
     ...Array.from(Map.groupBy(waiting ?? [], ({ coordinator }) => coordinator).values(), (own) => inDoubt(own, survey)),
     ...unanswered.map(silent),
+    ...neverServed(answers, [...answers.map(({ service }) => service), ...unanswered.map(({ node }) => node)]),
+    ...processProblems(answers),
     ...answers.flatMap((answer) => unlinked(answer, answers)),
     ...answers.flatMap(longOpen),
     ...view.consumers.flatMap((consumer) => ofConsumer(consumer, asking)),
@@ -127,10 +130,6 @@ function inDoubt(groups: readonly Group[], { answers, unanswered }: Survey): Tol
     count,
     next: [step(next, "operator", "in-doubt", "--at", placeOf(oldest.at))],
   };
-}
-
-export function sentence(text: string): string {
-  return /[.!?]$/.test(text) ? text : `${text}.`;
 }
 
 /** By `outageCause`: the server answers, so it is not down. */

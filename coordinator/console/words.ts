@@ -36,3 +36,7 @@ export function timeOf(ms: number | undefined): string | null {
   const date = new Date(ms ?? 0);
   return date.getTime() > 0 ? date.toISOString() : null;
 }
+
+export function sentence(text: string): string {
+  return /[.!?]$/.test(text) ? text : `${text}.`;
+}

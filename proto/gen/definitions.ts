@@ -103,7 +103,17 @@ export const definitions: object = {
         topics: { rule: "repeated", type: "TopicSize", id: 12 },
         consumers: { rule: "repeated", type: "ConsumerLag", id: 13 },
         locks: { rule: "repeated", type: "HeldLock", id: 14 },
-        hasMore: { type: "bool", id: 15 }
+        hasMore: { type: "bool", id: 15 },
+        replicas: { rule: "repeated", type: "ReplicaState", id: 16 },
+        certificateEndsAtMs: { type: "double", id: 17 }
+       }
+      },
+      ReplicaState: {
+       fields: {
+        name: { type: "string", id: 1 },
+        isActive: { type: "bool", id: 2 },
+        storeTrouble: { type: "string", id: 3 },
+        obstacle: { type: "string", id: 4 }
        }
       },
       WaitingGroup: {

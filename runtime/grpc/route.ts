@@ -62,15 +62,21 @@ export function joinServices(nodes: readonly AddressedNode[]): readonly ServedSe
   return Array.from(definitions, (definition) => {
     const implementation: UntypedServiceImplementation = {};
     for (const [method, { path }] of Object.entries(definition)) {
-      const handlers = nodes.map(({ names, services, callers }) => ({
-        names,
-        callers,
-        handle: services.find((each) => each.definition === definition)?.implementation[method] as Handle | undefined,
+      const handlers = nodes.map((node) => ({
+        node,
+        names: node.names,
+        callers: node.callers,
+        handle: node.services.find((each) => each.definition === definition)?.implementation[method] as
+          | Handle
+          | undefined,
       }));
       if (handlers.every(({ handle }) => handle === undefined)) continue;
       const route: Handle = (call, callback) => {
         try {
-          const { callers, handle } = chosen(handlers, call.metadata, method);
+          // A node that stops alone leaves the list.
+          const present =
+            handlers.length === nodes.length ? handlers : handlers.filter(({ node }) => nodes.includes(node));
+          const { callers, handle } = chosen(present, call.metadata, method);
           callers?.check(identityOf(call), rightsOfMethods[path] ?? []);
           handle(call, callback);
         } catch (thrown) {

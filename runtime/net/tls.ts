@@ -197,9 +197,14 @@ function read({ certificate, key, authority }: TlsFiles, nodes: readonly OwnNode
     ...new Set(missing.map(({ node, role }) => (hasRoles && role !== undefined ? `the ${role} ${node}` : node))),
   ];
   const flags = [...new Set(missing.map(({ node, role = "node" }) => `--${role}s ${node}`))];
+  const participants = nodes.filter(({ role }) => role === "participant").map(({ node }) => node);
+  const remedy =
+    commonNameIn(shown) === "serve" && participants.length > 0
+      ? `Make the certificate again where authority.key is (nemcon certificates --directory FOLDER --serve ${participants.join()})`
+      : `Give it its own, or make one with nemcon certificates (--config cluster.yaml for nemcon serve, otherwise ${flags.join(" ")})`;
   throw new NemconError(
     "CERTIFICATE_MISMATCH",
-    `${certificate} is the certificate of ${ownerOf(shown) ?? "a caller, and not of a node"}, and this is ${own.join(" and ")}. Give it its own, or make one with nemcon certificates (--config cluster.yaml for nemcon serve, otherwise ${flags.join(" ")}), and copy it and its key here.`,
+    `${certificate} is the certificate of ${ownerOf(shown) ?? "a caller, and not of a node"}, and this is ${own.join(" and ")}. ${remedy}, and copy it and its key here.`,
   );
 }
 

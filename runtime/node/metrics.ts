@@ -158,6 +158,7 @@ export function processMetrics(identity: Pick<TlsIdentity, "validToMs"> | null):
 }
 
 interface MeasuredReplica {
+  readonly health: { readonly obstacle: string };
   readonly labels: { readonly cluster: string; readonly name: string };
   readonly replica: Pick<Replica, "trouble" | "takeovers" | "failovers">;
   readonly nodes: readonly unknown[];
@@ -185,6 +186,12 @@ export function replicaMetrics(replicas: readonly MeasuredReplica[]): readonly M
       type: "gauge",
       help: "Whether this process serves a participant or coordinator that it is configured for; 0 at a standby.",
       samples: replicas.map(({ labels, nodes }) => ({ labels, value: Number(nodes.length > 0) })),
+    },
+    {
+      name: "nemcon_takeover_ready",
+      type: "gauge",
+      help: "Whether this process gets the new sessions and the rights that it would need to take over a node.",
+      samples: replicas.map(({ labels, health }) => ({ labels, value: Number(health.obstacle === "") })),
     },
     {
       name: "nemcon_takeovers_total",

@@ -23,6 +23,7 @@ import {
   answerCall,
   handlersOf,
   type DescribedNode,
+  type ReplicaHealth,
   type OperatorCalls,
   type WaitingTransaction,
 } from "../operator/index.ts";
@@ -150,7 +151,14 @@ export interface NodePort {
   /** `host:port` where others reach the node. Before the process listens it may have the port 0. */
   readonly address: () => string;
   /** Set in a replica: the name that it has claimed, and what its nodes share. */
-  readonly shared?: { readonly claimed: Claimed; readonly replicas: Replicas; readonly callers: Callers };
+  readonly shared?: {
+    readonly claimed: Claimed;
+    readonly replicas: Replicas;
+    readonly callers: Callers;
+    readonly health: () => readonly ReplicaHealth[];
+  };
+  /** Closes this node, while the others of the process go on. */
+  readonly stopAlone?: () => void;
 }
 
 /** A node that can be opened. */
@@ -219,7 +227,7 @@ export function callersOf(
 }
 
 async function openBehind<R extends Role, Parts extends NodeParts>(
-  { security, address, shared }: NodePort,
+  { security, address, shared, stopAlone }: NodePort,
   {
     role,
     config,
@@ -255,12 +263,24 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
   try {
     const callers = shared?.callers ?? closing(callersOf({ role, config, log }, security, () => [parts]));
     const claims = new Claims();
+    const stop = (error: NemconError): void => {
+      const isAlone = error.reason === "PARTICIPANT_RETIRED" && options.servedTogether?.includes(config.node) === true;
+      if (!isAlone || stopAlone === undefined) return onFatal(error);
+      log.error(
+        { reason: error.reason },
+        `${error.message} The other nodes go on. Remove ${config.node} from the command.`,
+      );
+      linksNow().close();
+      // The process does not wait for this node any more.
+      readiness.linked();
+      setImmediate(stopAlone);
+    };
     const onContradiction = (error: NemconError, from: string | null, trust: Trust): void => {
       const { engine } = parts.core;
       // A replica that was paused looks like an older copy to its peers, and they to it. It only has to give its name up,
       // so nothing is reported until the store has confirmed that it is the holder.
       journal.later?.confirm();
-      if (claims.dispute(from, trust)) return engine.durability.after(() => onFatal(error));
+      if (claims.dispute(from, trust)) return engine.durability.after(() => stop(error));
       // Coordinators check the journals of all others. A participant may be the only one who knows a coordinator's.
       if (role === "coordinator") engine.disputeJournal();
       engine.durability.after(() => {
@@ -286,6 +306,10 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
         callers,
         described: {
           software,
+          ofProcess: () => ({
+            replicas: [...(shared?.health() ?? [])],
+            certificateEndsAtMs: security.identity?.validToMs ?? 0,
+          }),
           isDiskFull: () => journal.shortage !== null,
           eventsOf: async (transaction) => tracing?.linesOf(transaction) ?? [],
         },

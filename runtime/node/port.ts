@@ -88,7 +88,15 @@ export async function serveNodes<Parts extends NodeParts>(
   };
   try {
     const own = (): string => reached ?? (("address" in config && config.address) || address);
-    for (const each of prepared) nodes.push(await each.open({ security, address: own }));
+    for (const each of prepared) {
+      const stopAlone = (): void => {
+        if (!nodes.includes(node)) return;
+        nodes.splice(nodes.indexOf(node), 1);
+        node.close();
+      };
+      const node = await each.open({ security, address: own, stopAlone });
+      nodes.push(node);
+    }
     const [{ callers, parts: answering }] = nodes as [OpenedNode<Parts>];
     const server = await listen(first, security, {
       nodes,

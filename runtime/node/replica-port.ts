@@ -4,12 +4,15 @@ import { assert } from "../../protocols/index.ts";
 import { NemconError } from "../errors/index.ts";
 import { changingServices } from "../grpc/index.ts";
 import { hostOf, securityOf, type Security } from "../net/index.ts";
+import { inStep, PostgresStore, SharedWatch } from "../shared-journal/index.ts";
 import { POOL } from "../values/index.ts";
 import { listen, type Listening } from "./listening.ts";
 import { replicaMetrics } from "./metrics.ts";
 import type { MeasuredHttpHost, NodeParts } from "./node.ts";
 import type { PortOptions, RunningPort } from "./port.ts";
 import { ReplicaNodes, type PresentNode, type ReplicableNode, type ReplicaHost, type RoutedNode } from "./replica.ts";
+import { systemScheduler } from "./system.ts";
+import { tryTakeovers } from "./takeover-trials.ts";
 
 export interface RunningReplica<Parts extends NodeParts> {
   readonly running: RunningPort;
@@ -49,7 +52,11 @@ async function endAll(looks: readonly Promise<void>[]): Promise<void> {
 
 class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
   readonly security: Security;
-  isStopping = false;
+  private readonly stopping = new AbortController();
+  private readonly watch: SharedWatch | null;
+  private readonly scheduler = inStep(systemScheduler);
+  /** The ends of the replicas that have stopped alone. */
+  private readonly dismissed: Promise<void>[] = [];
   private readonly prepared: ReplicableNode<Parts>;
   private readonly options: ReplicaPortOptions;
   private readonly main: ReplicaNodes<Parts>;
@@ -74,12 +81,35 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
     if (prepared.role === "coordinator") named.push({ node: POOL, role: prepared.role });
     this.security = securityOf(config, named);
     const jointMove = options.neighbours === undefined ? undefined : { isDue: () => this.areAllCompared };
+    this.watch =
+      options.neighbours === undefined
+        ? null
+        : new SharedWatch(PostgresStore.at(prepared.replication.url, config.cluster));
     this.main = new ReplicaNodes(prepared, this, jointMove);
   }
 
   get address(): string {
     const { config } = this.prepared.replication;
     return config.address || (this.server?.address ?? config.listen);
+  }
+
+  get isStopping(): boolean {
+    return this.stopping.signal.aborted;
+  }
+
+  get health(): ReplicaHost["health"] {
+    return this.all.map(({ health }) => health);
+  }
+
+  share(): ReturnType<ReplicaHost["share"]> {
+    return this.watch && { store: this.watch.view(), scheduler: this.scheduler };
+  }
+
+  dismiss(replica: object): void {
+    const at = this.neighbours.findIndex((each) => each === replica);
+    if (at < 0 || this.isStopping) return;
+    for (const each of this.neighbours.splice(at, 1))
+      this.dismissed.push(each.replica.close().finally(() => each.callers.close()));
   }
 
   private get all(): readonly ReplicaNodes<NodeParts>[] {
@@ -117,6 +147,7 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
     await main.replica.start();
     await endAll(this.neighbours.map(({ replica }) => replica.start()));
     this.hasStarted = true;
+    void tryTakeovers(() => this.all, prepared.replication.config.times.leaseMs, prepared.log, this.stopping.signal);
     this.onLook();
     const { address, localAddress } = server;
     const running = { address, localAddress, ready: this.ready.promise, close: () => this.close() };
@@ -138,12 +169,12 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
 
   async close(): Promise<void> {
     const { all, server } = this;
-    this.isStopping = true;
+    this.stopping.abort();
     clearInterval(this.shedding);
     await Promise.all(all.map(({ replica }) => replica.stop()));
     await server?.drain(this.prepared.config.times.stopMs);
     // Others can take its names while its clients read their last answers.
-    await Promise.all([...all.map(({ replica }) => replica.close()), server?.close()]);
+    await Promise.all([...all.map(({ replica }) => replica.close()), ...this.dismissed, server?.close()]);
     for (const { callers } of all) callers.close();
   }
 

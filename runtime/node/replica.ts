@@ -1,9 +1,11 @@
 /** One replica of a coordinator or a participant. Its nodes come and go with the names that it holds in the shared store. */
 
 import type { ServiceDefinition } from "@grpc/grpc-js";
+import type { Scheduler } from "../engine/index.ts";
 import { NemconError } from "../errors/index.ts";
 import { joinServices, OpenCalls, type ServedService } from "../grpc/index.ts";
 import { refusal } from "../link/index.ts";
+import type { ReplicaHealth } from "../operator/index.ts";
 import type { Security } from "../net/index.ts";
 import {
   Replica,
@@ -12,6 +14,7 @@ import {
   type HeldNode,
   type ReplicaReach,
   type JointMove,
+  type ReplicaStore,
 } from "../shared-journal/index.ts";
 import type { Configs } from "../config/index.ts";
 import { POOL } from "../values/index.ts";
@@ -39,6 +42,8 @@ interface ReplicaRole<Parts extends NodeParts> {
   readonly definitions: readonly ServiceDefinition[];
   /** Runs before the replica starts. @throws NemconError if it must not start */
   readonly check?: () => Promise<void>;
+  /** Tries what a takeover needs beside the store. It never rejects. @returns what is missing; null: nothing */
+  readonly tryTakeover?: () => Promise<string | null>;
   /** Why no new journal may be made, as a sentence. Default: one may. */
   readonly whyNotNew?: (heads: readonly Head[]) => Promise<string | null>;
   /** @param own returns the node under its own name, if there is one */
@@ -63,6 +68,11 @@ export interface ReplicaHost {
   /** `host:port` where others reach it. */
   readonly address: string;
   readonly isStopping: boolean;
+  readonly health: readonly ReplicaHealth[];
+  /** The connection and the timers for a further replica; null: the port has only one, which makes its own. */
+  share(): { readonly store: ReplicaStore; readonly scheduler: Scheduler } | null;
+  /** Stops one of several replicas for good. */
+  dismiss(replica: object): void;
   onNodesChanged(): void;
   /** Called whenever the replica's readiness may have changed. */
   onLook(): void;
@@ -82,6 +92,7 @@ export class ReplicaNodes<Parts extends NodeParts> {
   readonly nodes: RoutedNode<Parts>[] = [];
   private readonly prepared: ReplicableNode<Parts>;
   private readonly host: ReplicaHost;
+  private lack: string | null = null;
   private readonly watchers = new Set<() => void>();
 
   /** @throws NemconError if the store's address, the directory or the file of callers can't be used */
@@ -105,6 +116,7 @@ export class ReplicaNodes<Parts extends NodeParts> {
         role: isCoordinator ? "coordinator" : "participant",
         leaseMs: config.times.leaseMs,
         scheduler: systemScheduler,
+        ...host.share(),
         log,
         onFatal,
         address: () => this.host.address,
@@ -130,6 +142,21 @@ export class ReplicaNodes<Parts extends NodeParts> {
   get labels(): { readonly cluster: string; readonly name: string } {
     const { role, config } = this.prepared;
     return { cluster: config.cluster, name: role === "coordinator" ? POOL : config.node };
+  }
+
+  get health(): ReplicaHealth {
+    const { trouble, loginTrouble } = this.replica;
+    const obstacle = loginTrouble === null ? this.lack : `The journal database gives no new session: ${loginTrouble}`;
+    return {
+      name: this.labels.name,
+      isActive: this.nodes.length > 0,
+      storeTrouble: trouble ?? "",
+      obstacle: obstacle ?? "",
+    };
+  }
+
+  async tryTakeover(): Promise<void> {
+    this.lack = (await this.prepared.replication.tryTakeover?.()) ?? null;
   }
 
   /** Whether this is the configured name, or the name that a restore has given to the node. */
@@ -170,7 +197,8 @@ export class ReplicaNodes<Parts extends NodeParts> {
     const opened = await this.prepared.open({
       security: this.host.security,
       address: () => this.host.address,
-      shared: { claimed, replicas, callers },
+      stopAlone: () => this.host.dismiss(this),
+      shared: { claimed, replicas, callers, health: () => this.host.health },
     });
     const node = { ...opened, calls: new OpenCalls(), routed: joinServices([opened]), isReady: false };
     return {

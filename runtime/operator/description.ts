@@ -21,8 +21,11 @@ export type FoundTransaction = proto.NodeTransaction & {
   readonly state: string;
 };
 
+export type ReplicaHealth = Readonly<proto.ReplicaState__Output>;
+
 export interface DescribedNode {
   readonly software: string;
+  readonly ofProcess?: () => Pick<proto.DescribeResponse, "replicas" | "certificateEndsAtMs">;
   readonly isDiskFull: () => boolean;
   /** The lines of a transaction in its trace file. */
   readonly eventsOf: (transaction: TransactionId) => Promise<string[]>;
@@ -63,6 +66,7 @@ export function consoleCalls(asked: AskedNode, described: DescribedNode, role: D
       software: described.software,
       servers: [...knownServers(asked)],
       diskFull: described.isDiskFull(),
+      ...described.ofProcess?.(),
       ...waiting.get(),
       ...role?.describe(),
     }),

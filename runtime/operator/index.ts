@@ -16,6 +16,7 @@ export {
   MOST_DESCRIBED,
   PAGE_SIZE,
   type DescribedNode,
+  type ReplicaHealth,
   type DescribedRole,
   type FindRequest,
   type FoundTransaction,

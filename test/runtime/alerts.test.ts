@@ -97,6 +97,13 @@ const alerts: Readonly<Record<string, { readonly rings: readonly Case[]; readonl
     // A standby takes over.
     quiet: [{ [active("a", "orders")]: "1x4 stale", [active("b", "orders")]: "0x5 1x4" }],
   },
+  NemconCannotTakeOver: {
+    rings: [{ nemcon_takeover_ready: "0x10", nemcon_journal_store_up: "1x10" }],
+    quiet: [
+      { nemcon_takeover_ready: "1x4 0 0 1x4" },
+      { nemcon_takeover_ready: "0x10", nemcon_journal_store_up: "0x10" },
+    ],
+  },
   NemconRepeatedTakeovers: {
     // Two replicas that die in turn, and begin at 0 again.
     rings: [{ [failovers("a")]: "0 0 1 1 stale 0 0 0 1 1 1", [failovers("b")]: "0 stale 0 0 0 1 1 stale 0 0 0" }],

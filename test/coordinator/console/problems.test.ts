@@ -113,3 +113,20 @@ test("the gravest problem comes first", () => {
   const kinds = problems(answers, [silent("f")]).map(({ kind }) => kind);
   expect(kinds).toEqual(["heuristic", "disk", "in-doubt", "node", "parked", "aborts"]);
 });
+
+test("what a process reports is a problem once, however many nodes it has", () => {
+  const serving = { name: "coordinator", isActive: true };
+  const inOneProcess = (told: proto.DescribeResponse, ...nodes: string[]) =>
+    titles(nodes.map((node) => ({ ...described(node, told), address: "host:1" })));
+  expect(inOneProcess({ replicas: [serving, { name: "a" }] }, "c", "a")).toEqual([]);
+  expect(inOneProcess({ replicas: [serving, { name: "b" }] }, "c", "a")).toEqual(["No process serves b"]);
+  expect(inOneProcess({ replicas: [serving] }, "c1", "c2")).toEqual(["Only the process at host:1 is left"]);
+  expect(inOneProcess({ replicas: [{ ...serving, obstacle: "No login" }] }, "c", "a")).toEqual([
+    "The process at host:1 could not take over coordinator",
+  ]);
+  expect(inOneProcess({ replicas: [{ ...serving, obstacle: "No login", storeTrouble: "Down" }] }, "c", "a")).toEqual([
+    "The process at host:1 can't use the journal database",
+  ]);
+  expect(inOneProcess({ certificateEndsAtMs: 1 }, "c", "a")).toEqual(["The certificate of host:1 has ended"]);
+  expect(inOneProcess({ certificateEndsAtMs: Date.now() + 8 * 86_400_000 }, "c")).toEqual([]);
+});

@@ -9,6 +9,7 @@ import type { DatabaseHealth as _nemcon_v1_DatabaseHealth, DatabaseHealth__Outpu
 import type { TopicSize as _nemcon_v1_TopicSize, TopicSize__Output as _nemcon_v1_TopicSize__Output } from '../../nemcon/v1/TopicSize.ts';
 import type { ConsumerLag as _nemcon_v1_ConsumerLag, ConsumerLag__Output as _nemcon_v1_ConsumerLag__Output } from '../../nemcon/v1/ConsumerLag.ts';
 import type { HeldLock as _nemcon_v1_HeldLock, HeldLock__Output as _nemcon_v1_HeldLock__Output } from '../../nemcon/v1/HeldLock.ts';
+import type { ReplicaState as _nemcon_v1_ReplicaState, ReplicaState__Output as _nemcon_v1_ReplicaState__Output } from '../../nemcon/v1/ReplicaState.ts';
 
 export interface DescribeResponse {
   'node'?: (string);
@@ -26,6 +27,8 @@ export interface DescribeResponse {
   'consumers'?: (_nemcon_v1_ConsumerLag)[];
   'locks'?: (_nemcon_v1_HeldLock)[];
   'hasMore'?: (boolean);
+  'replicas'?: (_nemcon_v1_ReplicaState)[];
+  'certificateEndsAtMs'?: (number | string);
 }
 
 export interface DescribeResponse__Output {
@@ -44,4 +47,6 @@ export interface DescribeResponse__Output {
   'consumers': (_nemcon_v1_ConsumerLag__Output)[];
   'locks': (_nemcon_v1_HeldLock__Output)[];
   'hasMore': (boolean);
+  'replicas': (_nemcon_v1_ReplicaState__Output)[];
+  'certificateEndsAtMs': (number);
 }
