@@ -17,10 +17,12 @@ import { isExternalJournal } from "./resources/external/journal-tables.ts";
 import { restoreJournalTables } from "./resources/external/restore.ts";
 import { openSqliteResource } from "./resources/sqlite/index.ts";
 import { skipWhatWasUsed } from "./tables/sqlite/tables.ts";
+import { settleWaiting, type WaitingChoice, type WaitingMessages } from "./tables/sqlite/waiting.ts";
 
 export interface Restored extends Renewed {
   /** Branches that could not be committed because another program has changed their rows, with details. */
   readonly damaged: ReadonlyMap<TransactionId, string>;
+  readonly waiting?: readonly WaitingMessages[];
   /** For the report, under this key; absent: the database is embedded. */
   readonly inheritance?: Inheritance;
 }
@@ -45,21 +47,28 @@ export function restoreParticipant(
   commits: ReadonlySet<TransactionId>,
   report: (restored: Restored) => string,
   undecided: ReadonlySet<TransactionId> = new Set(),
+  waitingChoice: WaitingChoice = "deliver",
 ): Restored {
+  let found: Pick<Restored, "waiting"> = {};
   const damaged = new Map<TransactionId, string>();
   const branches = copy.prepared.filter(({ transaction, redo }) => redo.length > 0 && commits.has(transaction));
   let external: Pick<Restored, "inheritance"> = {};
   const renewedWith = {
     ...renewal,
     role: "participant",
-    report: (renewed: Renewed) => report({ ...renewed, damaged, ...external }),
+    report: (renewed: Renewed) => report({ ...renewed, damaged, ...found, ...external }),
   } as const;
   const restoredMs = Math.max(Date.now(), renewal.before.sinceMs + 1);
   const { meta, file } = copy;
   const isExternal = hasExternalDatabase(copy);
   const isOwn = meta?.cluster === renewal.cluster && (meta.succession?.service ?? meta.node) === renewal.node;
   const earlier = isExternal && isOwn ? readInheritance(file) : NO_INHERITANCE;
-  const renewed = restoreUnderNewName(copy, renewedWith, (database, renew) => {
+  const renewed = restoreUnderNewName(copy, renewedWith, (database, renewJournal) => {
+    const renew = (): void => {
+      const waiting = settleWaiting(database, waitingChoice);
+      if (waiting.length > 0) found = { waiting };
+      renewJournal();
+    };
     if (isExternal || branches.length === 0) {
       database
         .transaction(() => {
@@ -98,5 +107,5 @@ export function restoreParticipant(
       resource.close();
     }
   });
-  return { ...renewed, damaged };
+  return { ...renewed, damaged, ...found };
 }

@@ -70,6 +70,8 @@ export type RestoredReport = CopyReport & {
   readonly node: string;
   /** Branches that could not be committed, with details. */
   readonly damaged: readonly (readonly [transaction: string, detail: string])[];
+  /** The messages that waited in the copy; absent: none did. */
+  readonly waiting?: NonNullable<Restored["waiting"]>;
   readonly reason: string;
   readonly restoredAt: string;
 };
@@ -108,16 +110,25 @@ export async function planRestore(asked: RestoreRequest, signal: AbortSignal): P
   return { copy, role, cluster, compared, decision: asked.decision, report };
 }
 
-/** Gives the copy a new identity behind the old name, with the decisions of the plan. */
+/**
+ * Gives the copy a new identity behind the old name, with the decisions of the plan.
+ *
+ * @param waitingMessages a SQLite database has gone back with its consumers' rows, and the database beside a journal has not
+ */
 export function carryOut(
   { copy, role, cluster, compared, decision, report }: RestorePlan,
   reason: string,
+  waitingMessages: "park" | "deliver" = report.external === true ? "park" : "deliver",
 ): RestoredReport {
   const restoredAt = new Date().toISOString();
-  const finished = (renewed: Renewed, damaged: ReadonlyMap<string, string> = new Map()): RestoredReport => ({
+  const finished = (
+    renewed: Renewed & Pick<Restored, "waiting">,
+    damaged: ReadonlyMap<string, string> = new Map(),
+  ): RestoredReport => ({
     ...report,
     node: renewed.node,
     damaged: [...damaged],
+    ...(renewed.waiting && { waiting: renewed.waiting }),
     reason,
     restoredAt,
   });
@@ -132,7 +143,7 @@ export function carryOut(
   const undecided = new Set([...compared.prepared].flatMap(([id, known]) => (known === null ? [id] : [])));
   const keep = (each: Restored): string =>
     JSON.stringify({ ...finished(each, each.damaged), inheritance: each.inheritance });
-  const restored = restoreParticipant({ ...copy, final }, renewal, commits, keep, undecided);
+  const restored = restoreParticipant({ ...copy, final }, renewal, commits, keep, undecided, waitingMessages);
   return finished(restored, restored.damaged);
 }
 

@@ -2,6 +2,7 @@
 
 import { Option, type Command } from "commander";
 import type { MoveOut } from "../operator/move-out.ts";
+import { waitingMessagesOption } from "../operator/waiting-messages.ts";
 import { withExamples, withJson, type Example, type Shell } from "../shell.ts";
 
 interface Common {
@@ -168,7 +169,8 @@ export function define(command: Command, shell: Shell): void {
           "commit",
           "abort",
         ]),
-      ),
+      )
+      .addOption(waitingMessagesOption()),
   ).action(
     async (
       target: string,
@@ -176,6 +178,7 @@ export function define(command: Command, shell: Shell): void {
         readonly node?: string;
         readonly cluster?: string;
         readonly decision?: "commit" | "abort";
+        readonly waitingMessages?: "park" | "deliver";
         readonly dryRun?: true;
         readonly list?: true;
       },
@@ -186,10 +189,10 @@ export function define(command: Command, shell: Shell): void {
         listRestores(shell, target);
         return;
       }
-      const { at, node = null, cluster = null, decision = null, reason = null, yes = false } = options;
+      const { at, node = null, cluster = null, decision = null, reason = null, yes = false, waitingMessages } = options;
       const isAtGiven = invoked.getOptionValueSource("at") === "cli";
       const isDryRun = options.dryRun === true;
-      await restore(shell, { target, at, isAtGiven, node, cluster, decision, isDryRun, reason, yes });
+      await restore(shell, { target, at, isAtGiven, node, cluster, decision, isDryRun, reason, yes, waitingMessages });
     },
   );
   acting(

@@ -5,6 +5,7 @@ import { commonKeys, loadDatabases } from "../../runtime/config/index.ts";
 import { usage } from "../../runtime/errors/index.ts";
 import { freePorts } from "../../runtime/process/index.ts";
 import type { RestoreOptions } from "../machine/restore.ts";
+import { waitingMessagesOption } from "../operator/waiting-messages.ts";
 import { sourcesOf, withKeyOptions } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
@@ -17,7 +18,7 @@ interface ServeCommandOptions extends RestoreOptions {
 }
 
 const WITH_FILE = ["--config", "--machine", "--json", "--stop-with-stdin"];
-const WITH_RESTORE = ["--reason", "--yes", "--decision"];
+const WITH_RESTORE = ["--reason", "--yes", "--decision", "--waiting-messages"];
 
 export function define(command: Command, shell: Shell): void {
   command
@@ -39,7 +40,8 @@ export function define(command: Command, shell: Shell): void {
         "--decision <what>",
         "with --restore: how prepared branches end if no journal has the decision",
       ).choices(["commit", "abort"]),
-    );
+    )
+    .addOption(waitingMessagesOption());
   withKeyOptions(command, commonKeys()).action((databases: string[]) => run(command, shell, databases));
   withExamples(command, [
     ["nemcon serve orders=postgres://app@127.0.0.1/orders stock=postgres://app@127.0.0.1/stock", "two databases"],

@@ -1,6 +1,7 @@
 /** What `nemcon serve --restore` tells the operator, in sentences. */
 
 import type { RestoredReport } from "../../recovery/index.ts";
+import { waitingLines } from "../operator/waiting-messages.ts";
 import type { LogLine, StoreRestoreReport } from "./store-restore.ts";
 
 /** The fields that a sentence has already, or that say nothing about the error. */
@@ -40,11 +41,13 @@ export function logLineText(line: LogLine): string {
   ].join("\n");
 }
 
-function journalLines({ service, node, unreadable, missing }: RestoredReport): string[] {
+function journalLines(report: RestoredReport): string[] {
+  const { service, node, unreadable, missing } = report;
   return [
     `Restored the journal of ${service}, whose internal name is now ${node}.`,
     ...(unreadable === "" ? [] : [`  Only a part of it could be read: ${unreadable}`]),
     ...missing.map(({ transaction }) => `  It lacks the committed transaction ${transaction}.`),
+    ...waitingLines(report).map((line) => `  ${line}`),
   ];
 }
 

@@ -11,6 +11,7 @@ export interface RestoreOptions {
   readonly reason?: string;
   readonly yes?: boolean;
   readonly decision?: "commit" | "abort";
+  readonly waitingMessages?: "park" | "deliver";
 }
 
 const LOSS =
@@ -18,7 +19,7 @@ const LOSS =
 
 export async function restoreJournals(shell: Shell, served: ServedDatabases, options: RestoreOptions): Promise<void> {
   const { output, signal } = shell;
-  const { reason: given = null, yes = false, decision = null } = options;
+  const { reason: given = null, yes = false, decision = null, waitingMessages = "park" } = options;
   if (served.coordinator.journal === "")
     throw usage("--restore needs --journal. For a journal in a directory, see: nemcon operator restore --help");
   const reason = await agreed(shell, { word: "restore", text: LOSS, unasked: LOSS, reason: given, yes });
@@ -39,7 +40,7 @@ export async function restoreJournals(shell: Shell, served: ServedDatabases, opt
     errors.push(line);
     output.note(logLineText(line));
   };
-  const restore = new StoreRestore({ served, reason, decision, onError, signal });
+  const restore = new StoreRestore({ served, reason, decision, waitingMessages, onError, signal });
   const restoring = restore.run().catch((cause: unknown) => {
     if (NemconError.is(cause)) throw cause;
     const message = `The restore is not complete: ${String(cause)}. Run the command again in the same directory.`;

@@ -17,10 +17,10 @@ import {
 } from "../../recovery/index.ts";
 import type { ServedDatabases } from "../../runtime/config/index.ts";
 import { usage } from "../../runtime/errors/index.ts";
-import { isEmpty, journalFile, movedFiles } from "../../runtime/journal/index.ts";
+import { isEmpty, journalFile, movedFiles, retiredIn } from "../../runtime/journal/index.ts";
 import { openLog } from "../../runtime/logs/index.ts";
 import type { RunningPort } from "../../runtime/node/index.ts";
-import { moveOut, PostgresStore, type Head } from "../../runtime/shared-journal/index.ts";
+import { moveOut, PostgresStore, readStored, type Head } from "../../runtime/shared-journal/index.ts";
 import { counted } from "../output.ts";
 import { OpenCommits, type CheckedCommits } from "./open-commits.ts";
 import { RestoreProgress, undecidedIn, type UndecidedTransaction } from "./restore-progress.ts";
@@ -29,6 +29,7 @@ export interface StoreRestoreOptions {
   readonly served: ServedDatabases;
   readonly reason: string;
   readonly decision: KnownDecision | null;
+  readonly waitingMessages: "park" | "deliver";
   /** Called for each error or alarm that a node logs. */
   readonly onError: (line: LogLine) => void;
   readonly signal: AbortSignal;
@@ -152,11 +153,31 @@ export class StoreRestore {
     const unnamed = heads.filter(
       ({ name, role }) => role === "participant" && participants.every(({ node }) => node !== name),
     );
-    if (unnamed.length > 0)
+    const retired = unnamed.length === 0 ? [] : await this.retired(heads);
+    const missing = unnamed.filter(({ name }) => !retired.includes(name));
+    if (missing.length > 0)
       throw usage(
-        `The journal database also has the journals of ${unnamed.map(({ name }) => name).join(", ")}. Add each as NAME=DATABASE, since all journals are restored together.`,
+        `The journal database also has the journals of ${missing.map(({ name }) => name).join(", ")}. Add each as NAME=DATABASE, since all journals are restored together. If a database was removed after the backup, give its former address, and retire it again afterwards.`,
       );
-    return heads;
+    return heads.filter((head) => !unnamed.includes(head));
+  }
+
+  /** The participants that a coordinator of the backup knows as retired. Their journals stay as they are. */
+  private async retired(heads: readonly Head[]): Promise<string[]> {
+    const { journal, cluster } = this.options.served.coordinator;
+    const store = PostgresStore.at(journal, cluster);
+    const retired: string[] = [];
+    try {
+      for (const { name } of heads.filter(({ role }) => role === "coordinator")) {
+        const file = journalFile(this.directoryOf(name));
+        const outside = [file, movedFiles(file).moving, movedFiles(file).leaving].find((each) => !isEmpty(each));
+        const stored = await readStored(name, store, journalFile(`${this.directoryOf(name)}.read`), retiredIn);
+        retired.push(...(stored ?? (outside === undefined ? [] : retiredIn(outside))));
+      }
+      return retired;
+    } finally {
+      store.close();
+    }
   }
 
   private async moveOut(name: string): Promise<void> {
@@ -167,13 +188,13 @@ export class StoreRestore {
 
   /** @param asked the addresses of the nodes that know the decisions */
   private async restore(names: readonly string[], asked: readonly string[]): Promise<void> {
-    const { decision, reason, signal } = this.options;
+    const { decision, reason, waitingMessages, signal } = this.options;
     const request = { at: asked.join(), isAtGiven: true, node: null, cluster: null, decision, isDryRun: false };
     // A journal that has begun to move in was restored by an earlier run.
     const targets = names.map((name) => this.directoryOf(name)).filter((each) => !isEmpty(journalFile(each)));
     const plans = await Promise.all(targets.map((target) => planRestore({ ...request, target }, signal)));
     if (decision === null) checkDecided(plans);
-    for (const plan of plans) this.progress.add(plan, carryOut(plan, reason));
+    for (const plan of plans) this.progress.add(plan, carryOut(plan, reason, waitingMessages));
   }
 
   private async untilMovedIn(names: readonly string[]): Promise<void> {

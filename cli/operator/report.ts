@@ -2,6 +2,7 @@
 
 import { table, counted } from "../output.ts";
 import type { CopyReport, RestoredReport, KnownDecision } from "../../recovery/index.ts";
+import { waitingLines } from "./waiting-messages.ts";
 
 const EXTERNAL =
   "The copy is a journal: if the database is still the newest, the transactions that the copy lacks lose only their keys, messages and locks. If the database has gone back too, their rows may be lost as well. Branches that are still prepared there end as their coordinators decide, once the participant runs. If no coordinator knows the decision, they stay prepared as orphaned branches, whatever --decision says.";
@@ -31,6 +32,7 @@ export function restoredText(report: RestoredReport): string {
     reportText(report),
     `Restored at ${restoredAt} (${reason}): from its next start on, ${node} serves as ${service}.`,
     ...damaged.map(([, detail]) => detail),
+    ...waitingLines(report),
   ].join("\n");
 }
 

@@ -10,6 +10,7 @@ import { reportText, restoredText } from "./report.ts";
 export interface Restore extends RestoreRequest {
   /** null: the operator is asked for it on a terminal. */
   readonly reason: string | null;
+  readonly waitingMessages?: "park" | "deliver" | undefined;
   readonly yes: boolean;
 }
 
@@ -38,7 +39,7 @@ export async function restore(shell: Shell, asked: Restore): Promise<void> {
     shell.exitCode = exit.failed;
     return;
   }
-  const done = carryOut(plan, reason);
+  const done = carryOut(plan, reason, asked.waitingMessages);
   if (output.json) output.document(done);
   else
     output.answer(

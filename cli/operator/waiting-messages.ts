@@ -1,0 +1,24 @@
+/** How both commands that restore ask about, and report, the messages that waited in the backup. */
+
+import { Option } from "commander";
+import type { RestoredReport } from "../../recovery/index.ts";
+import { command } from "../../runtime/text/index.ts";
+import { counted } from "../output.ts";
+
+export function waitingMessagesOption(): Option {
+  return new Option(
+    "--waiting-messages <what>",
+    "what a restore does with the messages that waited in the backup, and may have been handled since (default: park; for a SQLite database deliver)",
+  ).choices(["park", "deliver"]);
+}
+
+export function waitingLines({ service, waiting = [] }: RestoredReport): string[] {
+  return waiting.map(({ topic, consumer, count, isParked }) => {
+    const messages = `${counted(count, "message", "messages")} of ${topic}`;
+    if (consumer === "")
+      return `${messages} had a delay, or no consumer yet, and will be delivered. A consumer that has handled one since the backup handles it again.`;
+    const waited = `${messages} waited for the consumer ${consumer}, which may have handled them since the backup.`;
+    if (!isParked) return `${waited} It gets them again.`;
+    return `${waited} They are parked until you retry or drop them (docs/operate/recovery.md#messages-that-waited). List them with: ${command("messages", topic, "--at", service, "--as", consumer, "--parked")}`;
+  });
+}
