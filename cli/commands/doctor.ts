@@ -6,7 +6,7 @@ import { roles, type Role } from "../../runtime/config/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
 import { verdictOf, type Check } from "../doctor/check.ts";
 import { checkConfig, checkDatabase, checkDirectory, checkMachine, damageExit } from "../doctor/data.ts";
-import { checkParticipant, configFor } from "../doctor/database.ts";
+import { checkParticipant, checkServed, configFor } from "../doctor/database.ts";
 import { checkDatabaseModule, checkNode, checkPorts } from "../doctor/installation.ts";
 import type { Json } from "../../service/index.ts";
 import type { Output } from "../output.ts";
@@ -19,6 +19,7 @@ interface Options {
   readonly directory?: string;
   readonly database?: string;
   readonly journal?: string;
+  readonly connections?: string;
   readonly accept?: boolean;
 }
 
@@ -53,6 +54,17 @@ async function examine({ config, role, machine, directory, database }: Options, 
   shell.exitCode = verdictOf(checks);
 }
 
+async function examineServed(databases: readonly string[], options: Options, shell: Shell): Promise<void> {
+  const { journal, connections } = options;
+  const other = (["config", "role", "machine", "directory", "database", "accept"] as const).find(
+    (name) => name in options,
+  );
+  if (other !== undefined) throw usage(`--${other} can't be used with NAME=DATABASE.`);
+  const checks = await checkServed(databases, { ...(journal && { journal }), ...(connections && { connections }) });
+  print(checks, shell.output);
+  shell.exitCode = verdictOf(checks);
+}
+
 async function showJournal(target: string, shell: Shell): Promise<void> {
   const { describeJournal, journalText } = await import("../../runtime/journal/index.ts");
   const journal = describeJournal(target);
@@ -76,6 +88,11 @@ async function accept(target: string, shell: Shell): Promise<void> {
 export function define(command: Command, shell: Shell): void {
   command
     .description("Finds problems in this installation, a configuration, a database, a data directory or a journal.")
+    .argument(
+      "[databases...]",
+      "NAME=DATABASE as for nemcon serve; --journal is then the address of the journal database",
+    )
+    .option("--connections <number>", "with NAME=DATABASE: as for nemcon serve")
     .option("--config <file>", "check a configuration file and the files that it names; needs --role, or --machine")
     .addOption(new Option("--role <role>", "the role of the server that --config belongs to").choices(roles))
     .option("--machine <name>", "the machine to check, where --config is the file of a cluster (nemcon serve)")
@@ -86,7 +103,9 @@ export function define(command: Command, shell: Shell): void {
       "--accept",
       "with --journal: accept the journal as complete although its witness file is missing or disagrees",
     )
-    .action(async (options: Options) => {
+    .action(async (databases: string[], options: Options) => {
+      if (databases.length > 0) return examineServed(databases, options, shell);
+      if (options.connections !== undefined) throw usage("--connections needs NAME=DATABASE.");
       if (options.accept === true && options.journal === undefined) throw usage("--accept needs --journal.");
       if (options.journal === undefined) await examine(options, shell);
       else if (options.accept === true) await accept(options.journal, shell);
@@ -98,6 +117,10 @@ export function define(command: Command, shell: Shell): void {
     [
       "nemcon doctor --database postgres://app@127.0.0.1/shop",
       "list what the database lacks for a participant, and how to fix it",
+    ],
+    [
+      "nemcon doctor orders=postgres://orders@db/orders --journal postgres://nemcon@db/journal",
+      "check the databases of nemcon serve, and the connections that it may take",
     ],
     ["nemcon doctor --config cluster.yaml --machine m1", "check every node that this machine will run"],
     ["nemcon doctor --journal data/coordinator-1", "print every row of a journal; exit code 70 if it is damaged"],

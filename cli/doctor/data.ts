@@ -49,7 +49,7 @@ async function checkNodes(configs: readonly Configs[Role][]): Promise<readonly C
   const data = configs.map((config) =>
     "database" in config && !isUrl(config.database) ? checkDatabase(config.database) : checkDirectory(config.directory),
   );
-  const served = configs.filter((config) => "database" in config).map(checkParticipant);
+  const served = configs.filter((config) => "database" in config).map((each) => checkParticipant(each));
   const names = configs.map((config): OwnNode => ({
     node: config.node,
     role: "database" in config ? "participant" : "acceptors" in config ? "coordinator" : "acceptor",

@@ -1,7 +1,13 @@
 /** Checks the server or the application that a participant serves, its file of operations, and the store of shared journals. */
 
 import { exit } from "../../runtime/errors/index.ts";
-import { loadConfig, type Configs, type ParticipantConfig, type Role } from "../../runtime/config/index.ts";
+import {
+  loadConfig,
+  loadDatabases,
+  type Configs,
+  type ParticipantConfig,
+  type Role,
+} from "../../runtime/config/index.ts";
 import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
 import { failed, failedBy, ok, warning, type Check } from "./check.ts";
 
@@ -11,7 +17,8 @@ export function configFor(database: string): ParticipantConfig {
   return loadConfig("participant", { file: null, environment: process.env, flags });
 }
 
-export async function checkParticipant(config: ParticipantConfig): Promise<readonly Check[]> {
+/** @param isAlone false: its connections are counted with those of other participants */
+export async function checkParticipant(config: ParticipantConfig, isAlone = true): Promise<readonly Check[]> {
   const { examineDatabase, examineOperations } = await import("../../participant/index.ts");
   const checks: Check[] = [];
   if (config.operations !== "")
@@ -34,10 +41,41 @@ export async function checkParticipant(config: ParticipantConfig): Promise<reado
           ? failed(name, detail, exit.configuration)
           : (verdict === "ok" ? ok : warning)(name, detail),
       ),
+      ...(isAlone && unreachable === null ? await checkConnections([config]) : []).filter(
+        ({ verdict }) => verdict !== "ok",
+      ),
     ];
   } catch (error) {
     return [...checks, failedBy("database", error)];
   }
+}
+
+async function checkConnections(participants: readonly ParticipantConfig[]): Promise<readonly Check[]> {
+  const { connectionBudgets } = await import("../../participant/connection-budget.ts");
+  // `checkParticipant` reports a bad address.
+  const budgets = await connectionBudgets(participants).catch(() => []);
+  return budgets.map(({ isEnough, detail }) => (isEnough ? ok : warning)("connections", detail));
+}
+
+/** Checks what `nemcon serve` would use with the same arguments. @throws NemconError USAGE, CONFIG_INVALID */
+export async function checkServed(
+  databases: readonly string[],
+  flags: Readonly<Record<string, string>>,
+): Promise<readonly Check[]> {
+  const sources = {
+    databases,
+    flags,
+    environment: process.env,
+    certificates: null,
+    freePort: () => Promise.resolve(1),
+  };
+  const { coordinator, participants } = await loadDatabases(sources);
+  const checks: Check[] = [];
+  for (const config of participants)
+    checks.push(
+      ...(await checkParticipant(config, false)).map((check) => ({ ...check, name: `${config.node}: ${check.name}` })),
+    );
+  return [...checks, ...(await checkStore(coordinator)), ...(await checkConnections(participants))];
 }
 
 /** Only warns: replicas wait for a store that is away. */

@@ -1,6 +1,7 @@
 /** Runs a coordinator, and a participant for each database of the command line, in this process. */
 
 import { prepareCoordinator } from "../../coordinator/index.ts";
+import { connectionBudgets } from "../../participant/connection-budget.ts";
 import { checkNewJournal, lacksItsJournal } from "../../participant/database-probes.ts";
 import { prepareParticipant } from "../../participant/index.ts";
 import type { Configs, Role, ServedDatabases } from "../../runtime/config/index.ts";
@@ -33,10 +34,16 @@ export async function serveDatabases(
 
   async function start(): Promise<Server> {
     if (journal === "") await Promise.all(participants.map(checkNewJournal));
+    // A bad address is reported by its node, and a silent server must not delay the start.
+    warnOfConnections().catch(() => undefined);
     const main = prepareCoordinator(coordinator, optionsOf("coordinator", coordinator));
     const neighbours = participants.map((config) => prepareParticipant(config, optionsOf("participant", config)));
     if (journal === "") return (await serveNodes<NodeParts>([main, ...neighbours])).running;
     return (await serveReplica({ ...main, replication: { ...main.replication, whyNotNew } }, { neighbours })).running;
+  }
+
+  async function warnOfConnections(): Promise<void> {
+    for (const { isEnough, detail } of await connectionBudgets(participants)) if (!isEnough) log.log.warn(detail);
   }
 
   /** A coordinator on the wrong store would keep clients from the other process, and could serve none of them. */

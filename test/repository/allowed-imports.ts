@@ -66,8 +66,8 @@ const allowed: Readonly<Record<string, Row>> = {
       "participant.ts",
       "unforced-votes.ts",
       "test-databases.ts",
-      // The command needs more of these two than the package exports.
-      "{server,database-probes}.ts",
+      // The command needs more of these than the package exports.
+      "{server,database-probes,connection-budget}.ts",
       "tables/index.ts",
       "messaging/*",
       "resources/external/{resource,tickets,parts,branch,own-tables,journal-tables}.ts",

@@ -119,6 +119,102 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     await group.commit(first.address, "gathered", "stock");
   }, 240_000);
 
+  test("shows a login that a takeover would need, and the loss of the other process", async () => {
+    const { postgres, group, serve } = await setUp();
+    await postgres.sql("", "CREATE ROLE keeper SUPERUSER LOGIN");
+    const journal = ["--journal", postgres.urlOf("journal", "keeper")];
+    const [first, second] = [
+      await group.add("first", ...serve, ...journal),
+      await group.add("second", ...serve, ...journal),
+    ];
+    const shows = (pattern: RegExp) =>
+      group.until(`the problems match ${pattern}`, async () => {
+        const answer = await fetch(`http://${first.address}/v1/cluster`);
+        const { problems } = (await answer.json()) as { problems?: { title: string }[] };
+        return problems !== undefined && pattern.test(problems.map(({ title }) => title).join());
+      });
+    await first.start();
+    await group.commit(first.address, "before", "stock");
+    await postgres.sql("", "ALTER ROLE stock NOLOGIN");
+    await second.start();
+    await shows(new RegExp(`${second.address} could not take over stock`));
+    expect(await second.metric(String.raw`nemcon_takeover_ready\{.*name="stock"\}`)).toBe(0);
+    await postgres.sql("", "ALTER ROLE stock LOGIN", "ALTER ROLE keeper NOLOGIN");
+    await shows(/could not take over coordinator/);
+    await postgres.sql("", "ALTER ROLE keeper LOGIN");
+    await shows(/^$/);
+    await second.kill();
+    await shows(/^Only the process at \S+ is left$/);
+  }, 240_000);
+
+  test("goes on beside a retired database, restores without it, and parks the messages that waited", async () => {
+    const { group, serve, journal } = await setUp();
+    const server = await group.add("only", ...serve.slice(0, 2));
+    const stock = serve.slice(2);
+    const client = connect(server.address, { defaultTimeoutMs: 60_000 });
+    onTestFinished(() => client.close());
+    const messages = (...more: string[]) =>
+      nemcon(["messages", "placed", "--at", "orders", "--as", "billing", "--coordinator", server.address, ...more]);
+    const send = (body: string) =>
+      client.submit({
+        key: body,
+        branches: [{ participant: "orders", operations: [{ message: { topic: "placed", body } }] }],
+        answerWhen: "applied",
+      });
+    await server.start(stock);
+    await group.commit(server.address, "before", "stock");
+    await server.kill("SIGTERM");
+    await server.start();
+    expect(
+      await nemcon(["operator", "retire", "stock", "--at", server.address, "--reason=gone", "--yes"]),
+    ).toMatchObject({ code: 0 });
+    for (const more of [[], journal]) {
+      await server.kill("SIGTERM");
+      server.stderr = "";
+      expect(await server.start([...stock, ...more]), server.stderr).toBe(true);
+      await group.until("stock has stopped", () => server.stderr.includes("Remove stock from the command"));
+      await group.commit(server.address, `beside ${more.length}`, "orders");
+    }
+
+    await messages("--skip", "--new");
+    for (const body of ["handled", "unhandled"]) await send(body);
+    await server.kill("SIGTERM");
+    const restored = await nemconAlone([
+      ...serve.slice(0, 2),
+      ...journal,
+      "--directory",
+      server.directory,
+      "--restore",
+      "--reason=drill",
+      "--yes",
+    ]);
+    expect(restored.stdout, restored.stderr).toContain("2 messages of placed waited for the consumer billing");
+    await server.start(journal);
+    await group.commit(server.address, "restored", "orders");
+    expect((await messages("--parked")).stdout).toMatch(/handled[^]*unhandled/);
+    expect([await messages("--drop", "1"), await messages("--retry", "2")]).toMatchObject([{ code: 0 }, { code: 0 }]);
+    await send("new");
+    const [bodies, done] = [new Set<unknown>(), new AbortController()];
+    await client.consume("placed", { at: "orders", as: "billing", signal: done.signal }, async (batch) => {
+      for (const { body } of batch) bodies.add(body);
+      if (bodies.has("new") && bodies.has("unhandled")) done.abort();
+    });
+    expect(bodies).toEqual(new Set(["unhandled", "new"]));
+  }, 240_000);
+
+  test("says at its start what a certificate and a server lack, with advice that works", async () => {
+    const { group, serve, journal } = await setUp();
+    await nemcon(["certificates", "--directory", group.directory, "--serve", "orders"]);
+    const server = await group.add("only", ...serve, ...journal, "--tls", group.directory, "--connections", "200");
+    expect(await server.start()).toBe(false);
+    const [, advice = ""] = /\(nemcon (certificates .*?)\)/.exec(server.stdout + server.stderr) ?? [];
+    await nemcon(advice.replace("FOLDER", group.directory).split(" "));
+    expect(await server.start(), server.stderr).toBe(true);
+    await group.until("it warns", () =>
+      server.stderr.includes("allows 497 connections. nemcon keeps 8 at rest, and may take 618"),
+    );
+  });
+
   test("applies the rights of callers through either process", async () => {
     const { group, serve, journal } = await setUp();
     const file = (name: string): string => join(group.directory, name);
