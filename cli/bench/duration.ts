@@ -13,6 +13,9 @@ const START_SECONDS = 20;
 /** How many transactions the part `log` runs in a second. */
 const LOG_RATE = 1_700;
 
+/** The part `databases` fills twenty journals, and rests. */
+const MANY_DATABASES_SECONDS = 500;
+
 export interface BenchSize {
   readonly kind: keyof typeof costs;
   readonly only: ReadonlySet<string>;
@@ -33,6 +36,7 @@ export function expectedMs(size: BenchSize): number {
     (only.size + 1) * warmUp * Math.min(1, warmUpSeconds),
     rounds * (only.size * (round + second * seconds) + 2 * overloads * overloadSeconds),
     only.has("log") ? transactions / LOG_RATE : 0,
+    only.has("databases") && warmUpSeconds > 0 ? MANY_DATABASES_SECONDS : 0,
     profile ? START_SECONDS + 4 * seconds : 0,
   ];
   return 1_000 * all.reduce((sum, each) => sum + each);

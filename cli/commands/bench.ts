@@ -65,7 +65,7 @@ export function define(command: Command, shell: Shell): void {
     .addOption(
       new Option(
         "--replicas",
-        "start two PostgreSQL servers, and measure journals that are kept there: the parts rate, coordinators, takeover and serve; the part log runs with --only, --transactions or --quick",
+        "start two PostgreSQL servers, and measure journals that are kept there: the parts rate, coordinators, takeover, serve and databases; the part log runs with --only, --transactions or --quick",
       ).conflicts(["databases", "plant"]),
     )
     .addOption(
@@ -140,7 +140,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --only streamed,paxos,tls --rounds 3", "what Paxos Commit and TLS add to two-phase commit"],
     ["nemcon bench --databases postgres", "over two PostgreSQL servers, with and without nemcon; fifteen minutes"],
     ["nemcon bench --databases postgres --only raw,embedded", "all nodes in one process, and manual two-phase commit"],
-    ["nemcon bench --replicas", "what journals in PostgreSQL cost, and how fast a standby takes over; ten minutes"],
+    ["nemcon bench --replicas", "what journals in PostgreSQL cost, and how fast a standby takes over; twenty minutes"],
     ["nemcon bench --replicas --only log", "the log's size over a million transactions; ten minutes"],
     ["nemcon bench --replicas --only takeover --keys 100000", "a takeover with a tenth of the keys"],
     ["nemcon bench --shop", "enlisted services under hot rows, deadlocks and overload; about eight minutes"],

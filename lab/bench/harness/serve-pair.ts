@@ -23,7 +23,8 @@ export interface ServePair {
   readonly standby: StartedServer;
   /** Both addresses, with a comma between them. */
   readonly address: string;
-  /** The environment variables that give a client its certificate. */
+  /** The files for a client, and the environment variables that name them. */
+  readonly tls: Readonly<Record<"authority" | "certificate" | "key", string>>;
   readonly clientEnvironment: Readonly<Record<string, string>>;
   /** Starts a process again after it was killed. */
   restart(server: StartedServer): Promise<StartedServer>;
@@ -47,14 +48,20 @@ export async function startServePair({ processes, directory }: Stage, plan: Serv
   const active = await start(`${cluster}-a`, ofActive);
   const ofStandby = await newAddresses();
   const standby = await start(`${cluster}-b`, ofStandby);
+  const tls = {
+    authority: join(certificates, "authority.pem"),
+    certificate: join(certificates, "shop.pem"),
+    key: join(certificates, "shop.key"),
+  };
   return {
+    tls,
     active,
     standby,
     address: `${active.address},${standby.address}`,
     clientEnvironment: {
-      NEMCON_TLS_AUTHORITY: join(certificates, "authority.pem"),
-      NEMCON_TLS_CERTIFICATE: join(certificates, "shop.pem"),
-      NEMCON_TLS_KEY: join(certificates, "shop.key"),
+      NEMCON_TLS_AUTHORITY: tls.authority,
+      NEMCON_TLS_CERTIFICATE: tls.certificate,
+      NEMCON_TLS_KEY: tls.key,
     },
     restart: ({ name }) => start(name, name === active.name ? ofActive : ofStandby),
   };

@@ -9,6 +9,7 @@ import { withStage, type BenchRun } from "../harness/stage.ts";
 import type { ReplicaStage } from "./banks.ts";
 import { replicaChecks, replicaFigures, type ReplicaResults } from "./figures.ts";
 import { measureLog } from "./log.ts";
+import { measureManyDatabases } from "./many-databases.ts";
 import { measureCoordinators, measureRate } from "./rates.ts";
 import { measureServe } from "./serve.ts";
 import { replicasOutline } from "./tables.ts";
@@ -20,6 +21,7 @@ const parts: ReadonlyMap<string, string> = new Map([
   ["coordinators", "CPU a transaction with one, two and four coordinators"],
   ["takeover", "a standby takes over a journal with many keys"],
   ["serve", "one of two processes of nemcon serve is killed beside enlisted services"],
+  ["databases", "two processes of nemcon serve with twenty databases, at rest and with full journals"],
   ["log", "the log's size, also beside a branch in doubt"],
 ]);
 
@@ -64,6 +66,7 @@ async function measure(
     ],
     takeovers: (await part("takeover", (stage) => measureTakeover(stage, options.keys))) ?? [],
     serveTakeovers: (await part("serve", measureServe)) ?? [],
+    manyDatabases: await part("databases", measureManyDatabases),
     // The last one, since its branch stays prepared.
     log: await part("log", (stage) => measureLog(stage, options.transactions)),
   };

@@ -12,6 +12,7 @@ import {
 } from "../report/figures.ts";
 import type { LogSize } from "./log-size.ts";
 import type { LogGrowth, WatchedLog } from "./log.ts";
+import type { ManyDatabases } from "./many-databases.ts";
 import { IN_FLIGHT, type ClusterRate } from "./rates.ts";
 import { VICTIMS, type ServeTakeover } from "./serve.ts";
 import type { TakeoverTimes } from "./takeover.ts";
@@ -21,6 +22,7 @@ export interface ReplicaResults {
   readonly measurements: readonly ClusterRate[];
   readonly takeovers: readonly TakeoverTimes[];
   readonly serveTakeovers: readonly ServeTakeover[];
+  readonly manyDatabases?: ManyDatabases | null;
   readonly log: LogGrowth | null;
 }
 
@@ -32,11 +34,18 @@ function boundOf({ journalBytes }: Pick<LogSize, "journalBytes">): number {
   return 4 * journalBytes + 2 * 1024 * 1024;
 }
 
-export function replicaChecks({ measurements, takeovers, serveTakeovers, log }: ReplicaResults): NamedCheck[] {
+export function replicaChecks({
+  measurements,
+  takeovers,
+  serveTakeovers,
+  manyDatabases,
+  log,
+}: ReplicaResults): NamedCheck[] {
   return [
     ...measurements.map((each) => ({ ...each, name: each.part })),
     ...takeovers.map((each) => ({ ...each, name: "takeover" })),
     ...serveTakeovers.map((each) => ({ ...each, name: "serve" })),
+    ...(manyDatabases ? [{ ...manyDatabases, name: "databases" }] : []),
     ...(log === null ? [] : [{ ...log, name: "log" }]),
   ];
 }
@@ -56,7 +65,7 @@ const NO_GROWTH = 1.1;
 
 /** @returns those of the parts that were run */
 export function replicaFigures(results: ReplicaResults): Figure[] {
-  const { measurements, takeovers, serveTakeovers, log } = results;
+  const { measurements, takeovers, serveTakeovers, manyDatabases, log } = results;
   const takeover: FigureDraft = {
     name: "takeover",
     meaning: "from kill -9 of a participant until a new key has committed, and the oldest is answered from its record",
@@ -71,7 +80,13 @@ export function replicaFigures(results: ReplicaResults): Figure[] {
     goal: atMost(3_000),
     rounds: serveTakeovers.filter((each) => each.victim === victim).map(({ resumedMs }) => resumedMs),
   }));
-  const all = [...rateFigures(measurements), takeover, ...served, ...(log === null ? [] : logFigures(log))];
+  const all = [
+    ...rateFigures(measurements),
+    takeover,
+    ...served,
+    ...(manyDatabases ? manyFigures(manyDatabases) : []),
+    ...(log === null ? [] : logFigures(log)),
+  ];
   return judged(all, replicaChecks(results)).filter(({ spread }) => spread !== null);
 }
 
@@ -95,6 +110,36 @@ function rateFigures(measurements: readonly ClusterRate[]): FigureDraft[] {
     rate("rate-keyed", "keyed", "keyed transactions"),
     growth(1),
     growth(2),
+  ];
+}
+
+function manyFigures(many: ManyDatabases): FigureDraft[] {
+  const pair = `two processes with ${many.databases} databases`;
+  const unsound = (): string | null => (many.isFullSize ? null : "the run was too small and too short");
+  return [
+    {
+      name: "idle-connections",
+      meaning: `the connections of ${pair}, a minute after load`,
+      unit: "connections",
+      goal: atMost(50),
+      rounds: [many.idleConnections],
+      unsound,
+    },
+    {
+      name: "idle-transactions",
+      meaning: `the transactions a second that ${pair} run in PostgreSQL at rest`,
+      unit: "1/s",
+      goal: atMost(60),
+      rounds: [many.idleTransactionsPerSecond],
+      unsound,
+    },
+    {
+      name: "takeover-aged",
+      meaning: `from kill -9 of one of ${pair} until each has a new commit, with full journals / with new ones`,
+      goal: atMost(1.5),
+      rounds: ratios(new Map(many.agedTakeoversMs.entries()), new Map(many.newTakeoversMs.entries())),
+      unsound,
+    },
   ];
 }
 

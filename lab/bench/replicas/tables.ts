@@ -1,7 +1,7 @@
 /** The tables of `nemcon bench --replicas`. */
 
 import type { ReportOutline } from "../report/report.ts";
-import { rateTable, type PrintedTable } from "../report/tables.ts";
+import { ranged, rateTable, type PrintedTable } from "../report/tables.ts";
 import type { LogSize } from "./log-size.ts";
 import { watchedLogs, type LogGrowth, type WatchedLog } from "./log.ts";
 import { coordinatorMicros, largest, type ReplicaResults } from "./figures.ts";
@@ -34,6 +34,7 @@ export function replicasOutline(results: ReplicaResults): ReportOutline {
       { title: "Throughput and latency", tables: [rates] },
       { title: "Takeover", tables: [takeoverTable(results)] },
       { title: "Two processes of nemcon serve", tables: [serveTable(results)] },
+      { title: "Many databases", tables: [manyTable(results)] },
       { title: "The log's size", tables: results.log === null ? [] : [logTable(results.log)] },
     ],
   };
@@ -59,6 +60,16 @@ function serveTable({ serveTakeovers }: ReplicaResults): PrintedTable {
       victim,
       ...[round, resumedMs, allResumedMs, answers.aborted, answers.unknown].map((value) => whole(Math.round(value))),
     ]),
+  };
+}
+
+function manyTable({ manyDatabases: many }: ReplicaResults): PrintedTable {
+  const head = ["journals", "databases", "takeover ms", "min – max"];
+  if (!many) return { head, rows: [] };
+  const row = (age: string, timesMs: readonly number[]): string[] => [age, whole(many.databases), ...ranged(timesMs)];
+  return {
+    head,
+    rows: [row("new", many.newTakeoversMs), row(`${inMiB(many.journalBytes)} MiB each`, many.agedTakeoversMs)],
   };
 }
 

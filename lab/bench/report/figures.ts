@@ -23,7 +23,7 @@ export interface Goal {
 
 export interface Figure extends Goal {
   readonly name: string;
-  readonly unit: "ratio" | "µs" | "ms" | "writes" | "MiB";
+  readonly unit: "ratio" | "µs" | "ms" | "writes" | "MiB" | "connections" | "1/s";
   /** A sentence that says what is divided by what. */
   readonly meaning: string;
   /** The value in each round in which it could be computed. */

@@ -25,7 +25,7 @@ test.skipIf(isMissing("postgres"))(
     ) as BenchReport<ReplicaResults>;
     expect(verdict).toBe("valid");
     expect(figures.map(({ name }) => name).join(" ")).toBe(
-      "rate rate-keyed cpu-4-to-1 cpu-4-to-2 takeover serve-active serve-standby log log-in-doubt disk-in-doubt",
+      "rate rate-keyed cpu-4-to-1 cpu-4-to-2 takeover serve-active serve-standby idle-connections idle-transactions takeover-aged log log-in-doubt disk-in-doubt",
     );
 
     expect(measurements.map((each) => `${each.journals} ${each.work} ${each.cpuMicros.coordinators.length}`)).toEqual([
