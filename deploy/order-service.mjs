@@ -22,7 +22,7 @@ async function answer({ method, url }) {
   const [, id, count] = /^\/orders\/([\w-]+)\/(\d+)$/.exec(url) ?? [];
   if (method !== "POST" || id === undefined) return [404, "Send POST /orders/ID/COUNT."];
   try {
-    const outcome = await service.transact(() => placeOrder(id, count), { key: id });
+    const outcome = await service.transact(() => placeOrder(id, count), { key: id, tickets: ["orders", "stock"] });
     return outcome.kind === "committed" ? [200, outcome.kind] : [503, `${outcome.kind}: ${outcome.detail}`];
   } catch (error) {
     return [409, `aborted: ${error.message}`];

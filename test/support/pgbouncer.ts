@@ -13,7 +13,11 @@ const PROGRAM = "/usr/sbin/pgbouncer";
 export const isPgbouncerMissing = !inCi && !existsSync(PROGRAM);
 
 /** @returns the address of the same database through it */
-export async function pgbouncer(url: string, settings: Readonly<Record<string, string | number>>) {
+export async function pgbouncer(
+  url: string,
+  settings: Readonly<Record<string, string | number>>,
+  atEnd: (close: () => Promise<void>) => void = onTestFinished,
+) {
   const [port = 0] = await freePorts(1);
   const folder = mkdtempSync(join(tmpdir(), "nemcon-pgbouncer-"));
   chmodSync(folder, 0o755);
@@ -36,7 +40,7 @@ export async function pgbouncer(url: string, settings: Readonly<Record<string, s
   // It does not run as root.
   const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
   const child = spawn(PROGRAM, [file], { ...user, cwd: folder, stdio: ["ignore", "ignore", "pipe"] });
-  onTestFinished(async () => {
+  atEnd(async () => {
     if (child.kill("SIGKILL")) await once(child, "close");
     rmSync(folder, { recursive: true });
   });

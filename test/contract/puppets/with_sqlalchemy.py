@@ -6,7 +6,12 @@ from puppet import DATABASE_URL, OPTIONS, obey, run_pseudo_statement, serve
 
 from nemcon.sqlalchemy import enlist
 
-engine = sqlalchemy.create_engine(DATABASE_URL.replace("postgres:", "postgresql+psycopg:", 1), pool_size=12)
+engine = sqlalchemy.create_engine(
+    DATABASE_URL.replace("postgres:", "postgresql+psycopg:", 1),
+    pool_size=12,
+    # The manual's advice for a pooler without prepared statements.
+    connect_args={"prepare_threshold": None} if "pooled" in DATABASE_URL else {},
+)
 
 
 class Connection:

@@ -280,7 +280,12 @@ test("the files for containers and systemd have no mistakes", async () => {
   const dockerfile = readFileSync(join(root, "deploy", "Dockerfile"), "utf8");
   expect(validate(dockerfile)).toEqual([]);
   if (isInstalled("systemd-analyze"))
-    expect(await run("systemd-analyze", ["verify", join(root, "deploy", "nemcon.service")])).toEqual({
+    expect(
+      await run("systemd-analyze", [
+        "verify",
+        ...["nemcon", "nemcon-serve"].map((name) => join(root, "deploy", `${name}.service`)),
+      ]),
+    ).toEqual({
       stdout: "",
       stderr: "",
     });

@@ -1,10 +1,12 @@
 /** The tutorial's services take the steps of the page on production as they stand, and keep their data. */
 
+import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { startServer } from "../../support/database-servers.ts";
 import { hasManyLoopbacks } from "../deployment/containers.ts";
+import { asManaged, upgrade } from "./managed-postgres.ts";
 import { examplesOf, pageOf } from "./page.ts";
 import { Terminal } from "./terminal.ts";
 
@@ -12,31 +14,38 @@ const root = fileURLToPath(new URL("../../../", import.meta.url));
 const tutorial = (words: string): string => examplesOf("docs/use/tutorial.md").find((each) => each.includes(words))!;
 
 test.skipIf(!hasManyLoopbacks)(
-  "from the tutorial to two processes with TLS, alerts and a restore",
+  "without a superuser: two processes with TLS, alerts, a restore, and the later changes",
   { timeout: 600_000 },
   async () => {
     const postgres = await startServer("postgres");
     onTestFinished(() => postgres.close());
+    await asManaged(postgres);
     const programs = String(await postgres.sql("", "SELECT setting FROM pg_config WHERE name = 'BINDIR'"));
     const terminal = new Terminal();
     const [stockPort, prometheusPort] = await freePorts(2);
     terminal.replaced.set("127.0.0.1:3000", `127.0.0.1:${stockPort}`).set("listen(3000", `listen(${stockPort}`);
-    const order = (id: string) => terminal.until(`node order.mts ${id} 1`, "committed\n");
+    const order = (id: string) => terminal.until(`PG=postgres://orders@$DB node order.mts ${id} 1`, "committed\n");
     const stop = (signal: string, pids: string) => terminal.run(`kill -${signal} ${pids}; wait ${pids} || true`);
 
     await terminal.run(`ln -s ${root}node_modules/pg node_modules/pg; cp ${root}docs/prometheus-rules.yaml .
-    export PATH=${programs}:$PATH PG=postgres://postgres@127.0.0.1:${postgres.port} NEMCON_LISTEN=127.0.0.1:7410`);
-    await terminal.run(`${tutorial("CREATE DATABASE")}${tutorial("nemcon serve")}first=$!`);
+    export PATH=${programs}:$PATH DB=127.0.0.1:${postgres.port} PG=postgres://admin:admin@127.0.0.1:${postgres.port} NEMCON_LISTEN=127.0.0.1:7410`);
+    const page = pageOf("docs/operate/production.md");
+    const doctor = page("nemcon doctor");
+    await terminal.run(page("CREATE DATABASE"));
+    expect(await terminal.run(doctor)).toMatch(/^ok +connections .* keeps 8 at rest, and may take 66 /m);
+    const withRoles = (text: string) => text.replaceAll("$PG/orders", "$ORDERS").replaceAll("$PG/stock", "$STOCK");
+    await terminal.run(
+      withRoles(`${tutorial("CREATE DATABASE").replace(/.*/, "")}${tutorial("nemcon serve")}first=$!`),
+    );
     await postgres.sql("stock", "UPDATE stock SET free = 100");
     for (const file of ["// stock.mts", "// order.mts"]) await terminal.save(tutorial(file));
-    await terminal.run(tutorial("node stock.mts"));
+    const startStock = `PG=postgres://stock@$DB ${tutorial("node stock.mts")}stock=$!`;
+    await terminal.run(startStock);
     await order("tutorial");
     const listed = await terminal.run("nemcon tx list --state committed --coordinator 127.0.0.1:7410");
     const [earlier] = /coordinator\.\S+/.exec(listed)!;
     await stop("TERM", "$first");
 
-    const page = pageOf("docs/operate/production.md");
-    await terminal.run(page("CREATE DATABASE"));
     await terminal.run(
       `${page("nemcon certificates")}mkdir -p second/certs; cp certs/{authority.pem,serve.*} second/certs`,
     );
@@ -49,6 +58,7 @@ test.skipIf(!hasManyLoopbacks)(
     const asShop = page("shop.pem");
     await terminal.run(asShop);
     await terminal.save(tutorial("// order.mts").replace(/^const client = .*\n/m, page("connect(")));
+    await terminal.run(page("ALTER ROLE journal"));
     for (const [name, start] of Object.entries(starts)) {
       await stop("KILL", `$${name}`);
       await order(`without-${name}`);
@@ -83,5 +93,35 @@ test.skipIf(!hasManyLoopbacks)(
     await order("last");
     expect(await postgres.sql("orders", "SELECT count(*) FROM orders")).toEqual([["6"]]);
     await expect.poll(() => postgres.sql("stock", "SELECT free FROM stock")).toEqual([["94"]]);
+
+    const prepared = page("pg_prepared_xacts").trim();
+    await stop("TERM", "$stock");
+    await terminal.until(prepared, "0\n");
+    await stop("TERM", "$second");
+    await upgrade(postgres, programs);
+    await terminal.run(doctor + startStock);
+    const ofUnit = /^ExecStart=(.*)/m.exec(readFileSync(`${root}deploy/nemcon-serve.service`, "utf8"))![1];
+    await terminal.run(`ADDRESS=10.0.0.1:7410\n${ofUnit}\nfirst=$!`);
+    for (const id of ["last", "upgraded"]) await order(id);
+    expect(await postgres.sql("stock", "SELECT free FROM stock")).toEqual([["93"]]);
+
+    await stop("TERM", "$stock $first");
+    for (const start of Object.values(starts)) await terminal.run(start.replace("stock=$STOCK ", ""));
+    await terminal.run(page("operator retire"));
+    await postgres.sql("", "DROP DATABASE stock");
+
+    const branches = [{ participant: "orders", operations: [{ message: { topic: "placed", body: "unread" } }] }];
+    const tls = "--cacert certs/authority.pem --cert certs/shop.pem --key certs/shop.key";
+    await terminal.until(
+      `curl ${tls} https://10.0.0.1:7410/v1/transactions --json '${JSON.stringify({ branches })}'`,
+      "committed",
+    );
+    await terminal.until(`${page("nemcon messages")}cat placed.json`, "unread");
+    await terminal.until(prepared, "0\n");
+    await stop("TERM", "$first $second");
+    await terminal.run(page("DROP SCHEMA"));
+    expect(await postgres.sql("orders", "SELECT count(*), to_regnamespace('nemcon') FROM orders")).toEqual([
+      ["7", "null"],
+    ]);
   },
 );

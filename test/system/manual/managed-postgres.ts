@@ -1,0 +1,39 @@
+/** What the provider of a managed PostgreSQL does. */
+
+import { execFile } from "node:child_process";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { onTestFinished } from "vitest";
+import { PostgresProcess } from "../../../lab/bench/postgres/server.ts";
+import { condaPrograms } from "../../support/conda.ts";
+import type { DatabaseServer } from "../../support/database-servers.ts";
+
+const rulesIn = (directory: string) => join(directory, "pg_hba.conf");
+
+/** Its customers need passwords, and their role `admin` is no superuser. */
+export async function asManaged(server: DatabaseServer) {
+  const rules = [
+    "local all postgres trust",
+    "host all postgres 127.0.0.1/32 trust",
+    "host all all 127.0.0.1/32 scram-sha-256",
+  ];
+  writeFileSync(rulesIn(server.directory), rules.join("\n"));
+  await server.sql("", "SELECT pg_reload_conf()", "CREATE ROLE admin LOGIN CREATEDB CREATEROLE PASSWORD 'admin'");
+}
+
+/** Runs pg_upgrade. The newest version then serves on the same port. */
+export async function upgrade({ directory, port }: DatabaseServer, programs: string) {
+  const newest = condaPrograms("postgresql")!;
+  const next = new PostgresProcess(newest, port);
+  onTestFinished(() => next.close());
+  const { uid, gid } = statSync(directory);
+  const run = (folder: string, program: string, ...args: string[]) =>
+    promisify(execFile)(join(folder, program), args, { uid, gid, cwd: next.directory });
+  await run(programs, "pg_ctl", "stop", "-D", directory);
+  const common = ["-D", next.directory, "-U", "postgres", "--no-sync"];
+  await run(newest, "initdb", ...common, "-E", "UTF8", "--no-locale", "--no-data-checksums");
+  await run(newest, "pg_upgrade", ...common, "-b", programs, "-d", directory);
+  writeFileSync(rulesIn(next.directory), readFileSync(rulesIn(directory)));
+  await next.start();
+}
