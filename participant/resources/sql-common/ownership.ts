@@ -96,15 +96,17 @@ export class Ownership {
   readonly readChecked: RunStatements = async (...statements) => {
     const { server, owner } = this.options;
     const holder = await this.held();
-    if (server.readOnly === undefined && this.connections.values().every(({ isOpen }) => isOpen)) {
-      const all = [server.sessionId, this.continuity.numberQuery(owner), ...statements];
+    if (server.readOnly !== undefined && this.connections.values().every(({ isOpen }) => isOpen)) {
+      const all = [server.sessionId, this.continuity.numberQuery(owner), server.readOnly, ...statements];
       const results = await holder.runEach(all).catch((error: unknown) => {
         if (error instanceof Refusal) return [];
         throw error;
       });
       const [session, generation = Number.NaN] = results.map(({ rows }) => Number(rows[0]?.[0]));
       const read = results.at(-1);
-      if (read !== undefined && session === holder.id && this.continuity.agreesWith(generation)) return read;
+      const isWritable = results[2]?.rows.length === 0;
+      if (read !== undefined && isWritable && session === holder.id && this.continuity.agreesWith(generation))
+        return read;
     }
     await this.check();
     return this.run(...statements);
