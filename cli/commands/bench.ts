@@ -144,7 +144,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --replicas --only log", "the log's size over a million transactions; ten minutes"],
     ["nemcon bench --replicas --only takeover --keys 100000", "a takeover with a tenth of the keys"],
     ["nemcon bench --shop", "enlisted services under hot rows, deadlocks and overload; about eight minutes"],
-    ["nemcon bench --shop --production", "the README's code on the production set-up; three minutes"],
+    ["nemcon bench --shop --production", "the README's code on the production set-up; four minutes"],
     ["nemcon bench --shop --only hot --rounds 1 --profile", "where the time goes on one hot row"],
     ["nemcon bench --shop --only overload --rounds 1 --overload-seconds 300", "memory over ten minutes of overload"],
     ["nemcon bench --events", "keyed transactions and consumers, beside an inbox table; three minutes"],

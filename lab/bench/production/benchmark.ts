@@ -14,6 +14,8 @@ import { PRODUCTION_WAYS, productionSituations, type ProductionSituationName } f
 
 /** One for each service, and one for the journals. */
 const SERVERS = 3;
+/** Of the usual warm-up. A server handles orders in groups, so its code is compiled only after some thousand of them. */
+const WARM_UP_TIMES = 3;
 
 export const productionBenchmark: Benchmark<ProductionResults> = {
   parts: new Map(Object.entries(productionSituations).map(([name, { title }]) => [name, title])),
@@ -40,7 +42,7 @@ async function measure(stage: Stage, servers: BenchDatabases, network: SlowNetwo
   }
   const warmUp = [...byNetwork.values()]
     .flat()
-    .map((deployment) => warmUpStep(deployment, ["random"], stage.warmUpSeconds));
+    .map((deployment) => warmUpStep(deployment, ["random"], WARM_UP_TIMES * Math.min(1, stage.warmUpSeconds)));
   const steps = names.map((name) => {
     const situation = productionSituations[name];
     const deployments = byNetwork.get(situation.hasNetwork) ?? [];
