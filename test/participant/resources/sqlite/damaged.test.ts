@@ -80,3 +80,13 @@ test("an index page that only the commit reads ends the process once, and not at
   ]);
   expect(voteOf(at.prepare(id(2), sql("UPDATE item SET body = 'whole' WHERE id = 7")))).toBe("yes");
 });
+
+test("an outside write that brings a damaged page to light raises an alarm that blames no writer", () => {
+  const at = rows();
+  const redo = redoOf(at.prepare(id(1), sql("UPDATE item SET name = 'late' WHERE id = 100")));
+  damage(at);
+  at.restart({ [id(1)]: redo });
+  at.outside("UPDATE item SET name = 'outside' WHERE id = 8");
+  expect(voteOf(at.prepare(id(2), sql("UPDATE item SET name = 'whole' WHERE id = 7")))).toBe("yes");
+  expect(at.alarms).toMatchObject([{ detail: expect.stringMatching(/^What .* page that can't be read \(.*\)\.$/) }]);
+});

@@ -177,3 +177,13 @@ test("children count as read only when their parent's key goes away", () => {
   expect(voteAfter(open(), child, "UPDATE t SET u = 'Eve' WHERE id = 1")).toBe("yes");
   expect(voteAfter(open(), child, "INSERT INTO t (id) VALUES (3)")).toBe("yes");
 });
+
+test("each unique index of a table is read again by its own columns", () => {
+  const bench = new Bench(
+    "CREATE TABLE two (id INTEGER PRIMARY KEY, a TEXT UNIQUE, b TEXT UNIQUE); CREATE TABLE own (n)",
+  );
+  onTestFinished(() => bench.close());
+  const reads = ["id = 7", "a = 'x'", "b = 'y'"].map((condition) => `SELECT * FROM two WHERE ${condition}`);
+  expect(voteAfter(bench, "INSERT INTO two VALUES (1, 'y', 'x')", ...reads, WRITE)).toBe("yes");
+  expect(voteAfter(bench, "INSERT INTO two (id, b) VALUES (2, 'y')", ...reads, WRITE)).toBe("CONFLICT");
+});
