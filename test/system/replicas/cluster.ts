@@ -1,6 +1,6 @@
 /**
  * Coordinators behind HAProxy and the replicas of two participants, over a PostgreSQL with a synchronous standby. All of it
- * ends with the test.
+ * ends with the test. With EARLIER_COMMAND, the cli/main.ts of another checkout, the first replica of each node runs that.
  */
 
 import { Pool } from "pg";
@@ -86,6 +86,8 @@ export async function startCluster(layout: (typeof LAYOUTS)[number]) {
             "6",
           ]),
     );
+  const earlier = process.env["EARLIER_COMMAND"];
+  if (earlier !== undefined) for (const [first] of [coordinators, ...services]) first!.command = earlier;
   await Promise.all(group.all.map((each) => each.start()));
   const own = await wayTo(() => postgres.primary.port);
   const poolOf = (database: string): Pool => {

@@ -52,7 +52,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       const puppet = await (name === "own"
         ? pgPuppet(url, { route: name, ...caller })
         : foreignPuppet(name, url, caller.participant, coordinator));
-      return { ...puppet, close: () => puppet.close().finally(closePooler) };
+      return { ...puppet, close: () => puppet.close().then(closePooler) };
     });
     describeContract(stage, name, FIRST_CASES);
     testRaces(stage, name);
