@@ -33,6 +33,8 @@ export type OwnNode = Pick<NodeRole, "node"> & Partial<NodeRole>;
 
 /** How often it is looked whether the files have changed, in milliseconds. */
 const LOOK_MS = 5_000;
+/** For how long the verdict on its own certificate holds. */
+const VERIFIED_MS = 1_000;
 
 interface Pem {
   /** undefined: the process is a caller without a certificate. */
@@ -45,6 +47,7 @@ export class TlsIdentity {
   private readonly files: TlsFiles;
   private readonly nodes: readonly OwnNode[];
   private context: Pem;
+  private verified: { readonly verdict: Promise<PeerCertificate | null>; readonly untilMs: number } | null = null;
 
   /**
    * @param nodes the nodes that the certificate has to name; default: it is a caller's
@@ -103,6 +106,14 @@ export class TlsIdentity {
    * @returns the certificate; null: a client or a server with these files would refuse it
    */
   verifyOwn(): Promise<PeerCertificate | null> {
+    // Each pair of participants has a link, so a takeover of twenty asks some hundred times.
+    const nowMs = performance.now();
+    if (this.verified === null || nowMs >= this.verified.untilMs)
+      this.verified = { verdict: this.shakeHandsWithItself(), untilMs: nowMs + VERIFIED_MS };
+    return this.verified.verdict;
+  }
+
+  private shakeHandsWithItself(): Promise<PeerCertificate | null> {
     const verdict = Promise.withResolvers<PeerCertificate | null>();
     const refuse = (): void => verdict.resolve(null);
     const [near, far] = duplexPair();

@@ -21,8 +21,10 @@ export async function tryTakeovers(
 ): Promise<void> {
   let logged: readonly string[] = [];
   for (let round = 0; await delay(leaseMs, true, { signal, ref: false }).catch(() => false); round += 1) {
-    for (const each of replicas())
-      if (!signal.aborted && (round % HEALTHY_ROUNDS === 0 || each.health.obstacle !== "")) await each.tryTakeover();
+    for (const [at, each] of replicas().entries()) {
+      const isDue = round === 0 || (round + at) % HEALTHY_ROUNDS === 0 || each.health.obstacle !== "";
+      if (isDue && !signal.aborted) await each.tryTakeover();
+    }
     // A store that is away is in the log already.
     const hindered = replicas()
       .map(({ health }) => health)

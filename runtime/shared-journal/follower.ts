@@ -75,7 +75,10 @@ export class Follower {
     const rows = await store.read(name, head.base);
     if (rows[0]?.sequence !== head.base) return false;
     this.database = new Database(file);
-    this.database.exec("PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL");
+    // A takeover waits until the write-ahead log has moved into the file, so that log stays short.
+    this.database.exec(
+      "PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 64; PRAGMA journal_size_limit = 262144",
+    );
     this.last = { ...NO_ROW, sequence: head.base - 1 };
     try {
       return (
