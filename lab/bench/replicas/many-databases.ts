@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { connect, type Client } from "../../../client/index.ts";
+import { connect, type Client, type Operation } from "../../../client/index.ts";
 import { journalFile, readOnly } from "../../../runtime/journal/index.ts";
 import type { BenchDatabase } from "../databases/connections.ts";
 import { startServePair, type ServePair } from "../harness/serve-pair.ts";
@@ -37,6 +37,9 @@ const FULL = {
 const SMALL = { databases: 4, journalBytes: 1, restMs: 0, countMs: 1_000, followMs: 0, batch: 20 };
 /** How many databases a transaction changes. */
 const GROUP = 4;
+const INSERT = { sql: "INSERT INTO entry VALUES (1)" };
+/** It fills a journal like a statement, and needs no time in the database. */
+const MESSAGE = { message: { topic: "t", body: 1 } };
 const IN_FLIGHT = 64;
 const AGAIN_MS = 25;
 const GIVE_UP_MS = 120_000;
@@ -60,9 +63,10 @@ export async function measureManyDatabases(stage: ReplicaStage): Promise<ManyDat
 
   const newTakeoversMs = await pair.takeOvers("new", size.followMs);
   do {
-    await pair.load(size.batch);
+    await pair.load(size.batch, MESSAGE);
     progress(`the journals are ${Math.min(100, (100 * pair.journalBytes) / size.journalBytes).toFixed(0)} % full`);
   } while (pair.journalBytes < size.journalBytes);
+  await pair.load(size.batch);
   const { journalBytes } = pair;
   progress("at rest");
   await pause(size.restMs, null, { signal: stage.signal });
@@ -100,7 +104,7 @@ async function countAtRest(
 }
 
 class LoadedPair {
-  /** At each database. */
+  /** Of rows, at each database. */
   commits = 0;
   private readonly stage: ReplicaStage;
   private readonly pair: ServePair;
@@ -126,14 +130,14 @@ class LoadedPair {
   }
 
   /** Commits so many transactions at each database. */
-  async load(count: number): Promise<void> {
+  async load(count: number, operation: Operation = INSERT): Promise<void> {
     const client = connect(this.active.address, { tls: this.pair.tls });
     const queue = this.groups.flatMap((group) => Array.from({ length: count }, () => group)).values();
     const work = async (): Promise<void> => {
-      for (const group of queue) await commitOnce(client, group, this.stage.signal);
+      for (const group of queue) await commitOnce(client, group, operation, this.stage.signal);
     };
     await Promise.all(Array.from({ length: IN_FLIGHT }, work)).finally(() => client.close());
-    this.commits += count;
+    if (operation === INSERT) this.commits += count;
   }
 
   /** @param followMs how long a standby has run before it takes over */
@@ -156,8 +160,13 @@ class LoadedPair {
   }
 }
 
-async function commitOnce(client: Client, group: readonly string[], signal: AbortSignal): Promise<void> {
-  const branches = group.map((participant) => ({ participant, operations: [{ sql: "INSERT INTO entry VALUES (1)" }] }));
+async function commitOnce(
+  client: Client,
+  group: readonly string[],
+  operation: Operation,
+  signal: AbortSignal,
+): Promise<void> {
+  const branches = group.map((participant) => ({ participant, operations: [operation] }));
   const request = { branches, key: randomUUID(), answerWhen: "applied" } as const;
   for (const endMs = performance.now() + GIVE_UP_MS; ; await pause(AGAIN_MS, null, { signal })) {
     const outcome = await client.submit(request).catch(({ message }: Error) => ({ kind: "refused", message }));
