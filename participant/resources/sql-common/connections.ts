@@ -75,7 +75,8 @@ export class ServerConnection {
   /** Closes an idle connection with a farewell, so that the server does not log it as broken. */
   end(): void {
     if (this.isOpen) this.driver.sayGoodbye?.();
-    this.close();
+    // A driver may write in a later tick.
+    setImmediate(() => this.close());
   }
 
   private noteUse(statements: readonly ServerStatement[]): void {
