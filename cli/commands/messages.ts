@@ -1,6 +1,6 @@
 /** `nemcon messages`: the topics of a participant, their messages, and the messages that consumers could not handle. */
 
-import type { Command } from "commander";
+import { InvalidArgumentError, type Command } from "commander";
 import { limits } from "../../runtime/values/index.ts";
 import { between, coordinatorOption, position, positive } from "../arguments.ts";
 import { usage } from "../../runtime/errors/index.ts";
@@ -16,9 +16,15 @@ interface MessagesOptions {
   readonly as?: string;
   readonly retry?: number;
   readonly drop?: number;
+  readonly through?: number;
   readonly skip?: true;
   readonly new?: true;
   readonly lanes?: number;
+}
+
+function onePosition(text: string, earlier: number | undefined): number {
+  if (earlier !== undefined) throw new InvalidArgumentError("Give it once. For a range, add --through.");
+  return position(text);
 }
 
 export function define(command: Command, shell: Shell): void {
@@ -31,8 +37,9 @@ export function define(command: Command, shell: Shell): void {
     .option("--follow", "print messages as they are committed, until Ctrl-C")
     .option("--parked", "print the messages that consumers could not handle, and why")
     .option("--as <consumer>", "for --parked, --retry, --drop, --skip and --lanes: the consumer")
-    .option("--retry <position>", "retry a parked message: deliver it to the consumer's workers again", position)
-    .option("--drop <position>", "delete a parked message", position)
+    .option("--retry <position>", "retry a parked message: deliver it to the consumer's workers again", onePosition)
+    .option("--drop <position>", "delete a parked message", onePosition)
+    .option("--through <position>", "with --retry or --drop: also the later parked messages, up to this one", position)
     .option("--skip", "skip all of the consumer's pending messages, without handling them")
     .option("--new", "with --skip: create the consumer if there is none; it begins with the next message")
     .option(
@@ -42,6 +49,9 @@ export function define(command: Command, shell: Shell): void {
     )
     .action(async (topic: string | undefined, options: MessagesOptions) => {
       const { at, coordinator, as: consumer = "", after, limit, follow = false, retry, drop, skip = false } = options;
+      const { through } = options;
+      if (through !== undefined && through < (retry ?? drop ?? Number.POSITIVE_INFINITY))
+        throw usage("--through needs --retry or --drop, with an earlier position.");
       const { changeLanes, listTopics, printMessages, printParked, settleParked, skipMessages } =
         await import("../messages/actions.ts");
       const place = { coordinator, participant: at };
@@ -54,7 +64,7 @@ export function define(command: Command, shell: Shell): void {
         if (consumer === "" || (retry !== undefined && drop !== undefined))
           throw usage("--retry and --drop need --as CONSUMER, and exclude each other.");
         const state = retry === undefined ? "done" : "again";
-        return settleParked(shell, place, { topic, consumer, position: retry ?? drop ?? 0, state });
+        return settleParked(shell, place, { topic, consumer, position: retry ?? drop ?? 0, state }, through);
       }
       if (skip) {
         if (consumer === "") throw usage("--skip needs --as CONSUMER.");

@@ -7,11 +7,12 @@ import type { LogLine, StoreRestoreReport } from "./store-restore.ts";
 /** The fields that a sentence has already, or that say nothing about the error. */
 const USUAL_FIELDS = ["level", "time", "pid", "component", "node", "msg", "alarm", "transaction"];
 
-export function reportText({ restores, settled, unsettled, undecided }: StoreRestoreReport): string {
+export function reportText({ restores, settled, unsettled, undecided, retired = [] }: StoreRestoreReport): string {
   const forced = (decision: string): string[] =>
     undecided.flatMap((each) => (each.decision === decision ? each.transaction : []));
   return [
     ...restores.flatMap(journalLines),
+    ...retired.map((name) => `Skipped ${name}, which is retired. Its journal is no longer in the journal database.`),
     "Idempotency keys and messages that are newer than the backup are lost, so a retry of such a request would run again.",
     ...section(
       "These transactions were committing during the backup:",

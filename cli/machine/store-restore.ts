@@ -20,7 +20,7 @@ import { usage } from "../../runtime/errors/index.ts";
 import { isEmpty, journalFile, movedFiles, retiredIn } from "../../runtime/journal/index.ts";
 import { openLog } from "../../runtime/logs/index.ts";
 import type { RunningPort } from "../../runtime/node/index.ts";
-import { moveOut, PostgresStore, readStored, type Head } from "../../runtime/shared-journal/index.ts";
+import { isInDirectory, moveOut, PostgresStore, readStored, type Head } from "../../runtime/shared-journal/index.ts";
 import { counted } from "../output.ts";
 import { OpenCommits, type CheckedCommits } from "./open-commits.ts";
 import { RestoreProgress, undecidedIn, type UndecidedTransaction } from "./restore-progress.ts";
@@ -44,6 +44,8 @@ export type LogLine = {
 
 export type StoreRestoreReport = CheckedCommits & {
   readonly restores: readonly RestoredReport[];
+  /** The participants that were not restored; absent: there are none. */
+  readonly retired?: readonly string[];
   /** The transactions whose keys, messages and locks have ended by the operator's decision. */
   readonly undecided: readonly UndecidedTransaction[];
 };
@@ -74,7 +76,7 @@ export class StoreRestore {
     const { served } = this.options;
     const { progress } = this;
     const { log } = openLog({ level: "error", bindings: {}, stream: { write: (text) => this.onLogged(text) } });
-    const heads = await this.heads();
+    const { heads, retired } = await this.heads();
     this.resume(heads);
     const names = heads.filter(({ role }) => role === "coordinator").map(({ name }) => name);
     const participants = served.participants.filter(({ node }) => heads.some(({ name }) => name === node));
@@ -84,6 +86,7 @@ export class StoreRestore {
     // A journal that a process still holds refuses to move, and should do so before any other has moved.
     for (const { name } of heads.toSorted((one, other) => Number(other.isConnected) - Number(one.isConnected)))
       await this.moveOut(name);
+    for (const { name } of retired.filter((head) => !isInDirectory(head))) await this.setAside(name);
     try {
       await this.restore(names, []);
       const addresses = new Map<string, string>();
@@ -107,7 +110,12 @@ export class StoreRestore {
       const undecided = new Map(
         journals.flatMap((each) => each.undecided).map((each) => [each.transaction + each.decision, each]),
       );
-      return { restores: journals.map(({ report }) => report), undecided: [...undecided.values()], ...checked };
+      return {
+        restores: journals.map(({ report }) => report),
+        undecided: [...undecided.values()],
+        ...(retired.length > 0 && { retired: retired.map(({ name }) => name) }),
+        ...checked,
+      };
     } finally {
       await Promise.all(this.running.map((each) => each.close()));
     }
@@ -138,7 +146,7 @@ export class StoreRestore {
     if (!isRefuted) this.options.onError(line);
   }
 
-  private async heads(): Promise<Head[]> {
+  private async heads(): Promise<{ readonly heads: Head[]; readonly retired: Head[] }> {
     const { coordinator, participants } = this.options.served;
     const store = PostgresStore.at(coordinator.journal, coordinator.cluster);
     const heads = await store
@@ -153,16 +161,17 @@ export class StoreRestore {
     const unnamed = heads.filter(
       ({ name, role }) => role === "participant" && participants.every(({ node }) => node !== name),
     );
-    const retired = unnamed.length === 0 ? [] : await this.retired(heads);
+    const retired = await this.retired(heads);
     const missing = unnamed.filter(({ name }) => !retired.includes(name));
     if (missing.length > 0)
       throw usage(
         `The journal database also has the journals of ${missing.map(({ name }) => name).join(", ")}. Add each as NAME=DATABASE, since all journals are restored together. If a database was removed after the backup, give its former address, and retire it again afterwards.`,
       );
-    return heads.filter((head) => !unnamed.includes(head));
+    const isRetired = ({ name }: Head): boolean => retired.includes(name);
+    return { heads: heads.filter((head) => !isRetired(head)), retired: heads.filter(isRetired) };
   }
 
-  /** The participants that a coordinator of the backup knows as retired. Their journals stay as they are. */
+  /** The participants that a coordinator of the backup knows as retired. */
   private async retired(heads: readonly Head[]): Promise<string[]> {
     const { journal, cluster } = this.options.served.coordinator;
     const store = PostgresStore.at(journal, cluster);
@@ -178,6 +187,19 @@ export class StoreRestore {
     } finally {
       store.close();
     }
+  }
+
+  /** In the store a retired journal would still be stale, and would stop a process whose command names it again. */
+  private async setAside(name: string): Promise<void> {
+    const { coordinator, directory } = this.options.served;
+    const { journal: url, cluster, times } = coordinator;
+    await moveOut({
+      url,
+      cluster,
+      name,
+      directory: join(directory, `${name}.retired-${Date.now()}`),
+      leaseMs: times.leaseMs,
+    });
   }
 
   private async moveOut(name: string): Promise<void> {

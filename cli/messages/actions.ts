@@ -275,12 +275,46 @@ export async function printParked(
     );
 }
 
+/** How many parked messages one transaction settles. */
+const SETTLED_AT_ONCE = 50;
+
+async function settleRange(
+  shell: Shell,
+  { coordinator, participant }: Place,
+  first: Pick<ParkedOperation, "topic" | "consumer" | "position" | "state">,
+  through: number,
+): Promise<void> {
+  const { topic, consumer, state } = first;
+  let count = 0;
+  let after = { consumer, position: Math.max(0, first.position - 1) };
+  const nextPage = () =>
+    withCoordinator(shell.signal, coordinator, ({ messages }, caller) =>
+      messages.parked(caller, participant, topic, consumer, after),
+    );
+  const isDue = ({ position }: ParkedMessage): boolean => position > after.position && position <= through;
+  for (;;) {
+    const due = (await nextPage()).filter(isDue).slice(0, SETTLED_AT_ONCE);
+    const last = due.at(-1);
+    if (last === undefined) break;
+    const operations = due.map(({ position }): ParkedOperation => ({ kind: "parked", ...first, position, reason: "" }));
+    shell.exitCode = await submitAlone(shell, coordinator, participant, ...operations);
+    if (shell.exitCode !== 0) break;
+    count += due.length;
+    after = { consumer, position: last.position };
+  }
+  shell.output.note(
+    `Parked messages of ${topic} that ${state === "again" ? `go to ${consumer} once more` : "are dropped"}: ${count}.`,
+  );
+}
+
 /** A person has looked at a parked message. */
 export async function settleParked(
   shell: Shell,
   { coordinator, participant }: Place,
   parked: Pick<ParkedOperation, "topic" | "consumer" | "position" | "state">,
+  through?: number,
 ): Promise<void> {
+  if (through !== undefined) return settleRange(shell, { coordinator, participant }, parked, through);
   const { topic, consumer, position } = parked;
   const known = await withCoordinator(shell.signal, coordinator, ({ messages }, caller) =>
     messages.parked(caller, participant, topic, consumer, { consumer, position: Math.max(0, position - 1) }),
@@ -324,10 +358,10 @@ function submitAlone(
   shell: Shell,
   address: string,
   participant: string,
-  operation: ParkedOperation | ForgetOperation,
+  ...operations: (ParkedOperation | ForgetOperation)[]
 ): Promise<ExitCode> {
   return withCoordinator(shell.signal, address, async (coordinator, caller) =>
-    printOutcome(await submit(coordinator, caller, participant, [operation]), address, shell.output),
+    printOutcome(await submit(coordinator, caller, participant, operations), address, shell.output),
   );
 }
 

@@ -19,6 +19,6 @@ export function waitingLines({ service, waiting = [] }: RestoredReport): string[
       return `${messages} had a delay, or no consumer yet, and will be delivered. A consumer that has handled one since the backup handles it again.`;
     const waited = `${messages} waited for the consumer ${consumer}, which may have handled them since the backup.`;
     if (!isParked) return `${waited} It gets them again.`;
-    return `${waited} They are parked until you retry or drop them (docs/operate/recovery.md#messages-that-waited). List them with: ${command("messages", topic, "--at", service, "--as", consumer, "--parked")}`;
+    return `${waited} They are parked until you retry or drop them (docs/operate/recovery.md#messages-that-waited). List them with: ${command("messages", topic, "--at", service, "--as", consumer, "--parked", "--coordinator", "ADDRESS")}`;
   });
 }
