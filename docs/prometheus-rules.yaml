@@ -134,10 +134,10 @@ groups:
           runbook_url: operate/operations.md#nemconnotserved
 
       - alert: NemconCannotTakeOver
-        expr: nemcon_takeover_ready == 0 unless on (job, instance) nemcon_journal_store_up == 0
+        expr: count by (job, instance) (nemcon_takeover_ready == 0) unless on (job, instance) nemcon_journal_store_up == 0
         for: 2m
         annotations:
-          summary: "{{ $labels.instance }} could not take over {{ $labels.name }}"
+          summary: "{{ $labels.instance }} would fail to take over {{ $value }} of its nodes"
           description: "Its log says why, such as a password that has changed. Remove the cause before you stop any process."
           runbook_url: operate/operations.md#nemconcannottakeover
 

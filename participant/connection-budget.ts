@@ -47,7 +47,8 @@ function placeOf({ config }: Demand): string {
 }
 
 async function budgetAt(place: string, demands: readonly Demand[]): Promise<ConnectionBudget[]> {
-  const allowed = await allowedAt(demands).catch(() => undefined);
+  let allowed: number | undefined;
+  for (const { config } of demands) allowed ??= await allowedAt(config).catch(() => undefined);
   if (allowed === undefined) return [];
   const sum = (field: "atRest" | "most"): number => demands.reduce((total, each) => total + each[field], 0);
   const facts = `The PostgreSQL at ${place} allows ${allowed} connections. nemcon keeps ${sum("atRest")} at rest, and may take ${sum("most")} under load.`;
@@ -58,9 +59,8 @@ async function budgetAt(place: string, demands: readonly Demand[]): Promise<Conn
   return [{ isEnough: false, detail: `${facts} ${remedy}` }];
 }
 
-async function allowedAt([first]: readonly Demand[]): Promise<number | undefined> {
-  if (first === undefined) return undefined;
-  const server = unownedServer(first.config);
+async function allowedAt(config: ParticipantConfig): Promise<number | undefined> {
+  const server = unownedServer(config);
   const connection = new ServerConnection(await server.connect("own"));
   try {
     return (await server.reports?.capacity(connection.run))?.serverConnections?.size;

@@ -62,14 +62,16 @@ export async function hasGeneration(config: ParticipantConfig, { owner, generati
 
 async function hasNode(server: SqlServer, condition: string): Promise<boolean> {
   const connection = new ServerConnection(await server.connect("own"));
+  return hasNodeRow(connection, server, condition).finally(() => connection.close());
+}
+
+export async function hasNodeRow(connection: ServerConnection, server: SqlServer, condition: string): Promise<boolean> {
   try {
     const { rows } = await connection.run(statement(`SELECT 1 FROM ${server.tables.nodes} WHERE ${condition}`));
     return rows.length > 0;
   } catch (error) {
     if (isMissingTable(error)) return false;
     throw error;
-  } finally {
-    connection.close();
   }
 }
 

@@ -139,7 +139,7 @@ export function prepareParticipant(
           if (!outwaits(error, options)) throw error;
           log.error(error.message);
         }),
-      tryTakeover: () => takeoverObstacle(config),
+      tryTakeover: (isStandby) => takeoverObstacle(config, isStandby),
       reach: (own, security) => new ParticipantReach(config, security, () => own()?.parts.linked),
       whyNotNew: () =>
         whyNoNewJournal(config, options.servedTogether !== undefined).catch((error: unknown) => {

@@ -4,7 +4,7 @@ import type { ParticipantConfig } from "../runtime/config/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
 import { databaseKindOf } from "../runtime/values/index.ts";
-import { unownedServer } from "./database-probes.ts";
+import { hasNodeRow, unownedServer } from "./database-probes.ts";
 import { ServerConnection } from "./resources/sql-common/connections.ts";
 import type { Finding } from "./resources/sql-common/server.ts";
 import { Refusal } from "./sql/refusal.ts";
@@ -19,10 +19,10 @@ export async function checkTakeoverRights(config: ParticipantConfig, log: Pick<L
 }
 
 /** @returns why this process could not take over the database now; null: it could */
-export async function takeoverObstacle(config: ParticipantConfig): Promise<string | null> {
+export async function takeoverObstacle(config: ParticipantConfig, isStandby: boolean): Promise<string | null> {
   if (databaseKindOf(config.database) === "application") return null;
   try {
-    return (await findingsFor(config)).find(({ verdict }) => verdict === "failed")?.detail ?? null;
+    return (await findingsFor(config, isStandby)).find(({ verdict }) => verdict === "failed")?.detail ?? null;
   } catch (error) {
     // The login has worked if the server refuses a statement, as for a table that the first holder has yet to create.
     return error instanceof Refusal
@@ -31,11 +31,22 @@ export async function takeoverObstacle(config: ParticipantConfig): Promise<strin
   }
 }
 
-async function findingsFor(config: ParticipantConfig): Promise<Finding[]> {
+/** @param isStandby whether another replica serves the database, which must show that */
+async function findingsFor(config: ParticipantConfig, isStandby = false): Promise<Finding[]> {
   const server = unownedServer(config);
   const connection = new ServerConnection(await server.connect("own"));
   try {
-    return (await server.takeoverRights?.(connection.run, config.node)) ?? [];
+    // A role that may not read the table is reported by its rights.
+    const isOther =
+      isStandby && !(await hasNodeRow(connection, server, `participant = '${config.node}'`).catch(() => true));
+    if (!isOther) return (await server.takeoverRights?.(connection.run, config.node)) ?? [];
+    return [
+      {
+        name: "settings",
+        verdict: "failed",
+        detail: `${config.node} has never served the database to which this process connects. Check its address.`,
+      },
+    ];
   } finally {
     connection.end();
   }

@@ -6,8 +6,9 @@ import { roles, type Role } from "../../runtime/config/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
 import { verdictOf, type Check } from "../doctor/check.ts";
 import { checkConfig, checkDatabase, checkDirectory, checkMachine, damageExit } from "../doctor/data.ts";
-import { checkParticipant, checkServed, configFor } from "../doctor/database.ts";
+import { checkParticipant, configFor } from "../doctor/database.ts";
 import { checkDatabaseModule, checkNode, checkPorts } from "../doctor/installation.ts";
+import { checkServed } from "../doctor/served.ts";
 import type { Json } from "../../service/index.ts";
 import type { Output } from "../output.ts";
 import { withExamples, type Shell } from "../shell.ts";
@@ -60,6 +61,7 @@ async function examineServed(databases: readonly string[], options: Options, she
     (name) => name in options,
   );
   if (other !== undefined) throw usage(`--${other} can't be used with NAME=DATABASE.`);
+  if (journal === "") throw usage("--journal is empty. Is it a variable without a value?");
   const checks = await checkServed(databases, { ...(journal && { journal }), ...(connections && { connections }) });
   print(checks, shell.output);
   shell.exitCode = verdictOf(checks);
@@ -106,6 +108,8 @@ export function define(command: Command, shell: Shell): void {
     .action(async (databases: string[], options: Options) => {
       if (databases.length > 0) return examineServed(databases, options, shell);
       if (options.connections !== undefined) throw usage("--connections needs NAME=DATABASE.");
+      if (isUrl(options.journal ?? ""))
+        throw usage("The address of a journal database needs NAME=DATABASE, as for nemcon serve.");
       if (options.accept === true && options.journal === undefined) throw usage("--accept needs --journal.");
       if (options.journal === undefined) await examine(options, shell);
       else if (options.accept === true) await accept(options.journal, shell);

@@ -1,13 +1,7 @@
 /** Checks the server or the application that a participant serves, its file of operations, and the store of shared journals. */
 
 import { exit } from "../../runtime/errors/index.ts";
-import {
-  loadConfig,
-  loadDatabases,
-  type Configs,
-  type ParticipantConfig,
-  type Role,
-} from "../../runtime/config/index.ts";
+import { loadConfig, type Configs, type ParticipantConfig, type Role } from "../../runtime/config/index.ts";
 import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
 import { failed, failedBy, ok, warning, type Check } from "./check.ts";
 
@@ -50,32 +44,11 @@ export async function checkParticipant(config: ParticipantConfig, isAlone = true
   }
 }
 
-async function checkConnections(participants: readonly ParticipantConfig[]): Promise<readonly Check[]> {
+export async function checkConnections(participants: readonly ParticipantConfig[]): Promise<readonly Check[]> {
   const { connectionBudgets } = await import("../../participant/connection-budget.ts");
   // `checkParticipant` reports a bad address.
   const budgets = await connectionBudgets(participants).catch(() => []);
   return budgets.map(({ isEnough, detail }) => (isEnough ? ok : warning)("connections", detail));
-}
-
-/** Checks what `nemcon serve` would use with the same arguments. @throws NemconError USAGE, CONFIG_INVALID */
-export async function checkServed(
-  databases: readonly string[],
-  flags: Readonly<Record<string, string>>,
-): Promise<readonly Check[]> {
-  const sources = {
-    databases,
-    flags,
-    environment: process.env,
-    certificates: null,
-    freePort: () => Promise.resolve(1),
-  };
-  const { coordinator, participants } = await loadDatabases(sources);
-  const checks: Check[] = [];
-  for (const config of participants)
-    checks.push(
-      ...(await checkParticipant(config, false)).map((check) => ({ ...check, name: `${config.node}: ${check.name}` })),
-    );
-  return [...checks, ...(await checkStore(coordinator)), ...(await checkConnections(participants))];
 }
 
 /** Only warns: replicas wait for a store that is away. */

@@ -1,4 +1,4 @@
-/** The problems of processes, beside those of their nodes. Each has an alert in docs/prometheus-rules.yaml. */
+/** The problems of processes, beside those of their nodes. */
 
 import { duration } from "../../runtime/text/index.ts";
 import type { ClusterProblem } from "../../service/http/index.ts";
@@ -16,6 +16,7 @@ export function processProblems(answers: readonly Described[]): ProcessProblem[]
     ...processes.flatMap(storeAway),
     ...lastProcess(answers),
     ...processes.flatMap((each) => cannotTakeOver(each, answers)),
+    ...withoutStandby(processes),
     ...processes.flatMap(certificateEnds),
   ];
 }
@@ -35,13 +36,14 @@ export function neverServed(answers: readonly Described[], known: readonly strin
 }
 
 function storeAway({ address, replicas }: Described): ProcessProblem[] {
-  const trouble = replicas.find(({ storeTrouble }) => storeTrouble !== "")?.storeTrouble;
+  const troubled = replicas.filter(({ storeTrouble }) => storeTrouble !== "");
+  const trouble = troubled[0]?.storeTrouble;
   if (trouble === undefined) return [];
   return [
     {
       kind: "node",
       title: `The process at ${address} can't use the journal database`,
-      why: `${sentence(trouble)} Its nodes decide nothing meanwhile.`,
+      why: `${sentence(trouble)} Meanwhile it can't serve ${listed(troubled.map(({ name }) => name))}.`,
       next: [step("Start that database, or repair the connection to it. The nodes then resume automatically.")],
     },
   ];
@@ -73,11 +75,29 @@ function cannotTakeOver({ address, replicas }: Described, answers: readonly Desc
     Map.groupBy(hindered, ({ obstacle }) => obstacle),
     ([obstacle, all]) => ({
       kind: "node",
-      title: `The process at ${address} could not take over ${listed(all.map(({ name }) => name))}`,
+      title: `The process at ${address} would fail to take over ${listed(all.map(({ name }) => name))}`,
       why: `${sentence(obstacle)} Open sessions go on, but a takeover needs new ones.`,
       next: [step("Remove that cause before you stop any process. A password file is read again without a restart.")],
     }),
   );
+}
+
+/** Only a process of `nemcon serve` has several replicas. */
+function withoutStandby(processes: readonly Described[]): ProcessProblem[] {
+  const serving = processes.filter(({ replicas }) => replicas.length > 1);
+  const names = processes.flatMap(({ replicas }) => replicas.map(({ name }) => name));
+  return serving.flatMap(({ address, replicas }): ProcessProblem[] => {
+    const alone = replicas.map(({ name }) => name).filter((name) => names.indexOf(name) === names.lastIndexOf(name));
+    if (serving.length < 2 || alone.length === 0) return [];
+    return [
+      {
+        kind: "node",
+        title: `Only the process at ${address} can serve ${listed(alone)}`,
+        why: "The commands of the processes name different databases.",
+        next: [step("Give all processes the same databases.")],
+      },
+    ];
+  });
 }
 
 function certificateEnds({ address, certificateEndsAtMs }: Described): ProcessProblem[] {

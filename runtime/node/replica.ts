@@ -43,7 +43,7 @@ interface ReplicaRole<Parts extends NodeParts> {
   /** Runs before the replica starts. @throws NemconError if it must not start */
   readonly check?: () => Promise<void>;
   /** Tries what a takeover needs beside the store. It never rejects. @returns what is missing; null: nothing */
-  readonly tryTakeover?: () => Promise<string | null>;
+  readonly tryTakeover?: (isStandby: boolean) => Promise<string | null>;
   /** Why no new journal may be made, as a sentence. Default: one may. */
   readonly whyNotNew?: (heads: readonly Head[]) => Promise<string | null>;
   /** @param own returns the node under its own name, if there is one */
@@ -156,7 +156,7 @@ export class ReplicaNodes<Parts extends NodeParts> {
   }
 
   async tryTakeover(): Promise<void> {
-    this.lack = (await this.prepared.replication.tryTakeover?.()) ?? null;
+    this.lack = (await this.prepared.replication.tryTakeover?.(this.replica.isFollowing)) ?? null;
   }
 
   /** Whether this is the configured name, or the name that a restore has given to the node. */

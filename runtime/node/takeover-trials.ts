@@ -32,7 +32,7 @@ export async function tryTakeovers(
     const byObstacle = Map.groupBy(hindered, ({ obstacle }) => obstacle);
     for (const [obstacle, all] of byObstacle)
       if (!logged.includes(obstacle))
-        log.warn(`This process could not take over ${all.map(({ name }) => name).join(", ")}. ${obstacle}`);
+        log.warn(`This process would fail to take over ${all.map(({ name }) => name).join(", ")}. ${obstacle}`);
     logged = [...byObstacle.keys()];
   }
 }

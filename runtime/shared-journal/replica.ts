@@ -406,6 +406,7 @@ export class Replica {
     holder.onLoss = (loss) => this.noteFailed(name, loss);
     if (!(await holder.claim())) return;
     this.failed = null;
+    this.loginTrouble = null;
     if (this.stopping.signal.aborted) return void (await holder.release());
     this.givenUp.delete(name);
     const readAhead = this.followed.release(name);

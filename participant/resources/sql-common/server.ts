@@ -107,7 +107,7 @@ export interface DriverConnection {
   readonly isOpen: boolean;
   /** Closes the socket at once. */
   close(): void;
-  /** Writes the last message of the protocol. `close` follows at once. */
+  /** Writes the last message of the protocol. `close` follows in the next turn. */
   sayGoodbye?(): void;
 }
 

@@ -122,7 +122,7 @@ test("what a process reports is a problem once, however many nodes it has", () =
   expect(inOneProcess({ replicas: [serving, { name: "b" }] }, "c", "a")).toEqual(["No process serves b"]);
   expect(inOneProcess({ replicas: [serving] }, "c1", "c2")).toEqual(["Only the process at host:1 is left"]);
   expect(inOneProcess({ replicas: [{ ...serving, obstacle: "No login" }] }, "c", "a")).toEqual([
-    "The process at host:1 could not take over coordinator",
+    "The process at host:1 would fail to take over coordinator",
   ]);
   expect(inOneProcess({ replicas: [{ ...serving, obstacle: "No login", storeTrouble: "Down" }] }, "c", "a")).toEqual([
     "The process at host:1 can't use the journal database",

@@ -116,7 +116,7 @@ test.skipIf(!hasManyLoopbacks)(
       `curl ${tls} https://10.0.0.1:7410/v1/transactions --json '${JSON.stringify({ branches })}'`,
       "committed",
     );
-    await terminal.until(`${page("nemcon messages")}cat placed.json`, "unread");
+    await terminal.until(`${page("nemcon messages")}cat placed.jsonl`, "unread");
     await terminal.until(prepared, "0\n");
     await stop("TERM", "$first $second");
     await terminal.run(page("DROP SCHEMA"));

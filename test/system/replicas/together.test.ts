@@ -137,14 +137,18 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     await group.commit(first.address, "before", "stock");
     await postgres.sql("", "ALTER ROLE stock NOLOGIN");
     await second.start();
-    await shows(new RegExp(`${second.address} could not take over stock`));
+    await shows(new RegExp(`${second.address} would fail to take over stock`));
     expect(await second.metric(String.raw`nemcon_takeover_ready\{.*name="stock"\}`)).toBe(0);
     await postgres.sql("", "ALTER ROLE stock LOGIN", "ALTER ROLE keeper NOLOGIN");
-    await shows(/could not take over coordinator/);
+    await shows(/would fail to take over coordinator/);
     await postgres.sql("", "ALTER ROLE keeper LOGIN");
     await shows(/^$/);
     await second.kill();
     await shows(/^Only the process at \S+ is left$/);
+    await postgres.create("other", "SELECT 1");
+    const wrong = await group.add("wrong", "serve", `orders=${postgres.urlOf("other")}`, ...journal);
+    await wrong.start();
+    await shows(/would fail to take over orders,Only the process at \S+ can serve stock$/);
   }, 240_000);
 
   test("goes on beside a retired database, restores without it, and parks the messages that waited", async () => {
@@ -177,7 +181,7 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     }
 
     await messages("--skip", "--new");
-    for (const body of ["handled", "unhandled"]) await send(body);
+    for (const body of ["handled", "handled too", "unhandled"]) await send(body);
     await server.kill("SIGTERM");
     const restored = await nemconAlone([
       ...serve.slice(0, 2),
@@ -188,11 +192,15 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
       "--reason=drill",
       "--yes",
     ]);
-    expect(restored.stdout, restored.stderr).toContain("2 messages of placed waited for the consumer billing");
-    await server.start(journal);
+    expect(restored.stdout, restored.stderr).toContain("3 messages of placed waited for the consumer billing");
+    expect(restored.stdout).toContain("Skipped stock");
+    await server.start([...stock, ...journal]);
     await group.commit(server.address, "restored", "orders");
     expect((await messages("--parked")).stdout).toMatch(/handled[^]*unhandled/);
-    expect([await messages("--drop", "1"), await messages("--retry", "2")]).toMatchObject([{ code: 0 }, { code: 0 }]);
+    expect([await messages("--drop", "1", "--through", "2"), await messages("--retry", "3")]).toMatchObject([
+      { code: 0 },
+      { code: 0 },
+    ]);
     await send("new");
     const [bodies, done] = [new Set<unknown>(), new AbortController()];
     await client.consume("placed", { at: "orders", as: "billing", signal: done.signal }, async (batch) => {
@@ -204,6 +212,15 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
 
   test("says at its start what a certificate and a server lack, with advice that works", async () => {
     const { group, serve, journal } = await setUp();
+    for (const wrong of [
+      [`a=postgres:/u:${PASSWORD}@db/a`],
+      ["--journal", `postgres://u:${PASSWORD}@db/a`],
+      [serve[1]!, "--journal", ""],
+      [serve[1]!, "--journal", `${journal[1]}-missing`],
+    ]) {
+      const { code, stdout, stderr } = await nemcon(["doctor", ...wrong]);
+      expect([code === 0, (stdout + stderr).includes(PASSWORD)], stdout + stderr).toEqual([false, false]);
+    }
     await nemcon(["certificates", "--directory", group.directory, "--serve", "orders"]);
     const server = await group.add("only", ...serve, ...journal, "--tls", group.directory, "--connections", "200");
     expect(await server.start()).toBe(false);

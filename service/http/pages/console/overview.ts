@@ -24,12 +24,7 @@ export function Overview(): ComponentChild {
   const asked = useAnswer<ClusterOverview>("/v1/cluster", EVERY_MS);
   const { answer, failure } = asked;
   const { length } = answer?.problems ?? [];
-  const [verdict, tone] =
-    answer === null || failure !== null
-      ? [failure === null || failure.reason === "CALLER_REFUSED" ? "Cluster" : "The cluster's state is not known", ""]
-      : length === 0
-        ? ["Nothing is wrong", "good"]
-        : [length === 1 ? "1 problem" : `${length} problems`, "bad"];
+  const [verdict, tone] = answer === null || failure !== null ? headingWithoutAnswer(failure?.reason) : heading(length);
   return [
     h("h1", { tabIndex: -1, class: tone, "aria-live": "polite" }, verdict),
     answered(asked, (cluster) => {
@@ -50,6 +45,19 @@ export function Overview(): ComponentChild {
       ];
     }),
   ];
+}
+
+type Heading = readonly [verdict: string, tone: string];
+
+function heading(problems: number): Heading {
+  if (problems === 0) return ["Nothing is wrong", "good"];
+  return [problems === 1 ? "1 problem" : `${problems} problems`, "bad"];
+}
+
+function headingWithoutAnswer(reason: string | undefined): Heading {
+  if (reason === undefined || reason === "CALLER_REFUSED") return ["Cluster", ""];
+  if (reason === "JOURNAL_UNAVAILABLE") return ["Nothing commits at this process: its journal is unavailable", "bad"];
+  return ["The cluster's state is not known", ""];
 }
 
 function otherConsoles({ node: own, nodes }: ClusterOverview): ComponentChild {
