@@ -196,6 +196,10 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: ["runtime/shared-journal"],
     tests: ["test/runtime/shared-journal", `${databases}/log-store.test.ts`],
   },
+  "read-ahead": {
+    sources: ["runtime/journal/read-ahead.ts", "runtime/engine/live-entries.ts"],
+    tests: ["test/runtime/shared-journal/read-ahead.test.ts", "test/runtime/engine/live-entries.test.ts"],
+  },
   reach: {
     sources: ["participant/reach.ts", "participant/database-probes.ts"],
     tests: onServer("reach"),

@@ -97,8 +97,8 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     const { store, cluster } = await newStore();
     const names = ["a", "b", "c"];
     const holders = names.map((name) => closing(store.forHolder(name)));
-    const beat = (sequence: number) =>
-      names.map((name, at) => holders[at]!.append(name, rowOf(sequence, { holder: name }), name));
+    const beat = (sequence: number, more: Partial<LogRow> = {}) =>
+      names.map((name, at) => holders[at]!.append(name, rowOf(sequence, { holder: name, ...more }), name));
     await Promise.all(beat(1));
     return { store, cluster, beat };
   }
@@ -117,11 +117,21 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     expect(await Promise.all(beat(9))).toEqual([false, false, false]);
   });
 
-  test("a holder whose session hangs does not hold up the heartbeats of its neighbours", async () => {
+  test("rows of one turn keep their bodies", async () => {
+    const { store, beat } = await neighbours();
+    await Promise.all(beat(2, { body: Buffer.of(7) }));
+    expect(await store.read("b", 2)).toMatchObject([{ body: Buffer.of(7) }]);
+  });
+
+  // The session that has rested longest carries the heartbeats of all.
+  test.each(["a", "b", "c"])("a hanging session of %s does not hold up its neighbours' heartbeats", async (name) => {
     const { beat } = await neighbours();
-    const [pid] = await sessions(`application_name = 'nemcon-journal ${shortHolder("a")}' ORDER BY backend_start DESC`);
+    const [pid] = await sessions(
+      `application_name = 'nemcon-journal ${shortHolder(name)}' ORDER BY backend_start DESC`,
+    );
     process.kill(Number(pid), "SIGSTOP");
-    const [stuck, ...others] = beat(2);
+    const others = beat(2);
+    const [stuck] = others.splice("abc".indexOf(name), 1);
     expect(await Promise.all(others).finally(() => process.kill(Number(pid), "SIGCONT"))).toEqual([true, true]);
     expect(await stuck).toBe(true);
   });
