@@ -36,7 +36,7 @@ beforeAll(async () => {
     roles: [{ node, role }],
   }));
   const people = ["viewer", "shop", "other"].map((name) => ({ name, hosts: [], isNode: false }));
-  await makeCertificates(nodes.certs, [...servers, ...people], { days: 1, renew: false });
+  await makeCertificates(nodes.certs, [...servers, ...people], { days: 30, renew: false });
   const operator = { token: `sha256:${hash("sha256", ana.token)}`, rights: ["read", "operate"] };
   const files = {
     "callers.yaml": { ana: operator, viewer: ["read"], shop: ["submit"], other: ["submit"] },
