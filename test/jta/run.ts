@@ -1,6 +1,6 @@
 /**
  * `node test/jta/run.ts [ROUNDS [SECONDS]]`: the transfers of `nemcon bench --databases postgres` by Narayana and Atomikos, in turns
- * with nemcon's on the same servers. It needs a JDK and Maven, and prints the table of docs/reference/benchmarks.md.
+ * with nemcon's on the same servers. It needs a JDK and Maven, and prints that benchmark's JSON with the field `managers`.
  */
 
 import { execFileSync, spawn } from "node:child_process";
@@ -11,10 +11,9 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import pg from "pg";
 import { postgresBenchmark, runBenchmark } from "../../lab/bench/index.ts";
-import { spreadOf } from "../../lab/index.ts";
+import { version } from "../../runtime/process/index.ts";
 
 const MANAGERS = ["narayana", "narayana-journal", "atomikos"];
-const WAYS = ["raw", "convoys", "embedded", "keyed", "http", "interactive", "paxos", "paxos-keyed"];
 const IN_FLIGHT = [1, 32];
 const ROWS = 100_000;
 /** Time for the JVM's compiler, before the first round, for each second of a measurement. */
@@ -27,7 +26,7 @@ const directory = mkdtempSync(join(tmpdir(), "nemcon-jta-"));
 const classPathFile = join(directory, "classpath");
 const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath";
 execFileSync("mvn", ["-q", "-B", "-f", join(here, "pom.xml"), goal, `-Dmdep.outputFile=${classPathFile}`], {
-  stdio: "inherit",
+  stdio: ["ignore", process.stderr, "inherit"],
 });
 
 interface Manager {
@@ -82,7 +81,7 @@ function start(name: string, urls: readonly string[]): Manager {
 }
 
 const managers = new Map<string, Manager>();
-const results: { way: string; concurrency: number; perSecond: number; p50: number }[] = [];
+const results: { way: string; concurrency: number; perSecond: number; latencyMs: { p50: number } }[] = [];
 try {
   const benchmark = postgresBenchmark({
     afterRound: async (urls) => {
@@ -95,7 +94,7 @@ try {
             ?.measure(32, WARM_MS * seconds, 500);
         for (const concurrency of IN_FLIGHT) {
           const [perSecond, p50] = await manager.measure(concurrency, 250 * seconds, 1_000 * seconds);
-          results.push({ way, concurrency, perSecond, p50 });
+          results.push({ way, concurrency, perSecond, latencyMs: { p50 } });
         }
       }
     },
@@ -106,28 +105,15 @@ try {
     seconds,
     warmUpSeconds: seconds / 2,
     workload: { seed: 1, records: ROWS, valueBytes: 0 },
-    only: new Set(WAYS),
+    only: new Set(benchmark.parts.keys()),
     profile: false,
     signal: new AbortController().signal,
     progress: (what) => void process.stderr.write(`${what}\n`),
   });
   if (report.cutShort) throw new Error(report.cutShort);
   if (report.verdict !== "valid") throw new Error("nemcon's answers contradict the databases.");
-  results.push(...report.measurements.map((each) => ({ ...each, p50: each.latencyMs.p50 })));
+  process.stdout.write(`${JSON.stringify({ nemcon: version(), ...report, managers: results })}\n`);
 } finally {
   for (const manager of managers.values()) manager.close();
   rmSync(directory, { recursive: true, force: true });
-}
-
-const median = (values: readonly number[]): number => spreadOf(values)?.median ?? Number.NaN;
-const of = (way: string, inFlight: number) =>
-  results.filter((each) => each.way === way && each.concurrency === inFlight);
-for (const way of [...MANAGERS, ...WAYS]) {
-  const cells = IN_FLIGHT.map((inFlight) => {
-    const [own, base] = [of(way, inFlight), of("narayana", inFlight)];
-    const share = median(own.map(({ perSecond }, at) => perSecond / (base[at]?.perSecond ?? Number.NaN)));
-    const [rate, p50] = [median(own.map(({ perSecond }) => perSecond)), median(own.map((each) => each.p50))];
-    return `${Math.round(rate).toLocaleString("en-US")} (${p50.toFixed(1)}) | ${share.toFixed(2)}`;
-  });
-  process.stdout.write(`| ${way} | ${cells.join(" | ")} |\n`);
 }

@@ -1,0 +1,36 @@
+/**
+ * `npm run figures -- FOLDER`: runs each benchmark whose JSON the folder lacks, and then writes the tables of the README and
+ * of docs/reference/benchmarks.md. All runs take about 80 minutes, and need a quiet machine with PostgreSQL, a JDK and Maven.
+ */
+
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { blocksOf, RUNS, withBlocks, type Reports } from "./tables.ts";
+
+const PAGES = ["README.md", "docs/reference/benchmarks.md"];
+const root = fileURLToPath(new URL("../../", import.meta.url));
+
+if (process.argv.length !== 3) throw new Error("Name a folder for the runs: npm run figures -- FOLDER");
+const folder = resolve(process.argv[2]!);
+mkdirSync(folder, { recursive: true });
+
+const reports: Record<string, unknown> = {};
+for (const [name, command] of Object.entries(RUNS)) {
+  const file = join(folder, `${name}.json`);
+  if (!existsSync(file)) {
+    process.stderr.write(`${name}: ${command}\n`);
+    const [program, ...args] = command.split(" ");
+    const all = program === "nemcon" ? [join(root, "cli/main.ts"), ...args, "--json"] : [join(root, program!), ...args];
+    writeFileSync(
+      file,
+      execFileSync(process.execPath, all, { cwd: folder, stdio: ["ignore", "pipe", "inherit"], maxBuffer: 2 ** 28 }),
+    );
+  }
+  reports[name] = JSON.parse(readFileSync(file, "utf8"));
+}
+
+const blocks = blocksOf(reports as unknown as Reports);
+for (const page of PAGES) writeFileSync(join(root, page), withBlocks(readFileSync(join(root, page), "utf8"), blocks));
+execFileSync(join(root, "node_modules/.bin/oxfmt"), PAGES, { cwd: root, stdio: "inherit" });
