@@ -1,6 +1,6 @@
 /**
  * `npm run figures -- FOLDER`: runs each benchmark whose JSON the folder lacks, and then writes the tables of the README and
- * of docs/reference/benchmarks.md. All runs take about 80 minutes, and need a quiet machine with PostgreSQL, a JDK and Maven.
+ * of docs/reference/benchmarks.md. All runs take about an hour, and need a quiet machine with PostgreSQL, a JDK and Maven.
  */
 
 import { execFileSync } from "node:child_process";

@@ -21,7 +21,7 @@ export const RUNS: Record<keyof Reports, string> = {
   postgres: "test/jta/run.ts 3",
   sqlite: "nemcon bench --rounds 3",
   pair: "nemcon bench --replicas --only serve,databases --rounds 3",
-  replicas: "nemcon bench --replicas --only rate,coordinators,takeover --rounds 3 --keys 300000",
+  replicas: "nemcon bench --replicas --only rate,coordinators,takeover --rounds 3 --keys 100000",
   log: "nemcon bench --replicas --only log --transactions 200000",
   faults:
     "nemcon compare --protocols 2pc,2pc-shared,3pc,paxos-commit --databases postgres --timeouts shipped --seconds 15 --rate 20 --repeat 3",
