@@ -15,18 +15,24 @@ export async function splitAtTakeovers(file: string): Promise<string[]> {
     (files.has(path) ? appendFileSync : writeFileSync)(path, events.map(traceLine).join(""));
     files.add(path);
   };
+  /** A replica that does not know yet that it is fenced. Only what it sends has an effect, and is judged. */
+  const writeFenced = (event: TraceEvent): void => {
+    if (event.kind === "send") write(`fenced-${event.incarnation}`, [event]);
+  };
   let holder = 0;
   /** The holder's events before its last `durable` event, and from it on. An append may have been under way beside them. */
   let [before, since]: [TraceEvent[], TraceEvent[]] = [[], []];
   for await (const line of createInterface({ input: createReadStream(file) })) {
     const event = eventOf(line, null);
     if (event.incarnation < holder) {
-      // A replica that does not know yet that it is fenced. Only what it sends has an effect, and is judged.
-      if (event.kind === "send") write(`fenced-${event.incarnation}`, [event]);
+      writeFenced(event);
       continue;
     }
     if (event.incarnation > holder) {
-      write("holders", withoutUntoldSteps([...before, ...since]));
+      // A successor reads the latest timestamp after its claim, so events with later ones are those of a fenced replica.
+      for (const last of withoutUntoldSteps([...before, ...since]))
+        if (last.lamport < event.lamport) write("holders", [last]);
+        else writeFenced(last);
       [holder, before, since] = [event.incarnation, [], []];
     } else if (event.kind === "durable") {
       write("holders", before);

@@ -9,7 +9,7 @@ import { isError } from "../errors/index.ts";
 /** Larger than any event: those of the largest transactions contain the names of all participants. */
 const LONGEST_EVENT_BYTES = 256 * 1024;
 const CHUNK_BYTES = 1024 * 1024;
-/** How far `recentLines` looks back, and how many lines of a kind it gives at most. */
+/** How far from its end a file is searched, and how many lines of a kind `recentLines` gives at most. */
 const RECENT = { bytes: 8 * 1024 * 1024, lines: 500 } as const;
 
 /** A file that can't be read as a trace. */
@@ -98,6 +98,14 @@ export function lastEventIn(
   const begin = end < 2 ? 0 : tail.lastIndexOf("\n", end - 2) + 1;
   const line = tail.toString("utf8", begin, end).trimEnd();
   return { event: line === "" ? null : eventOf(line, null), endBytes: sizeBytes - tail.length + end };
+}
+
+/** The latest Lamport timestamp near a file's end. A replica that was fenced during a pause appends older ones. */
+export function latestLamportIn(handle: number, sizeBytes: number): number {
+  const tail = Buffer.alloc(Math.min(sizeBytes, RECENT.bytes));
+  readSync(handle, tail, 0, tail.length, sizeBytes - tail.length);
+  const stamps = tail.toString("latin1").matchAll(/^\{"lamport":(\d+)/gm);
+  return stamps.reduce((latest, [, lamport]) => Math.max(latest, Number(lamport)), 0);
 }
 
 /** The lines near a file's end that are of a transaction or of a start; none if the transaction has none. */

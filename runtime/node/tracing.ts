@@ -8,7 +8,7 @@ import { Tracer } from "../engine/index.ts";
 import { isError, NemconError } from "../errors/index.ts";
 import type { Log } from "../logs/index.ts";
 import { systemClock } from "./system.ts";
-import { lastEventIn, recentLines } from "./trace-files.ts";
+import { lastEventIn, latestLamportIn, recentLines } from "./trace-files.ts";
 
 export interface Tracing {
   readonly tracer: Tracer;
@@ -88,7 +88,7 @@ function textOf(file: string): string | null {
   }
 }
 
-/** Removes an incomplete last line, left by a crash. The last complete one has the latest Lamport timestamp. */
+/** Removes an incomplete last line, left by a crash. @returns also the latest Lamport timestamp */
 function opened(file: string): { readonly handle: number; readonly after: number } {
   try {
     const handle = openSync(file, "a+");
@@ -96,7 +96,7 @@ function opened(file: string): { readonly handle: number; readonly after: number
     const { event, endBytes } = lastEventIn(handle, size);
     // The former holder of a shared journal may still be appending.
     if (endBytes < size) ftruncateSync(handle, endBytes);
-    return { handle, after: event?.lamport ?? 0 };
+    return { handle, after: Math.max(event?.lamport ?? 0, latestLamportIn(handle, endBytes)) };
   } catch (cause) {
     const what = isError(cause) ? cause.message : String(cause);
     throw new NemconError("DIRECTORY_UNWRITABLE", `The trace can't be written to ${file}: ${what}.`, { cause });

@@ -55,3 +55,9 @@ test("of a fenced holder only the messages count, in the order of their clocks",
     await judged([1, 1, start], [2, 2, start], [2, 9, step("next")], [1, 2, step("late")], [1, 3, send("late")]),
   ).toEqual(["start", "start", "send late", "step next"]);
 });
+
+test("a holder counts as fenced from the timestamp at which its successor has begun", async () => {
+  expect(
+    await judged([1, 1, start], [1, 2, step("told")], [1, 3, durable], [1, 4, send("told")], [2, 3, start]),
+  ).toEqual(["start", "step told", "start", "send told"]);
+});

@@ -58,3 +58,18 @@ test("with {node} in the path each node has a file, in which its next holder goe
   expect(events("a")).toMatchObject([1, 2].map((count) => ({ node: "a", incarnation: count, lamport: count })));
   expect(events("b")).toMatchObject([{ node: "b", lamport: 1 }]);
 });
+
+test("the next holder goes on from the latest timestamp, also if a fenced replica has written the last line", () => {
+  const directory = mkdtempSync(join(tmpdir(), "nemcon-tracing-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, "a.trace");
+  const hold = (incarnation: number) =>
+    openTracing(file, { node: "a", role: "coordinator", host: "a", incarnation, sequence: 0 }, silentLog())!;
+  const [paused, adopter] = [hold(1), hold(2)];
+  for (const tracing of [adopter, paused]) {
+    tracing.tracer.received("b", [{ transaction: "t", protocol: "2pc", body: { kind: "pending" } }]);
+    tracing.close();
+  }
+  hold(3).close();
+  expect(readFileSync(file, "utf8").match(/(?<="lamport":)\d+/g)).toEqual(["1", "2", "3", "2", "4"]);
+});

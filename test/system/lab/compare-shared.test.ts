@@ -16,7 +16,7 @@ async function compare(protocols: string, faults: string) {
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   // As root, PostgreSQL runs as another user.
   chmodSync(directory, 0o755);
-  const { code, stdout } = await nemconAlone([
+  const { code, stdout, stderr } = await nemconAlone([
     ...`compare --protocols ${protocols} --faults ${faults} --seconds ${OUTAGE_MS / 1_000} --rate 8 --json`.split(" "),
     `--report=${join(directory, "report")}`,
     `--directory=${directory}`,
@@ -25,7 +25,7 @@ async function compare(protocols: string, faults: string) {
   // Where the machine is too slow for the load, the comparison says so instead of a verdict.
   const doubted = runs.filter(({ verdict }) => verdict !== "valid");
   expect(doubted.filter(({ why }) => !why.startsWith("this machine is too slow"))).toEqual([]);
-  expect(code).toBe(doubted.length === 0 ? 0 : 2);
+  expect(code, stderr).toBe(doubted.length === 0 ? 0 : 2);
   expect(readdirSync(directory).filter((name) => name.includes("postgres"))).toEqual([]);
   const waits = runs.map(({ fault, protocol, journal, inDoubtMs }) => [
     `${fault} ${protocol} ${journal}`,
