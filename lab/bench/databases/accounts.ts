@@ -1,8 +1,9 @@
 /** The data in PostgreSQL: two banks with accounts, and transfers from the first to the second. */
 
+import { setTimeout as pause } from "node:timers/promises";
 import type { JobBranch } from "../../index.ts";
+import type { TurnAnswers } from "../load/turns.ts";
 import type { AnswerCheck } from "../report/figures.ts";
-import type { WayAnswer } from "../ways/way.ts";
 
 export const BANKS = ["bank-1", "bank-2"] as const;
 
@@ -30,13 +31,27 @@ export function transfer(account: number, sql = ADD, to = account): JobBranch[] 
   }));
 }
 
-/** @param moved by bank: the cents that have left the first, and reached the second */
-export function checkTransfers(
-  told: readonly Readonly<Record<WayAnswer, number>>[],
-  moved: readonly number[],
-): AnswerCheck {
-  const all = (answer: WayAnswer): number => told.reduce((sum, each) => sum + each[answer], 0);
-  const [committed, unknown] = [all("committed"), all("unknown")];
+const APPLIED_WITHIN_MS = 60_000;
+const POLL_MS = 50;
+
+/**
+ * A commit has to be visible at once, unless its answer says that a participant has not confirmed it yet
+ * (docs/use/databases.md#reading-after-a-commit). Only such commits are waited for.
+ *
+ * @param readMoved reads, by bank, the cents that have left the first and reached the second
+ */
+export async function checkTransfers(
+  told: readonly Readonly<TurnAnswers>[],
+  readMoved: () => Promise<readonly number[]>,
+): Promise<AnswerCheck> {
+  const all = (count: keyof TurnAnswers): number => told.reduce((sum, each) => sum + each[count], 0);
+  const [committed, unknown, unconfirmed] = [all("committed"), all("unknown"), all("unconfirmed")];
+  let moved = await readMoved();
+  for (const endMs = performance.now() + APPLIED_WITHIN_MS; performance.now() < endMs; moved = await readMoved()) {
+    const missing = committed - Math.min(...moved);
+    if (missing <= 0 || missing > unconfirmed) break;
+    await pause(POLL_MS);
+  }
   const isRight = unknown === 0 && moved.every((cents) => cents === committed);
   const violation = `${committed} transfers committed and ${unknown} are unknown, and the sums moved by ${moved.join(" and ")}`;
   return { compared: committed + all("aborted"), violations: isRight ? [] : [violation] };

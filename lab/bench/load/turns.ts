@@ -57,6 +57,11 @@ export function keptWay(name: string, open: () => Way): Way {
 
 export type AnswerCounts = Record<WayAnswer, number>;
 
+export interface TurnAnswers extends AnswerCounts {
+  /** The commits that were answered before every participant had confirmed them. */
+  unconfirmed: number;
+}
+
 export interface TurnTotals extends Driven {
   /** CPU time during the measurement in milliseconds: by process, and of the whole machine. */
   readonly cpuMs: Readonly<Record<string, number>>;
@@ -79,9 +84,9 @@ export class TurnSums {
   }
 
   /** @returns all answers of the turn, also those before and after its measured time */
-  async add(way: Way, loop: Loop, next: LoopEvents["next"], hear?: LoopEvents["hear"]): Promise<AnswerCounts> {
+  async add(way: Way, loop: Loop, next: LoopEvents["next"], hear?: LoopEvents["hear"]): Promise<TurnAnswers> {
     const { pids, sums, cpuMs, reasons } = this;
-    const answers = { committed: 0, aborted: 0, unknown: 0 };
+    const answers = { committed: 0, aborted: 0, unknown: 0, unconfirmed: 0 };
     // What was used before the first edge is subtracted, and what was used before the second is added.
     let sign = -1;
     const events: LoopEvents = {
@@ -89,6 +94,7 @@ export class TurnSums {
       hear: (job, answer, why) => {
         answers[answer] += 1;
         if (answer !== "committed") reasons[why] = (reasons[why] ?? 0) + 1;
+        else if (why !== "") answers.unconfirmed += 1;
         hear?.(job, answer, why);
       },
       edge: () => {

@@ -3,14 +3,23 @@
 import { Agent, request, type IncomingMessage } from "node:http";
 import { connect } from "../../../client/index.ts";
 import type { OneShot } from "../../index.ts";
-import type { Way, WayAnswer } from "../ways/way.ts";
+import type { Way } from "../ways/way.ts";
+
+export interface TransferOutcome {
+  readonly kind: string;
+  readonly reason?: string | undefined;
+  readonly detail?: string | undefined;
+}
 
 /** A way from a function. If it throws, the outcome is unknown. */
-export function wayBy(transfer: (job: OneShot) => Promise<WayAnswer>): Way {
+export function wayBy(transfer: (job: OneShot) => Promise<TransferOutcome>): Way {
   return {
     submit: (job, tell) =>
       void transfer(job).then(
-        (told) => tell(told, ""),
+        ({ kind, reason = kind, detail = "" }) => {
+          if (kind === "committed") tell(kind, detail);
+          else tell(kind === "aborted" ? kind : "unknown", reason);
+        },
         (error: Error) => tell("unknown", error.message),
       ),
   };
@@ -19,13 +28,12 @@ export function wayBy(transfer: (job: OneShot) => Promise<WayAnswer>): Way {
 /** A call to begin, one for each statement, and one to commit. */
 export function interactiveWay(address: string): Way {
   const client = connect(address);
-  return wayBy(async ({ branches }) => {
-    const { kind } = await client.transact(async (tx) => {
+  return wayBy(({ branches }) =>
+    client.transact(async (tx) => {
       for (const { participant, operations } of branches)
         for (const { sql, parameters } of operations) await tx.on(participant).sql(sql, parameters);
-    });
-    return kind === "forgotten" ? "unknown" : kind;
-  });
+    }),
+  );
 }
 
 /** Not by `fetch`: it takes more CPU time than the servers, whose convoys then stay small. */
@@ -46,7 +54,10 @@ export function httpWay(address: string): Way {
       request(url, options, onResponse).on("error", reject).end(body);
     });
   return wayBy(async ({ branches }) => {
-    const { outcome } = JSON.parse(await post(JSON.stringify({ branches }))) as { readonly outcome?: string };
-    return outcome === "committed" || outcome === "aborted" ? outcome : "unknown";
+    const { outcome = "", detail } = JSON.parse(await post(JSON.stringify({ branches }))) as {
+      readonly outcome?: string;
+      readonly detail?: string;
+    };
+    return { kind: outcome, detail };
   });
 }

@@ -81,7 +81,7 @@ function wayOf({ way, target: name, services }: TransferRequest): Way {
   if (calls === "http") return httpWay(name);
   if (calls === "interactive") return interactiveWay(name);
   const commit = name === "local" ? commitLocally : name === "raw" ? commitManually : null;
-  if (commit !== null) return wayBy((job) => commit(job).then(() => "committed"));
+  if (commit !== null) return wayBy((job) => commit(job).then(() => ({ kind: "committed" })));
   return clientWay(name === "embedded" ? embedded : connect(name), calls === "keyed" ? withKey : undefined);
 }
 
@@ -119,9 +119,8 @@ function begin(request: TransferRequest): TurnTaker<TransferMeasurement> {
     takeTurn: async (loop) => {
       const [before, writesBefore] = await Promise.all([sums(), forcedWritesOf(servers)]);
       const answers = await turns.add(sender, loop, nextTransfer);
-      // Read at once: an answer comes only when its changes can be seen.
-      const moved = (await sums()).map((sum, at) => Math.abs(sum - (before[at] ?? 0)));
-      const check = checkTransfers([answers], moved);
+      const moved = async (): Promise<number[]> => (await sums()).map((sum, at) => Math.abs(sum - (before[at] ?? 0)));
+      const check = await checkTransfers([answers], moved);
       counts.concurrency = loop.concurrency;
       counts.forcedWrites += (await forcedWritesOf(servers)) - writesBefore;
       counts.compared += check.compared;

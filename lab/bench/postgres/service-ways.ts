@@ -6,8 +6,8 @@ import { connect } from "../../../client/index.ts";
 import { enlist } from "../../../orm/index.ts";
 import type { OneShot } from "../../index.ts";
 import type { ServiceCall } from "../databases/service.ts";
-import type { Way, WayAnswer } from "../ways/way.ts";
-import { wayBy } from "./client-ways.ts";
+import type { Way } from "../ways/way.ts";
+import { wayBy, type TransferOutcome } from "./client-ways.ts";
 
 interface Call {
   readonly participant: string;
@@ -15,7 +15,10 @@ interface Call {
   readonly init: RequestInit;
 }
 
-type Transfer = (calls: readonly Call[]) => Promise<WayAnswer>;
+/** An unknown outcome makes a run invalid, and on a busy machine 128 transfers at once can outlast the default timeout. */
+const PATIENT = { defaultTimeoutMs: 45_000 };
+
+type Transfer = (calls: readonly Call[]) => Promise<TransferOutcome>;
 
 /**
  * @param name `local`, `raw`, or the address of the coordinator that gives tickets
@@ -42,13 +45,12 @@ export function serviceWay(
  */
 export function enlistedCallerWay(address: string, origins: Readonly<Record<string, string>>, pool: Pool): Way {
   const services = Object.fromEntries(Object.entries(origins).map(([participant, origin]) => [origin, participant]));
-  const caller = enlist(pool, { client: connect(address), participant: Object.keys(origins)[0], services });
-  return wayOver(origins, async (calls) => {
-    const { kind } = await caller.transact(async () => {
+  const caller = enlist(pool, { client: connect(address, PATIENT), participant: Object.keys(origins)[0], services });
+  return wayOver(origins, (calls) =>
+    caller.transact(async () => {
       for (const call of calls) await post(call, "/local");
-    }, ticketsFor(calls));
-    return kind === "forgotten" ? "unknown" : kind;
-  });
+    }, ticketsFor(calls)),
+  );
 }
 
 function ticketsFor(calls: readonly Call[]): { tickets: string[] } {
@@ -70,25 +72,24 @@ async function post({ origin, init }: Call, path: string): Promise<void> {
   if (!response.ok) throw new Error(await response.text());
 }
 
-async function commitLocally(calls: readonly Call[]): Promise<WayAnswer> {
+async function commitLocally(calls: readonly Call[]): Promise<TransferOutcome> {
   for (const call of calls) await post(call, "/local");
-  return "committed";
+  return { kind: "committed" };
 }
 
 /** Each service prepares in the call that does its work, and both commit at once. No decision is stored. */
-async function commitManually(calls: readonly Call[]): Promise<WayAnswer> {
+async function commitManually(calls: readonly Call[]): Promise<TransferOutcome> {
   for (const call of calls) await post(call, "/prepare");
   await Promise.all(calls.map((call) => post(call, "/commit")));
-  return "committed";
+  return { kind: "committed" };
 }
 
 function withTickets(address: string, path: string, isKeyed: boolean): Transfer {
-  const client = connect(address);
-  return async (calls) => {
+  const client = connect(address, PATIENT);
+  return (calls) => {
     const options = { ...ticketsFor(calls), ...(isKeyed && { key: randomUUID() }) };
-    const { kind } = await client.transact(async (tx) => {
+    return client.transact(async (tx) => {
       for (const { participant, origin, init } of calls) await tx.on(participant).fetch(origin + path, init);
     }, options);
-    return kind === "forgotten" ? "unknown" : kind;
   };
 }

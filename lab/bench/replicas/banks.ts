@@ -8,7 +8,7 @@ import type { BenchDatabase, BenchDatabases } from "../databases/connections.ts"
 import { BenchCluster } from "../harness/cluster.ts";
 import { beginIn, runCount } from "../harness/rounds.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { AnswerCounts, TurnTaker } from "../load/turns.ts";
+import type { TurnAnswers, TurnTaker } from "../load/turns.ts";
 import type { StartedServer } from "../processes/processes.ts";
 import type { ReplicaLoad, ReplicaRequest, ReplicaWork } from "./load.ts";
 
@@ -99,8 +99,8 @@ export class BankCluster {
     count: number,
     pieces: number,
     afterPiece: (committed: number) => Promise<void> | void,
-  ): Promise<AnswerCounts[]> {
-    const all: AnswerCounts[] = [];
+  ): Promise<TurnAnswers[]> {
+    const all: TurnAnswers[] = [];
     for (let committed = 0; committed < count;) {
       const answers = Math.min(count - committed, Math.max(FILLING, Math.ceil(count / pieces)));
       const concurrency = Math.min(FILLING, this.stage.workload.records, answers);

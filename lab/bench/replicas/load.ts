@@ -2,7 +2,7 @@
 
 import { oneShot, type Latency, type OneShot } from "../../index.ts";
 import { ADD_WITH_RESULT, BANKS, transfer } from "../databases/accounts.ts";
-import { keptWay, loadMethods, TurnSums, type AnswerCounts, type TurnTaker } from "../load/turns.ts";
+import { keptWay, loadMethods, TurnSums, type TurnAnswers, type TurnTaker } from "../load/turns.ts";
 import { libraryWay, withKey } from "../ways/library.ts";
 
 /**
@@ -22,7 +22,7 @@ export interface ReplicaRequest {
 
 export interface ReplicaLoad {
   /** By turn and coordinator: all answers, also those before and after the measured time. */
-  readonly answers: readonly (readonly AnswerCounts[])[];
+  readonly answers: readonly (readonly TurnAnswers[])[];
   /** Of all coordinators together. */
   readonly perSecond: number;
   readonly latencyMs: Latency;
@@ -44,7 +44,7 @@ export const methods = loadMethods((request: ReplicaRequest): TurnTaker<ReplicaL
   const change = work === "keyed" || work === "key-only" ? withKey : undefined;
   const ways = coordinators.map((address) => keptWay(`${address} ${work}`, () => libraryWay(address, {}, change)));
   const sums = new TurnSums();
-  const answers: AnswerCounts[][] = [];
+  const answers: TurnAnswers[][] = [];
   return {
     takeTurn: async (loop) => {
       answers.push(await Promise.all(ways.map((way) => sums.add(way, loop, () => next(request)))));

@@ -52,7 +52,7 @@ export async function measureLog(stage: ReplicaStage, transactions: number): Pro
   });
   const seconds = (performance.now() - beganMs) / 1_000;
 
-  const { compared, violations } = checkTransfers(told, await cluster.moved());
+  const { compared, violations } = await checkTransfers(told, () => cluster.moved());
   const isInDoubt = (await inDoubt.database.rows<{ gid: string }>(PREPARED)).some((each) => each.gid === gid);
   const ended = isInDoubt ? [] : [`the branch ${gid} has ended without its coordinator`];
   return { seconds, samples, compared, violations: [...violations, ...ended] };

@@ -111,7 +111,9 @@ async function begin(
       const { answers, ...rate } = await load.finish();
       const all = answers.flat();
       const [committed, aborted] = [sum(all.map((each) => each.committed)), sum(all.map((each) => each.aborted))];
-      const moved = (await cluster.moved()).map((cents, at) => cents - (movedBefore[at] ?? 0));
+      const check = await checkTransfers(all, async () =>
+        (await cluster.moved()).map((cents, at) => cents - (movedBefore[at] ?? 0)),
+      );
       const cpuMicros = {
         coordinators: coordinators.map((each, at) =>
           micros([each], sum(answers.map((turn) => turn[at]?.committed ?? 0))),
@@ -120,7 +122,7 @@ async function begin(
         participant: micros(participants, committed),
         database: micros(databases, committed),
       };
-      return { ...subject, ...shape, committed, aborted, ...rate, cpuMicros, ...checkTransfers(all, moved) };
+      return { ...subject, ...shape, committed, aborted, ...rate, cpuMicros, ...check };
     },
   };
 }

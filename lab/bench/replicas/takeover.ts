@@ -37,7 +37,7 @@ export async function measureTakeover(stage: ReplicaStage, keys: number): Promis
   const bank = cluster.banks[0] as BenchBank;
   const client = connect(cluster.coordinators.map(({ address }) => address));
   try {
-    const oldest = await commit(client, "oldest");
+    const { transaction: oldest } = await commit(client, "oldest");
     const told = await cluster.fill("key-only", keys - 1, PIECES, (done) =>
       progress(`${done.toLocaleString("en-US")} of ${keys.toLocaleString("en-US")} keys`),
     );
@@ -53,14 +53,15 @@ export async function measureTakeover(stage: ReplicaStage, keys: number): Promis
       await processes.kill([bank.process.pid]);
       bank.process = standby;
       const answers = Promise.all([commit(client, "oldest"), commit(client, `new-${round}`)]);
-      const [seen, { again, answeredMs }] = await Promise.all([
+      const [seen, { again, fresh, answeredMs }] = await Promise.all([
         watchClaim(bank, head?.holder ?? "", since),
-        answers.then(([first]) => ({ again: first, answeredMs: since() })),
+        answers.then(([first, second]) => ({ again: first.transaction, fresh: second, answeredMs: since() })),
       ]);
 
       const cpuMs = processCpuMs(standby.pid) - cpuBeforeMs;
       const stored = cluster.askCache(standby, bank.name, "SELECT count(*) FROM nemcon_keys");
-      const transfers = checkTransfers([{ committed: 1 + round, aborted: 0, unknown: 0 }], await cluster.moved());
+      const counts = { committed: 1 + round, aborted: 0, unknown: 0, unconfirmed: fresh.detail === undefined ? 0 : 1 };
+      const transfers = await checkTransfers([counts], () => cluster.moved());
       const promised = filled + 1 + round;
       const violations = [
         ...transfers.violations,
@@ -76,14 +77,17 @@ export async function measureTakeover(stage: ReplicaStage, keys: number): Promis
   }
 }
 
-/** Repeats a transfer with a key until it commits, as a caller would. @returns its transaction */
-async function commit(client: Client, key: string): Promise<string> {
+/** Repeats a transfer with a key until it commits, as a caller would. */
+async function commit(
+  client: Client,
+  key: string,
+): Promise<{ readonly transaction: string; readonly detail?: string }> {
   for (const endMs = performance.now() + GIVE_UP_MS; ; await pause(AGAIN_MS)) {
     const outcome = await client.submit({ key, branches: transfer(0) }).catch((thrown: unknown) => {
       if (!NemconError.is(thrown) || !thrown.retryable) throw thrown;
       return { kind: "refused", reason: thrown.reason } as const;
     });
-    if (outcome.kind === "committed") return outcome.transaction;
+    if (outcome.kind === "committed") return outcome;
     if (performance.now() > endMs) throw new Error(`the request ${key} does not commit: ${JSON.stringify(outcome)}`);
   }
 }

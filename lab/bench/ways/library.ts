@@ -78,7 +78,7 @@ export function withMessage(request: SubmitOptions): SubmitOptions {
 async function submit(client: Pick<Client, "submit">, request: SubmitOptions, tell: Tell): Promise<void> {
   try {
     const outcome = await client.submit(request);
-    if (outcome.kind === "committed") tell("committed", "");
+    if (outcome.kind === "committed") tell("committed", outcome.detail ?? "");
     else if (outcome.kind === "aborted") tell("aborted", outcome.reason);
     else tell("unknown", outcome.kind);
   } catch (thrown) {

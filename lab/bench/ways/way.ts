@@ -6,7 +6,7 @@ import type { OneShot } from "../../index.ts";
 /** The outcome that a client was told. */
 export type WayAnswer = "committed" | "aborted" | "unknown";
 
-/** Called once, after `submit` has returned. `why`: the reason if the transaction did not commit. */
+/** Called once, after `submit` has returned. `why`: the reason if the transaction did not commit, or else its `detail`. */
 export type Tell = (told: WayAnswer, why: string) => void;
 
 export interface Way {

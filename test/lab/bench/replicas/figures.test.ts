@@ -94,11 +94,22 @@ test.each([
   ["a commit that one bank lacks", 0, [7, 6], 1],
   ["an abort that took effect", 0, [8, 8], 1],
   ["an unknown outcome", 1, [7, 7], 1],
-])("answers are compared with the banks' sums: %s", (_, unknown, moved, wrong) => {
+])("answers are compared with the banks' sums: %s", async (_, unknown, moved, wrong) => {
   const told = [
-    { committed: 3, aborted: 1, unknown },
-    { committed: 4, aborted: 0, unknown: 0 },
+    { committed: 3, aborted: 1, unknown, unconfirmed: 0 },
+    { committed: 4, aborted: 0, unknown: 0, unconfirmed: 0 },
   ];
-  const { compared, violations } = checkTransfers(told, moved);
+  const { compared, violations } = await checkTransfers(told, () => Promise.resolve(moved));
   expect([compared, violations.length]).toEqual([8, wrong]);
+});
+
+test.each([
+  ["as many as were unconfirmed", 2, 7, 0],
+  ["more than were unconfirmed", 1, 7, 1],
+  ["more than have committed", 2, 8, 1],
+])("commits that become visible late: %s", async (_, unconfirmed, last, wrong) => {
+  const reads = [5, 6, last];
+  const told = [{ committed: 7, aborted: 0, unknown: 0, unconfirmed }];
+  const { violations } = await checkTransfers(told, () => Promise.resolve([reads.shift()!, 7]));
+  expect(violations).toHaveLength(wrong);
 });
