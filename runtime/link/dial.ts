@@ -8,6 +8,7 @@ import { connectLink } from "./connect.ts";
 import {
   helloOf,
   checkHello,
+  levelOf,
   mayBeNode,
   refusal,
   trustOf,
@@ -73,7 +74,10 @@ export class Dialer {
     const delayMs = backoffMs(backoff, this.failures, random());
     if (livedMs > 0 || why.message !== this.lastTrouble) {
       const to = this.expected === null ? "" : ` to ${this.expected}`;
-      this.host.options.log.warn({ address: this.address, reason: why.reason }, `No link${to}: ${why.message}`);
+      this.host.options.log[levelOf(why.reason)](
+        { address: this.address, reason: why.reason },
+        `No link${to}: ${why.message}`,
+      );
     }
     this.lastTrouble = why.message;
     this.timer = setTimeout(() => this.begin(), delayMs);

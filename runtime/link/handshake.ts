@@ -168,3 +168,8 @@ function readStarts(all: readonly proto.Start__Output[]): IncarnationStart[] | n
   });
   return inOrder ? starts : null;
 }
+
+/** The level at which a link's end is logged. A peer that stops in order needs no attention, unless it stays away. */
+export function levelOf(reason: string): "info" | "warn" {
+  return reason === "SHUTTING_DOWN" ? "info" : "warn";
+}

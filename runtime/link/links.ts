@@ -8,7 +8,7 @@ import { accept } from "./accept.ts";
 import { Calls } from "./calls.ts";
 import { hasKind, type DecodedFrame } from "./codec.ts";
 import { Dialer } from "./dial.ts";
-import { refusal, type PeerIdentity, type HandshakeRefusal, type Trust } from "./handshake.ts";
+import { levelOf, refusal, type PeerIdentity, type HandshakeRefusal, type Trust } from "./handshake.ts";
 import type { LinkHost } from "./host.ts";
 import type { CallMethod, ControlMessage } from "./items.ts";
 import { defaultTuning, type LinkOptions, type LinkTuning, type Peer, type RefusedPeer } from "./options.ts";
@@ -236,7 +236,7 @@ export class Links implements Network {
     this.known.set(peer.node, { hello: peer, session: null, changedMs: performance.now(), shedBefore });
     if (this.closed) return;
     const { node, role } = peer;
-    this.options.log[why.reason === "SHUTTING_DOWN" ? "info" : "warn"](
+    this.options.log[levelOf(why.reason)](
       { peer: node, peerRole: role, reason: why.reason },
       `Link with ${role} ${node} is down: ${why.message}`,
     );
@@ -257,7 +257,7 @@ export class Links implements Network {
     if (this.closed) return;
     const { node, address, byPeer, reason, message } = refused;
     const text = `${byPeer ? "The peer refused this node" : "Refused a link"}: ${shorten(message)}`;
-    if (this.isNews(text)) this.options.log.warn({ peer: node && shorten(node), address, reason }, text);
+    if (this.isNews(text)) this.options.log[levelOf(reason)]({ peer: node && shorten(node), address, reason }, text);
     this.options.events.onRefused?.(refused, trust);
   }
 

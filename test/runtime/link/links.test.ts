@@ -244,6 +244,14 @@ test("log lines repeat no field that every line has, and nothing of what grpc-js
     for (const name of ["role", "node", "pid", "level", "time", "msg"]) expect(node.loggedFields).not.toContain(name);
 });
 
+test("a peer that stops in order is no warning, and one that stays away is", async () => {
+  const { c, p } = await linked();
+  await c.close();
+  await expect.poll(() => p.warned.join()).toContain("ECONNREFUSED");
+  expect(p.logged.join()).toContain(" stops.");
+  expect(p.warned.join()).not.toContain(" stops.");
+});
+
 test("a dialer that reaches an HTTP server says what a proxy has to do", async () => {
   const proxy = createServer();
   onTestFinished(() => void proxy.close());

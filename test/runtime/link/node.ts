@@ -44,6 +44,7 @@ export class TestNode {
   readonly loggedFields = new Set<string>();
   /** The reasons in log lines, in order. */
   readonly loggedReasons: unknown[] = [];
+  readonly warned: string[] = [];
   private readonly bell = new EventEmitter();
   private server: RunningServer | null = null;
 
@@ -82,7 +83,13 @@ export class TestNode {
       heard,
       latestBegin,
       admit: admit ?? (() => ({ ok: true })),
-      log: { info: log, warn: log },
+      log: {
+        info: log,
+        warn: (fields, text) => {
+          this.warned.push(text);
+          log(fields, text);
+        },
+      },
       events: {
         onHeard: (positions) => this.note({ kind: "heard", positions }),
         onEnvelopes: (from, envelopes) => this.note({ kind: "envelopes", from, envelopes }),
