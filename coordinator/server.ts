@@ -234,7 +234,12 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
         } = host.links.peers().find((each) => each.node === peer && each.up) ?? {};
         return { name: coordinator.engine.services.serviceOf(peer), role, address, holder, zone, up: linked.has(peer) };
       });
-  const members = new Members(host.replicas, peers, (caller) => nodes.askAll(caller).then(coordinatorsIn));
+  const members = new Members(
+    host.replicas,
+    peers,
+    (caller) => nodes.askAll(caller).then(coordinatorsIn),
+    (name) => coordinator.engine.services.retirementOf(name) !== undefined,
+  );
   const listMembers = unary((request: MembersRequest, call) =>
     members.list({ identity: identityOf(call), leftMs: request.waitMs, signal: null }, request),
   );

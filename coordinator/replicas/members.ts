@@ -12,17 +12,21 @@ export class Members implements MemberService {
   private readonly replicas: Replicas | null;
   private readonly peers: () => readonly MemberPeer[];
   private readonly coordinators: (caller: string) => Promise<MemberList["coordinators"]>;
+  private readonly isRetired: (name: string) => boolean;
   private readonly waiting = new Set<() => void>();
 
   /**
    * @param replicas null: the coordinator's journal is a local one, and there are only peers
    * @param coordinators finds the coordinators if no store lists them, since they have no links with each other
+   * @param isRetired the store keeps the journal of a retired participant, which is no member
    */
   constructor(
     replicas: Replicas | null,
     peers: () => readonly MemberPeer[],
     coordinators: Members["coordinators"] = () => Promise.resolve([]),
+    isRetired: Members["isRetired"] = () => false,
   ) {
+    this.isRetired = isRetired;
     this.coordinators = coordinators;
     this.replicas = replicas;
     this.peers = peers;
@@ -66,7 +70,9 @@ export class Members implements MemberService {
     }));
     return {
       version: hash("sha256", JSON.stringify(agreed)).slice(0, 12),
-      members: agreed.map((member, at) => ({ ...member, up: heads[at]?.free === null })),
+      members: agreed
+        .map((member, at) => ({ ...member, up: heads[at]?.free === null }))
+        .filter(({ name }) => !this.isRetired(name)),
       peers: this.peers().filter(({ name }) => !heads.some((head) => head.name === name)),
       coordinators: [],
     };

@@ -33,6 +33,8 @@ async function setUp() {
   return { postgres, group: replicas(), serve, journal: ["--journal", postgres.urlOf("journal")] };
 }
 
+const restoreIn = (directory: string) => ["--directory", directory, "--restore", "--reason=drill", "--yes"];
+
 describe.skipIf(isMissing("postgres"))("one process for several databases", () => {
   test("outlasts a refused login, moves its keys into the store, and is taken over", async () => {
     const { postgres, group, serve, journal } = await setUp();
@@ -178,20 +180,14 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
       expect(await server.start([...stock, ...more]), server.stderr).toBe(true);
       await group.until("stock has stopped", () => server.stderr.includes("Remove stock from the command"));
       await group.commit(server.address, `beside ${more.length}`, "orders");
+      const { stdout: members } = await nemcon(["members", "--coordinator", server.address]);
+      expect([members.includes("orders"), members.includes("stock")], members).toEqual([true, false]);
     }
 
     await messages("--skip", "--new");
     for (const body of ["handled", "handled too", "unhandled"]) await send(body);
     await server.kill("SIGTERM");
-    const restored = await nemconAlone([
-      ...serve.slice(0, 2),
-      ...journal,
-      "--directory",
-      server.directory,
-      "--restore",
-      "--reason=drill",
-      "--yes",
-    ]);
+    const restored = await nemconAlone([...serve.slice(0, 2), ...journal, ...restoreIn(server.directory)]);
     expect(restored.stdout, restored.stderr).toContain("3 messages of placed waited for the consumer billing");
     expect(restored.stdout).toContain("Skipped stock");
     await server.start([...stock, ...journal]);
@@ -278,17 +274,7 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     const { postgres, group, serve, journal } = await setUp();
     const programs = String(await postgres.sql("", "SELECT setting FROM pg_config WHERE name = 'BINDIR'"));
     const server = await group.add("only", ...serve, ...journal);
-    const restore = (...more: string[]) =>
-      nemconAlone([
-        ...serve,
-        ...journal,
-        "--directory",
-        server.directory,
-        "--restore",
-        "--reason=drill",
-        "--yes",
-        ...more,
-      ]);
+    const restore = (...more: string[]) => nemconAlone([...serve, ...journal, ...restoreIn(server.directory), ...more]);
     expect((await restore()).stderr).toContain("Load its backup first");
     await server.start();
     for (const name of SERVICES) await group.commit(server.address, `first at ${name}`, name);
