@@ -171,9 +171,11 @@ export const notSimulated = [
       "runtime/shared-journal/",
       "runtime/node/replica.ts",
       "runtime/node/replica-port.ts",
+      "runtime/node/takeover-trials.ts",
       "runtime/node/listening.ts",
       "runtime/values/pool.ts",
       "coordinator/replicas/",
+      "participant/connection-budget.ts",
       "participant/coordinator-links.ts",
       "participant/reach.ts",
       "participant/takeover-rights.ts",
@@ -223,6 +225,7 @@ export const notSimulated = [
     ],
     tests: ["test/integration/databases/contract/", "test/integration/databases/enlist/"],
   },
+  { files: ["runtime/engine/live-entries.ts"], tests: ["test/runtime/engine/live-entries.test.ts"] },
   { files: ["cli/", "trace/"], tests: ["test/cli/", "test/trace/"] },
   {
     files: [

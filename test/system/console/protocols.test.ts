@@ -2,9 +2,10 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../client/index.ts";
-import { ConsoleApi } from "../../support/console.ts";
+import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
+import { ConsoleApi, lookAt } from "../../support/console.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
-import { Cluster } from "../processes.ts";
+import { Cluster, RECOVERY_MS } from "../processes.ts";
 import { replicas } from "../replicas/replicas.ts";
 
 test("under Paxos Commit it names the acceptors that a transaction waits for", async () => {
@@ -79,7 +80,30 @@ test.skipIf(isMissing("postgres"))(
 
     await other.lose();
     await group.until("its name is adopted", async () => (await one.metric("nemcon_journals_held")) === 2);
-    await expect.poll(seen).toEqual(healthy);
+    const lastProcess = expect.objectContaining({ title: `Only the process at ${one.address} is left` });
+    await expect.poll(seen).toEqual({ ...healthy, problems: [lastProcess] });
     expect(await api.transaction(open.id)).toMatchObject({ state: "aborted" });
+  },
+);
+
+test.skipIf(whyNoBrowser !== null || isMissing("postgres"))(
+  "a replica without its journal says that nothing commits",
+  async () => {
+    const [server, browser] = await Promise.all([startServer("postgres"), openBrowser()]);
+    onTestFinished(() => server.close());
+    onTestFinished(() => browser.close());
+    await server.create("journal", "SELECT 1");
+    const replica = await replicas().add("a", "coordinator", "--journal", server.urlOf("journal"));
+    await replica.start();
+    const page = await browser.newPage();
+    const heading = page.getByRole("heading", { name: "Nothing commits at this process" });
+    page.setDefaultTimeout(RECOVERY_MS);
+    await server.kill();
+    await page.goto(new ConsoleApi(replica.address).url);
+    await heading.waitFor();
+    expect(await page.getByRole("alert").textContent()).toContain("journal");
+    await lookAt(page, "without-journal");
+    await server.start();
+    await heading.waitFor({ state: "detached" });
   },
 );
