@@ -13,6 +13,7 @@ interface RowsRead {
   readonly sizes: RowSizes;
   readonly live: LiveEntries;
   end: LastRow;
+  mayHaveMore: boolean;
 }
 
 /** It belongs to one file, in which rows are only added at the end, or dropped at the start. */
@@ -20,9 +21,9 @@ export class JournalReadAhead {
   private read: RowsRead | null = null;
   private hasFailed = false;
 
-  /** Reads about so many further bytes. */
-  advance(database: Database.Database, mostBytes: number): void {
-    if (this.hasFailed) return;
+  /** Reads about so many further bytes. @returns whether more rows may be left to read */
+  advance(database: Database.Database, mostBytes: number): boolean {
+    if (this.hasFailed) return false;
     try {
       const stored = findJournal(database, database.name);
       this.read = stored && this.readOn(database, stored.meta, mostBytes);
@@ -31,6 +32,7 @@ export class JournalReadAhead {
       this.hasFailed = true;
       this.read = null;
     }
+    return this.read?.mayHaveMore === true;
   }
 
   /** Reads to the end, and keeps nothing. @returns null: the rows have to be read in the ordinary way */
@@ -56,11 +58,12 @@ export class JournalReadAhead {
       bytes += row.body.length;
       if (bytes >= mostBytes) break;
     }
+    read.mayHaveMore = bytes >= mostBytes;
     return read;
   }
 }
 
 function nothingRead({ log, anchor }: Meta): RowsRead {
   const end = { sequence: anchor.sequence - 1, chain: anchor.chain };
-  return { log, end, sizes: new RowSizes(anchor.sequence), live: new LiveEntries() };
+  return { log, end, mayHaveMore: true, sizes: new RowSizes(anchor.sequence), live: new LiveEntries() };
 }

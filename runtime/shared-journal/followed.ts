@@ -16,7 +16,7 @@ export interface FollowedOptions {
   readonly newHolderId: () => string;
 }
 
-/** Of a journal at each look. More would hold up the nodes that this process serves. */
+/** Of a journal between two requests to the store. More would hold up the nodes that this process serves. */
 const READ_AHEAD_BYTES = 256 * 1024;
 
 export class FollowedJournals {
@@ -40,7 +40,9 @@ export class FollowedJournals {
   async catchUp(name: string): Promise<Follower> {
     const { store, witness, newHolderId } = this.options;
     const follower = this.followers.get(name) ?? this.follow(name);
-    await follower.catchUp();
+    // A standby counts as ready after this, and a rolling restart then stops the holder at once.
+    do await follower.catchUp();
+    while (follower.read((database) => follower.readAhead.advance(database, READ_AHEAD_BYTES)) === true);
     const { session } = store;
     const loss = witness.lossOf(name, follower.read(historyIn));
     this.intact.delete(name);
@@ -52,7 +54,6 @@ export class FollowedJournals {
       throw staleError(loss.evidence);
     }
     this.confirmed.delete(name);
-    follower.read((database) => follower.readAhead.advance(database, READ_AHEAD_BYTES));
     return follower;
   }
 

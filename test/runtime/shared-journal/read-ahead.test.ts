@@ -44,3 +44,12 @@ test("each row is checked once, and a gap leaves all rows to the takeover", () =
   expect(finishWithout(1)).toMatchObject({ end: { sequence: 6 } });
   expect(finishWithout(2)).toBeNull();
 });
+
+test("it asks for further turns until the end, and for none after a gap", () => {
+  const turns = ({ database, ahead }: ReturnType<typeof followed>) =>
+    [1, 2, 3, 4].map(() => ahead.advance(database, 1));
+  expect(turns(followed(3))).toEqual([true, true, true, false]);
+  const damaged = followed(3);
+  damaged.database.exec("DELETE FROM nemcon_journal WHERE sequence = 2");
+  expect(turns(damaged)).toEqual([true, false, false, false]);
+});

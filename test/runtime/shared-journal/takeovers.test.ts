@@ -4,6 +4,7 @@ import { globSync } from "node:fs";
 import { expect, test, vi } from "vitest";
 import { LEASE_MS } from "../../../lab/takeovers/scene.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
+import { tamper, write } from "../journal/journals.ts";
 import { C1, C2, replicasOf } from "./replicas.ts";
 
 test("the first replica serves a new name, and tells the others where", async () => {
@@ -327,4 +328,20 @@ test("a replica does not wait for the lease of its own claim that got no answer"
   const { replica } = await start();
   logs.regainStandby(false);
   expect(await until(() => replica.own !== null)).toBe(1 / 15);
+});
+
+test("a standby has read a long journal ahead when it has started", async () => {
+  const { start, runFor, until } = replicasOf("participant");
+  const first = await start();
+  const held = first.journals.get("a")!;
+  while (held.journal.size.bytes < 1_000_000) write(held, 1);
+  await runFor(0);
+  const second = await start();
+  // A takeover that still had to read this row would refuse it.
+  const [file] = globSync(`${second.directory}/cache/**/journal.db`);
+  const late = held.journal.durableSequence - 5;
+  tamper(file!, (database) => database.exec(`UPDATE nemcon_journal SET body = x'00' WHERE sequence = ${late}`));
+  await first.close();
+  await until(() => second.events.length > 0 || second.fatal !== null);
+  expect(second).toMatchObject({ events: ["serve a"], fatal: null });
 });
