@@ -124,8 +124,9 @@ export function answered<Answer>(
   if (answer === null && failure === null) return soft("Asking the nodes …");
   const since = answeredAt === null ? "" : ` What follows is from ${answeredAt.toLocaleTimeString("en-GB")}.`;
   const hint = failure?.reason === "" ? " Any other coordinator has the same console." : "";
+  const why = failure?.message.replace(/(?<![.!?])$/, ".") ?? "";
   return [
-    failure !== null && h("p", { role: "alert", class: "card bad" }, `${failure.message}${hint}${since}`),
+    failure !== null && h("p", { role: "alert", class: "card bad" }, `${why}${hint}${since}`),
     answer !== null && view(answer, failure !== null),
   ];
 }
