@@ -130,10 +130,15 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
       `application_name = 'nemcon-journal ${shortHolder(name)}' ORDER BY backend_start DESC`,
     );
     process.kill(Number(pid), "SIGSTOP");
+    // The neighbours go on long before the hanging session is given up.
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
     const others = beat(2);
+    await vi.advanceTimersByTimeAsync(200);
     const [stuck] = others.splice("abc".indexOf(name), 1);
     expect(await Promise.all(others).finally(() => process.kill(Number(pid), "SIGCONT"))).toEqual([true, true]);
     expect(await stuck).toBe(true);
+    vi.useRealTimers();
   });
 
   test("views of one connection get their own rows and all notices, and outlast each other", async () => {
