@@ -116,7 +116,7 @@ describe.skipIf(isMissing("postgres"))("afterDecision", () => {
     const warnings = watchWarnings();
     const cache = new Set(["prices"]);
     const [log, remove] = [vi.fn<(...given: unknown[]) => void>(), vi.fn<(...given: unknown[]) => void>()];
-    void runExample("cache.delete", { service, cache, log, uploads: { remove }, file: "" });
+    void runExample("cache.delete", { service, cache, releaseLock: log, uploads: { remove }, file: "" });
     expect([cache.size, log.mock.calls, remove.mock.calls]).toEqual([0, [["committed"]], []]);
     service.afterDecision(refuse);
     await service.drain();
