@@ -16,10 +16,8 @@ export function wayBy(transfer: (job: OneShot) => Promise<TransferOutcome>): Way
   return {
     submit: (job, tell) =>
       void transfer(job).then(
-        ({ kind, reason = kind, detail = "" }) => {
-          if (kind === "committed") tell(kind, detail);
-          else tell(kind === "aborted" ? kind : "unknown", reason);
-        },
+        ({ kind, reason = kind, detail = "" }) =>
+          kind === "committed" ? tell(kind, detail) : tell(kind === "aborted" ? kind : "unknown", reason),
         (error: Error) => tell("unknown", error.message),
       ),
   };
