@@ -1,4 +1,4 @@
-# Written from release 0.18.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.20.0 by tools/snapshot-release.ts. Never edit it.
 members:
   nemcon:
     (takes):
@@ -32,6 +32,7 @@ members:
       --reason?: string
       --yes?: flag
       --decision?: "'abort' | 'commit'"
+      --waiting-messages?: "'deliver' | 'park' = park"
       --cluster?: string = nemcon
       --host?: string
       --listen?: string = 127.0.0.1:7410
@@ -335,6 +336,7 @@ members:
       --as?: string
       --retry?: string
       --drop?: string
+      --through?: string
       --skip?: flag
       --new?: flag
       --lanes?: string
@@ -435,6 +437,7 @@ members:
       --node?: string
       --cluster?: string
       --decision?: "'abort' | 'commit'"
+      --waiting-messages?: "'deliver' | 'park' = park"
       --reason?: string
       --yes?: flag
   nemcon operator retire:
@@ -484,6 +487,7 @@ members:
       --databases?: "'postgres' | 'sqlite' = sqlite"
       --replicas?: flag
       --shop?: flag
+      --production?: flag
       --events?: flag
       --overload-seconds?: string = 8
       --keys?: string = 1000000
@@ -566,7 +570,9 @@ members:
       --out?: string
   nemcon doctor:
     (takes):
+      argument 1?: several | string
       --json?: flag
+      --connections?: string
       --config?: string
       --role?: "'acceptor' | 'coordinator' | 'participant'"
       --machine?: string

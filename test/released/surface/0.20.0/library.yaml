@@ -1,4 +1,4 @@
-# Written from release 0.18.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.20.0 by tools/snapshot-release.ts. Never edit it.
 members:
   nemcon:
     AbortReason:
@@ -193,6 +193,8 @@ members:
         (result):
           (Promise): "@EmbeddedClient"
   nemcon/orm:
+    AtomicRequestsOptions:
+      (type): "@AtomicRequestsOptions"
     EnlistOptions:
       (type): "@EnlistOptions"
     EnlistedService:
@@ -231,6 +233,8 @@ members:
             parameter 3?: "@ErrorOptions"
           (result): "@NemconError"
       (type): "@NemconError"
+    Service:
+      (type): "@Service"
     TicketHeader:
       (type): "@TicketHeader"
     TicketOptions:
@@ -260,11 +264,11 @@ members:
         (takes):
           parameter 1: object
           parameter 2?: "@EnlistOptions"
-        (result): "@GrpcService"
+        (result): "@Service"
     enlistSqlite:
       (value):
         (takes):
-          parameter 1: "@BranchOptions"
+          parameter 1: "@SqliteOptions"
         (result): "@SqliteService"
     hasGraphqlErrors:
       (value):
@@ -694,6 +698,7 @@ members:
             (result): string
           parameter 5?:
             (Set): string
+          parameter 6?: "@WaitingChoice"
         (result): "@Restored"
     serveParticipant:
       (value):
@@ -1094,6 +1099,14 @@ definitions:
       (item): string
     attempts?: number
     retryConflicts?: boolean = true
+  AtomicRequestsOptions:
+    when:
+      (takes):
+        parameter 1: unknown
+      (result): boolean
+    shared?:
+      (item): string
+    timeoutMs?: number
   Ballot:
     counter: number
     node: string
@@ -1177,26 +1190,6 @@ definitions:
           last?: boolean = false
       (result):
         (Promise): "@Result"
-  BranchOptions:
-    client: "@Client"
-    participant: string
-    services?:
-      (any key): string
-    grpc?:
-      Channel: object
-    route?: "'branch' | 'own'"
-    isolation?: "'read committed' | 'read uncommitted' | 'repeatable read' | 'serializable'"
-    guard?: boolean
-    rollbackIf?:
-      (takes):
-        parameter 1: "@JoinedResponse"
-      (result): boolean
-    idempotency?: "@IdempotencyOptions"
-    required?: boolean
-    strict?: boolean
-    independentCalls?: boolean
-    connections?: number
-    waitMs?: number
   BranchStatus:
     transaction: string
     protocol: "@ProtocolName"
@@ -1342,6 +1335,20 @@ definitions:
     heuristic: boolean
     detail?: string
     returned?: string
+  ConflictMessage:
+    - "@LockReport"
+    - kind: "'conflict'"
+      detail: string
+  ConflictReports:
+    reaches:
+      (takes):
+        parameter 1: string
+      (result): boolean
+    send:
+      (takes):
+        parameter 1: string
+        parameter 2: "@ConflictMessage"
+      (result): unknown
   ConnectOptions:
     defaultTimeoutMs?: number = 10000
     tls?:
@@ -1700,6 +1707,7 @@ definitions:
         parameter 1: "@JoinedResponse"
       (result): boolean
     idempotency?: "@IdempotencyOptions"
+    atomicRequests?: "@AtomicRequestsOptions"
     required?: boolean
     strict?: boolean
     independentCalls?: boolean
@@ -1847,20 +1855,6 @@ definitions:
     kind: "'forgotten'"
     transaction: string
   FullService:
-    afterDecision:
-      (takes):
-        parameter 1: "@AfterDecision"
-      (result): unknown
-    transactionId:
-      (takes): {}
-      (result): null | string
-    setRollbackOnly:
-      (takes): {}
-      (result): unknown
-    drain:
-      (takes): {}
-      (result):
-        (Promise): unknown
     middleware: "@ServiceMiddleware"
     join:
       (takes):
@@ -1907,6 +1901,20 @@ definitions:
           (result): PromiseLike | generic
       (result):
         (Promise): generic
+    afterDecision:
+      (takes):
+        parameter 1: "@AfterDecision"
+      (result): unknown
+    transactionId:
+      (takes): {}
+      (result): null | string
+    setRollbackOnly:
+      (takes): {}
+      (result): unknown
+    drain:
+      (takes): {}
+      (result):
+        (Promise): unknown
   GrpcInterceptor:
     (takes):
       parameter 1: "@GrpcMethod"
@@ -1917,7 +1925,6 @@ definitions:
     requestStream: boolean
     responseStream: boolean
   GrpcService:
-    grpcInterceptor: "@GrpcInterceptor"
     middleware: "@ServiceMiddleware"
     join:
       (takes):
@@ -2030,6 +2037,7 @@ definitions:
           (takes): {}
           (result): unknown
       (result): unknown
+    grpcInterceptor: "@GrpcInterceptor"
   HandlerBatch:
     lane: number
     lanes: number
@@ -2054,10 +2062,10 @@ definitions:
       (takes):
         parameter 1: unknown
       (result): PromiseLike | false | null | string | undefined
+    maxBodyBytes?: number
     shared?:
       (item): string
     timeoutMs?: number
-    maxBodyBytes?: number
   Inheritance:
     journals:
       (item): string
@@ -2206,6 +2214,12 @@ definitions:
     signal?: AbortSignal
     keepMs?: number = 10000
     holder?: string
+  LockReport:
+    kind: "'lock-report'"
+    waitsFor:
+      (item): string
+    waitsForSubmit: boolean
+    blocks: null | string
   Log: {}
   LogRecord:
     - kind: "'collecting'"
@@ -2333,6 +2347,69 @@ definitions:
         token?: number
     - fence: "@Fence"
   MessagingService:
+    middleware: "@ServiceMiddleware"
+    join:
+      (takes):
+        parameter 1: "@TicketHeader"
+        parameter 2:
+          (takes): {}
+          (result): PromiseLike | generic
+      (result):
+        (Promise): generic
+    transact:
+      (takes):
+        parameter 1:
+          (takes):
+            parameter 1: "@Transaction"
+          (result): PromiseLike | generic
+        parameter 2?: "@TransactOptions"
+      (result):
+        (Promise):
+          - "@Aborted | @Forgotten | @Unknown"
+          - kind: "'committed'"
+            transaction: string
+            results:
+              (any key):
+                (item): "@Result"
+            heuristic: boolean
+            detail?: string
+            returned?: string
+            value: generic
+    bind:
+      (takes):
+        parameter 1:
+          (takes):
+            parameter 1?: generic
+          (result): PromiseLike | generic
+      (result):
+        (takes):
+          parameter 1?: generic
+        (result):
+          (Promise): generic
+    outside:
+      (takes):
+        parameter 1:
+          (takes): {}
+          (result): PromiseLike | generic
+      (result):
+        (Promise): generic
+    afterDecision:
+      (takes):
+        parameter 1: "@AfterDecision"
+      (result): unknown
+    transactionId:
+      (takes): {}
+      (result): null | string
+    setRollbackOnly:
+      (takes): {}
+      (result): unknown
+    drain:
+      (takes): {}
+      (result):
+        (Promise): unknown
+    metrics:
+      (takes): {}
+      (result): string
     atomic:
       (takes):
         parameter 1:
@@ -2382,73 +2459,7 @@ definitions:
           (takes): {}
           (result): unknown
       (result): unknown
-    middleware: "@ServiceMiddleware"
-    join:
-      (takes):
-        parameter 1: "@TicketHeader"
-        parameter 2:
-          (takes): {}
-          (result): PromiseLike | generic
-      (result):
-        (Promise): generic
-    transact:
-      (takes):
-        parameter 1:
-          (takes):
-            parameter 1: "@Transaction"
-          (result): PromiseLike | generic
-        parameter 2?: "@TransactOptions"
-      (result):
-        (Promise):
-          - "@Aborted | @Forgotten | @Unknown"
-          - kind: "'committed'"
-            transaction: string
-            results:
-              (any key):
-                (item): "@Result"
-            heuristic: boolean
-            detail?: string
-            returned?: string
-            value: generic
-    bind:
-      (takes):
-        parameter 1:
-          (takes):
-            parameter 1?: generic
-          (result): PromiseLike | generic
-      (result):
-        (takes):
-          parameter 1?: generic
-        (result):
-          (Promise): generic
-    outside:
-      (takes):
-        parameter 1:
-          (takes): {}
-          (result): PromiseLike | generic
-      (result):
-        (Promise): generic
-    afterDecision:
-      (takes):
-        parameter 1: "@AfterDecision"
-      (result): unknown
-    transactionId:
-      (takes): {}
-      (result): null | string
-    setRollbackOnly:
-      (takes): {}
-      (result): unknown
-    drain:
-      (takes): {}
-      (result):
-        (Promise): unknown
-    metrics:
-      (takes): {}
-      (result): string
   MeteredService:
-    metrics:
-      (takes): {}
-      (result): string
     middleware: "@ServiceMiddleware"
     join:
       (takes):
@@ -2509,6 +2520,9 @@ definitions:
       (takes): {}
       (result):
         (Promise): unknown
+    metrics:
+      (takes): {}
+      (result): string
   Metric:
     name: string
     type: "'counter' | 'gauge' | 'histogram'"
@@ -2907,9 +2921,41 @@ definitions:
     refused: number
     waiting:
       (any key): number
+  ResourceHost:
+    conflicts?: "@ConflictReports"
+    ready:
+      (takes):
+        parameter 1: string
+      (result): unknown
+    committed:
+      (takes):
+        parameter 1: string
+      (result): unknown
+    hasCommitted:
+      (takes):
+        parameter 1: string
+      (result): boolean
+    isJournalConfirmed:
+      (takes): {}
+      (result): boolean
+    openIds:
+      (takes): {}
+      (result):
+        (item): string
+    afterDurable:
+      (takes):
+        parameter 1:
+          (takes): {}
+          (result): unknown
+      (result): unknown
+    confirm:
+      (takes): {}
+      (result): unknown
   Restored:
     damaged:
       (Map): string
+    waiting?:
+      (item): "@WaitingMessages"
     inheritance?: "@Inheritance"
     node: string
     service: string
@@ -3003,6 +3049,120 @@ definitions:
     isBesideApplication?: boolean = false
     localListen?: string
     address?: string
+  Service:
+    middleware: "@ServiceMiddleware"
+    join:
+      (takes):
+        parameter 1: "@TicketHeader"
+        parameter 2:
+          (takes): {}
+          (result): PromiseLike | generic
+      (result):
+        (Promise): generic
+    transact:
+      (takes):
+        parameter 1:
+          (takes):
+            parameter 1: "@Transaction"
+          (result): PromiseLike | generic
+        parameter 2?: "@TransactOptions"
+      (result):
+        (Promise):
+          - "@Aborted | @Forgotten | @Unknown"
+          - kind: "'committed'"
+            transaction: string
+            results:
+              (any key):
+                (item): "@Result"
+            heuristic: boolean
+            detail?: string
+            returned?: string
+            value: generic
+    bind:
+      (takes):
+        parameter 1:
+          (takes):
+            parameter 1?: generic
+          (result): PromiseLike | generic
+      (result):
+        (takes):
+          parameter 1?: generic
+        (result):
+          (Promise): generic
+    outside:
+      (takes):
+        parameter 1:
+          (takes): {}
+          (result): PromiseLike | generic
+      (result):
+        (Promise): generic
+    afterDecision:
+      (takes):
+        parameter 1: "@AfterDecision"
+      (result): unknown
+    transactionId:
+      (takes): {}
+      (result): null | string
+    setRollbackOnly:
+      (takes): {}
+      (result): unknown
+    drain:
+      (takes): {}
+      (result):
+        (Promise): unknown
+    metrics:
+      (takes): {}
+      (result): string
+    atomic:
+      (takes):
+        parameter 1:
+          (takes): {}
+          (result): PromiseLike | generic
+        parameter 2?: "@AtomicOptions"
+      (result):
+        (Promise): generic
+    send:
+      (takes):
+        parameter 1: string
+        parameter 2: unknown
+        parameter 3?: "@ServiceSendOptions"
+      (result):
+        (Promise): unknown
+    consume:
+      (takes):
+        parameter 1: string
+        parameter 2: "@ServiceConsumeOptions"
+        parameter 3:
+          (takes):
+            parameter 1:
+              (item):
+                position: number
+                key: string
+                body: generic
+                json: string
+                transaction: string
+                committedAt: Date
+                wasParked: boolean
+            parameter 2: "@Transaction"
+            parameter 3: AbortSignal
+            parameter 4: "@HandlerBatch"
+          (result):
+            (Promise): unknown
+      (result):
+        (Promise): unknown
+    afterCommit:
+      (takes):
+        parameter 1:
+          (takes): {}
+          (result): unknown
+      (result): unknown
+    onAbort:
+      (takes):
+        parameter 1:
+          (takes): {}
+          (result): unknown
+      (result): unknown
+    grpcInterceptor: "@GrpcInterceptor"
   ServiceConsumeOptions:
     as: string
     lanes?: number
@@ -3129,12 +3289,39 @@ definitions:
     expect?: "@Expectation"
     forUpdate?: boolean
   SqlValue: Uint8Array | bigint | null | number | string
+  SqliteOptions:
+    open?:
+      (takes): {}
+      (result): object
+    services?:
+      (any key): string
+    grpc?:
+      Channel: object
+    route?: "'branch' | 'own'"
+    isolation?: "'read committed' | 'read uncommitted' | 'repeatable read' | 'serializable'"
+    guard?: boolean
+    rollbackIf?:
+      (takes):
+        parameter 1: "@JoinedResponse"
+      (result): boolean
+    idempotency?: "@IdempotencyOptions"
+    atomicRequests?: "@AtomicRequestsOptions"
+    required?: boolean
+    strict?: boolean
+    independentCalls?: boolean
+    connections?: number
+    waitMs?: number
+    client: "@Client"
+    participant: string
   SqliteResource:
     guard:
       valid:
         (takes): {}
         (result): boolean
       renew:
+        (takes): {}
+        (result): unknown
+      begin:
         (takes): {}
         (result): unknown
       beforeCommit:
@@ -3246,6 +3433,10 @@ definitions:
         rows: number
     close:
       (takes): {}
+      (result): unknown
+    attach:
+      (takes):
+        parameter 1: "@ResourceHost"
       (result): unknown
   SqliteResourceOptions:
     file: string
@@ -3559,4 +3750,10 @@ definitions:
     detail: string
     howToAsk: string
   Value: Uint8Array | bigint | null | number | string
+  WaitingChoice: "'deliver' | 'park'"
+  WaitingMessages:
+    topic: string
+    consumer: string
+    count: number
+    isParked: boolean
   WorkOutcome: "'aborted' | 'committed'"
