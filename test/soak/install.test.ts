@@ -4,7 +4,7 @@
  */
 
 import { execFile } from "node:child_process";
-import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -17,6 +17,8 @@ const nodePackage = `node-${process.platform === "darwin" && process.arch === "a
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "nemcon-install-"));
+// As root, .ci/bare runs as another user, in a folder below this one.
+chmodSync(directory, 0o755);
 afterAll(() => rmSync(directory, { recursive: true, force: true }), TIMEOUT_MS);
 
 /** A user's shell: nothing of this clone's packages, or of the npm that runs the tests. */
