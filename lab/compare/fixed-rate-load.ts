@@ -26,11 +26,18 @@ export interface FixedRateOptions {
 
 /** How often transactions that are due are begun, in milliseconds. */
 const TICK_MS = 5;
+/**
+ * How many transactions one tick begins at most. If they became due faster than this process can begin them, each tick would
+ * otherwise take several times as long as the one before, while no other timer and no signal is handled.
+ */
+const MOST_PER_TICK = 100;
 
 export class FixedRateLoad {
   readonly answers: TimedAnswer[] = [];
   /** How late transactions were begun at worst, in milliseconds: this process was busy. */
   latestMs = 0;
+  /** How late the oldest transaction was that the last tick left to the next, in milliseconds; 0: it left none. */
+  backlogMs = 0;
   private readonly options: FixedRateOptions;
   private readonly underway = new Set<Promise<void>>();
   private readonly beganMs: number;
@@ -46,9 +53,10 @@ export class FixedRateLoad {
     this.timer = setInterval(() => this.beginDue(), TICK_MS);
   }
 
-  /** Whether more transactions are under way than are begun in a second: they take longer than that. */
+  /** Whether more transactions are overdue or under way than become due in a second: they take longer than that. */
   get isBehind(): boolean {
-    return this.underway.size > this.options.perSecond;
+    const { perSecond } = this.options;
+    return (this.backlogMs * perSecond) / 1_000 + this.underway.size > perSecond;
   }
 
   /** Begins no more transactions, and waits for those under way. Only the judge learns the outcomes that clients did not. */
@@ -67,12 +75,14 @@ export class FixedRateLoad {
     this.timer = null;
   }
 
+  private get nextDueMs(): number {
+    return this.beganMs + (this.begun * 1_000) / this.options.perSecond;
+  }
+
   private beginDue(): void {
-    const { perSecond } = this.options;
     const nowMs = Date.now();
-    for (;;) {
-      const dueMs = this.beganMs + (this.begun * 1_000) / perSecond;
-      if (dueMs > nowMs) return;
+    for (let count = 0; count < MOST_PER_TICK && this.nextDueMs <= nowMs; count += 1) {
+      const dueMs = this.nextDueMs;
       this.latestMs = Math.max(this.latestMs, nowMs - dueMs);
       this.begun += 1;
       const running = this.run(dueMs)
@@ -82,6 +92,7 @@ export class FixedRateLoad {
         .finally(() => this.underway.delete(running));
       this.underway.add(running);
     }
+    this.backlogMs = Math.max(0, nowMs - this.nextDueMs);
   }
 
   private async run(dueMs: number): Promise<void> {

@@ -48,7 +48,7 @@ export async function warmUp(
   const running = start(experiment);
   const isBehind = (): boolean => running.some(({ load }) => load.isBehind);
   // A process that can't even begin the transactions in time falls behind further and further.
-  const isHopeless = (): boolean => running.some(({ load }) => load.latestMs > WARM_UP_MS / 2);
+  const isHopeless = (): boolean => running.some(({ load }) => load.backlogMs > WARM_UP_MS / 2);
   // Services have code to compile too.
   const longestMs = (options.isEnlisted ? 5 : 2) * WARM_UP_MS;
   try {

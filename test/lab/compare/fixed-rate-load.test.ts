@@ -91,3 +91,35 @@ test("an outcome that a client did not learn stays unknown, and is asked for at 
   expect(heard).toEqual(["unknown", "committed"]);
   expect(load.answers).toMatchObject([{ answered: { outcome: { kind: "unknown" } } }]);
 });
+
+/** A load in virtual time whose transactions are answered at once. Beginning one keeps this process busy for `costMs`. */
+function loadThatCosts(costMs: number, perSecond: number) {
+  vi.useFakeTimers({ now: 0 });
+  onTestFinished(() => void vi.useRealTimers());
+  const answered: Answered = { type: "test", number: 1, deltas: new Map(), outcome: unknown(null, "") };
+  const next = (): Job => {
+    vi.setSystemTime(Date.now() + costMs);
+    return { type: "test", number: 1, branches: null, run: () => Promise.resolve(answered) };
+  };
+  const judge = { hear: () => undefined, verdict: () => expect.fail("is not asked") };
+  return new FixedRateLoad({ client: {} as Client, workload: { next }, judge, perSecond, timeoutMs: 1_000 });
+}
+
+test("a load that this process can't keep up lets other timers run, and is behind although all is answered", async () => {
+  const load = loadThatCosts(1, 10_000);
+  while (Date.now() < 3_000) {
+    const beforeMs = Date.now();
+    await vi.advanceTimersToNextTimerAsync();
+    expect(Date.now() - beforeMs).toBeLessThan(200);
+  }
+  expect(load.backlogMs).toBeGreaterThan(2_000);
+  expect(load.isBehind).toBe(true);
+});
+
+test("a load catches up after this process stood still, and leaves out no transaction", async () => {
+  const load = loadThatCosts(0, 100);
+  vi.setSystemTime(3_000);
+  await vi.advanceTimersByTimeAsync(50);
+  expect(load.answers.map(({ dueMs }) => dueMs)).toEqual(Array.from({ length: 306 }, (_, at) => 10 * at));
+  expect([load.backlogMs, load.isBehind]).toEqual([0, false]);
+});
