@@ -100,7 +100,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     const beat = (sequence: number, more: Partial<LogRow> = {}) =>
       names.map((name, at) => holders[at]!.append(name, rowOf(sequence, { holder: name, ...more }), name));
     await Promise.all(beat(1));
-    return { store, cluster, beat };
+    return { store, cluster, beat, holders };
   }
 
   test("heartbeats of one turn share a transaction, and a fenced holder alone is refused", async () => {
@@ -115,6 +115,28 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     await store.append("b", rowOf(3, { holder: "rival" }), "b");
     for (const sequence of [3, 4]) expect(await Promise.all(beat(sequence))).toEqual([true, false, true]);
     expect(await Promise.all(beat(9))).toEqual([false, false, false]);
+  });
+
+  test("the sessions take turns in carrying the heartbeats", async () => {
+    const { beat } = await neighbours();
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    for (const sequence of [2, 3, 4]) expect(await Promise.all(beat(sequence))).toEqual([true, true, true]);
+    vi.useRealTimers();
+    await untilSessions("application_name LIKE 'nemcon-journal %' AND query LIKE '%json_populate_recordset%'", 3);
+  });
+
+  test("when the session that was to carry the heartbeats is closed, the neighbours append their own", async () => {
+    const { beat, holders } = await neighbours();
+    const beats = beat(2);
+    holders[0]!.close();
+    expect(await Promise.allSettled(beats)).toMatchObject([{ status: "rejected" }, { value: true }, { value: true }]);
+  });
+
+  test("an empty row that names the wrong predecessor is refused beside a neighbour's heartbeat, too", async () => {
+    const [a, b] = (await neighbours()).holders;
+    const rows = [a!.append("a", rowOf(2, { holder: "a" }), "a"), b!.append("b", rowOf(2, { holder: "b" }), "rival")];
+    expect(await Promise.all(rows)).toEqual([true, false]);
   });
 
   test("rows of one turn keep their bodies", async () => {

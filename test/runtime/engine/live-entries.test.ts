@@ -89,3 +89,30 @@ test("nothing stays of transactions that have ended and are closed", () => {
   }
   expect(Array.from(live.rows(), ({ entries }) => entries[0].kind)).toEqual(["heard", "watermark"]);
 });
+
+test("nothing stays in memory of rows that the journal has dropped", () => {
+  const entries = fc.array(
+    anyEntry.filter(({ kind }) => kind !== "watermark"),
+    { maxLength: 60, size: "max" },
+  );
+  const property = fc.property(entries, (all) => {
+    const live = new LiveEntries();
+    for (const [sequence, entry] of all.entries()) live.add(entry, sequence);
+    live.dropBelow(all.length);
+    expect(live).toEqual(new LiveEntries());
+  });
+  fc.assert(property);
+});
+
+test("a closed transaction and a replaced convoy take no more memory than if they had never been", () => {
+  const id = idOf("c", 1);
+  const convoy = (members: string[]) => ({ kind: "convoy", transaction: id, members });
+  const [live, fresh] = [new LiveEntries(), new LiveEntries()];
+  // The convoy's row is dropped while the outcome of the same transaction still waits for its watermark.
+  live.add(convoy([]) as Entry, 0);
+  live.add(closed(id, "closed") as Entry, 1);
+  live.dropBelow(1);
+  live.add(convoy([]) as Entry, 2);
+  for (const each of [live, fresh]) for (const entry of [convoy([id]), watermark("c", 2)]) each.add(entry as Entry, 3);
+  expect(live).toEqual(fresh);
+});
