@@ -7,6 +7,8 @@ import { inSoak } from "../../support/counts.ts";
 
 const PROTOCOLS: readonly string[] = inSoak ? ["2pc", "3pc", "paxos-commit"] : ["2pc"];
 const REQUESTS = inSoak ? 500 : 60;
+/** After slow answers a coordinator admits only a few requests at once. The bursts here then need more than ten retries. */
+const PATIENT = { retryBudget: { ratio: 1, reserve: 10_000 } };
 
 let cluster: Cluster;
 let clients: readonly [Client, Client];
@@ -14,7 +16,7 @@ beforeAll(async () => {
   cluster = await Cluster.open({ banks: 2, standbys: 1, acceptors: 3 });
   await cluster.start();
   await cluster.meshed();
-  clients = [connect(cluster.coordinator.address), connect(cluster.standbys[0]?.address ?? "")];
+  clients = [connect(cluster.coordinator.address, PATIENT), connect(cluster.standbys[0]?.address ?? "", PATIENT)];
 });
 afterAll(async () => {
   for (const client of clients) client.close();
@@ -152,7 +154,7 @@ test("of functions with one key that run at once only one has an effect, and all
 });
 
 test("a coordinator that is gone holds up only what may be decided, and answers when it is back", async () => {
-  const client = connect([cluster.coordinator.address, cluster.standbys[0]?.address ?? ""]);
+  const client = connect([cluster.coordinator.address, cluster.standbys[0]?.address ?? ""], PATIENT);
   onTestFinished(() => client.close());
   const total = async () =>
     (await Promise.all(requests.map(({ customer }) => balances(customer)))).map(([a = 0, b = 0]) => b - a);
