@@ -116,7 +116,7 @@ test("a participant's backup lacks a member of a convoy only if it lacks the con
   const group = replicas();
   const server = await group.add("only", "serve", ...names.map((name) => `${name}=${postgres.urlOf(name)}`));
   await server.start();
-  const client = connect(server.address, { defaultTimeoutMs: 60_000 });
+  const client = connect(server.address, { defaultTimeoutMs: 60_000, retryBudget: { ratio: 1, reserve: 10_000 } });
   onTestFinished(() => client.close());
   const branches = names.map((participant) => ({
     participant,
