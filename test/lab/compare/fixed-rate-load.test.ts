@@ -107,10 +107,10 @@ function loadThatCosts(costMs: number, perSecond: number) {
 
 test("a load that this process can't keep up lets other timers run, and is behind although all is answered", async () => {
   const load = loadThatCosts(1, 10_000);
-  while (Date.now() < 3_000) {
-    const beforeMs = Date.now();
+  for (let tick = 0; tick < 30; tick += 1) {
+    const before = load.answers.length;
     await vi.advanceTimersToNextTimerAsync();
-    expect(Date.now() - beforeMs).toBeLessThan(200);
+    expect(load.answers.length - before, "transactions begun in one tick").toBeLessThanOrEqual(100);
   }
   expect(load.backlogMs).toBeGreaterThan(2_000);
   expect(load.isBehind).toBe(true);
