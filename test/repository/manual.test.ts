@@ -40,3 +40,13 @@ test("each file or folder of the repository that a page names is there", () => {
   expect(named.length).toBeGreaterThan(100);
   expect(named.filter(({ path }) => !existsSync(new URL(path, root)))).toEqual([]);
 });
+
+test("no shell block has a comment, which an interactive zsh would pass on as arguments", () => {
+  const lines = [...pages, ...globSync("{*,spec/*,examples/*/*}.md", { cwd: root })].flatMap((page) =>
+    [...read(page).matchAll(/```(?:sh|bash|shell)\n([^]*?)```/g)].flatMap(([, block = ""]) =>
+      block.split("\n").map((line) => ({ page, line })),
+    ),
+  );
+  expect(lines.length).toBeGreaterThan(100);
+  expect(lines.filter(({ line }) => /(^|\s)#/.test(line))).toEqual([]);
+});
