@@ -15,108 +15,121 @@ interface Entry {
   readonly load: () => Promise<{ readonly define: Define }>;
 }
 
-const commands: readonly Entry[] = [
-  {
-    name: "dev",
-    summary: "run a whole cluster on this machine",
-    load: () => import("./commands/dev.ts"),
-  },
-  {
-    name: "serve",
-    summary: "run a coordinator and the participants of your databases in one process",
-    load: () => import("./commands/serve.ts"),
-  },
-  {
-    name: "coordinator",
-    summary: "run a coordinator",
-    load: () => import("./commands/coordinator.ts"),
-  },
-  {
-    name: "participant",
-    summary: "run a participant on SQLite, PostgreSQL, MariaDB or an application",
-    load: () => import("./commands/participant.ts"),
-  },
-  {
-    name: "acceptor",
-    summary: "run an acceptor of Paxos Commit",
-    load: () => import("./commands/acceptor.ts"),
-  },
-  {
-    name: "sidecar",
-    summary: "run an application with a participant and the HTTP API beside it",
-    load: () => import("./commands/sidecar.ts"),
-  },
-  {
-    name: "tx",
-    summary: "run transactions and show their outcomes",
-    load: () => import("./commands/tx.ts"),
-  },
-  {
-    name: "messages",
-    summary: "show topics, their messages, and the messages that consumers could not handle",
-    load: () => import("./commands/messages.ts"),
-  },
-  {
-    name: "relay",
-    summary: "deliver messages to a webhook or to NATS",
-    load: () => import("./commands/relay.ts"),
-  },
-  {
-    name: "lock",
-    summary: "run a command under a distributed lock",
-    load: () => import("./commands/lock.ts"),
-  },
-  {
-    name: "members",
-    summary: "show the nodes, and which replica holds which journal",
-    load: () => import("./commands/members.ts"),
-  },
-  {
-    name: "certificates",
-    summary: "make certificates for TLS between machines",
-    load: () => import("./commands/certificates.ts"),
-  },
-  {
-    name: "operator",
-    summary: "end blocked transactions manually, back up and restore nodes, replace acceptors",
-    load: () => import("./commands/operator.ts"),
-  },
-  {
-    name: "bench",
-    summary: "measure throughput and latency on this machine",
-    load: () => import("./commands/bench.ts"),
-  },
-  {
-    name: "compare",
-    summary: "compare commit protocols under the same load and faults",
-    load: () => import("./commands/compare.ts"),
-  },
-  {
-    name: "simulate",
-    summary: "test whole clusters in virtual time, with crashes, lost messages and other faults",
-    load: () => import("./commands/simulate.ts"),
-  },
-  {
-    name: "explore",
-    summary: "check every state that a commit protocol can reach",
-    load: () => import("./commands/explore.ts"),
-  },
-  {
-    name: "check",
-    summary: "check recorded traces against the rules of the protocols",
-    load: () => import("./commands/check.ts"),
-  },
-  {
-    name: "doctor",
-    summary: "find problems in this installation, a configuration, a data directory or a journal",
-    load: () => import("./commands/doctor.ts"),
-  },
-  {
-    name: "completion",
-    summary: "print the script for Tab completion in bash, zsh or fish",
-    load: () => import("./commands/completion.ts"),
-  },
-];
+/** The commands under their headings in the help. */
+const groups: Readonly<Record<string, readonly Entry[]>> = {
+  "Commands for running nemcon:": [
+    {
+      name: "serve",
+      summary: "run a coordinator and the participants of your databases in one process",
+      load: () => import("./commands/serve.ts"),
+    },
+    {
+      name: "sidecar",
+      summary: "run an application with a participant and the HTTP API beside it",
+      load: () => import("./commands/sidecar.ts"),
+    },
+    {
+      name: "dev",
+      summary: "run a whole cluster on this machine",
+      load: () => import("./commands/dev.ts"),
+    },
+    {
+      name: "coordinator",
+      summary: "run a coordinator",
+      load: () => import("./commands/coordinator.ts"),
+    },
+    {
+      name: "participant",
+      summary: "run a participant on SQLite, PostgreSQL, MariaDB or an application",
+      load: () => import("./commands/participant.ts"),
+    },
+    {
+      name: "acceptor",
+      summary: "run an acceptor of Paxos Commit",
+      load: () => import("./commands/acceptor.ts"),
+    },
+  ],
+  "Commands for using it:": [
+    {
+      name: "tx",
+      summary: "run transactions and show their outcomes",
+      load: () => import("./commands/tx.ts"),
+    },
+    {
+      name: "messages",
+      summary: "show topics, their messages, and the messages that consumers could not handle",
+      load: () => import("./commands/messages.ts"),
+    },
+    {
+      name: "relay",
+      summary: "deliver messages to a webhook or to NATS",
+      load: () => import("./commands/relay.ts"),
+    },
+    {
+      name: "lock",
+      summary: "run a command under a distributed lock",
+      load: () => import("./commands/lock.ts"),
+    },
+    {
+      name: "completion",
+      summary: "print the script for Tab completion in bash, zsh or fish",
+      load: () => import("./commands/completion.ts"),
+    },
+  ],
+  "Commands for operating it:": [
+    {
+      name: "doctor",
+      summary: "find problems in this installation, a configuration, a data directory or a journal",
+      load: () => import("./commands/doctor.ts"),
+    },
+    {
+      name: "members",
+      summary: "show the nodes, and which replica holds which journal",
+      load: () => import("./commands/members.ts"),
+    },
+    {
+      name: "certificates",
+      summary: "make certificates for TLS between machines",
+      load: () => import("./commands/certificates.ts"),
+    },
+    {
+      name: "operator",
+      summary: "end blocked transactions manually, back up and restore nodes, replace acceptors",
+      load: () => import("./commands/operator.ts"),
+    },
+  ],
+  "Commands for studying commit protocols:": [
+    {
+      name: "compare",
+      summary: "compare commit protocols under the same load and faults",
+      load: () => import("./commands/compare.ts"),
+    },
+    {
+      name: "bench",
+      summary: "measure throughput and latency on this machine",
+      load: () => import("./commands/bench.ts"),
+    },
+    {
+      name: "simulate",
+      summary: "test whole clusters in virtual time, with crashes, lost messages and other faults",
+      load: () => import("./commands/simulate.ts"),
+    },
+    {
+      name: "explore",
+      summary: "check every state that a commit protocol can reach",
+      load: () => import("./commands/explore.ts"),
+    },
+    {
+      name: "check",
+      summary: "check recorded traces against the rules of the protocols",
+      load: () => import("./commands/check.ts"),
+    },
+  ],
+};
+
+const commands = Object.entries(groups).flatMap(([heading, entries]) =>
+  entries.map((entry) => ({ ...entry, heading })),
+);
 
 /** Collects commander's error text, so that it can be printed in nemcon's own form. */
 class Complaint {
@@ -190,16 +203,19 @@ async function programOf(asked: string | undefined, shell: Shell, complaint: Com
     .description("Runs transactions over several databases: they commit everywhere or nowhere.")
     .version(version(), "--version", "print the version");
   withExamples(program, [
-    ["nemcon dev", "run a whole cluster on this machine"],
-    ["nemcon coordinator --node coordinator-1 --directory data", "run one coordinator"],
     [
-      'nemcon tx submit --on bank-a "UPDATE checking SET balance = balance - 10 WHERE customer = 1"',
-      "run one transaction",
+      "nemcon serve orders=postgres://app@127.0.0.1/orders stock=postgres://app@127.0.0.1/stock",
+      "let the services of two databases commit together",
     ],
-    ["nemcon doctor", "find problems in this installation"],
+    ["nemcon compare --quick", "compare three commit protocols under faults, in about a minute"],
+    ["nemcon dev", "run a cluster, with a web page on which you kill its servers and watch each protocol decide"],
+    [
+      "nemcon sidecar --database app.db -- python app.py",
+      "give an application in any language the HTTP API, beside nemcon dev",
+    ],
   ]);
-  for (const { name, summary, load } of commands) {
-    const command = withJson(program.command(name).summary(summary).description(summary));
+  for (const { name, summary, heading, load } of commands) {
+    const command = withJson(program.command(name).summary(summary).description(summary).helpGroup(heading));
     if (name === asked) (await load()).define(command, shell, (other) => programOf(other, shell, complaint));
   }
   return program;

@@ -13,7 +13,7 @@ async function offered(line: string): Promise<string> {
 }
 
 test.for([
-  ["co", "coordinator compare completion"],
+  ["co", "coordinator completion compare"],
   ["--json operator re", "resolve restore retire reconfigure reset"],
   ["help operator ba", "backup"],
   ["tx help su", "submit"],
@@ -53,7 +53,8 @@ test("each command offers the subcommands and flags that its help lists", async 
     const { stdout } = await nemcon(`${line}--help`.split(" "));
     const flags = stdout.match(/(?<=^ {2}(-\w, )?)--[\w-]+/gm) ?? [];
     expect((await offered(`${line}--`)).split(" ").toSorted(), line).toEqual(flags.toSorted());
-    const commands = /\nCommands:\n([^]*?)\n\n/.exec(stdout)?.[1]?.match(/(?<=^ {2})[a-z-]+/gm) ?? [];
+    const lists = stdout.split("\n\n").filter((section) => section.startsWith("Commands"));
+    const commands = lists.flatMap((list) => list.match(/(?<=^ {2})[a-z-]+/gm) ?? []);
     if (commands.length > 0) expect(await offered(line)).toBe(commands.join(" "));
     lines.push(...commands.filter((name) => name !== "help").map((name) => `${line}${name} `));
   }

@@ -16,9 +16,8 @@ async function helpOf(...words: readonly string[]): Promise<string> {
 
 /** The commands that a help lists. */
 function listed(help: string): string[] {
-  const from = help.indexOf("\nCommands:\n");
-  const end = help.indexOf("\n\n", from);
-  const names = [...help.slice(from, end).matchAll(/^ {2}([a-z-]+)/gm)].map(([, name = ""]) => name);
+  const lists = help.split("\n\n").filter((section) => section.startsWith("Commands"));
+  const names = lists.flatMap((list) => list.match(/(?<=^ {2})[a-z-]+/gm) ?? []);
   return names.filter((name) => name !== "help");
 }
 
@@ -30,6 +29,12 @@ async function all(): Promise<string[][]> {
   }
   return commands;
 }
+
+test("the first help groups its commands, and its examples show each use", async () => {
+  const help = await helpOf();
+  expect(help.match(/(?<=^Commands for )\w+/gm)).toEqual(["running", "using", "operating", "studying"]);
+  expect(help.match(/(?<=\$ nemcon )\w+/g)).toEqual(["serve", "compare", "dev", "sidecar"]);
+});
 
 test("the help shows the defaults of its command", async () => {
   const text = (await helpOf("sidecar")).replaceAll(/\s+/g, " ");
