@@ -232,6 +232,14 @@ export class ConnectedClient {
    * conflicts with transactions that began later, and its SELECTs lock rows as `forUpdate` does.
    *
    * @throws what `work` throws; NemconError if no transaction could be begun
+   * @example
+   * ```ts
+   * const outcome = await client.transact(async (tx) => {
+   *   await tx.on("orders").sql("INSERT INTO orders VALUES (7, 'lamp', 1)");
+   *   await tx.on("stock").sql("UPDATE stock SET free = free - 1 WHERE item = 'lamp'");
+   * });
+   * if (outcome.kind === "aborted") console.log(outcome.reason);
+   * ```
    */
   transact<T>(work: (transaction: Transaction) => Promise<T>, options: TransactOptions = {}): Promise<Transacted<T>> {
     return inSpan("client.transact", (traceContext) => this.transactUnder(traceContext, work, options));
@@ -356,6 +364,12 @@ export class ConnectedClient {
    * handled (docs/use/messaging.md).
    *
    * @throws NemconError if the topic can't be read: UNKNOWN_PARTICIPANT, COORDINATOR_UNREACHABLE, …
+   * @example
+   * ```ts
+   * await client.consume<{ id: number }>("placed", { at: "orders", as: "billing" }, async (messages, tx) => {
+   *   for (const { body } of messages) await tx.on("billing").sql("INSERT INTO invoices VALUES (?)", [body.id]);
+   * });
+   * ```
    */
   async consume<Body = unknown>(topic: string, options: ConsumeOptions, handler: Handler<Body>): Promise<void> {
     const { coordinators, time, bodyOf, defaultTimeoutMs: connectMs } = this;

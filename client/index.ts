@@ -13,6 +13,12 @@ import { systemTime } from "./time.ts";
  * needs no address: the environment variable NEMCON_COORDINATORS has it.
  *
  * @throws NemconError INVALID_REQUEST, ADDRESS_INVALID, ADDRESS_NOT_LOOPBACK
+ * @example
+ * ```ts
+ * const client = connect("127.0.0.1:7410");
+ * const outcome = await client.transact((tx) => tx.on("orders").send("placed", { id: 7 }));
+ * client.close();
+ * ```
  */
 export function connect(
   addresses: string | readonly string[] = addressesGiven(),

@@ -48,6 +48,15 @@ const DATABASE_MS = 3_000;
  * child process, unless their operations are functions.
  *
  * @throws NemconError if a configuration, a journal or a database is not usable. Nothing is left running then.
+ * @example
+ * ```ts
+ * const client = await embed({ directory: "data", participants: { orders: "orders.db", stock: "stock.db" } });
+ * const outcome = await client.transact(async (tx) => {
+ *   await tx.on("orders").sql("INSERT INTO orders VALUES (7, 'lamp', 1)");
+ *   await tx.on("stock").sql("UPDATE stock SET free = free - 1 WHERE item = 'lamp'");
+ * });
+ * await client.close();
+ * ```
  */
 export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
   const { directory, participants, coordinator = {}, client: clientOptions = {}, log, onFatal } = options;

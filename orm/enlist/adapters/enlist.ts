@@ -25,6 +25,11 @@ const ENLISTED = Symbol.for("nemcon.enlisted");
  *
  * @param target a pool, Knex, Sequelize, or TypeORM's DataSource. Prisma, Drizzle and Kysely are given the pool
  * @throws NemconError INVALID_REQUEST
+ * @example
+ * ```ts
+ * const service = enlist(pool, { client, participant: "orders", services: { "http://127.0.0.1:3000": "stock" } });
+ * app.use(service.middleware);
+ * ```
  */
 export function enlist(target: object, options: EnlistOptions = {}): Service {
   checkOptions(options);

@@ -36,6 +36,14 @@ export interface Service {
    * As `client.transact`, with the pool's statements and the calls to `services` in the transaction.
    *
    * @throws NemconError OVERLOADED if the pool has no room for it in time
+   * @example
+   * ```ts
+   * const outcome = await service.transact(async () => {
+   *   await pool.query("INSERT INTO orders VALUES (7, 'lamp', 1)");
+   *   const response = await fetch("http://127.0.0.1:3000/reserve/lamp/1", { method: "POST" });
+   *   if (!response.ok) throw new Error("Sold out.");
+   * });
+   * ```
    */
   readonly transact: <T>(
     work: (transaction: Transaction) => T | PromiseLike<T>,
@@ -73,7 +81,16 @@ export interface Service {
    * @throws NemconError INVALID_REQUEST outside a transaction: see `atomic`
    */
   readonly send: (topic: string, body: unknown, options?: ServiceSendOptions) => Promise<void>;
-  /** As `client.consume`, with the pool's statements, `send` and the calls to `services` in each batch's transaction. */
+  /**
+   * As `client.consume`, with the pool's statements, `send` and the calls to `services` in each batch's transaction.
+   *
+   * @example
+   * ```ts
+   * await service.consume<{ id: number }>("placed", { at: "orders", as: "billing" }, async (messages) => {
+   *   for (const { body } of messages) await pool.query("INSERT INTO invoices VALUES ($1)", [body.id]);
+   * });
+   * ```
+   */
   readonly consume: <Body = unknown>(
     topic: string,
     options: ServiceConsumeOptions,

@@ -50,6 +50,12 @@ const LENDER = Symbol.for("nemcon.sqlite");
  * As `enlist`, for a SQLite participant. Give the result to `kyselyDialect`, `drizzleDatabase` or `prismaAdapter`.
  *
  * @throws NemconError INVALID_REQUEST
+ * @example
+ * ```ts
+ * const service = enlistSqlite({ client, participant: "stock", open: () => new Database("stock.db") });
+ * app.use(service.middleware);
+ * const rows = await service.query("SELECT free FROM stock WHERE item = ?", ["lamp"]);
+ * ```
  */
 export function enlistSqlite(given: SqliteOptions): SqliteService {
   const { open: openOwn, ...others } = { ...given };
