@@ -25,7 +25,7 @@ button.main{background:var(--focus);border-color:var(--focus);color:var(--paper)
 .protocol p{margin:2px 0}.protocol ul{list-style:none;padding:0;margin:8px 0}.protocol li{padding:2px 0}
 .protocol .what{min-height:3em}
 .outcome{font-size:1.3rem;font-weight:650;font-variant-numeric:tabular-nums}
-.committed .outcome{color:var(--good)}.aborted .outcome{color:var(--bad)}.open .outcome{color:var(--unsure)}
+.committed .outcome{color:var(--good)}.aborted .outcome,.refused .outcome{color:var(--bad)}.open .outcome{color:var(--unsure)}
 .lock{color:var(--unsure);font-size:.875rem}
 .messages{border-top:1px solid var(--faint);padding:8px 0}.messages summary{cursor:pointer;font-weight:600}.messages summary::marker{color:var(--own)}
 .scroll svg{max-width:none}

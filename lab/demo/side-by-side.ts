@@ -6,7 +6,7 @@
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { connect, TransactionAborted, type Transaction } from "../../client/index.ts";
+import { connect, TransactionAborted, type Client, type Transaction } from "../../client/index.ts";
 import type { BranchView, MessageView, ProtocolView, TransferRequest } from "../../service/http/index.ts";
 import { protocols as machines, type ProtocolName } from "../../protocols/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
@@ -59,6 +59,8 @@ interface Followed {
   drawn: string;
 }
 
+type Begun = Pick<Followed, "protocol" | "transaction">;
+
 export class SideBySide {
   private readonly cluster: BreakableCluster;
   private readonly sent: (message: MessageView) => void;
@@ -66,6 +68,8 @@ export class SideBySide {
   private readonly usesBanks: boolean;
   private readonly tails = new Map<string, TraceTail>();
   private followed: readonly Followed[] = [];
+  /** The protocols under which the latest run could not begin. */
+  private refused: readonly ProtocolView[] = [];
   /** Transactions of earlier runs that are still open, with their rows locked. */
   private earlier: readonly Followed[] = [];
   private coordinator = "";
@@ -95,7 +99,7 @@ export class SideBySide {
   }
 
   views(): ProtocolView[] {
-    return this.followed.map((each) => this.viewOf(each));
+    return [...this.followed.map((each) => this.viewOf(each)), ...this.refused];
   }
 
   /** Transactions of earlier runs that are still open. */
@@ -109,7 +113,7 @@ export class SideBySide {
    * @throws NemconError if no coordinator or participant can do its work now
    */
   async begin({ slow, stopCoordinator }: TransferRequest): Promise<void> {
-    const { coordinators, acceptors } = this.cluster.layout;
+    const { coordinators } = this.cluster.layout;
     const coordinator = coordinators.find(({ name }) => this.cluster.isUsable(name));
     if (coordinator === undefined)
       throw new NemconError(
@@ -128,20 +132,20 @@ export class SideBySide {
     await untilLinked(coordinator.address, this.participants, LINKED_MS);
     this.earlier = [...this.earlier, ...this.followed].filter(({ endedMs }) => endedMs === null);
     this.followed = [];
+    this.refused = [];
     this.coordinator = coordinator.name;
     this.run += 1;
-    const names = (["2pc", "3pc", "paxos-commit"] as const).filter(
-      (name) => machines[name].acceptor === null || acceptors.length > 0,
-    );
     const client = connect(coordinator.address);
     try {
-      const transactions = await Promise.all(names.map((protocol) => client.begin({ protocol })));
+      const { begun, refused } = await this.beginEach(client);
+      const transactions = begun.map(({ transaction }) => transaction);
       await this.trace(transactions);
       await Promise.all(transactions.map((transaction, index) => this.work(transaction, index)));
       // Other participants may be down. Without an answer it is only not shown what is locked.
       const open = await this.branches.open().catch(() => []);
-      this.followed = transactions.map((transaction, index) => ({
-        protocol: names[index] ?? "2pc",
+      this.refused = refused;
+      this.followed = begun.map(({ protocol, transaction }) => ({
+        protocol,
         transaction,
         locks: new Map(
           open
@@ -172,6 +176,36 @@ export class SideBySide {
     });
     void Promise.all(ended).then(() => client.close());
     this.watch(stopCoordinator);
+  }
+
+  /**
+   * Begins a transaction under each protocol that the coordinator accepts now.
+   *
+   * @throws NemconError if it accepts none
+   */
+  private async beginEach(client: Client): Promise<{ begun: Begun[]; refused: ProtocolView[] }> {
+    const names = (["2pc", "3pc", "paxos-commit"] as const).filter(
+      (name) => machines[name].acceptor === null || this.cluster.layout.acceptors.length > 0,
+    );
+    const begun: Begun[] = [];
+    const refused: ProtocolView[] = [];
+    for (const protocol of names) {
+      try {
+        begun.push({ protocol, transaction: await client.begin({ protocol }) });
+      } catch (thrown) {
+        if (!(thrown instanceof NemconError) || refused.length === names.length - 1) throw thrown;
+        refused.push(refusedView(protocol, this.whyNoMajority(protocol) ?? thrown.message));
+      }
+    }
+    return { begun, refused };
+  }
+
+  /** @returns null if the protocol has the acceptors that it needs */
+  private whyNoMajority(protocol: ProtocolName): string | null {
+    const { acceptors } = this.cluster.layout;
+    const left = acceptors.filter(({ name }) => this.cluster.isUsable(name));
+    if (machines[protocol].acceptor === null || left.length * 2 > acceptors.length) return null;
+    return `${left.length} of ${acceptors.length} acceptors can be reached, and a decision needs more than half of them.`;
   }
 
   /** Follows the transactions from now on, with earlier ones that are open. */
@@ -334,10 +368,8 @@ export class SideBySide {
     if (decided !== null)
       return `${decided.by} has decided to ${decided.decision}, and ${who} ${have} not heard of it yet.`;
     if (waiting.length < branches.length) return `${who} ${have} voted yes, and not all others have voted.`;
-    const acceptors = this.cluster.layout.acceptors.map(({ name }) => name);
-    const left = acceptors.filter((name) => this.cluster.isUsable(name));
-    if (machines[protocol].acceptor !== null && left.length * 2 <= acceptors.length)
-      return `${who} have voted yes. ${left.length} of ${acceptors.length} acceptors can be reached, and a decision needs more than half of them.`;
+    const noMajority = this.whyNoMajority(protocol);
+    if (noMajority !== null) return `${who} have voted yes. ${noMajority}`;
     if (this.cluster.isUsable(coordinator)) return `${who} have voted yes, and wait for ${coordinator} to decide.`;
     return `${who} have voted yes, and ${coordinator} is gone. ${withoutCoordinator(protocol)}`;
   }
@@ -375,6 +407,21 @@ const AMOUNT = 10;
 const CUSTOMERS = 200;
 /** How long votes may take, in milliseconds. */
 const COMMIT_MS = 10_000;
+
+function refusedView(protocol: ProtocolName, text: string): ProtocolView {
+  const nowMs = Date.now();
+  return {
+    protocol,
+    title: titles[protocol] ?? protocol,
+    transaction: "",
+    state: "refused",
+    text,
+    branches: [],
+    beganMs: nowMs,
+    endedMs: nowMs,
+    diagram: "",
+  };
+}
 
 interface Ending {
   readonly protocol: ProtocolName;

@@ -22,7 +22,6 @@ a{color:var(--focus)}
 nav{max-width:1080px;margin:0 auto;padding:16px 16px 0}
 :focus-visible{outline:3px solid var(--focus);outline-offset:2px;border-radius:4px}
 .warning{color:var(--bad)}
-.hidden{position:absolute;width:1px;height:1px;overflow:hidden;clip-path:inset(50%)}
 /* What goes on at the right fades out, where a browser can tell that it does. */
 @property --fade{syntax:"<length>";inherits:false;initial-value:0px}
 @keyframes fade{from{--fade:48px}to{--fade:0px}}

@@ -24,7 +24,8 @@ export interface ProtocolView {
   readonly protocol: string;
   readonly title: string;
   readonly transaction: string;
-  readonly state: "open" | "committed" | "aborted";
+  /** A refused transaction has not begun, so its id, branches and diagram are empty. */
+  readonly state: "open" | "committed" | "aborted" | "refused";
   /** Who waits for whom, or who has decided. */
   readonly text: string;
   readonly branches: readonly BranchView[];

@@ -132,14 +132,16 @@ function Page(): ComponentChild {
         "These transactions of earlier runs are still open and keep their rows locked: ",
         h("code", {}, view.unfinished.join(", ")),
       ),
-    view.protocols.map(({ protocol, title, diagram }, index) =>
-      h(
-        "details",
-        { key: protocol, class: "messages", open: index === 0, "data-protocol": protocol },
-        h("summary", {}, `${title}: its messages and forced writes`),
-        h("div", { class: "scroll", tabIndex: 0, dangerouslySetInnerHTML: { __html: diagram } }),
+    view.protocols
+      .filter(({ state }) => state !== "refused")
+      .map(({ protocol, title, diagram }, index) =>
+        h(
+          "details",
+          { key: protocol, class: "messages", open: index === 0, "data-protocol": protocol },
+          h("summary", {}, `${title}: its messages and forced writes`),
+          h("div", { class: "scroll", tabIndex: 0, dangerouslySetInnerHTML: { __html: diagram } }),
+        ),
       ),
-    ),
   );
 }
 
@@ -227,16 +229,16 @@ function Server({
           h(
             "i",
             { key: protocol, class: `mark ${branch.state}`, "data-protocol": protocol },
-            h("span", { class: "hidden" }, `${protocol} `),
-            short[branch.state],
+            `${shortTitles[protocol] ?? protocol} ${short[branch.state]}`,
           ),
         ),
       ),
   );
 }
 
-/** A branch in its participant's box. The colour tells its protocol. */
-const short = { working: "work", prepared: "waits", committed: "committed", aborted: "aborted" } as const;
+const shortTitles: Readonly<Record<string, string>> = { "2pc": "2PC", "3pc": "3PC", "paxos-commit": "Paxos" };
+/** A branch in its participant's box. */
+const short = { working: "works", prepared: "waits", committed: "committed", aborted: "aborted" } as const;
 
 function Protocol({ view }: { readonly view: ProtocolView }): ComponentChild {
   const { protocol, title, transaction, state, text, branches, beganMs, endedMs } = view;
@@ -246,7 +248,11 @@ function Protocol({ view }: { readonly view: ProtocolView }): ComponentChild {
     "section",
     { class: `protocol ${state}`, "data-protocol": protocol },
     h("h2", {}, title),
-    h("p", { class: "outcome" }, state === "open" ? `open for ${took}` : `${state} after ${took}`),
+    h(
+      "p",
+      { class: "outcome" },
+      state === "refused" ? "could not begin" : `${state} ${state === "open" ? "for" : "after"} ${took}`,
+    ),
     h("p", { "aria-live": "polite", class: "what" }, text),
     h(
       "ul",

@@ -139,6 +139,11 @@ test("without the coordinator two-phase commit waits, and the others decide", as
   await card("paxos-commit").getByText("committed after").waitFor();
   await card("3pc").getByText("aborted after").waitFor({ timeout: 60_000 });
   expect(await card("2pc").textContent()).toContain("locked: the row");
+  expect(await server("bank-a").locator(".mark").allTextContents()).toEqual([
+    "2PC waits",
+    "3PC aborted",
+    "Paxos committed",
+  ]);
   expect(await stateOf("paxos-commit", ready.coordinators[1] ?? "")).toBe("committed");
   const id = await card("2pc").locator("code").textContent();
   const [bank] = ready.participants;
@@ -208,6 +213,23 @@ test("a transaction that can't do its work is refused with the reason, and an op
   await press("Repair everything");
   await page.getByText("keep their rows locked").waitFor({ state: "detached" });
   expect(await card("2pc").textContent()).toContain("has committed");
+});
+
+test("without a majority of acceptors only Paxos Commit can't run, and its card says why", async ({ skip }) => {
+  skip(whyNoBrowser !== null, whyNoBrowser ?? "");
+  for (const name of ["acceptor-1", "acceptor-2"]) {
+    await post(`${url}/servers/${name}`, { action: "stop" });
+    await eventually(
+      `the coordinator misses ${name}`,
+      async () =>
+        !(await (await fetch(`${ready.gateway}/metrics`)).text()).includes(
+          `nemcon_peer_up{peer="${name}",role="acceptor"} 1`,
+        ),
+    );
+  }
+  await press("Run it");
+  await card("paxos-commit").getByText("1 of 3 acceptors can be reached").waitFor();
+  for (const protocol of ["2pc", "3pc"]) await card(protocol).getByText("committed after").waitFor();
 });
 
 test("other pages can't use the page's paths, and wrong requests are told", async () => {
