@@ -369,6 +369,7 @@ async function run(options: Options, shell: Shell): Promise<void> {
     acceptors,
     caution,
     workload,
+    moment: at,
   });
   if (output.json)
     output.document({

@@ -14,7 +14,8 @@ nav a{display:block;padding:3px 0;break-inside:avoid}
 .matrix thead th{color:var(--soft);font-size:.875rem;padding:0 8px 8px 11px;vertical-align:bottom}
 .matrix td{padding:8px;border:3px solid var(--paper);background:var(--card);border-radius:12px;vertical-align:top}
 .matrix strong{display:block;font-size:1.3rem;line-height:1.2}
-.matrix span{display:block;color:var(--soft);font-size:.75rem;white-space:nowrap}
+.matrix span{display:block;color:var(--soft);font-size:.75rem}
+.matrix td:has(p){width:29%}.matrix p{margin:6px 0 0;font-size:.875rem;line-height:1.4;grid-column:1/-1}.primer{max-width:50rem}
 em{display:block;font-style:normal;font-size:.8125rem;font-weight:600}.invalid{color:var(--bad)}.unknown{color:var(--unsure)}
 .dot{display:inline-block;width:.7em;height:.7em;border-radius:50%;margin-right:.45em}
 .charts{display:grid;grid-template-columns:repeat(auto-fit,minmax(min(100%,420px),1fr));gap:16px}
@@ -33,7 +34,7 @@ dt{margin:0}dd{margin:0;overflow-wrap:anywhere}
 @media (max-width:760px){main{padding:16px 12px 48px}nav ol{columns:2}
 .matrix,.matrix tbody,.matrix tr,.matrix th{display:block}.matrix thead{display:none}.matrix th{padding:16px 0 4px}
 .matrix td{display:grid;grid-template-columns:1fr auto;align-items:baseline;gap:0 8px;border-width:0 0 2px;border-radius:0;padding:5px 8px}
-.matrix td::before{content:var(--name);font-size:.875rem}.matrix td:empty{display:none}
+.matrix td::before{content:var(--name);font-size:.875rem}.matrix td:has(p){width:auto}.matrix td:empty{display:none}
 .matrix strong{font-size:1rem;text-align:right}.matrix span,.matrix em{grid-column:1/-1;text-align:right}
 .figures{font-size:.75rem}.figures th,.figures td{padding-left:5px}.figures thead th{font-weight:400}}
 `;

@@ -1,11 +1,12 @@
 /** The report of a comparison: one HTML file without scripts, for phones too, in light or dark colours. */
 
 import { mainProtocols } from "./contenders.ts";
-import { comparedFaults, type ComparedFaultName } from "./faults.ts";
+import { comparedFaults, type ComparedFaultName, type Moment } from "./faults.ts";
 import type { ComparedRun, RunVerdict } from "./run.ts";
 import { diagramStyle, escaped } from "../../trace/index.ts";
 import { commitsChart, locksChart } from "./charts.ts";
 import type { CostMeasure, Costs } from "./costs.ts";
+import { explanationOf, type Explanation } from "./explanations.ts";
 import {
   capitalized,
   durationText,
@@ -32,7 +33,7 @@ export type ReportRun = ComparedRun & Contender & { readonly costs?: Costs | nul
 export interface Report {
   readonly runs: readonly ReportRun[];
   readonly drawings: readonly ReportDrawing[];
-  /** What a reader has to know before any figure. */
+  /** The settings on which the figures depend. */
   readonly situation: Circumstances;
   /** The rest of what was run, and where. */
   readonly circumstances: Circumstances;
@@ -42,7 +43,12 @@ export interface Report {
   readonly caution: string | null;
   /** The workload that the user chose; null: the usual one. */
   readonly workload: string | null;
+  /** When the faults struck; null: each at its usual moment. */
+  readonly moment: Moment | null;
 }
+
+const PRIMER =
+  "A coordinator asks each database's participant to vote, and the transaction commits if all vote yes. After its yes a participant can't decide alone: it keeps the rows locked until it learns the decision, and other work on them waits. The protocols differ in who can decide.";
 
 const USUAL =
   "Every protocol runs the same transactions under the same faults. A transaction must change all of its databases or none.";
@@ -53,10 +59,13 @@ const marks: Readonly<Record<Exclude<RunVerdict, "valid">, string>> = {
   unknown: "no verdict",
 };
 
-export function pageOf({ runs, drawings, situation, circumstances, cutShort, caution, workload }: Report): string {
-  const titles = titlesOf(runs);
-  const summaries = summariesOf(runs, workload);
-  const faults = byFault(runs).map(([fault, all]) => faultSection(fault, all, { titles, drawings, workload }));
+export function pageOf(report: Report): string {
+  const { runs, drawings, situation, circumstances, cutShort, caution, workload } = report;
+  const summaries = [
+    ...summariesOf(report),
+    { id: "settings", title: "Settings", html: `<dl class="situation">${termsOf(situation)}</dl>` },
+  ];
+  const faults = byFault(runs).map(([fault, all]) => faultSection(fault, all, report));
   const details = [...faults, ...costsSections(runs)];
   const measured = {
     id: "measured",
@@ -78,7 +87,7 @@ export function pageOf({ runs, drawings, situation, circumstances, cutShort, cau
 <h1>What does each commit protocol do when things break?</h1>
 <p class="lead">${escaped(workload === null ? USUAL : `The transactions of ${workload}, under each protocol on a cluster of its own, with the same faults. A transaction changes all of its databases or none.`)}</p>
 ${[cutShort, caution].map((text) => (text === null ? "" : `<p class="warning">${escaped(text)}</p>`)).join("")}
-<dl class="situation">${termsOf(situation)}</dl>
+<p class="primer">${PRIMER}</p>
 </header>
 ${summaries.map((section) => sectionHtml("section", section)).join("\n")}
 ${contents([...summaries, ...details, measured])}
@@ -127,13 +136,14 @@ function byFault(
 }
 
 const LEGEND =
-  "The large figure is the longest time for which a transaction kept rows locked at any participant. Where a fault strikes a participant, as when it is cut off or killed, both sides are also given. Latency is the p50 / p99 until any answer, also an abort or the client's timeout. Of repeated runs each figure is the median, with the range beside it. Unless a cell says otherwise, all databases agree, and nearly all transactions committed.";
+  "The large figure is the longest time for which a transaction kept rows locked at any participant. Where a fault strikes a participant, as when it is cut off or killed, both sides are also given. Latency is the time until any answer, also an abort or the client's timeout. Of repeated runs each figure is the median, with the range beside it. Unless a cell says otherwise, all databases agree, and nearly all transactions committed.";
 
 /** The three protocols get a summary of their own, if all of them ran and others did too. */
-function summariesOf(runs: readonly ReportRun[], workload: string | null): Section[] {
+function summariesOf(report: Report): Section[] {
+  const { runs, workload } = report;
   const summary = (sentences: readonly string[], note: string, shown: readonly ReportRun[]): string =>
-    `<p class="soft">${note}</p>
-${matrix(shown, workload)}
+    `${matrix(shown, report)}
+<p class="soft">${note}</p>
 <ul class="conclusions">${sentences.map((text) => `<li>${escaped(text)}</li>`).join("")}</ul>`;
   const ofAll = conclusions(mainFirst(runs), workload);
   const main = runs.filter(isMain);
@@ -152,14 +162,18 @@ ${matrix(shown, workload)}
   ];
 }
 
+/** A summary with more protocols has no room for reasons, which each fault's section also has. */
+const MOST_EXPLAINED = 3;
+
 /** A row for each fault, and a column for each protocol. On a phone the columns are lines below each other. */
-function matrix(all: readonly ReportRun[], workload: string | null): string {
+function matrix(all: readonly ReportRun[], report: Report): string {
   const titles = titlesOf(all);
   const head = titles.map((title, index) => `<th scope="col">${dot(index)}${escaped(title)}</th>`).join("");
   const rows = byFault(all).map(([fault, runs]) => {
     const cells = titles.map((title) => {
       const run = runs.find((each) => titleOf(each) === title);
-      return run === undefined ? "<td></td>" : cell(run, workload);
+      if (run === undefined) return "<td></td>";
+      return cell(run, report.workload, titles.length > MOST_EXPLAINED ? "" : explain(run, report).reason);
     });
     return `<tr><th scope="row">${escaped(capitalized(comparedFaults[fault].title))}</th>${cells.join("")}</tr>`;
   });
@@ -171,7 +185,7 @@ function matrix(all: readonly ReportRun[], workload: string | null): string {
 /** A smaller share of commits is worth a word. */
 const NEARLY_ALL = 0.97;
 
-function cell(result: ComparedResult, workload: string | null): string {
+function cell(result: ComparedResult, workload: string | null, reason: string): string {
   const { verdict, runs, counted, lockedMs, lockedAtStruckMs, lockedAtOthersMs, submitted, committed, unknown } =
     result;
   const alike = runs.filter((run) => run.verdict === verdict);
@@ -184,15 +198,29 @@ function cell(result: ComparedResult, workload: string | null): string {
     counted < runs.length && `${counted} of ${runs.length} runs`,
   ].filter(Boolean);
   return [
-    `<td><strong>${durationText(lockedMs.median)} <small>${rangeText(lockedMs)}</small></strong>`,
+    `<td><strong><small>rows locked for</small> ${durationText(lockedMs.median)} <small>${rangeText(lockedMs)}</small></strong>`,
     lockedAtStruckMs === null ? "" : `<span class="side">struck participant: ${spreadText(lockedAtStruckMs)}</span>`,
     lockedAtOthersMs === null ? "" : `<span class="side">the others: ${spreadText(lockedAtOthersMs)}</span>`,
     result.outageMs === null ? "" : `<span>in an outage of ${durationText(result.outageMs.median)}</span>`,
-    `<span>latency ${durationText(result.latencyP50Ms.median)} / ${durationText(result.latencyP99Ms.median)}</span>`,
+    `<span>latency p50 ${durationText(result.latencyP50Ms.median)}, p99 ${durationText(result.latencyP99Ms.median)}</span>`,
     remarks.length === 0 ? "" : `<em class="soft">${remarks.join(", ")}</em>`,
     text === "" ? "" : `<em class="${verdict}" title="${escaped(alike[0]?.why ?? "")}">${text}</em>`,
+    reason === "" ? "" : `<p>${escaped(reason)}</p>`,
     "</td>",
   ].join("");
+}
+
+function explain(result: ComparedResult, { runs, moment }: Report): Explanation {
+  return explanationOf(result, moment, costsOf(titleOf(result), runs));
+}
+
+function explanationItem(result: ComparedResult, report: Report): string {
+  const { observed, reason } = explain(result, report);
+  return `<li><strong>${escaped(titleOf(result))}.</strong> ${escaped(`${observed} ${reason}`)}</li>`;
+}
+
+function costsOf(title: string, runs: readonly ReportRun[]): Costs | null {
+  return runs.find((run) => titleOf(run) === title && run.costs)?.costs ?? null;
 }
 
 const costNames: Readonly<Record<CostMeasure, string>> = {
@@ -206,7 +234,7 @@ const COSTS =
 
 function costsSections(runs: readonly ReportRun[]): Section[] {
   const rows = titlesOf(runs).flatMap((title) => {
-    const costs = runs.find((run) => titleOf(run) === title && run.costs)?.costs;
+    const costs = costsOf(title, runs);
     if (!costs) return [];
     const { branches, failures, commits, measures } = costs;
     const ofPaxos = measures.some(({ formula }) => formula.includes("F")) ? `, F = ${failures}` : "";
@@ -227,11 +255,9 @@ function costsSections(runs: readonly ReportRun[]): Section[] {
   return rows.length === 0 ? [] : [{ id: "costs", title: "What a commit costs", html }];
 }
 
-function faultSection(
-  fault: ComparedFaultName,
-  runs: readonly ComparedResult[],
-  { titles, drawings, workload }: Pick<Report, "drawings" | "workload"> & { readonly titles: readonly string[] },
-): Section {
+function faultSection(fault: ComparedFaultName, runs: readonly ComparedResult[], report: Report): Section {
+  const { drawings, workload } = report;
+  const titles = titlesOf(report.runs);
   const { title, what } = comparedFaults[fault];
   const inOrder = titles.flatMap((name) => runs.find((run) => titleOf(run) === name) ?? []);
   const colours = inOrder.map((run) => colourOf(titles.indexOf(titleOf(run))));
@@ -239,6 +265,7 @@ function faultSection(
   const isRepeated = inOrder.some((each) => each.runs.length > 1);
   const own = mainFirst(drawings.filter((drawing) => drawing.fault === fault));
   const html = `<p>${escaped(`${capitalized(what)}.`)}${isRepeated ? REPEATED : ""}</p>
+<ul class="conclusions">${inOrder.map((result) => explanationItem(result, report)).join("")}</ul>
 <div class="charts">
 <figure><figcaption>Branches that keep rows locked, at all participants</figcaption>${locksChart(charted, colours)}</figure>
 <figure><figcaption>Commits a second</figcaption>${commitsChart(charted, colours)}</figure>

@@ -5,6 +5,7 @@ import { arch, cpus, platform } from "node:os";
 import { join, resolve } from "node:path";
 import { version } from "../../runtime/process/index.ts";
 import type { Comparison } from "./compare.ts";
+import type { Moment } from "./faults.ts";
 import { pageOf } from "./page.ts";
 import type { Circumstances } from "./situation.ts";
 
@@ -15,6 +16,7 @@ export interface ReportContext {
   readonly acceptors: readonly number[];
   readonly caution: string | null;
   readonly workload: string | null;
+  readonly moment: Moment | null;
 }
 
 export type WrittenReport =
@@ -39,6 +41,7 @@ export function writeReport(
     cutShort,
     caution: context.caution,
     workload: context.workload,
+    moment: context.moment,
     situation: context.situation,
     circumstances: [
       ["Command", context.command],

@@ -1,4 +1,4 @@
-/** What a comparison's figures are of, as names and values. Table and report show this before any figure. */
+/** What a comparison's figures are of, as names and values. */
 
 import { SHARED_2PC } from "./contenders.ts";
 import { moments } from "./faults.ts";

@@ -16,6 +16,7 @@ function readPage(runs: Parameters<typeof pageOf>[0]["runs"]) {
       cutShort: null,
       caution: null,
       workload: null,
+      moment: null,
     }),
   ).document;
 }
@@ -31,24 +32,34 @@ test("the summary has the figures of each protocol under each fault", () => {
   );
   expect(rows).toEqual([
     ["", "Two-phase commit", "Paxos Commit"],
-    ["The coordinator is lost", expect.stringMatching(/^7\.0\ss.*\d\sms$/), expect.stringMatching(/^500\sms/)],
-    ["The network is cut", "", expect.stringMatching(/^3\.0\ss.*no verdict$/)],
+    [
+      "The coordinator is lost",
+      expect.stringMatching(/^rows locked for 7\.0\ss.*\d\sms$/),
+      expect.stringMatching(/^rows locked for 500\sms/),
+    ],
+    ["The network is cut", "", expect.stringMatching(/^rows locked for 3\.0\ss.*no verdict$/)],
   ]);
 });
 
-test("the page begins with the situation, and a cell has medians and ranges on both sides of the fault", () => {
+test("the settings follow the summary, and a cell has medians and ranges on both sides of the fault", () => {
   const document = readPage([7, 5, 6].map((s) => comparedRun({ unknown: 2, ...lockedFor(s * 1_000, s * 100) })));
-  expect(document.querySelector("header dd")?.textContent).toBe("SQLite");
+  expect(document.querySelector("#summary + #settings dd")?.textContent).toBe("SQLite");
   const lines = [...document.querySelectorAll(".matrix td > *")].map((each) =>
     each.textContent.replaceAll("\u00A0", " "),
   );
   expect(lines).toEqual([
-    "6.0 s 5.0 s – 7.0 s",
+    "rows locked for 6.0 s 5.0 s – 7.0 s",
     "struck participant: 6.0 s (5.0 s – 7.0 s)",
     "the others: 600 ms (500 ms – 700 ms)",
-    "latency 10 ms / 10 ms",
+    "latency p50 10 ms, p99 10 ms",
     "6 unknown",
   ]);
+});
+
+test("the summary and the fault's section say why a protocol blocked", () => {
+  const document = readPage([comparedRun({ outageMs: 5_000, ...lockedFor(5_000) })]);
+  for (const place of [".matrix td p", "#fault-coordinator-loss li"])
+    expect(document.querySelector(place)?.textContent).toContain("Only the coordinator may decide");
 });
 
 const mixed = (["none", "partition"] as const).flatMap((fault) => [
@@ -82,7 +93,7 @@ test.for([
 ])("the contents lead to each section, from $summaries on", ({ runs, summaries }) => {
   const document = readPage(runs);
   const links = [...document.querySelectorAll("nav a")];
-  const titles = [...summaries, "No fault", "The network is cut", "How this was measured"];
+  const titles = [...summaries, "Settings", "No fault", "The network is cut", "How this was measured"];
   expect(links.map(({ textContent }) => textContent)).toEqual(titles);
   expect(links.map((link) => document.querySelector(`${link.getAttribute("href")} h2`)?.textContent)).toEqual(titles);
 });
