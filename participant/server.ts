@@ -36,6 +36,7 @@ import { whyNoNewJournal } from "./database-probes.ts";
 import { WorkForwarder } from "./forward.ts";
 import { Messaging } from "./messaging/messaging.ts";
 import { unavailable } from "./resources/external/resource.ts";
+import { outwaitMigration } from "./resources/sqlite/migration/gate.ts";
 import { RosterLinks } from "./roster-links.ts";
 import { ParticipantReach, type ParticipantLinks } from "./reach.ts";
 import { checkTakeoverRights, takeoverObstacle } from "./takeover-rights.ts";
@@ -130,6 +131,10 @@ export function prepareParticipant(
   const { log } = prepared;
   return {
     ...prepared,
+    open: async (port) => {
+      if (databaseKindOf(database) === "sqlite") await outwaitMigration(database, (message) => log.warn(message));
+      return prepared.open(port);
+    },
     replication: {
       config,
       url: journal === "database" ? database : journal,

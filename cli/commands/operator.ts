@@ -1,6 +1,7 @@
 /** `nemcon operator`: lets a person inspect and end what is blocked, back up a node, and restore or replace a lost one. */
 
 import { Option, type Command } from "commander";
+import { timeoutMs } from "../arguments.ts";
 import type { MoveOut } from "../operator/move-out.ts";
 import { waitingMessagesOption } from "../operator/waiting-messages.ts";
 import { withExamples, withJson, type Example, type Shell } from "../shell.ts";
@@ -42,7 +43,7 @@ function acting(command: Command): Command {
 
 export function define(command: Command, shell: Shell): void {
   command.description(
-    "Shows blocked transactions, and lets an operator end them manually, back up and restore a database, retire a lost participant or replace acceptors. nemcon never takes these actions automatically.",
+    "Shows blocked transactions, and lets an operator end them manually, back up, restore and migrate a database, retire a lost participant or replace acceptors. nemcon never takes these actions automatically.",
   );
   subcommand(
     command,
@@ -254,6 +255,27 @@ export function define(command: Command, shell: Shell): void {
     if (acceptors.length === 0) await (await actions()).acceptors(shell, at);
     else await (await actions()).reconfigure(shell, { at, acceptors, reason: reason ?? null, yes: yes === true });
   });
+  withExamples(
+    withJson(
+      command
+        .command("migrate")
+        .description(
+          "Runs a command that changes the schema of an SQLite file. It first stops the participant's votes, and waits until no transaction is prepared. Exits with the command's exit code, or with 75 if it could not begin.",
+        )
+        .argument("<database>", "the SQLite file, which the command may create")
+        .argument("<command...>", "the command, after --")
+        .option("--timeout-ms <number>", "how long to wait before the command can begin", timeoutMs, 30_000),
+    ),
+    [
+      ["nemcon operator migrate orders.db -- python manage.py migrate", "the participant may keep running"],
+      [
+        "nemcon operator migrate orders.db --timeout-ms 5000 -- npx prisma migrate deploy",
+        "give up if a transaction stays in doubt for 5 seconds",
+      ],
+    ],
+  ).action(async (database: string, words: string[], options: { readonly timeoutMs: number }) =>
+    (await import("../operator/migrate.ts")).migrate(shell, { ...options, database, command: words }),
+  );
   withExamples(
     withJson(
       command

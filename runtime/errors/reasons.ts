@@ -407,6 +407,13 @@ const table = {
     exit: exit.tryAgain,
     retryable: true,
   },
+  MIGRATION_BLOCKED: {
+    meaning: "`nemcon operator migrate` has not run its command, since a branch is prepared or the file is in use.",
+    remedy: "Start the participant if it is down, check `nemcon operator in-doubt`, and try again.",
+    code: code.unavailable,
+    exit: exit.tryAgain,
+    retryable: true,
+  },
   JOURNAL_UNAVAILABLE: {
     meaning:
       "This replica holds no journal now: the PostgreSQL database with the shared journals is unavailable, or another replica is active. The request had no effect.",

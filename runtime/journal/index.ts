@@ -1,7 +1,7 @@
 /** Public API of this folder. */
 
 export { connect } from "./connect.ts";
-export { makeDirectory, syncDirectory } from "./directory.ts";
+export { makeDirectory, realFile, syncDirectory } from "./directory.ts";
 export { acceptJournal, checkJournalFormat, describeJournal, nodeIn, type JournalDescription } from "./inspect.ts";
 export type { Guard, Hooks, JournalFaults, Replication, SqliteJournal } from "./journal.ts";
 export { isEmpty, readOnly, type ReplayedRow } from "./load.ts";
@@ -11,6 +11,7 @@ export { movedFiles, peerLogsOf, retiredIn, summaryOf, vouchFor } from "./moved.
 export { earlierSignature } from "./migrations/index.ts";
 export { makeNewFile } from "./new-file.ts";
 export { journalFile, openJournal, startError, type JournalOptions, type OpenedJournal } from "./open.ts";
+export { PreparedInJournal } from "./prepared.ts";
 export { readReports } from "./reports.ts";
 export {
   damageOf,

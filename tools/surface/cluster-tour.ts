@@ -269,6 +269,7 @@ async function failures(nemcon: Recorder, cluster: Cluster, hasHttp: boolean): P
     nemcon.run("tx list, without a coordinator", ...via),
     journal(nemcon),
     nemcon.run("operator unguard", "copy.db"),
+    nemcon.run("operator migrate, without a directory", "nowhere/orders.db", "true"),
     nemcon.run("operator reset, without a journal", "nowhere", "--yes"),
     nemcon.run(
       "operator move-out, without a store",

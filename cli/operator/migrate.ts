@@ -1,0 +1,120 @@
+/** `nemcon operator migrate FILE -- COMMAND`: runs a migration tool while no branch is prepared in an SQLite file. */
+
+import { existsSync, statSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { Drain, type MigrationObstacle } from "../../participant/resources/sqlite/migration/drain.ts";
+import { isError, NemconError, usage } from "../../runtime/errors/index.ts";
+import { realFile } from "../../runtime/journal/index.ts";
+import { Child, codeOf } from "../../runtime/process/index.ts";
+import { databaseKindOf } from "../../runtime/values/index.ts";
+import type { Output } from "../output.ts";
+import type { Shell } from "../shell.ts";
+
+export interface Migration {
+  readonly database: string;
+  readonly timeoutMs: number;
+  /** The program, and its arguments. */
+  readonly command: readonly string[];
+}
+
+const POLL_MS = 20;
+const PROGRESS_MS = 1_000;
+
+/** @throws NemconError MIGRATION_BLOCKED, DATABASE_UNUSABLE, USAGE, or what is wrong with the journal */
+export async function migrate(shell: Shell, migration: Migration): Promise<void> {
+  const { database } = migration;
+  const [program = "", ...args] = migration.command;
+  if (databaseKindOf(database) !== "sqlite" || (existsSync(database) && !statSync(database).isFile()))
+    throw usage("Name an SQLite file. On a database server, a migration waits for prepared branches by itself.");
+  if (program === "") throw usage("Give a command, such as nemcon operator migrate orders.db -- alembic upgrade head.");
+  const stop = new AbortController();
+  let child: Child | null = null;
+  shell.onSignal((signal) => {
+    if (child === null) shell.exitCode = codeOf(signal);
+    else child.pass(signal);
+    stop.abort();
+  });
+  const drain = onFile(database, () => new Drain(realFile(database)));
+  try {
+    await untilDrained(drain, migration, shell.output, stop.signal);
+    if (stop.signal.aborted) return;
+    // Prisma's own lock needs every other connection closed. This command keeps two migrations apart in its place.
+    child = new Child(program, args, { PRISMA_SCHEMA_DISABLE_ADVISORY_LOCK: "1" });
+    shell.exitCode = await child.ended;
+  } finally {
+    drain.release();
+  }
+  if (shell.exitCode === 0 && !existsSync(database))
+    throw new NemconError(
+      "DATABASE_UNUSABLE",
+      `The command has run, but there is no database ${database}. If it has migrated another file, that file was not protected: correct the path, and check nemcon operator in-doubt.`,
+    );
+}
+
+async function untilDrained(
+  drain: Drain,
+  { database, timeoutMs }: Migration,
+  output: Output,
+  stop: AbortSignal,
+): Promise<void> {
+  const startMs = performance.now();
+  let shown = "";
+  try {
+    while (!stop.aborted) {
+      const obstacle = onFile(database, () => drain.advance());
+      if (obstacle === null) return;
+      const { cause, advice } = explain(obstacle);
+      const waitedMs = performance.now() - startMs;
+      if (obstacle.kind === "unserved" || waitedMs >= timeoutMs)
+        throw new NemconError("MIGRATION_BLOCKED", `${database} was not migrated, since ${cause}. ${advice}`);
+      if (waitedMs >= PROGRESS_MS && cause !== shown) {
+        output.step(`Waiting, since ${cause}.`);
+        shown = cause;
+      }
+      await delay(POLL_MS);
+    }
+  } finally {
+    output.status("");
+  }
+}
+
+function explain(obstacle: MigrationObstacle): { readonly cause: string; readonly advice: string } {
+  switch (obstacle.kind) {
+    case "other-migration":
+      return { cause: "another migration is running", advice: "Try again later, or raise --timeout-ms." };
+    case "other-writer":
+      return { cause: "another program holds the write lock", advice: "End its transaction, or raise --timeout-ms." };
+    case "ungated":
+      return {
+        cause: "the participant is still starting, or is older than 0.21.0 and can't stop its votes",
+        advice: "Upgrade or stop an older participant, and try again.",
+      };
+    case "prepared":
+      return {
+        cause: preparedText(obstacle.transactions),
+        advice: "See what is missing for a decision: nemcon operator in-doubt. Then try again.",
+      };
+    case "unserved":
+      return {
+        cause: `${preparedText(obstacle.transactions)} and the participant is down`,
+        advice: "A migration could lose committed rows. Start the participant, and run this command while it runs.",
+      };
+  }
+}
+
+function preparedText([first, ...others]: readonly string[]): string {
+  return `the transaction ${first} ${others.length === 0 ? "is" : `and ${others.length} more are`} prepared`;
+}
+
+function onFile<Result>(database: string, act: () => Result): Result {
+  try {
+    return act();
+  } catch (cause) {
+    if (cause instanceof NemconError || !isError(cause)) throw cause;
+    throw new NemconError(
+      "DATABASE_UNUSABLE",
+      `${database} was not migrated: ${cause.message}. Check the path, and that this user may write the database and its directory.`,
+      { cause },
+    );
+  }
+}
