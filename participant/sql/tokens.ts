@@ -1,17 +1,17 @@
 /** SQL as tokens, by SQLite's own rules: what a statement says without asking SQLite to run it. */
 
-import { isSymbol, isWord, sqlite, type Token } from "../../runtime/sql/index.ts";
+import { isSymbol, isWord, nameOf, sqlite, type Token } from "../../runtime/sql/index.ts";
 
 export { isSymbol, isWord, nameOf, type Token } from "../../runtime/sql/index.ts";
 export const { tokensOf } = sqlite;
 
-/** How deep each token lies in parentheses and CASE … END; an opening one lies outside, a closing one too. */
+/** How deep each token lies in parentheses; an opening one lies outside, a closing one too. */
 export function depthsOf(tokens: readonly Token[]): number[] {
   let depth = 0;
   return tokens.map((token) => {
-    if (isSymbol(token, ")") || isWord(token, "END")) depth -= 1;
+    if (isSymbol(token, ")")) depth -= 1;
     const here = depth;
-    if (isSymbol(token, "(") || isWord(token, "CASE")) depth += 1;
+    if (isSymbol(token, "(")) depth += 1;
     return here;
   });
 }
@@ -19,4 +19,17 @@ export function depthsOf(tokens: readonly Token[]): number[] {
 /** A name for use in SQL. */
 export function quoteName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
+}
+
+/** SQLite reads these words as values, even if a column has the same name. */
+const LITERALS = ["NULL", "CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP"];
+
+/** The name that a token has within an expression, in lower case; null: the token is no name there. */
+export function columnNameOf(token: Token | undefined): string | null {
+  return isWord(token, ...LITERALS) ? null : nameOf(token);
+}
+
+/** A text for use in SQL. */
+export function quoteText(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`;
 }

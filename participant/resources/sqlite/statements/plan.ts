@@ -4,12 +4,22 @@
  * this sort is tried out on the work connection instead.
  */
 
-import { type Operand, operandOf, type Pattern } from "./point.ts";
+import { type Operand, operandOf } from "./comparisons.ts";
+import type { Pattern } from "./point.ts";
 import { indexOfParameter } from "./parameters.ts";
 import type { Analysis } from "./reads.ts";
 import { type Column, has, type Schema, type Table } from "./schema.ts";
 import { type Statement, targetAt } from "./statement.ts";
-import { depthsOf, isSymbol, isWord, nameOf, quoteName, type Token, tokensOf } from "../../../sql/tokens.ts";
+import {
+  columnNameOf,
+  depthsOf,
+  isSymbol,
+  isWord,
+  nameOf,
+  quoteName,
+  type Token,
+  tokensOf,
+} from "../../../sql/tokens.ts";
 
 /** A parameter of the planned SELECT: one of the statement's own, or the value that an INSERT has for a column. */
 export type Source = { readonly parameter: number } | { readonly excluded: number };
@@ -261,7 +271,7 @@ function upsertOf(
   conflict: number,
   end: number,
 ): Assignment[] | undefined {
-  if (!isWord(tokens[conflict + 1], "CONFLICT")) return undefined;
+  if (!isWord(tokens[conflict + 1], "CONFLICT") || table.id === "excluded") return undefined;
   const close = tokens.findIndex((token, at) => at > conflict && depths[at] === 0 && isSymbol(token, ")"));
   const named = namesOf(table, tokens, conflict + 2, close + 1);
   if (named === null || !isKey(table, named)) return undefined;
@@ -359,7 +369,7 @@ function columnsNamed(table: Table, tokens: readonly Token[]): number[] | undefi
       continue;
     }
     const isNamed = as === undefined || (isWord(as, "AS") && nameOf(alias) !== null && more === undefined);
-    const column = table.columns.findIndex(({ name }) => name.toLowerCase() === nameOf(first));
+    const column = table.columns.findIndex(({ name }) => name.toLowerCase() === columnNameOf(first));
     if (column === -1 || !isNamed) return undefined;
     columns.push(column);
   }

@@ -1,10 +1,12 @@
 /** Statements that look at one row by its whole key: the row is locked, not the table. */
 
 import type { SqlValue } from "../../../../runtime/values/index.ts";
-import { type Bound, indexOfParameter } from "./parameters.ts";
+import { isWord } from "../../../sql/tokens.ts";
+import { blocksOf } from "./blocks.ts";
+import { comparisonsIn, type Operand, valueOf } from "./comparisons.ts";
+import type { Bound } from "./parameters.ts";
 import { type Affinity, type Schema, type Table } from "./schema.ts";
-import { type Statement, targetAt } from "./statement.ts";
-import { depthsOf, isSymbol, isWord, nameOf, type Token } from "../../../sql/tokens.ts";
+import type { Statement } from "./statement.ts";
 
 /** A unique key and the values that the statement asks for. */
 export interface Point {
@@ -17,9 +19,6 @@ export interface Point {
   } | null;
   readonly values: readonly SqlValue[];
 }
-
-/** A value that the text holds, or the place of one among the parameters. */
-export type Operand = { readonly parameter: number } | { readonly value: SqlValue };
 
 /** What the text alone says of its point; which key it is by depends on the kinds of the values too. */
 export interface Pattern {
@@ -34,12 +33,17 @@ export interface Pattern {
 type Equalities = ReadonlyMap<string, Operand>;
 
 /** @returns null where the statement is not plainly of this sort: then its tables are locked */
-export function patternOf(statement: Statement, schema: Schema): Pattern | null {
-  const found = tableAndPredicate(statement);
-  const table = found === null ? undefined : schema.tables.get(found.table);
-  if (found === null || table === undefined) return null;
-  const equalities = equalitiesOf(statement, found.predicate, new Set([found.table, found.alias]));
-  if (equalities === null) return null;
+export function patternOf({ tokens, verb }: Statement, schema: Schema): Pattern | null {
+  const [block, otherBlock] = (verb === "insert" ? null : blocksOf(tokens)) ?? [];
+  const [source, otherSource] = block?.sources ?? [];
+  const table = schema.tables.get(source?.name ?? "");
+  if (block === undefined || table === undefined || (otherBlock ?? otherSource) !== undefined) return null;
+  if (tokens.some((token) => isWord(token, "VALUES"))) return null;
+  const equalities = new Map<string, Operand>();
+  for (const { column, sign, to } of comparisonsIn(block.where, tokens)) {
+    const [operand, otherOperand] = "name" in to ? [] : to;
+    if (sign === "=" && operand !== undefined && otherOperand === undefined) equalities.set(column.name, operand);
+  }
   const candidates = [...byRowid(table, equalities), ...byIndex(table, equalities)];
   return candidates.length === 0 ? null : { table, candidates };
 }
@@ -58,95 +62,6 @@ export function pointOf({ table, candidates }: Pattern, bound: Bound): Point | n
     if (values.length === parts.length) return { table, index, values };
   }
   return null;
-}
-
-export function valueOf(operand: Operand, bound: Bound): SqlValue {
-  return "value" in operand ? operand.value : (bound.values[operand.parameter] ?? null);
-}
-
-function tableAndPredicate({
-  tokens,
-  verb,
-}: Statement): { table: string; alias: string; predicate: readonly Token[] } | null {
-  if (
-    verb === "insert" ||
-    isWord(tokens[0], "WITH") ||
-    tokens.filter((token) => isWord(token, "SELECT")).length > (verb === "select" ? 1 : 0)
-  )
-    return null;
-  if (tokens.some((token) => isWord(token, "UNION", "INTERSECT", "EXCEPT", "JOIN", "BETWEEN", "VALUES"))) return null;
-  const depths = depthsOf(tokens);
-  const top = (from: number, ...words: string[]): number =>
-    tokens.findIndex((token, at) => at >= from && depths[at] === 0 && isWord(token, ...words));
-  const from = top(0, "FROM");
-  if ((verb === "update") !== (from === -1)) return null;
-  const name = targetAt(tokens, verb === "select" ? from : 0);
-  const where = top(name, "WHERE");
-  if (where === -1) return null;
-  const end = top(where, "RETURNING", "ORDER", "GROUP", "LIMIT", "HAVING", "WINDOW");
-  const table = nameOf(tokens[name]);
-  const between = tokens
-    .slice(name + 1, verb === "update" ? top(name, "SET") : where)
-    .filter((token) => !isWord(token, "AS"));
-  // Anything but an alias here (a comma, INDEXED BY, a call's parentheses) is more than this reads.
-  if (table === null || between.length > 1 || (between.length === 1 && nameOf(between[0]) === null)) return null;
-  return {
-    table,
-    alias: nameOf(between[0]) ?? table,
-    predicate: tokens.slice(where + 1, end === -1 ? undefined : end),
-  };
-}
-
-function equalitiesOf(
-  { tokens }: Statement,
-  predicate: readonly Token[],
-  qualifiers: ReadonlySet<string>,
-): Equalities | null {
-  const depths = depthsOf(predicate);
-  if (predicate.some((token, at) => depths[at] === 0 && isWord(token, "OR"))) return null;
-  const found = new Map<string, Operand>();
-  let start = 0;
-  for (let at = 0; at <= predicate.length; at += 1) {
-    if (at < predicate.length && !(depths[at] === 0 && isWord(predicate[at], "AND"))) continue;
-    const part = predicate.slice(start, at);
-    start = at + 1;
-    const sign = part.findIndex((token) => isSymbol(token, "=") || isSymbol(token, "=="));
-    if (sign === -1) continue;
-    const [left, right] = [part.slice(0, sign), part.slice(sign + 1)];
-    const column = columnNamed(left, qualifiers) ?? columnNamed(right, qualifiers);
-    const operand = operandOf(tokens, columnNamed(left, qualifiers) === null ? left : right);
-    if (column !== null && operand !== null) found.set(column, operand);
-  }
-  return found;
-}
-
-function columnNamed(tokens: readonly Token[], qualifiers: ReadonlySet<string>): string | null {
-  if (tokens.length === 1) return nameOf(tokens[0]);
-  const qualifier = nameOf(tokens[0]);
-  const isQualified =
-    tokens.length === 3 && isSymbol(tokens[1], ".") && qualifier !== null && qualifiers.has(qualifier);
-  return isQualified ? nameOf(tokens[2]) : null;
-}
-
-/** @param operand tokens of the statement @returns null where they are more than a value */
-export function operandOf(statement: readonly Token[], operand: readonly Token[]): Operand | null {
-  const [first, second] = operand;
-  if (first === undefined || operand.length > 2) return null;
-  if (second !== undefined) {
-    const value = isSymbol(first, "-") && second.kind === "number" ? numberOf(second.value) : undefined;
-    return value === undefined ? null : { value: -value };
-  }
-  if (first.kind === "parameter") return { parameter: indexOfParameter(statement, first) };
-  if (first.kind === "string") return { value: first.value };
-  if (first.kind === "blob") return { value: Buffer.from(first.value, "hex") };
-  const value = first.kind === "number" ? numberOf(first.value) : undefined;
-  return value === undefined ? null : { value };
-}
-
-function numberOf(text: string): bigint | number | undefined {
-  if (/^\d{1,18}$/.test(text)) return BigInt(text);
-  // Hexadecimal, separators and what overflows are left to SQLite.
-  return /^[\d.]+(?:[eE][+-]?\d+)?$/.test(text) && /[.eE]/.test(text) ? Number(text) : undefined;
 }
 
 /** Whether the column compares the value as it is: other kinds are converted first, by rules that only SQLite should apply. */

@@ -98,7 +98,7 @@ function verbAt(tokens: readonly Token[]): number {
     (token, at) =>
       depths[at] === 0 &&
       isWord(token, "SELECT", "VALUES", "INSERT", "REPLACE", "UPDATE", "DELETE") &&
-      !isSymbol(tokens[at + 1], "("),
+      isSymbol(tokens[at - 1], ")"),
   );
 }
 
