@@ -181,7 +181,7 @@ export class SideBySide {
   /**
    * Begins a transaction under each protocol that the coordinator accepts now.
    *
-   * @throws NemconError if it accepts none
+   * @throws NemconError if it refuses a protocol that needs no acceptors
    */
   private async beginEach(client: Client): Promise<{ begun: Begun[]; refused: ProtocolView[] }> {
     const names = (["2pc", "3pc", "paxos-commit"] as const).filter(
@@ -190,11 +190,17 @@ export class SideBySide {
     const begun: Begun[] = [];
     const refused: ProtocolView[] = [];
     for (const protocol of names) {
+      // The client would retry this refusal until its timeout, while the other protocols wait.
+      const noMajority = this.whyNoMajority(protocol);
+      if (noMajority !== null) {
+        refused.push(refusedView(protocol, noMajority));
+        continue;
+      }
       try {
         begun.push({ protocol, transaction: await client.begin({ protocol }) });
       } catch (thrown) {
-        if (!(thrown instanceof NemconError) || refused.length === names.length - 1) throw thrown;
-        refused.push(refusedView(protocol, this.whyNoMajority(protocol) ?? thrown.message));
+        if (!(thrown instanceof NemconError) || machines[protocol].acceptor === null) throw thrown;
+        refused.push(refusedView(protocol, thrown.message));
       }
     }
     return { begun, refused };

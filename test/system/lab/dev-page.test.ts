@@ -219,13 +219,7 @@ test("without a majority of acceptors only Paxos Commit can't run, and its card 
   skip(whyNoBrowser !== null, whyNoBrowser ?? "");
   for (const name of ["acceptor-1", "acceptor-2"]) {
     await post(`${url}/servers/${name}`, { action: "stop" });
-    await eventually(
-      `the coordinator misses ${name}`,
-      async () =>
-        !(await (await fetch(`${ready.gateway}/metrics`)).text()).includes(
-          `nemcon_peer_up{peer="${name}",role="acceptor"} 1`,
-        ),
-    );
+    await server(name).getByText("killed").waitFor();
   }
   await press("Run it");
   await card("paxos-commit").getByText("1 of 3 acceptors can be reached").waitFor();
