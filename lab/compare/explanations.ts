@@ -72,9 +72,9 @@ const rules: Readonly<Record<ComparedFaultName, Rules>> = {
     sharedJournal:
       "Another coordinator can take over the journal after a timeout, but can't reach the participant that is cut off.",
     threePhase:
-      "A coordinator that lacks votes can abort by itself. Otherwise only a side with a majority can decide, after a timeout.",
+      "A coordinator that lacks votes can abort by itself. Otherwise only a majority of a transaction's servers can decide, and the rest wait.",
     paxos:
-      "Only the side with the acceptors can decide, after a timeout. The coordinator that is cut off can't even abort.",
+      "Only the side with the acceptors can decide, after a timeout. The coordinator that is cut off can't even abort once it has asked for votes.",
   },
   "one-way-partition": withoutCoordinator,
   pause: withoutCoordinator,
