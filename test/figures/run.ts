@@ -1,6 +1,6 @@
 /**
  * `npm run figures -- FOLDER`: runs each benchmark whose JSON the folder lacks, and then writes the tables of the README and
- * of docs/reference/benchmarks.md. All runs take about an hour, and need a quiet machine with PostgreSQL, a JDK and Maven.
+ * of the manual. All runs take about an hour, and need a quiet machine with PostgreSQL, a JDK and Maven.
  */
 
 import { execFileSync } from "node:child_process";
@@ -9,7 +9,7 @@ import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { blocksOf, RUNS, withBlocks, type Reports } from "./tables.ts";
 
-const PAGES = ["README.md", "docs/reference/benchmarks.md"];
+const PAGES = ["README.md", "docs/reference/benchmarks.md", "docs/reference/benchmark-tables.md"];
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
 if (process.argv.length !== 3) throw new Error("Name a folder for the runs: npm run figures -- FOLDER");

@@ -188,7 +188,7 @@ function headlineTable({ production, postgres, sqlite }: Reports): string {
     ["… 32 in flight", ...transfers(32)],
     ["SQL for three SQLite files, 64 in flight", `${rateOf(streamed)}/s`, ""],
   ];
-  return markdown({ head: ["two-phase commit", "nemcon", "for comparison"], rows });
+  return markdown({ head: ["two-phase commit", `nemcon ${production.nemcon}`, "for comparison"], rows });
 }
 
 export function blocksOf(reports: Reports): Record<string, string> {
@@ -199,12 +199,16 @@ export function blocksOf(reports: Reports): Record<string, string> {
     origin: [`The figures are of ${originOf(Object.values(runs))}.`],
     headline: [headlineTable(reports)],
     production: [sectionOf(productionReporter.outline(production)), figuresOf(production), network],
-    shop: [sectionOf(shopOutline(shop)), figuresOf(shop)],
-    events: [sectionOf(eventReporter.outline(events), "What an event costs"), figuresOf(events)],
-    postgres: [waysTable(postgres), figuresOf(postgres)],
+    shop: [figuresOf(shop)],
+    shopRows: [sectionOf(shopOutline(shop))],
+    events: [figuresOf(events)],
+    eventsRows: [sectionOf(eventReporter.outline(events), "What an event costs")],
+    postgres: [figuresOf(postgres)],
+    postgresRows: [waysTable(postgres)],
     managers: [managersTable(postgres)],
     pair: [figuresOf(pair), sectionOf(replicasOutline(pair), "Many databases")],
-    replicas: [sectionOf(replicasOutline(replicas)), figuresOf(replicas, /^(rate|cpu)/)],
+    replicas: [figuresOf(replicas, /^(rate|cpu)/)],
+    replicasRows: [sectionOf(replicasOutline(replicas))],
     takeover: [sectionOf(replicasOutline(replicas), "Takeover")],
     log: [sectionOf(replicasOutline(log), "The log's size")],
     sqlite: [sectionOf(sqliteOutline(sqlite))],
