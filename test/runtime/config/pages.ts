@@ -77,7 +77,7 @@ const groups = ["log", "links", "wal", "coordinator", "participant", "acceptor"]
 function clusterSection(): string {
   return `## Cluster
 
-\`nemcon serve\` reads a cluster file, which is the same on every machine ([deployment](../operate/deployment.md)). The nodes find each other's addresses in this file.
+\`nemcon serve\` can read an optional cluster file, which is the same on every machine ([deployment](../operate/deployment.md)). The nodes find each other's addresses in this file.
 
 \`\`\`yaml
 ${clusterExample}\`\`\`
