@@ -5,6 +5,7 @@ import { globSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { inCi } from "../support/counts.ts";
 
 const root = join(import.meta.dirname, "../..");
 
@@ -33,7 +34,7 @@ test.for(["connect", "enlist", "enlistSqlite", "transact", "consume", "embed"])(
   expect(examples.find((example) => example.name === name)?.code).toContain(name);
 });
 
-test("the type checker accepts each example", () => {
+test.runIf(inCi)("the type checker accepts each example", () => {
   const folder = mkdtempSync(join(tmpdir(), "nemcon-examples-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));

@@ -222,7 +222,8 @@ test("without a majority of acceptors only Paxos Commit can't run, and its card 
     await server(name).getByText("killed").waitFor();
   }
   await press("Run it");
-  await card("paxos-commit").getByText("1 of 3 acceptors can be reached").waitFor();
+  await card("paxos-commit").getByText("could not begin").waitFor();
+  expect(await card("paxos-commit").textContent()).toContain("1 of 3 acceptors can be reached");
   for (const protocol of ["2pc", "3pc"]) await card(protocol).getByText("committed after").waitFor();
 });
 

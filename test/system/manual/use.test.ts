@@ -112,7 +112,7 @@ test("keys, messages, locks and relays", async () => {
   await expect.poll(async () => (await streams.info("shop")).state.messages).toBeGreaterThan(0);
 
   const commands = page("--parked").replace("--retry 17", "--retry 2").trim().split("\n");
-  const [forget] = (commands.pop() ?? "").split("#");
+  const forget = commands.pop() ?? "";
   expect(await terminal.run(commands.join("\n"))).toContain("payments");
   // It is refused until the worker's hold has run out.
   await terminal.until(`${forget} && echo forgotten`, "forgotten");
