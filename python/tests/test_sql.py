@@ -26,7 +26,13 @@ FACTS: dict[str, dict[str, Any]] = {
     },
     "isolation": {"BEGIN ISOLATION LEVEL REPEATABLE READ": "repeatable read", "BEGIN": None},
     "read_only": {"BEGIN READ ONLY": True, "BEGIN READ WRITE": False, "BEGIN": None},
-    "is_query": {"(SELECT 1)": True, "SELECT 1 INTO t": False, "CALL p(); SELECT 1": False},
+    "is_query": {
+        "(SELECT 1)": True,
+        "SELECT insert, merge, t.into FROM t": True,
+        "SELECT 1 INTO t": False,
+        "CALL p(); SELECT 1": False,
+    },
+    "has_nowait": {"TABLE t FOR UPDATE NOWAIT": True, "LOCK t NOWAIT": True, "SELECT nowait FROM t": False},
     "writes": {"CALL p(); SELECT 1": True, "SET a = 1": False, "SELECT 1": False, "COMMIT": False},
     "pins": {
         "LOCK t; SELECT 1": True,

@@ -11,7 +11,7 @@ const CHOOSING = "COALESCE IFNULL NULLIF IF CAST WHEN THEN ELSE IN AND OR VALUES
 /** @param from the index of the token after SET @returns the assignments, and the index of the token after them */
 export function assignmentsAt(tokens: readonly Token[], from: number): ReturnType<typeof listAt> {
   return listAt(tokens, from, (at) => {
-    if (isSymbol(tokens[at - 1], ".") || isWord(tokens[at - 1], "DISTINCT")) return false;
+    if (isWord(tokens[at - 1], "DISTINCT")) return false;
     const isNextArmOfMerge = [tokens[at + 1], tokens[at + 2]].some((token) => isWord(token, "MATCHED"));
     return (
       isWord(tokens[at], ...CLAUSES) || isSymbol(tokens[at], ";") || (isWord(tokens[at], "WHEN") && isNextArmOfMerge)

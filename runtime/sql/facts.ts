@@ -2,6 +2,7 @@
 
 import { callsIn, type CallFacts } from "./calls.ts";
 import { controlOf, type SavepointControl, type TransactionControl } from "./control.ts";
+import { withNamesQuoted } from "./names.ts";
 import { settingsIn, type WrittenSetting } from "./settings.ts";
 import { tablesIn, type TableFacts } from "./tables.ts";
 import { isSymbol, isWord, nameOf, statementsIn, type Dialect, type Token } from "./tokens.ts";
@@ -53,7 +54,8 @@ function read(sql: string, dialect: Dialect): StatementFacts {
   const verbs = statements.map(verbOf);
   const controls = statements.flatMap((tokens) => controlOf(tokens, dialect) ?? []);
   const isPostgres = dialect.name === "postgres";
-  const run = isPostgres ? statements.flatMap((tokens) => withEmbedded(tokens, dialect)) : statements;
+  const code = isPostgres ? statements.flatMap((tokens) => withEmbedded(tokens, dialect)) : statements;
+  const run = code.map((tokens) => withNamesQuoted(tokens, dialect));
   const tokens = run.flat();
   const tables = tablesIn(run);
   const names = new Set(tokens.map(nameOf).filter((name) => name !== null));

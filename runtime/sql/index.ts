@@ -6,6 +6,7 @@ export { likelyDialectOf, mysql, postgres, sqlite } from "./dialects.ts";
 export { factsOf, type StatementFacts } from "./facts.ts";
 export { lostUpdateIn, UnlockedReads, WITHOUT_WAITING } from "./guard.ts";
 export { levelComment, levelRequestIn } from "./level-request.ts";
+export { withNamesQuoted } from "./names.ts";
 export { notifyArgumentsIn } from "./notify.ts";
 export { isHarmlessSetting, settingChanges } from "./settings.ts";
-export { isSymbol, isWord, nameOf, type Dialect, type Token } from "./tokens.ts";
+export { isSymbol, isWord, listAt, nameOf, type Dialect, type Token } from "./tokens.ts";

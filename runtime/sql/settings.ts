@@ -37,14 +37,13 @@ const ALIASES = new Map([
 export function settingsIn(tokens: readonly Token[]): WrittenSetting[] {
   let callsLeft = MOST_CALLS;
   return tokens.flatMap((token, at): WrittenSetting[] => {
-    if (token.kind !== "word") return [];
     const next = tokens[at + 1];
-    if (token.value === "SET_CONFIG" && isSymbol(next, "(") && !isWord(tokens[0], "CREATE")) {
+    if (isSymbol(next, "(") && nameOf(token) === "set_config" && !isWord(tokens[0], "CREATE")) {
       callsLeft -= 1;
       const [name = null, , isLocal = null] = callsLeft < 0 ? [] : listAt(tokens, at + 2).items.map(argumentOf);
       return [{ name, isLocal, isReset: false }];
     }
-    if (token.value !== "SET" && token.value !== "RESET") return [];
+    if (!isWord(token, "SET", "RESET")) return [];
     const isLocal = isWord(next, "LOCAL") && !isSymbol(tokens[at + 2], "=");
     if (!isLocal && (at > 0 || isWord(next, "CONSTRAINTS"))) return [];
     const name = nameAt(tokens, isLocal || isWord(next, "SESSION") ? at + 2 : at + 1);

@@ -35,6 +35,7 @@ const AFTER_TABLES = new Set(
   "WHERE GROUP HAVING WINDOW ORDER LIMIT OFFSET FETCH UNION EXCEPT INTERSECT RETURNING VALUES WITH".split(" "),
 );
 
+/** @param statements whose names are quoted (names.ts) */
 export function tablesIn(statements: readonly (readonly Token[])[]): TableFacts {
   const levels = statements.flatMap((tokens) => new TableWalk(tokens).levels);
   const isCovered = ({ lock, sources }: Level): boolean => lock === "all" || (lock === "named" && sources.length === 1);
@@ -59,10 +60,9 @@ class TableWalk {
     this.tokens = tokens;
     for (const [at, token] of tokens.entries()) {
       if (token.kind === "symbol") this.readSymbol(token.value);
-      // Of schema.table only the last name counts, and there a keyword is a name too.
-      else if (isSymbol(tokens[at + 1], ".")) continue;
-      else if (token.kind !== "word" || isSymbol(tokens[at - 1], ".") || !this.readKeyword(token.value, at))
-        this.readName(at);
+      // Of schema.table only the last name counts.
+      else if (token.kind === "quoted" && isSymbol(tokens[at + 1], ".")) continue;
+      else if (token.kind !== "word" || !this.readKeyword(token.value, at)) this.readName(at);
     }
   }
 

@@ -14,6 +14,14 @@
   }
 - { sql: "SELECT extract(year FROM day), a IS DISTINCT FROM b FROM generate_series(1, 2)" }
 - { sql: "SELECT 'Anna''s update', share, s.update FROM stock s -- FOR UPDATE", reads: [stock] }
+- { sql: "SELECT id, delete FROM stock WHERE (update = free)", reads: [stock] }
+- { sql: "SELECT a AS from, b AS into, key share FROM stock", reads: [stock] }
+- { sql: "SELECT 1 FROM values JOIN perform ON values = 1 JOIN update ON a = b", reads: [perform, update, values] }
+- { sql: "SELECT 1 FROM unnest($1) WITH ORDINALITY AS n, stock", reads: [stock] }
+- { sql: "SELECT .5, 1. FROM stock", reads: [stock] }
+- { sql: "UPDATE truncate SET free = 1", writes: [truncate], overwrites: [truncate] }
+- { sql: "UPDATE set SET set = 1", writes: [set], overwrites: [set] }
+- { sql: "UPDATE stock SET free = CASE WHEN matched THEN 1 END", writes: [stock], overwrites: [stock] }
 - { sql: "SELECT free FROM stock FOR UPDATE", locks: [stock] }
 - { sql: "SELECT free FROM stock FOR NO KEY UPDATE SKIP LOCKED", locks: [stock] }
 - { sql: "SELECT free FROM stock FOR SHARE OF stock", locks: [stock] }

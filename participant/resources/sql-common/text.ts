@@ -1,6 +1,6 @@
 /** Callers' SQL in the form that a server takes: `?` and `:name` become its placeholders or values. */
 
-import type { Dialect } from "../../../runtime/sql/index.ts";
+import { withNamesQuoted, type Dialect } from "../../../runtime/sql/index.ts";
 import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 
@@ -32,8 +32,13 @@ const REMEMBERED = { texts: 256, length: 4_096 } as const;
 /** In MySQL `@` begins a variable, and the last two signs begin comments that the server runs. */
 const SIGNS = new Set(["(", ")", ";", "@", "/*!", "/*M!"]);
 
+/** Stands for each quoted name, so that the words around one do not read as one clause. */
+const QUOTED_NAME = "_";
+
 export function piecesOf(sql: string, dialect: Dialect): SqlPiece[] {
-  return dialect.tokensOf(sql).filter(({ kind, text }) => kind === "word" || kind === "parameter" || SIGNS.has(text));
+  return withNamesQuoted(dialect.tokensOf(sql), dialect)
+    .map((token) => (token.kind === "quoted" ? { ...token, text: QUOTED_NAME } : token))
+    .filter(({ kind, text }) => kind === "word" || kind === "quoted" || kind === "parameter" || SIGNS.has(text));
 }
 
 /** Splits a text once, since the same few come again and again. */

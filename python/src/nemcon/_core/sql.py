@@ -8,6 +8,7 @@ from itertools import islice, pairwise
 from typing import Any, Literal
 
 from .._errors import NemconError
+from .names import with_names_quoted
 from .tables import Tables
 
 TOKEN = re.compile(
@@ -110,7 +111,7 @@ def text_of(query: Any, connection: Any) -> str:
 
 
 def facts_of(text: str, parameters: Any = None) -> Facts:
-    statements = list(_split(text))
+    statements = list(map(with_names_quoted, _split(text)))
     found = Facts(counts_changes=len(statements) == 1 and statements[0][0] in WRITES)
     for words in statements:
         verb = words[0]
@@ -203,7 +204,7 @@ def _read_block(found: Facts, code: str) -> None:
     found.may_lock |= block.may_lock
     found.possible_settings |= block.possible_settings
     for words in _split(code):
-        _read_use(found, words)
+        _read_use(found, with_names_quoted(words))
 
 
 def _read_use(found: Facts, words: list[str]) -> None:

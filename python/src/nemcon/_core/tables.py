@@ -77,10 +77,10 @@ class _Walk:
                 around.pop()
             elif word == ",":
                 level.next = level.clause
-            elif "." in (word, _word(words, at + 1)):
-                # Of schema.table only the last name counts, and there a keyword is a name too.
+            elif word == "." or (_word(words, at + 1) == "." and not _word(words, at + 2)[:1].isdigit()):
+                # Of schema.table only the last name counts.
                 continue
-            elif _word(words, at - 1) == "." or not self._read_keyword(level, at):
+            elif not self._read_keyword(level, at):
                 self._read_name(level, at)
 
     def _read_name(self, level: _Level, at: int) -> None:
@@ -145,7 +145,7 @@ def _assignments(words: list[str]) -> Iterator[list[str]]:
     depth = 0
     for at, word in enumerate(words):
         depth += (word in ("(", "[")) - (word in (")", "]"))
-        is_clause = word in ("from", "where", "returning") and _word(words, at - 1) not in (".", "distinct")
+        is_clause = word in ("from", "where", "returning") and _word(words, at - 1) != "distinct"
         is_next_arm_of_merge = word == "when" and "matched" in words[at : at + 3]
         if depth < 0 or (depth == 0 and (is_clause or is_next_arm_of_merge)):
             break

@@ -35,9 +35,16 @@ test("PostgreSQL: casts, slices and operators of jsonb stay as they are", () => 
   expect(postgres({ statement: "SELECT tags ? 'a'", parameters: [] }).text).toBe("SELECT tags ? 'a'");
 });
 
-test.each(["/* /* */ SELECT */ COMMIT", "-- SELECT\rEND", ";abort", "SET ROLE other", "ROLLBACK TO nemcon_1"])(
-  "PostgreSQL: %j is refused",
-  (statement) => expect(() => postgres({ statement, parameters: [] })).toThrow(/not allowed in a branch/),
+test.each([
+  "/* /* */ SELECT */ COMMIT",
+  "-- SELECT\rEND",
+  ";abort",
+  "SET ROLE other",
+  "SET local.mode = 1",
+  'SET "app.mode" = local',
+  "ROLLBACK TO nemcon_1",
+])("PostgreSQL: %j is refused", (statement) =>
+  expect(() => postgres({ statement, parameters: [] })).toThrow(/not allowed in a branch/),
 );
 
 test.each([
