@@ -14,6 +14,8 @@ export const SCHEMA = [
 export const SQLITE_SCHEMA = [
   "CREATE TABLE Tag (Name text COLLATE NOCASE, account INTEGER, PRIMARY KEY (Name, account)) WITHOUT ROWID",
   "CREATE TABLE event (id INTEGER PRIMARY KEY AUTOINCREMENT, account INTEGER UNIQUE REFERENCES account, data BLOB, twice AS (2 * account))",
+  // No transaction uses this table.
+  "CREATE TABLE unused (id INTEGER PRIMARY KEY)",
   "CREATE TABLE ticket (code TEXT PRIMARY KEY, account INTEGER, price REAL) STRICT",
   `INSERT INTO ticket VALUES ${numbers.map((id) => `('t${id}', ${id}, 0.5)`).join()}`,
 ];
